@@ -86,7 +86,7 @@ function openLog(path: string, onEntries: (count: number) => void, onFlush?: (ms
     timers: systemTimers,
     prng: systemPrng(),
     onBatch: (batch) => onEntries(batch.entries.length),
-    ...(onFlush === undefined ? {} : { onFlush }),
+    ...(onFlush === undefined ? {} : { onFsync: onFlush }),
   })
 }
 

@@ -44,5 +44,5 @@ export async function place(fs: MemoryFileSystem, path: string, bytes: Uint8Arra
   const file = await fs.open(path, 'create')
   await file.writeAndFlush([bytes], 0)
   await file.close()
-  await fs.flushDirectory(directory)
+  await fs.fsyncDirectory(directory)
 }

@@ -98,7 +98,7 @@ export class DirectoryStore implements ArchiveStore {
         await giveName(temporary, path)
       } finally {
         // If the name is taken, its writer may have been killed before this fsync.
-        await this.#fs.flushDirectory(folder)
+        await this.#fs.fsyncDirectory(folder)
       }
       return sizeBytes
     } catch (error) {
@@ -118,7 +118,7 @@ export class DirectoryStore implements ArchiveStore {
           await rm(file, { force: true })
         }
         if ((await statOf(folder)) === undefined) continue
-        await this.#fs.flushDirectory(folder)
+        await this.#fs.fsyncDirectory(folder)
         const stays = ['ENOTEMPTY', 'EEXIST', 'EBUSY', 'EACCES', 'EPERM']
         if (folder === this.#durableFolder) this.#durableFolder = undefined
         await tolerating([...GONE, ...stays], rmdir(folder))

@@ -70,12 +70,12 @@ export class FileStore implements BackupStore {
       const sha256 = hash.digest('hex')
       await writeFlushed(note, [Buffer.from(`${JSON.stringify({ ...mark, sha256 })}\n`)])
       await giveName(note, this.#markPath)
-      await this.#fs.flushDirectory(directory)
+      await this.#fs.fsyncDirectory(directory)
       await giveName(data, this.location).catch(async (error: unknown) => {
         if (this.#readMark()?.sha256 === sha256) await discard(this.#markPath, this.#context)
         throw error
       })
-      await this.#fs.flushDirectory(directory)
+      await this.#fs.fsyncDirectory(directory)
     } catch (error) {
       throw volumeFailure(error, this.location, whyUnwritable)
     } finally {
@@ -86,7 +86,7 @@ export class FileStore implements BackupStore {
 
   async makeDurable(): Promise<void> {
     try {
-      await this.#fs.flushDirectory(dirname(this.location))
+      await this.#fs.fsyncDirectory(dirname(this.location))
     } catch (error) {
       throw volumeFailure(error, this.location, whyUnwritable)
     }
@@ -95,7 +95,7 @@ export class FileStore implements BackupStore {
   async remove(): Promise<void> {
     try {
       await rm(this.location, { force: true })
-      await this.#fs.flushDirectory(dirname(this.location))
+      await this.#fs.fsyncDirectory(dirname(this.location))
       await rm(this.#markPath, { force: true })
     } catch (error) {
       throw volumeFailure(error, this.location, whyUnwritable)

@@ -21,7 +21,7 @@ import {
   DIVERGED_FILE,
   ETCD_GUARD_FILE,
   FORCED_FILE,
-  LIVES_FILE,
+  DIRECTORY_IDS_FILE,
   METADATA_FILE,
   RECOVERING_FILE,
   RESTORED_FILE,
@@ -51,7 +51,7 @@ const STORE_NAMES = [
   'snap',
   STAGING_DIRECTORY,
   RECOVERING_FILE,
-  LIVES_FILE,
+  DIRECTORY_IDS_FILE,
   COPY_FILE,
   DIVERGED_FILE,
   FORCED_FILE,
@@ -61,11 +61,11 @@ const STORE_NAMES = [
   METADATA_FILE,
 ]
 /** These get their links before the member has written them. */
-const ALWAYS_LINKED = ['wal', 'snap', LIVES_FILE, METADATA_FILE]
+const ALWAYS_LINKED = ['wal', 'snap', DIRECTORY_IDS_FILE, METADATA_FILE]
 /** These get their links as they are written. Older versions misread a link that is left over. */
 const LINKED_ON_WRITE = [RECOVERING_FILE, TOMBSTONE_FILE]
 /** These files mean nothing without an identity. */
-const NO_DATA = [LOCK_FILE, `${LOCK_FILE}-journal`, LIVES_FILE, FORCED_FILE]
+const NO_DATA = [LOCK_FILE, `${LOCK_FILE}-journal`, DIRECTORY_IDS_FILE, FORCED_FILE]
 
 /** An `ownLink` leads into the store, and `empty` is a directory without entries. */
 type Kind = 'absent' | 'ownLink' | 'otherLink' | 'empty' | 'directory' | 'file'
@@ -147,14 +147,14 @@ export class DataLayout {
       readDirectory: (path) => fs.readDirectory(path),
       makeDirectory: (path) => fs.makeDirectory(path),
       unlink: (path) => fs.unlink(path),
-      flushDirectory: (path) => fs.flushDirectory(path),
+      fsyncDirectory: (path) => fs.fsyncDirectory(path),
       lock: (path) => fs.lock(path),
       rename: async (from, to) => {
         const [gone, made] = [linkOf(from), linkOf(to)]
         if (made !== undefined) await this.#link(made).catch((error) => this.#warnOfLinks(error))
         await fs.rename(from, to)
         if (gone === undefined) return
-        await fs.flushDirectory(dirname(from))
+        await fs.fsyncDirectory(dirname(from))
         await this.#remove(gone)
       },
     }
@@ -222,7 +222,7 @@ export class DataLayout {
   async #clearLeftovers(): Promise<void> {
     if ((await this.#kindOf('snap')) === 'ownLink' && !(await this.#hasFlatIdentity())) {
       // An older version wrote these beside the links.
-      for (const name of [LIVES_FILE, TOMBSTONE_FILE]) await this.#remove(name)
+      for (const name of [DIRECTORY_IDS_FILE, TOMBSTONE_FILE]) await this.#remove(name)
     }
     for (const name of [MARKER, ...STORE_NAMES.filter((one) => one !== 'snap'), 'snap']) {
       if ((await this.#kindOf(name)) === 'ownLink') await this.#remove(name)
@@ -417,7 +417,7 @@ export class DataLayout {
   }
 
   #flushEntry(path: string): Promise<void> {
-    return this.#options.fs.flushDirectory(dirname(this.#path(path)))
+    return this.#options.fs.fsyncDirectory(dirname(this.#path(path)))
   }
 }
 

@@ -5,7 +5,7 @@ import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
 import { Access } from './auth/access.ts'
 import { OWN_WORK } from './auth-node.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
-import { withRoom } from '../wal/making-room.ts'
+import { retryIfFreed } from '../wal/making-room.ts'
 import { Yielder } from './yielder.ts'
 import { Contacts } from './start/contacts.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
@@ -55,9 +55,9 @@ function makingRoomIn(
   const makeRoom = () => wal.dropHeld()
   return {
     ...directory,
-    bury: () => withRoom(makeRoom, () => directory.bury()),
-    markCopy: () => withRoom(makeRoom, () => directory.markCopy()),
-    markDiverged: (evidence) => withRoom(makeRoom, () => directory.markDiverged(evidence)),
+    bury: () => retryIfFreed(makeRoom, () => directory.bury()),
+    markCopy: () => retryIfFreed(makeRoom, () => directory.markCopy()),
+    markDiverged: (evidence) => retryIfFreed(makeRoom, () => directory.markDiverged(evidence)),
   }
 }
 

@@ -58,7 +58,7 @@ export function campaign(state: RaftState, reason: string): void {
   }
   becomePreCandidate(state, reason)
   state.votes.set(state.id, true)
-  askForVotes(state, 'MsgPreVote', false)
+  requestVotes(state, 'MsgPreVote', false)
   tally(state)
 }
 
@@ -84,11 +84,11 @@ export function handleVote(state: RaftState, message: MsgVote): void {
   if (!isPreVote && granted) {
     state.vote = message.from
     state.electionElapsed = 0
-    state.earlyTicks = undefined
+    state.earlyCampaignTicks = undefined
   }
-  if (!isPreVote && reason === 'logBehind') standSoon(state)
+  if (!isPreVote && reason === 'logBehind') campaignSoon(state)
   castVote(state, message, { granted, reason })
-  if (isPreVote && !granted) maybeAskAgain(state, message)
+  if (isPreVote && !granted) maybeRepeatVoteRequest(state, message)
 }
 
 /**
@@ -98,10 +98,10 @@ export function handleVote(state: RaftState, message: MsgVote): void {
  * Otherwise a candidate that is backed only by members with hung disks would keep raising the term,
  * and each new term would restart the timeouts of the members that could win (F33).
  */
-function standSoon(state: RaftState): void {
+function campaignSoon(state: RaftState): void {
   if (state.role !== 'follower' || !mayCampaign(state)) return
   const { heartbeatTicks } = state.config
-  state.earlyTicks = heartbeatTicks + state.prng.next((heartbeatTicks >> 1) + 1)
+  state.earlyCampaignTicks = heartbeatTicks + state.prng.next((heartbeatTicks >> 1) + 1)
 }
 
 /**
@@ -109,12 +109,12 @@ function standSoon(state: RaftState): void {
  * longer hears a leader, but may have rejected or ignored this member while it still did. Without
  * the repetition, both would wait for their next attempt.
  */
-function maybeAskAgain(state: RaftState, { from: to, term }: MsgVote): void {
+function maybeRepeatVoteRequest(state: RaftState, { from: to, term }: MsgVote): void {
   if (state.role === 'preCandidate' && term === state.term + 1) {
     state.votes.delete(to)
-    askForVote(state, { type: 'MsgPreVote', to, transfer: false })
+    requestVote(state, { type: 'MsgPreVote', to, transfer: false })
   } else if (state.role === 'candidate' && term === state.term && !state.votes.has(to)) {
-    askForVote(state, { type: 'MsgVote', to, transfer: false })
+    requestVote(state, { type: 'MsgVote', to, transfer: false })
   }
 }
 
@@ -192,15 +192,15 @@ export function countOwnVote(state: RaftState): void {
  * after a random delay of up to half a heartbeat interval, so that followers rarely collide. If the
  * leader is in fact alive, the voters that still hear it reject the pre-vote.
  */
-export function loseLeader(state: RaftState): void {
-  const isPending = state.leaderLost && state.earlyTicks !== undefined
+export function handleLeaderLost(state: RaftState): void {
+  const isPending = state.leaderLost && state.earlyCampaignTicks !== undefined
   state.leaderLost = true
   state.suspect = state.leader
   state.suspectHeardAt = undefined
   if (isPending || !mayCampaign(state)) return
   const delay = state.prng.next((state.config.heartbeatTicks >> 1) + 1)
   if (delay === 0) campaign(state, 'leaderLost')
-  else state.earlyTicks = delay
+  else state.earlyCampaignTicks = delay
 }
 
 /**
@@ -211,7 +211,7 @@ export function loseLeader(state: RaftState): void {
  * the next heartbeat is overdue. A second one, more than half a heartbeat interval later, cancels
  * it.
  */
-export function believeLeader(state: RaftState): void {
+export function noteLeaderMessage(state: RaftState): void {
   state.leaderLost = false
   if (state.suspect === undefined) return
   const { heartbeatTicks } = state.config
@@ -219,10 +219,10 @@ export function believeLeader(state: RaftState): void {
   if (state.suspectHeardAt === undefined) {
     state.suspectHeardAt = state.now
     if (!mayCampaign(state)) return
-    state.earlyTicks = heartbeatTicks + halfHeartbeat + state.prng.next(halfHeartbeat + 1)
+    state.earlyCampaignTicks = heartbeatTicks + halfHeartbeat + state.prng.next(halfHeartbeat + 1)
   } else if (state.now - state.suspectHeardAt > halfHeartbeat) {
     state.suspect = undefined
-    state.earlyTicks = undefined
+    state.earlyCampaignTicks = undefined
   }
 }
 
@@ -233,9 +233,9 @@ export function believeLeader(state: RaftState): void {
  */
 export function tickElection(state: RaftState): void {
   state.electionElapsed++
-  if (state.earlyTicks !== undefined) {
-    state.earlyTicks--
-    if (state.earlyTicks === 0) {
+  if (state.earlyCampaignTicks !== undefined) {
+    state.earlyCampaignTicks--
+    if (state.earlyCampaignTicks === 0) {
       state.suspectHeardAt = undefined
       campaign(state, 'leaderLost')
       return
@@ -257,16 +257,16 @@ function mayCampaign(state: RaftState): boolean {
 
 function elect(state: RaftState, reason: string, transfer: boolean): void {
   becomeCandidate(state, reason)
-  askForVotes(state, 'MsgVote', transfer)
+  requestVotes(state, 'MsgVote', transfer)
 }
 
-function askForVotes(state: RaftState, type: MsgVote['type'], transfer: boolean): void {
+function requestVotes(state: RaftState, type: MsgVote['type'], transfer: boolean): void {
   const { id, confState } = state
   const voters = new Set([...confState.voters, ...confState.votersOutgoing])
-  for (const to of voters) if (to !== id) askForVote(state, { type, to, transfer })
+  for (const to of voters) if (to !== id) requestVote(state, { type, to, transfer })
 }
 
-function askForVote(
+function requestVote(
   state: RaftState,
   { type, to, transfer }: Pick<MsgVote, 'type' | 'to' | 'transfer'>,
 ): void {
@@ -297,17 +297,18 @@ function tally(state: RaftState): void {
 function voteRefusal(state: RaftState, message: MsgVote): string | undefined {
   const isPreVote = message.type === 'MsgPreVote'
   const isFree = state.vote === undefined && state.leader === undefined
-  const asksAhead = isPreVote && message.term > state.term
-  if (state.vote !== message.from && !isFree && !asksAhead) return 'alreadyVoted'
+  const isFutureTerm = isPreVote && message.term > state.term
+  if (state.vote !== message.from && !isFree && !isFutureTerm) return 'alreadyVoted'
   if (!state.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm }))
     return 'logBehind'
   // When two members request pre-votes for the same term at once, one yields to avoid a split vote.
   const isFresh = state.electionElapsed < state.config.heartbeatTicks
-  if (asksSame(state, message) && isFresh && !goesFirst(state, message)) return 'asksItself'
+  if (isCompetingPreVote(state, message) && isFresh && !winsTieBreak(state, message))
+    return 'asksItself'
   return undefined
 }
 
-function asksSame(state: RaftState, message: MsgVote): boolean {
+function isCompetingPreVote(state: RaftState, message: MsgVote): boolean {
   return (
     state.role === 'preCandidate' &&
     message.type === 'MsgPreVote' &&
@@ -316,7 +317,7 @@ function asksSame(state: RaftState, message: MsgVote): boolean {
 }
 
 /** True if the sender's log is more up to date, or if the logs are equal and its ID is larger. */
-function goesFirst(state: RaftState, message: MsgVote): boolean {
+function winsTieBreak(state: RaftState, message: MsgVote): boolean {
   const { lastIndex, lastTerm } = state.log
   if (message.lastTerm !== lastTerm) return message.lastTerm > lastTerm
   if (message.lastIndex !== lastIndex) return message.lastIndex > lastIndex
@@ -328,8 +329,8 @@ function goesFirst(state: RaftState, message: MsgVote): boolean {
  * if the sender wins the tie-break.
  */
 function yieldToCandidate(state: RaftState, message: MsgVote): void {
-  if (state.earlyTicks !== undefined) state.earlyTicks = state.config.heartbeatTicks
-  if (!asksSame(state, message) || !goesFirst(state, message)) return
+  if (state.earlyCampaignTicks !== undefined) state.earlyCampaignTicks = state.config.heartbeatTicks
+  if (!isCompetingPreVote(state, message) || !winsTieBreak(state, message)) return
   becomeFollower(state, { term: state.term, leader: undefined, reason: 'madeWay' })
   retrySoon(state)
 }

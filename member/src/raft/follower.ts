@@ -2,7 +2,7 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import { isMember } from './conf-change.ts'
-import { believeLeader, handleTimeoutNow, loseLeader, tickElection } from './election.ts'
+import { noteLeaderMessage, handleTimeoutNow, handleLeaderLost, tickElection } from './election.ts'
 import type { Message, MsgApp, MsgHeartbeat, MsgSnap } from './message.ts'
 import { expireReads } from './read-index.ts'
 import { becomeFollower } from './roles.ts'
@@ -12,13 +12,13 @@ import type { Index, MemberId } from './types.ts'
 export function stepFollower(state: RaftState, message: Message): void {
   switch (message.type) {
     case 'MsgApp':
-      if (hear(state, message.from)) handleAppend(state, message)
+      if (acceptLeader(state, message.from)) handleAppend(state, message)
       return
     case 'MsgHeartbeat':
-      if (hear(state, message.from)) handleHeartbeat(state, message)
+      if (acceptLeader(state, message.from)) handleHeartbeat(state, message)
       return
     case 'MsgSnap':
-      if (hear(state, message.from)) handleSnapshot(state, message)
+      if (acceptLeader(state, message.from)) handleSnapshot(state, message)
       return
     case 'MsgTimeoutNow':
       handleTimeoutNow(state, message)
@@ -26,7 +26,7 @@ export function stepFollower(state: RaftState, message: Message): void {
     case 'MsgTermNotice':
     case 'MsgUnreachable':
       // A MsgTermNotice for the current term means that the leader has resigned.
-      if (message.from === state.leader) loseLeader(state)
+      if (message.from === state.leader) handleLeaderLost(state)
       return
     default:
     // These are responses to requests that this member sent in another role.
@@ -42,13 +42,13 @@ export function tickFollower(state: RaftState): void {
  * Records contact with the leader. Returns false if this term has a different leader, in which case
  * the caller ignores the message.
  */
-function hear(state: RaftState, from: MemberId): boolean {
+function acceptLeader(state: RaftState, from: MemberId): boolean {
   if (state.leader === undefined) {
     becomeFollower(state, { term: state.term, leader: from, reason: 'leaderHeard' })
   }
   if (state.leader !== from) return false
   state.electionElapsed = 0
-  believeLeader(state)
+  noteLeaderMessage(state)
   return true
 }
 

@@ -14,12 +14,12 @@ export function stepLeader(state: RaftState, message: Message): void {
   if (progress === undefined || message.from === state.id) return
   switch (message.type) {
     case 'MsgAppResp':
-      hearPeer(state, progress)
-      if (message.reject) handleRefusal(state, progress, message)
+      noteResponse(state, progress)
+      if (message.reject) handleRejection(state, progress, message)
       else handleAck(state, progress, message)
       return
     case 'MsgHeartbeatResp':
-      hearPeer(state, progress)
+      noteResponse(state, progress)
       handleHeartbeatResp(state, progress, message)
       return
     case 'MsgUnreachable':
@@ -90,7 +90,7 @@ function maybeFinishTransfer(state: RaftState, { id: to, match }: Progress): voi
   state.send({ type: 'MsgTimeoutNow', from: state.id, to, term: state.term })
 }
 
-function hearPeer(state: RaftState, progress: Progress): void {
+function noteResponse(state: RaftState, progress: Progress): void {
   progress.lastContact = state.now
   progress.hasResponded = true
 }
@@ -99,11 +99,11 @@ function handleAck(state: RaftState, progress: Progress, message: MsgAppResp): v
   const { log } = state
   // A peer cannot have entries that this leader never sent.
   if (message.index > log.lastIndex) return
-  const isNews = progress.maybeUpdate(message.index)
+  const hasAdvanced = progress.maybeUpdate(message.index)
   switch (progress.state) {
     case 'probe':
       // An acknowledgement that only repeats `match` also answers the probe.
-      if (isNews || message.index === progress.match) progress.becomeReplicate()
+      if (hasAdvanced || message.index === progress.match) progress.becomeReplicate()
       break
     case 'snapshot':
       if (progress.match >= log.start.index) progress.becomeReplicate()
@@ -114,12 +114,12 @@ function handleAck(state: RaftState, progress: Progress, message: MsgAppResp): v
   if (progress.next <= log.lastIndex || progress.sentCommit < log.effective) {
     state.replicationDue = true
   }
-  if (!isNews) return
+  if (!hasAdvanced) return
   maybeCommit(state)
   maybeFinishTransfer(state, progress)
 }
 
-function handleRefusal(state: RaftState, progress: Progress, message: MsgAppResp): void {
+function handleRejection(state: RaftState, progress: Progress, message: MsgAppResp): void {
   if (message.index === 0) {
     progress.needsSnapshot = true
     state.replicationDue = true

@@ -23,7 +23,7 @@ export interface LogPosition {
 }
 
 /** A write in flight: once Ready `number` is durable, so is the log up to `last`. */
-interface Handed {
+interface PendingWrite {
   readonly number: number
   last: Index
 }
@@ -48,7 +48,7 @@ export class RaftLog {
   #durableCommit: Index
   #persisted: Index
   #handedOut: Index
-  #handed: Handed[] = []
+  #pendingWrites: PendingWrite[] = []
   #truncations = 0
   /** The indexes of the configuration changes in memory, in ascending order. */
   #confChanges: Index[] = []
@@ -255,7 +255,7 @@ export class RaftLog {
     const low = Math.max(this.#handedOut, this.#start.index) + 1
     const entries = this.slice(low, this.#last.index + 1, Infinity)
     this.#handedOut = this.#last.index
-    this.#handed.push({ number, last: this.#last.index })
+    this.#pendingWrites.push({ number, last: this.#last.index })
     return entries
   }
 
@@ -270,11 +270,11 @@ export class RaftLog {
   persistedReady(number: number): boolean {
     let count = 0
     let last = 0
-    while (count < this.#handed.length && this.#handed[count]!.number <= number) {
-      last = Math.max(last, this.#handed[count]!.last)
+    while (count < this.#pendingWrites.length && this.#pendingWrites[count]!.number <= number) {
+      last = Math.max(last, this.#pendingWrites[count]!.last)
       count++
     }
-    if (count > 0) this.#handed.splice(0, count)
+    if (count > 0) this.#pendingWrites.splice(0, count)
     if (last <= this.#persisted) return false
     this.#persisted = last
     return true
@@ -292,7 +292,7 @@ export class RaftLog {
     invariant(meta.index > this.#committed, 'snapshot below the commit', { index: meta.index })
     // Until the snapshot is durable, the disk holds the old log, which is valid only up to the
     // commit index.
-    this.#forgetHanded(this.#committed)
+    this.#capPendingWrites(this.#committed)
     this.#slots = []
     this.#head = 0
     this.#start = { index: meta.index, term: meta.term }
@@ -302,7 +302,7 @@ export class RaftLog {
     this.#committed = meta.index
     this.#applying = meta.index
     this.#handedOut = meta.index
-    this.#handed.push({ number, last: meta.index })
+    this.#pendingWrites.push({ number, last: meta.index })
   }
 
   /** Discards the entries up to `index`, which must be applied. An older index has no effect. */
@@ -340,7 +340,7 @@ export class RaftLog {
     this.#last = from === this.firstIndex ? this.#start : this.entry(from - 1)
     this.#slice = { low: 0, high: 0, entries: NO_ENTRIES }
     this.#truncations++
-    this.#forgetHanded(from - 1)
+    this.#capPendingWrites(from - 1)
     while (this.#confChanges.length > 0 && this.#confChanges.at(-1)! >= from)
       this.#confChanges.pop()
   }
@@ -349,10 +349,10 @@ export class RaftLog {
    * Stops writes in flight from counting as persisted beyond `index`. This applies even if the same
    * entries are appended again, because the disk passes through the truncated state first.
    */
-  #forgetHanded(index: Index): void {
+  #capPendingWrites(index: Index): void {
     this.#handedOut = Math.min(this.#handedOut, index)
     this.#persisted = Math.min(this.#persisted, index)
-    for (const handed of this.#handed) handed.last = Math.min(handed.last, index)
+    for (const write of this.#pendingWrites) write.last = Math.min(write.last, index)
   }
 }
 

@@ -24,7 +24,7 @@ export function appendConfChange(state: RaftState, change: ConfChange): ProposeR
   if (!state.hasCommittedInTerm) return 'notReady'
   if (state.pendingConfIndex > state.log.applied) return 'confChangePending'
   if (confChangeProblem(state.confState, change) !== undefined) return 'confChangeInvalid'
-  if (abandons(state, change)) return 'confChangeInvalid'
+  if (removesEssentialLeader(state, change)) return 'confChangeInvalid'
   appendEntry(state, NO_BYTES, change)
   state.pendingConfIndex = state.log.lastIndex
   return undefined
@@ -35,7 +35,7 @@ export function appendConfChange(state: RaftState, change: ConfChange): ProposeR
  * remaining voter learns of the commit, it needs this leader's vote. If the leader vanished in that
  * interval, no member could ever be elected again. The leader must transfer leadership first.
  */
-function abandons({ confState, id }: RaftState, change: ConfChange): boolean {
+function removesEssentialLeader({ confState, id }: RaftState, change: ConfChange): boolean {
   if (change.changes.length === 0 || confState.voters.length > 2) return false
   return !applyConfChange(confState, change).voters.includes(id)
 }

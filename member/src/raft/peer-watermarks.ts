@@ -14,19 +14,19 @@ import type { PeerMessage } from './message.ts'
 import type { Tracker } from './tracker.ts'
 import type { Index, MemberId, Term } from './types.ts'
 
-export interface Seen {
+export interface Watermark {
   /** The highest term in which this peer has sent a message, or 0. */
   readonly term: Term
   /** The highest committed index that this peer is known to have on disk, or 0. */
   readonly index: Index
 }
 
-const NOTHING: Seen = { term: 0, index: 0 }
+const NOTHING: Watermark = { term: 0, index: 0 }
 
 export class PeerWatermarks {
-  readonly #seen = new Map<MemberId, Seen>()
+  readonly #seen = new Map<MemberId, Watermark>()
 
-  hear(message: PeerMessage): void {
+  recordMessage(message: PeerMessage): void {
     const { from, term } = message
     // Pre-votes carry future terms that no member has stored.
     if (message.type === 'MsgPreVote' || message.type === 'MsgPreVoteResp') return
@@ -48,7 +48,7 @@ export class PeerWatermarks {
     }
   }
 
-  of(member: MemberId): Seen {
+  of(member: MemberId): Watermark {
     return this.#seen.get(member) ?? NOTHING
   }
 }

@@ -38,7 +38,7 @@ export function step(state: RaftState, message: Message): void {
     stepRole(state, message)
     return
   }
-  state.watermarks.hear(message)
+  state.watermarks.recordMessage(message)
   if (isVote(message) || isVoteResp(message)) learnCommit(state, message)
   if (isVote(message) && !message.transfer && message.term > state.term && hearsLeader(state)) {
     // A member that hears its leader neither raises its term nor votes, so a candidate cannot
@@ -48,10 +48,10 @@ export function step(state: RaftState, message: Message): void {
     return
   }
   if (message.term < state.term) {
-    answerOldTerm(state, message)
+    rejectStaleTerm(state, message)
     return
   }
-  if (message.term > state.term && !isAboutFuture(message)) {
+  if (message.term > state.term && !hasFutureTerm(message)) {
     // The transfer target is campaigning, so the transfer has succeeded and is not aborted.
     if (state.transfer?.target === message.from) state.transfer = undefined
     becomeFollower(state, { term: message.term, leader: leaderOf(message), reason: 'newTerm' })
@@ -118,7 +118,7 @@ function isVoteResp(message: Message): message is MsgVoteResp {
 }
 
 /** True for a pre-vote request or grant, whose term no member has entered yet. */
-function isAboutFuture(message: Message): boolean {
+function hasFutureTerm(message: Message): boolean {
   if (message.type === 'MsgPreVote') return true
   return message.type === 'MsgPreVoteResp' && !message.reject
 }
@@ -139,7 +139,7 @@ function leaderOf(message: Message): MemberId | undefined {
  * Rejects a message from an earlier term (§5.1). A sender that expects a response learns the
  * current term from it.
  */
-function answerOldTerm(state: RaftState, message: Message): void {
+function rejectStaleTerm(state: RaftState, message: Message): void {
   const { id, term } = state
   switch (message.type) {
     case 'MsgApp':

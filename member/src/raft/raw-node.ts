@@ -22,9 +22,9 @@ import type {
   Ready,
   Status,
 } from './ready.ts'
-import { appendBatch, broadcastHeartbeat, countOwnFlush, flushAppends } from './replication.ts'
+import { appendBatch, broadcastHeartbeat, countOwnFsync, flushAppends } from './replication.ts'
 import { becomeFollower, expectLeaderSoon } from './roles.ts'
-import type { Seen } from './peer-watermarks.ts'
+import type { Watermark } from './peer-watermarks.ts'
 import { RaftState, emptyOutbox } from './state.ts'
 import type { InitialState } from './state.ts'
 import type {
@@ -39,7 +39,7 @@ import type {
   Term,
 } from './types.ts'
 
-export type { Seen } from './peer-watermarks.ts'
+export type { Watermark as Seen } from './peer-watermarks.ts'
 export { applyConfChange } from './conf-change.ts'
 export { jointVotes } from './quorum.ts'
 export type { InitialState } from './state.ts'
@@ -102,7 +102,7 @@ export class RawNode {
   }
 
   /** Makes a leader send its next heartbeats now. It has no effect in other roles. */
-  beatEarly(): void {
+  sendHeartbeats(): void {
     if (this.#state.role === 'leader') broadcastHeartbeat(this.#state)
   }
 
@@ -246,14 +246,14 @@ export class RawNode {
   }
 
   /** Returns what this process has learned about the disk of `member` since it started. */
-  seenOf(member: MemberId): Seen {
+  watermarkOf(member: MemberId): Watermark {
     const { role, watermarks, tracker, log } = this.#state
     if (role === 'leader') watermarks.take(tracker, log.committed)
     return watermarks.of(member)
   }
 
   /** True if this member's term and log reach the watermark that a peer remembers for it. */
-  holds({ term, index }: Seen): boolean {
+  holds({ term, index }: Watermark): boolean {
     return term <= this.#state.term && index <= this.#state.log.lastIndex
   }
 
@@ -294,11 +294,11 @@ export class RawNode {
       this.#storing.splice(0, count)
       state.durableTerm = term
       state.durableVote = vote
-      const isNews = state.log.commitPersisted(commit)
-      if (isNews && state.role === 'leader') state.replicationDue = true
+      const hasAdvanced = state.log.commitPersisted(commit)
+      if (hasAdvanced && state.role === 'leader') state.replicationDue = true
     }
     countOwnVote(state)
-    if (state.role === 'leader') countOwnFlush(state)
+    if (state.role === 'leader') countOwnFsync(state)
   }
 
   #hardStateChanged(): boolean {

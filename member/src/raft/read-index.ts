@@ -18,7 +18,7 @@ export function requestRead(state: RaftState, context: string): void {
     return
   }
   const { id, term, leader } = state
-  if (leader === undefined || !state.reads.maybeAsk(context, state.now)) {
+  if (leader === undefined || !state.reads.maybeForward(context, state.now)) {
     state.outbox.refusedReads.push(context)
     return
   }
@@ -33,7 +33,7 @@ export function handleReadIndex(state: RaftState, message: MsgReadIndex): void {
 
 export function handleReadIndexResp(state: RaftState, message: MsgReadIndexResp): void {
   const { context, index } = message
-  if (!state.reads.answered(context)) return
+  if (!state.reads.removeForwarded(context)) return
   if (message.reject) state.outbox.refusedReads.push(context)
   else state.outbox.readStates.push({ context, index })
 }
@@ -63,7 +63,7 @@ export function handleRoundAck(state: RaftState, from: RaftState['id'], context:
 export function confirmRounds(state: RaftState): void {
   if (state.reads.unconfirmed === undefined) return
   for (const { requests, index } of state.reads.confirm(state.tracker.quorumRound())) {
-    for (const request of requests) answer(state, request, index)
+    for (const request of requests) respond(state, request, index)
   }
 }
 
@@ -87,7 +87,7 @@ function roundNumber(state: RaftState, context: string): number {
   return Number.isSafeInteger(number) && number <= state.reads.newest ? number : 0
 }
 
-function answer(state: RaftState, { from, context }: ReadRequest, index: Index): void {
+function respond(state: RaftState, { from, context }: ReadRequest, index: Index): void {
   if (from === state.id) {
     state.outbox.readStates.push({ context, index })
     return

@@ -24,7 +24,7 @@ export class ReadRounds {
   #count = 0
   #newest = 0
   /** Maps the context of each forwarded read to the tick when it was sent, oldest first. */
-  readonly #asked = new Map<string, number>()
+  readonly #forwarded = new Map<string, number>()
 
   constructor(limit: number) {
     this.#limit = limit
@@ -46,7 +46,7 @@ export class ReadRounds {
   }
 
   get count(): number {
-    return this.#count + this.#asked.size
+    return this.#count + this.#forwarded.size
   }
 
   /** Queues a read for the next round; returns false when too many wait. */
@@ -84,24 +84,24 @@ export class ReadRounds {
   }
 
   /** Records a read that is forwarded to the leader. Returns false if too many are pending. */
-  maybeAsk(context: string, now: number): boolean {
-    if (this.#asked.size >= this.#limit) return false
-    this.#asked.set(context, now)
+  maybeForward(context: string, now: number): boolean {
+    if (this.#forwarded.size >= this.#limit) return false
+    this.#forwarded.set(context, now)
     return true
   }
 
   /** Removes a forwarded read, and returns whether it was still pending. */
-  answered(context: string): boolean {
-    return this.#asked.delete(context)
+  removeForwarded(context: string): boolean {
+    return this.#forwarded.delete(context)
   }
 
   /** Removes and returns the reads that were forwarded at or before `tick`. */
   expire(tick: number): readonly string[] {
     const expired: string[] = []
-    for (const [context, askedAt] of this.#asked) {
-      if (askedAt > tick) break
+    for (const [context, sentAt] of this.#forwarded) {
+      if (sentAt > tick) break
       expired.push(context)
-      this.#asked.delete(context)
+      this.#forwarded.delete(context)
     }
     return expired
   }

@@ -50,7 +50,7 @@ export function appendBatch(state: RaftState, data: readonly Uint8Array[]): bool
 }
 
 /** Updates the leader's own `match` from its disk, and commits what a quorum now has. */
-export function countOwnFlush(state: RaftState): void {
+export function countOwnFsync(state: RaftState): void {
   const self = state.tracker.get(state.id)
   // A leader that is no longer in the configuration counts only the other members.
   if (self?.maybeUpdate(state.log.persisted) === true) maybeCommit(state)
@@ -102,9 +102,9 @@ function maybeSendAppend(state: RaftState, progress: Progress): boolean {
   const high = isFull ? progress.next : log.lastIndex + 1
   const entries = log.slice(progress.next, high, config.maxBytesPerMessage)
   const last = prevIndex + entries.length
-  const isNews = entries.length > 0 || progress.sentCommit < Math.min(log.effective, last)
+  const hasUpdate = entries.length > 0 || progress.sentCommit < Math.min(log.effective, last)
   // A probe is sent even without entries, because its response shows where the logs match.
-  if (!isNews && !progress.mustSend && progress.state !== 'probe') return false
+  if (!hasUpdate && !progress.mustSend && progress.state !== 'probe') return false
   progress.mustSend = false
   progress.sentCommit = Math.min(log.effective, last)
   if (progress.state === 'probe') progress.probeSent = true

@@ -2,7 +2,7 @@
 // when a transition happens.
 
 import { invariant } from '../../../lib/assert.ts'
-import { appendNoOp, countOwnFlush } from './replication.ts'
+import { appendNoOp, countOwnFsync } from './replication.ts'
 import { refuseReads } from './read-index.ts'
 import type { RaftState } from './state.ts'
 import type { MemberId, Role, Term } from './types.ts'
@@ -51,7 +51,7 @@ export function becomeLeader(state: RaftState): void {
   })
   state.tracker.reset(state.confState, { now: state.now, lastIndex: state.log.lastIndex })
   appendNoOp(state)
-  countOwnFlush(state)
+  countOwnFsync(state)
 }
 
 /**
@@ -91,18 +91,18 @@ function changeRole(state: RaftState, { role, term, leader, reason }: RoleChange
   state.electionElapsed = 0
   state.heartbeatElapsed = 0
   state.leaderLost = false
-  state.earlyTicks = undefined
+  state.earlyCampaignTicks = undefined
   state.votes.clear()
   if (from !== role) state.trace({ type: 'roleChanged', from, to: role, term, reason })
   const leaderChanged = state.leader !== leader || (isNewTerm && leader !== undefined)
   state.leader = leader
   if (leaderChanged) state.trace({ type: 'leaderChanged', leader, term })
-  if (steppedDown) layDown(state, reason)
+  if (steppedDown) clearLeaderState(state, reason)
   if (leaderChanged || steppedDown) refuseReads(state)
 }
 
 /** Records the peers' watermarks and clears the state of a leader that has stepped down. */
-function layDown(state: RaftState, reason: string): void {
+function clearLeaderState(state: RaftState, reason: string): void {
   state.watermarks.take(state.tracker, state.log.committed)
   if (state.transfer !== undefined) {
     const { target } = state.transfer

@@ -87,7 +87,7 @@ export class RaftState {
    * Ticks until an early campaign. The countdown starts when the leader is lost, when a lost leader
    * is heard just once, or when a vote is refused to a candidate with an outdated log.
    */
-  earlyTicks: number | undefined
+  earlyCampaignTicks: number | undefined
   /** The leader of this term, if it was lost and has not been heard twice since. */
   suspect: MemberId | undefined
   /** The tick of the suspect's first message since it was lost. */
@@ -177,7 +177,7 @@ export class RaftState {
 
   send(message: PeerMessage): void {
     const { messages, messagesAfterPersist } = this.outbox
-    if (!this.#isPromise(message)) {
+    if (!this.#mustWaitForFsync(message)) {
       messages.push(message)
       return
     }
@@ -187,7 +187,7 @@ export class RaftState {
   }
 
   /** True if `message` depends on state that is not yet on this member's disk. */
-  #isPromise(message: PeerMessage): boolean {
+  #mustWaitForFsync(message: PeerMessage): boolean {
     switch (message.type) {
       case 'MsgPreVote':
       case 'MsgPreVoteResp':

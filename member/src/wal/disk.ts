@@ -76,15 +76,15 @@ export class DiskFileSystem implements FileSystem {
     if (created === undefined && (await this.readDirectory(path)).length > 0) return
     // Every directory made is an entry of its parent. One that is there, and empty, may have been made by a process that was
     // killed before it could flush that, and so may its parents: whoever put something into it was behind that.
-    const mustFlush = created?.length ?? Infinity
+    const mustFsync = created?.length ?? Infinity
     // A directory is made before it is locked.
     const durable = new Set(this.#locks.values())
     for (let child = path; child !== dirname(child); child = dirname(child)) {
-      if (durable.has(child) && child.length < mustFlush) return
+      if (durable.has(child) && child.length < mustFsync) return
       try {
-        await this.flushDirectory(dirname(child))
+        await this.fsyncDirectory(dirname(child))
       } catch (error) {
-        if (child.length >= mustFlush || !isBeyondUs(error)) throw error
+        if (child.length >= mustFsync || !isInaccessible(error)) throw error
         return
       }
     }
@@ -102,7 +102,7 @@ export class DiskFileSystem implements FileSystem {
     )
   }
 
-  async flushDirectory(path: string): Promise<void> {
+  async fsyncDirectory(path: string): Promise<void> {
     if (!this.#isWindows) return fsyncPath(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY)
     try {
       // Windows flushes only through a handle with write access.
@@ -132,8 +132,8 @@ export class DiskFileSystem implements FileSystem {
     try {
       held = lockFile(DatabaseSync, path)
     } catch (cause) {
-      if (!isBusy(cause)) throw notLocked(directory, path, cause)
-      if (givesLocks(DatabaseSync, directory)) {
+      if (!isBusy(cause)) throw lockError(directory, path, cause)
+      if (supportsLocks(DatabaseSync, directory)) {
         const message =
           'another process uses the data directory: stop it, or give this member a -data-dir of its own'
         throw new RaftbaseError('DATA_DIR_LOCKED', message, { details, cause })
@@ -224,7 +224,7 @@ function isBusy(error: unknown): boolean {
  * Whether a file that nobody else knows can be locked there. SQLite calls a file busy also where the file system has no locks to
  * give (ENOLCK of NFS without its lock service).
  */
-function givesLocks(Database: typeof DatabaseSync, directory: string): boolean {
+function supportsLocks(Database: typeof DatabaseSync, directory: string): boolean {
   let own: string | undefined
   try {
     own = fs.mkdtempSync(join(directory, `${LOCK_FILE}-`))
@@ -239,7 +239,7 @@ function givesLocks(Database: typeof DatabaseSync, directory: string): boolean {
 }
 
 /** SQLite says only that it cannot open the file; the system says why. */
-function notLocked(directory: string, path: string, cause: unknown): RaftbaseError {
+function lockError(directory: string, path: string, cause: unknown): RaftbaseError {
   const details = { directory, file: path }
   const { R_OK, W_OK, X_OK } = fs.constants
   const refusal =
@@ -299,10 +299,10 @@ class DiskFile implements FileHandle {
       return
     }
     await this.write(buffers, position)
-    await this.flush()
+    await this.fsync()
   }
 
-  flush(): Promise<void> {
+  fsync(): Promise<void> {
     return call('fdatasync', this.path, (done) =>
       fs.fdatasync(this.#fd, (error) => done(error, undefined)),
     )
@@ -395,7 +395,7 @@ function call<T>(operation: string, path: string, start: (done: Done<T>) => void
 }
 
 /** A directory that this process may not open, or whose file system has nothing to flush: it has made nothing there. */
-function isBeyondUs(error: unknown): boolean {
+function isInaccessible(error: unknown): boolean {
   return hasSystemCode(error, ['EACCES', 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP'])
 }
 
@@ -414,16 +414,16 @@ function systemError(operation: string, path: string, cause: NodeJS.ErrnoExcepti
     case 'ENOENT':
       return new RaftbaseError('NOT_FOUND', 'file or directory does not exist', options)
     default:
-      return new RaftbaseError('DISK_FAILED', refusalOf(path, cause.code), options)
+      return new RaftbaseError('DISK_FAILED', explainSystemError(path, cause.code), options)
   }
 }
 
 /** Why the system refused something, and what helps. */
-function refusalOf(path: string, code: string | undefined): string {
+function explainSystemError(path: string, code: string | undefined): string {
   switch (code) {
     case 'EACCES':
     case 'EPERM':
-      return `permission denied: ${ownerOf(path)}`
+      return `permission denied: ${ownershipAdvice(path)}`
     case 'EROFS':
       return 'the file system is read-only'
     case 'EMFILE':
@@ -442,7 +442,7 @@ function refusalOf(path: string, code: string | undefined): string {
 }
 
 /** Of the file, or of the nearest directory above it that can be looked at. */
-function ownerOf(path: string): string {
+function ownershipAdvice(path: string): string {
   const own = process.getuid?.()
   // Windows has no user IDs.
   if (own === undefined)

@@ -16,7 +16,7 @@ export interface FileHandle {
   /** `write`, durable when it resolves: one trip to the disk where the system can do that. */
   writeAndFlush(buffers: readonly Uint8Array[], position: number): Promise<void>
   /** Makes the bytes written so far, and the size, durable (fdatasync). A failed flush is never retried. */
-  flush(): Promise<void>
+  fsync(): Promise<void>
   truncate(size: number): Promise<void>
   size(): Promise<number>
   close(): Promise<void>
@@ -37,7 +37,7 @@ export interface FileSystem {
   rename(from: string, to: string): Promise<void>
   unlink(path: string): Promise<void>
   /** Makes the directory's entries durable: creations, renames, removals. */
-  flushDirectory(path: string): Promise<void>
+  fsyncDirectory(path: string): Promise<void>
   /** Takes the directory for this process, or throws DATA_DIR_LOCKED at once. */
   lock(directory: string): Promise<DirectoryLock>
 }

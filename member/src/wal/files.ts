@@ -40,9 +40,9 @@ export async function withFile<T>(
 }
 
 /** A flush that fails is never harmless, for whatever reason it failed: NO_SPACE becomes DISK_FAILED. */
-export async function flushed(flush: () => Promise<void>): Promise<void> {
+export async function flushed(fsync: () => Promise<void>): Promise<void> {
   try {
-    await flush()
+    await fsync()
   } catch (cause) {
     if (!hasCode(cause, 'NO_SPACE')) throw cause
     throw new RaftbaseError('DISK_FAILED', 'no space left for an fsync', { cause })

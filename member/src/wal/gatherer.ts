@@ -9,13 +9,13 @@ const WRITE_BYTES = 1024 * 1024
 /** The write size doubles when the file has reached this multiple of it, up to FLUSH_BYTES. */
 const GROWTH_RATIO = 32
 /** Flushed so often: one flush of everything at the end would keep the log's flushes waiting behind it. */
-const FLUSH_BYTES = 8 * 1024 * 1024
+const FSYNC_BYTES = 8 * 1024 * 1024
 
 /** Turns many small pieces into few large writes. */
-export class Gatherer {
+export class BufferedWriter {
   readonly #file: FileHandle
   #position = 0
-  #unflushedBytes = 0
+  #unsyncedBytes = 0
   #pending = Buffer.allocUnsafeSlow(WRITE_BYTES)
   #pendingBytes = 0
 
@@ -42,7 +42,7 @@ export class Gatherer {
   /** Everything added is durable when this resolves. */
   async finish(): Promise<void> {
     await this.#drain()
-    await this.#flush()
+    await this.#fsync()
   }
 
   async #drain(): Promise<void> {
@@ -50,18 +50,18 @@ export class Gatherer {
     const buffers = [this.#pending.subarray(0, this.#pendingBytes)]
     const position = this.#position
     this.#position += this.#pendingBytes
-    this.#unflushedBytes += this.#pendingBytes
+    this.#unsyncedBytes += this.#pendingBytes
     this.#pendingBytes = 0
     await this.#file.write(buffers, position)
-    if (this.#unflushedBytes >= FLUSH_BYTES) await this.#flush()
+    if (this.#unsyncedBytes >= FSYNC_BYTES) await this.#fsync()
     const size = this.#pending.length
-    if (size < FLUSH_BYTES && this.#position >= size * GROWTH_RATIO) {
+    if (size < FSYNC_BYTES && this.#position >= size * GROWTH_RATIO) {
       this.#pending = Buffer.allocUnsafeSlow(2 * size)
     }
   }
 
-  async #flush(): Promise<void> {
-    this.#unflushedBytes = 0
-    await flushed(() => this.#file.flush())
+  async #fsync(): Promise<void> {
+    this.#unsyncedBytes = 0
+    await flushed(() => this.#file.fsync())
   }
 }

@@ -56,7 +56,7 @@ export class LogReader {
 
   /** Rejects as `read` does. */
   has(index: Index): Promise<boolean> {
-    return this.#inTurn(async () => (await this.#find(index, 0)) !== undefined)
+    return this.#enqueue(async () => (await this.#find(index, 0)) !== undefined)
   }
 
   /**
@@ -64,7 +64,7 @@ export class LogReader {
    * first entry. Rejects with WAL_CORRUPT or an error of the file system.
    */
   read(range: EntryRange): Promise<EncodedEntries | undefined> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const { first, last, bytesMax } = range
       const loaded = this.#loaded
       if (loaded !== undefined && loaded.first <= first && first <= loaded.last) {
@@ -93,7 +93,7 @@ export class LogReader {
     await this.#queue
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work)
     // The caller gets the failure, and the next read starts afresh.
     this.#queue = result.then(

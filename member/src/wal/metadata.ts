@@ -22,7 +22,7 @@ export const RESTORING_FILE = 'restoring.json'
 /** Who the member will be that was restored here and may not have started yet; without meaning beside METADATA_FILE. */
 export const RESTORED_FILE = 'restored.json'
 /** Which life this directory is, and which ones of others its member has met. Passed over by members of 0.1.0. */
-export const LIVES_FILE = 'lives.json'
+export const DIRECTORY_IDS_FILE = 'lives.json'
 /** The identity that the member has once a recovery is finished. */
 export const RECOVERING_FILE = 'recovering.json'
 /** Holds the snapshot of the new cluster until then. */
@@ -64,7 +64,7 @@ export async function readMetadata(
   if (text === undefined) return undefined
   const metadata = parseMetadata(text, path)
   // A killed process may have named the file without making the name durable.
-  await fs.flushDirectory(directory)
+  await fs.fsyncDirectory(directory)
   return metadata
 }
 
@@ -78,7 +78,7 @@ export async function writeMetadata(
   await replaceFile(fs, { directory, name, text: formatMetadata(metadata) })
 }
 
-export interface StoredLives {
+export interface StoredDirectoryIds {
   /** Undefined: this directory cannot be told from another one. */
   readonly life: string | undefined
   readonly met: Readonly<Record<MemberId, string>>
@@ -86,47 +86,47 @@ export interface StoredLives {
   readonly seen: Readonly<Record<MemberId, { readonly term: number; readonly index: number }>>
 }
 
-const NOBODY_MET: StoredLives = { life: undefined, met: {}, seen: {} }
+const NO_DIRECTORY_IDS: StoredDirectoryIds = { life: undefined, met: {}, seen: {} }
 
 /** Undefined where there is no such file; empty where it is damaged. Rejects with DISK_FAILED. */
-export async function readLives(
+export async function readDirectoryIds(
   fs: FileSystem,
   directory: string,
-): Promise<StoredLives | undefined> {
-  const path = join(directory, LIVES_FILE)
+): Promise<StoredDirectoryIds | undefined> {
+  const path = join(directory, DIRECTORY_IDS_FILE)
   const text = await readText(fs, path)
   if (text === undefined) return undefined
-  await fs.flushDirectory(directory)
+  await fs.fsyncDirectory(directory)
   try {
     const { checksum, ...body } = parseObject(text, path)
-    if (checksum === checksumOf(body)) return { ...NOBODY_MET, ...body }
+    if (checksum === checksumOf(body)) return { ...NO_DIRECTORY_IDS, ...body }
   } catch (error) {
     if (!hasCode(error, 'METADATA_CORRUPT')) throw error
   }
-  return NOBODY_MET
+  return NO_DIRECTORY_IDS
 }
 
 /** Durable when it resolves. Rejects with NO_SPACE or DISK_FAILED. */
-export async function writeLives(
+export async function writeDirectoryIds(
   fs: FileSystem,
   directory: string,
-  { life, ...others }: StoredLives,
+  { life, ...others }: StoredDirectoryIds,
 ): Promise<void> {
   const body = life === undefined ? others : { life, ...others }
   const text = `${JSON.stringify({ ...body, checksum: checksumOf(body) }, undefined, 2)}\n`
-  await replaceFile(fs, { directory, name: LIVES_FILE, text })
+  await replaceFile(fs, { directory, name: DIRECTORY_IDS_FILE, text })
 }
 
 /** The snapshot of the member that RESTORING_FILE names is there whole; durable when it resolves. */
 export async function completeRestore(fs: FileSystem, directory: string): Promise<void> {
   await fs.rename(join(directory, RESTORING_FILE), join(directory, RESTORED_FILE))
-  await flushed(() => fs.flushDirectory(directory))
+  await flushed(() => fs.fsyncDirectory(directory))
 }
 
 /** Nothing is restored here after all. */
 export async function abandonRestore(fs: FileSystem, directory: string): Promise<void> {
   await removeIfPresent(fs, join(directory, RESTORING_FILE))
-  await flushed(() => fs.flushDirectory(directory))
+  await flushed(() => fs.fsyncDirectory(directory))
 }
 
 /** Whether the directory says that its member was removed from the cluster. */
@@ -151,9 +151,9 @@ export async function markDiverged(
   evidence: object,
 ): Promise<void> {
   await withFile(await fs.open(join(directory, DIVERGED_FILE), 'create'), async (file) => {
-    await flushed(() => fs.flushDirectory(directory))
+    await flushed(() => fs.fsyncDirectory(directory))
     await file.write([Buffer.from(`${JSON.stringify(evidence)}\n`)], 0)
-    await flushed(() => file.flush())
+    await flushed(() => file.fsync())
   })
 }
 
@@ -168,7 +168,7 @@ export async function readMarks(fs: FileSystem, directory: string): Promise<{ is
 export async function markCopy(fs: FileSystem, directory: string): Promise<void> {
   const path = join(directory, COPY_FILE)
   if ((await readText(fs, path)) === undefined) await (await fs.open(path, 'create')).close()
-  await flushed(() => fs.flushDirectory(directory))
+  await flushed(() => fs.fsyncDirectory(directory))
 }
 
 /** This needs no fsync: a mark that comes back after a power loss costs one more comparison. */
@@ -194,12 +194,12 @@ async function replaceFile(
   await removeIfPresent(fs, temporary)
   await withFile(await fs.open(temporary, 'create'), async (file) => {
     await file.write([Buffer.from(text)], 0)
-    await flushed(() => file.flush())
+    await flushed(() => file.fsync())
   })
   // failpoint: await identityWritten
   await fs.rename(temporary, path)
   // failpoint: await identityRenamed
-  await flushed(() => fs.flushDirectory(directory))
+  await flushed(() => fs.fsyncDirectory(directory))
   // failpoint: await identityStored
 }
 

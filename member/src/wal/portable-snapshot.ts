@@ -8,7 +8,7 @@ import { dirname } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
-import { Gatherer } from './gatherer.ts'
+import { BufferedWriter } from './gatherer.ts'
 import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,
@@ -136,13 +136,13 @@ export async function savePortableSnapshot(options: SaveOptions): Promise<Portab
   let saved: PortableSnapshot
   try {
     saved = await withFile(await fs.open(temporary, 'create'), async (file) => {
-      const gatherer = new Gatherer(file)
+      const writer = new BufferedWriter(file)
       for await (const chunk of chunks) {
         for (const data of decoder.push(chunk)) await onData?.(data)
-        await gatherer.add(chunk)
+        await writer.add(chunk)
       }
       const whole = decoder.finish()
-      await gatherer.finish()
+      await writer.finish()
       return whole
     })
     // Another one may have been saved meanwhile.
@@ -159,7 +159,7 @@ export async function savePortableSnapshot(options: SaveOptions): Promise<Portab
 /** What it replaced is gone already: taking the new file away again would leave nothing of either. */
 async function makeNameDurable(fs: FileSystem, path: string): Promise<void> {
   try {
-    await fs.flushDirectory(dirname(path))
+    await fs.fsyncDirectory(dirname(path))
   } catch (cause) {
     const message = 'the file is complete, but its directory entry may not survive a power failure'
     throw new RaftbaseError('DISK_FAILED', message, { details: { file: path }, cause })

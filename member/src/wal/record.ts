@@ -56,14 +56,14 @@ interface RecordHeader {
   readonly payloadChecksum: number
   readonly flags: number
   /** The writer knew everything before this offset to be flushed when it wrote the record. */
-  readonly flushedThrough: number
+  readonly fsyncedThrough: number
 }
 
 /** Memory for records that is kept; a larger record has memory of its own. */
 const KEPT_BYTES_MIN = 16 * 1024
 const KEPT_BYTES_MAX = 16 * 1024 * 1024
 
-const HEADER_ROOM = new Uint8Array(RECORD_HEADER_BYTES)
+const EMPTY_HEADER = new Uint8Array(RECORD_HEADER_BYTES)
 const PADDING = new Uint8Array(RECORD_ALIGNMENT)
 
 /**
@@ -78,7 +78,7 @@ export class RecordEncoder {
     const hardState = record.hardState && encodeHardState(record.hardState)
     const snapshot = record.snapshot && encodeSnapshotMeta(record.snapshot)
     const writer = this.#writer(recordBytesBound(record, hardState, snapshot))
-    writer.raw(HEADER_ROOM)
+    writer.raw(EMPTY_HEADER)
     if (hardState !== undefined) writer.bytes(hardState)
     if (snapshot !== undefined) writer.bytes(snapshot)
     writer.safeUint(record.entries.length)
@@ -128,9 +128,9 @@ function recordBytesBound(
 }
 
 /** Fills in everything that depends on where the record goes. */
-export function sealRecord(record: Buffer, place: RecordPlace, flushedThrough: number): void {
+export function sealRecord(record: Buffer, place: RecordPlace, fsyncedThrough: number): void {
   const seed = seedOf(place)
-  record.writeUInt32LE(flushedThrough, 16)
+  record.writeUInt32LE(fsyncedThrough, 16)
   record.writeUInt32LE(place.sequence >>> 0, 20)
   record.writeUInt32LE(crc32(record.subarray(RECORD_HEADER_BYTES), seed), 4)
   record.writeUInt32LE(crc32(record.subarray(4, RECORD_HEADER_BYTES), seed), 0)
@@ -147,15 +147,15 @@ export function readRecordHeader(
   const payloadBytes = bytes.readUInt32LE(at + 8)
   if (payloadBytes === 0 || payloadBytes % RECORD_ALIGNMENT !== 0) return undefined
   if (payloadBytes > RECORD_BYTES_MAX) return undefined
-  const flushedThrough = bytes.readUInt32LE(at + 16)
-  if (flushedThrough > place.offset) return undefined
+  const fsyncedThrough = bytes.readUInt32LE(at + 16)
+  if (fsyncedThrough > place.offset) return undefined
   const checksum = crc32(bytes.subarray(at + 4, at + RECORD_HEADER_BYTES), seedOf(place))
   if (checksum !== bytes.readUInt32LE(at)) return undefined
   return {
     payloadBytes,
     payloadChecksum: bytes.readUInt32LE(at + 4),
     flags: bytes.readUInt16LE(at + 14),
-    flushedThrough,
+    fsyncedThrough,
   }
 }
 

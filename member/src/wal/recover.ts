@@ -174,8 +174,8 @@ async function readLog(
     await eraseTail(file, tail, tornBytes)
     // What an earlier process wrote may be in the system's memory only; from here on it counts as stored.
     if (flushedThrough < tail) await writeAgain(file, flushedThrough, tail)
-    else await file.flush()
-    await fs.flushDirectory(directory)
+    else await file.fsync()
+    await fs.fsyncDirectory(directory)
     return {
       writer: new SegmentWriter(writerOptions, { file, header, tail, room: size, mark }),
       segments: headers,
@@ -219,12 +219,17 @@ interface SegmentToRead {
 /** A segment that others follow was flushed to its end before the next one began: whatever is wrong in it is damage. */
 async function readSealed(
   { fs, directory }: RecoverOptions,
-  { header, end, ...takers }: SegmentToRead & { readonly end: number },
+  { header, end, ...consumers }: SegmentToRead & { readonly end: number },
 ): Promise<void> {
   const path = join(directory, segmentName(header.sequence))
   const file = await fs.open(path, 'read')
   try {
-    const read = await replaySegment({ file, header, end, onRecord: recordTaker(takers, file) })
+    const read = await replaySegment({
+      file,
+      header,
+      end,
+      onRecord: recordHandler(consumers, file),
+    })
     if (read.end === end) return
     const details = { file: path, offset: read.end, flushedThrough: end }
     throw walCorrupt('record is invalid although it was fsynced', details)
@@ -235,14 +240,14 @@ async function readSealed(
 
 async function readLast(
   { directory }: RecoverOptions,
-  { header, file, ...takers }: SegmentToRead & { readonly file: FileHandle },
+  { header, file, ...consumers }: SegmentToRead & { readonly file: FileHandle },
 ) {
   const size = await file.size()
   const mark = await readMark(file, header)
-  const onRecord = recordTaker(takers, file)
+  const onRecord = recordHandler(consumers, file)
   const read = await replaySegment({ file, header, end: size, onRecord })
   const tail = read.end
-  const flushedThrough = Math.max(read.flushedThrough, mark.flushed)
+  const flushedThrough = Math.max(read.fsyncedThrough, mark.flushed)
   const tornBytes = await inspectTail({ file, header, mark, offset: tail, size })
   if (mark.sealed) {
     const missing = join(directory, segmentName(header.sequence + 1))
@@ -251,7 +256,7 @@ async function readLast(
   return { tail, flushedThrough, size, mark, tornBytes }
 }
 
-function recordTaker({ view, index }: Omit<SegmentToRead, 'header'>, file: FileHandle) {
+function recordHandler({ view, index }: Omit<SegmentToRead, 'header'>, file: FileHandle) {
   return (record: LogRecord, extent: Extent) => {
     index.add(record, extent)
     return view.take(record, { file: file.path, offset: extent.offset })

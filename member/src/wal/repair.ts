@@ -79,7 +79,7 @@ async function rejectLaterRecord(
       continue
     const place = { salt: header.salt, sequence: header.sequence, offset: start + at }
     const found = readRecordHeader(chunk, at, place)
-    if (found === undefined || found.flushedThrough <= offset) continue
+    if (found === undefined || found.fsyncedThrough <= offset) continue
     const payloadAt = place.offset + RECORD_HEADER_BYTES
     if (payloadAt + found.payloadBytes > size) continue
     const payload = await readUpTo(file, payloadAt, found.payloadBytes)
@@ -88,7 +88,7 @@ async function rejectLaterRecord(
       file: file.path,
       offset,
       laterOffset: place.offset,
-      flushedThrough: found.flushedThrough,
+      flushedThrough: found.fsyncedThrough,
     })
   }
 }

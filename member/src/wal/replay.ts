@@ -30,7 +30,7 @@ interface Replayed {
   /** The offset behind the last record that validates. */
   readonly end: number
   /** What that record knew to be flushed when it was written; nothing says so of the record itself. */
-  readonly flushedThrough: number
+  readonly fsyncedThrough: number
 }
 
 export async function replaySegment(options: ReplayOptions): Promise<Replayed> {
@@ -40,8 +40,8 @@ export async function replaySegment(options: ReplayOptions): Promise<Replayed> {
   let window = reader.bytes
   let at = 0
   let offset = RECORDS_AT
-  let flushedThrough = RECORDS_AT
-  const reached = (): Replayed => ({ end: offset, flushedThrough })
+  let fsyncedThrough = RECORDS_AT
+  const reached = (): Replayed => ({ end: offset, fsyncedThrough })
   for (;;) {
     if (window.length - at < RECORD_HEADER_BYTES) {
       window = await reader.refill(at, RECORD_HEADER_BYTES)
@@ -65,7 +65,7 @@ export async function replaySegment(options: ReplayOptions): Promise<Replayed> {
     if (pending !== undefined) await pending
     at += size
     offset += size
-    flushedThrough = recordHeader.flushedThrough
+    fsyncedThrough = recordHeader.fsyncedThrough
   }
 }
 

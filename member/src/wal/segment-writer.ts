@@ -23,7 +23,7 @@ import {
 } from './segment.ts'
 
 /** Room of a new segment before the first step: small, so that a fresh member starts at once. */
-const FIRST_ROOM_BYTES = 64 * 1024
+const FIRST_ALLOCATION_BYTES = 64 * 1024
 const STEP_BYTES = ZEROS.length
 /** How far ahead of the tail there is room under a steady load. */
 const AHEAD_BYTES = 4 * STEP_BYTES
@@ -57,7 +57,7 @@ export class SegmentWriter {
   readonly #file: FileHandle
   /** Invariant: RECORDS_AT <= tail, everything before it flushed. */
   #tail: number
-  #room: number
+  #allocated: number
   #meanRecordBytes = 0
   #mark: Mark
   /** Never rejects. */
@@ -77,13 +77,13 @@ export class SegmentWriter {
     const { fs, directory, segmentBytes } = options
     const path = join(directory, segmentName(header.sequence))
     const temporary = spare === undefined ? `${path}.tmp` : join(directory, spare)
-    const firstRoom = Math.min(FIRST_ROOM_BYTES, segmentBytes)
+    const firstRoom = Math.min(FIRST_ALLOCATION_BYTES, segmentBytes)
     const room = await writeUnnamed(fs, { path: temporary, header, firstRoom })
     // failpoint: await segmentCreated
     await flushed(async () => {
       await fs.rename(temporary, path)
       // failpoint: await segmentRenamed
-      await fs.flushDirectory(directory)
+      await fs.fsyncDirectory(directory)
     })
     // failpoint: await segmentNamed
     const file = await fs.open(path, 'readWrite')
@@ -96,7 +96,7 @@ export class SegmentWriter {
     this.header = state.header
     this.#file = state.file
     this.#tail = state.tail
-    this.#room = state.room
+    this.#allocated = state.room
     this.#mark = state.mark
     this.#growAhead()
   }
@@ -119,24 +119,24 @@ export class SegmentWriter {
   async reserve(bytes: number): Promise<void> {
     this.#meanRecordBytes += (bytes - this.#meanRecordBytes) / MEAN_RECORDS
     const end = this.#tail + bytes
-    while (end > this.#room && this.#growing !== undefined) await this.#growing
-    if (end <= this.#room) return
+    while (end > this.#allocated && this.#growing !== undefined) await this.#growing
+    if (end <= this.#allocated) return
     if (this.#failure !== undefined) throw this.#failure.cause
     // These zeros claim the space, so that a full disk shows before the record is begun. They are
     // not fsynced: the record replaces them in the page cache, and its fsync covers the file's size.
     const wanted = Math.max(end, Math.min(end + SPARE_BYTES, this.#options.segmentBytes))
     const room = Math.ceil(wanted / PAGE_BYTES) * PAGE_BYTES
-    await this.#file.write(zeros(room - this.#room), this.#room)
-    this.#room = room
+    await this.#file.write(zeros(room - this.#allocated), this.#allocated)
+    this.#allocated = room
   }
 
   /** Writes and flushes a record for which there is room. After a failure the segment takes no further ones. */
   async append(record: Buffer): Promise<void> {
     const { salt, sequence } = this.header
-    invariant(this.#tail + record.length <= this.#room, 'record without room', {
+    invariant(this.#tail + record.length <= this.#allocated, 'record without room', {
       tail: this.#tail,
       bytes: record.length,
-      room: this.#room,
+      room: this.#allocated,
     })
     sealRecord(record, { salt, sequence, offset: this.#tail }, this.#tail)
     await this.#file.writeAndFlush([record], this.#tail)
@@ -163,11 +163,11 @@ export class SegmentWriter {
   #growAhead(): void {
     if (this.#closed || this.#growing !== undefined) return
     const goal = Math.min(this.#options.segmentBytes, this.#tail + AHEAD_BYTES)
-    if (this.#room >= goal || this.#meanRecordBytes >= LARGE_RECORD_BYTES) return
-    this.#growing = this.#growBeside()
+    if (this.#allocated >= goal || this.#meanRecordBytes >= LARGE_RECORD_BYTES) return
+    this.#growing = this.#growInBackground()
   }
 
-  async #growBeside(): Promise<void> {
+  async #growInBackground(): Promise<void> {
     try {
       await this.#grow()
     } catch (error) {
@@ -183,11 +183,11 @@ export class SegmentWriter {
   }
 
   async #grow(): Promise<void> {
-    const from = this.#room
+    const from = this.#allocated
     const bytes = Math.min(STEP_BYTES, this.#options.segmentBytes - from)
     await this.#file.write(zeros(bytes), from)
-    await flushed(() => this.#file.flush())
-    this.#room = from + bytes
+    await flushed(() => this.#file.fsync())
+    this.#allocated = from + bytes
   }
 }
 

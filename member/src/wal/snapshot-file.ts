@@ -9,7 +9,7 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Index, SnapshotMeta } from '../raft/types.ts'
 import { flushed, namesIn, removeIfPresent, withFile } from './files.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
-import { Gatherer } from './gatherer.ts'
+import { BufferedWriter } from './gatherer.ts'
 import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,
@@ -69,7 +69,7 @@ export class SnapshotStore {
       if (name.endsWith('.tmp')) await removeIfPresent(fs, join(directory, name))
     }
     // A killed process may have named a snapshot without making the name durable; from here on it counts.
-    await fs.flushDirectory(directory)
+    await fs.fsyncDirectory(directory)
     return new SnapshotStore(options)
   }
 
@@ -176,7 +176,7 @@ export class SnapshotStore {
     const names = await this.#names()
     const superfluous = names.slice(0, -1).filter((name) => indexOf(name) < keepIndex)
     for (const name of superfluous) await removeIfPresent(this.#fs, join(this.#directory, name))
-    if (superfluous.length > 0) await this.#fs.flushDirectory(this.#directory)
+    if (superfluous.length > 0) await this.#fs.fsyncDirectory(this.#directory)
   }
 
   /** Oldest first: names sort as their index and term do. */
@@ -198,14 +198,14 @@ export class SnapshotStore {
   ): Promise<number> {
     try {
       return await withFile(await this.#fs.open(path, 'create'), async (file) => {
-        const gatherer = new Gatherer(file)
+        const writer = new BufferedWriter(file)
         for await (const chunk of chunks) {
           inspect(chunk)
-          await gatherer.add(chunk)
+          await writer.add(chunk)
         }
         inspect(undefined)
-        await gatherer.finish()
-        return gatherer.bytes
+        await writer.finish()
+        return writer.bytes
       })
     } catch (error) {
       await removeIfPresent(this.#fs, path)
@@ -218,7 +218,7 @@ export class SnapshotStore {
     // failpoint: await snapshotWritten
     await this.#fs.rename(temporary, path)
     // failpoint: await snapshotRenamed
-    await flushed(() => this.#fs.flushDirectory(this.#directory))
+    await flushed(() => this.#fs.fsyncDirectory(this.#directory))
     // failpoint: await snapshotNamed
     this.#newestBytes = bytes
     return path

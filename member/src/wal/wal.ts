@@ -14,7 +14,7 @@ import { namesIn, removeIfPresent } from './files.ts'
 import { coveredBytes, type Hold, recordHold } from './hold.ts'
 import type { LogIndex } from './log-index.ts'
 import { LogReader } from './log-reader.ts'
-import { makingRoom } from './making-room.ts'
+import { reclaimingSpace } from './making-room.ts'
 import { type LogTail, recoverLog, type Repair } from './recover.ts'
 import { type LogRecord, RecordEncoder } from './record.ts'
 import { type LogIdentity, type SegmentHeader, segmentName } from './segment.ts'
@@ -53,7 +53,7 @@ export interface WalOptions {
    */
   readonly onBatch: (batch: LogRecord) => void | Promise<void>
   /** After each synced save: how long the write with its flush took, and its size. */
-  readonly onFlush?: (durationMs: number, bytes: number) => void
+  readonly onFsync?: (durationMs: number, bytes: number) => void
   /** Work beside the saves failed (room ahead, a mark): the log takes nothing more. At most once. */
   readonly onFailure?: (error: unknown) => void
 }
@@ -120,12 +120,12 @@ export class Wal {
     let wal: Wal | undefined
     let early: { readonly cause: unknown } | undefined
     const writerOptions = {
-      fs: makingRoom(options.fs, async () => (await wal?.dropHeld()) === true),
+      fs: reclaimingSpace(options.fs, async () => (await wal?.dropHeld()) === true),
       directory: options.directory,
       segmentBytes,
       onFailure: (error: unknown) => {
         if (wal === undefined) early = { cause: error }
-        else wal.#failBeside(error)
+        else wal.#failInBackground(error)
       },
     }
     const { onBatch, ...kept } = options
@@ -181,7 +181,7 @@ export class Wal {
     this.#isSaving = true
     this.#saveCount++
     try {
-      if (this.#needsFlush(batch)) await this.#store(batch)
+      if (this.#needsFsync(batch)) await this.#store(batch)
       else this.#defer(batch.hardState)
     } finally {
       this.#isSaving = false
@@ -192,7 +192,7 @@ export class Wal {
   /** Removes or recycles the segments that a durable snapshot at `index` covers, unless held. */
   release(index: Index): Promise<void> {
     this.#covered = Math.max(this.#covered, index)
-    return this.#inTurn(() => this.#release())
+    return this.#enqueue(() => this.#release())
   }
 
   /** A log that was held when it was last open holds everything until `hold` is called. */
@@ -208,19 +208,20 @@ export class Wal {
   /** Sets or ends the hold. After a rejection without `isFailed`, it only lasts until a restart. */
   hold(hold: Hold | undefined): Promise<void> {
     this.#hold = hold
-    return this.#inTurn(async () => {
-      await this.#beside(this.#release())
+    return this.#enqueue(async () => {
+      await this.#inBackground(this.#release())
       const { isHeld } = this
       if (isHeld === this.#isHoldRecorded || this.isFailed) return
       await recordHold(this.#options, { isHeld })
-      await this.#beside(this.#options.fs.flushDirectory(this.#options.directory))
+      await this.#inBackground(this.#options.fs.fsyncDirectory(this.#options.directory))
       this.#isHoldRecorded = isHeld
     })
   }
 
   /** Deletes the held segments because the disk is full. Resolves with whether there is a hold. */
   async dropHeld(): Promise<boolean> {
-    if (this.isHeld) await this.#inTurn(() => this.#beside(this.#release({ isDiskFull: true })))
+    if (this.isHeld)
+      await this.#enqueue(() => this.#inBackground(this.#release({ isDiskFull: true })))
     return this.isHeld
   }
 
@@ -242,7 +243,7 @@ export class Wal {
 
   // Saving
 
-  #needsFlush({ entries, hardState, snapshot, sync }: SaveBatch): boolean {
+  #needsFsync({ entries, hardState, snapshot, sync }: SaveBatch): boolean {
     if (sync || entries.length > 0 || snapshot !== undefined) return true
     if (hardState === undefined) return false
     return hardState.term !== this.#hardState?.term || hardState.vote !== this.#hardState.vote
@@ -287,7 +288,7 @@ export class Wal {
   }
 
   async #write(bytes: Buffer): Promise<void> {
-    const { clock, onFlush } = this.#options
+    const { clock, onFsync } = this.#options
     try {
       if (!this.#writer.fits(bytes.length)) await this.#cut()
       // failpoint: await walReserve
@@ -303,7 +304,7 @@ export class Wal {
       // failpoint: await walAfterFlush
       // A failure beside this write may have been about its bytes, where a flush is one of the whole file.
       this.#throwIfFailed()
-      onFlush?.(clock.monotonicMs() - startMs, bytes.length)
+      onFsync?.(clock.monotonicMs() - startMs, bytes.length)
     } catch (error) {
       this.#fail(error)
       throw error
@@ -378,14 +379,14 @@ export class Wal {
     this.#idleTimer = this.#options.timers.after(IDLE_MS, () => {
       this.#idleTimer = undefined
       if (this.#isSaving || this.#saveCount !== saveCount) this.#armIdle()
-      else this.#settleBeside()
+      else this.#settleInBackground()
     })
   }
 
-  #settleBeside(): void {
+  #settleInBackground(): void {
     if (this.#failure !== undefined || this.#isClosed || this.#settling !== undefined) return
     this.#settling = this.#settle()
-      .catch((error: unknown) => this.#failBeside(error))
+      .catch((error: unknown) => this.#failInBackground(error))
       .finally(() => {
         this.#settling = undefined
       })
@@ -418,7 +419,7 @@ export class Wal {
 
   // Release
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #enqueue(work: () => Promise<void>): Promise<void> {
     const done = this.#releasing.then(work)
     // The caller has the failure; waiting for earlier releases must not bring it again.
     this.#releasing = done.catch(() => undefined)
@@ -445,7 +446,7 @@ export class Wal {
         if (spare === undefined) await fs.unlink(join(directory, name))
         else await fs.rename(join(directory, name), join(directory, spare))
         // One flush each: a later segment must not be gone while an earlier one is back.
-        await fs.flushDirectory(directory)
+        await fs.fsyncDirectory(directory)
         // failpoint: await segmentReleased
       } catch (error) {
         this.#fail(error)
@@ -474,14 +475,14 @@ export class Wal {
     this.#failure ??= { cause: error }
   }
 
-  #beside(work: Promise<void>): Promise<void> {
+  #inBackground(work: Promise<void>): Promise<void> {
     return work.catch((error: unknown) => {
-      this.#failBeside(error)
+      this.#failInBackground(error)
       throw error
     })
   }
 
-  #failBeside(error: unknown): void {
+  #failInBackground(error: unknown): void {
     const reported = this.#failure?.cause
     this.#fail(error)
     if (reported === undefined || reported === error) this.#options.onFailure?.(error)

@@ -31,7 +31,7 @@ async function open(directory: string, { nests = true, crashesAt = 0, failsAt = 
   const crashed = Promise.withResolvers<void>()
   let steps = 0
   fs.lock = async () => ({ release: async () => undefined })
-  fs.flushDirectory = async (path) => {
+  fs.fsyncDirectory = async (path) => {
     if (!path.startsWith(directory)) return
     if (++steps === failsAt) throw new Error('injected')
     if (steps === crashesAt) await new Promise(() => crashed.resolve())

@@ -6,12 +6,12 @@ import { receivers, settledLeader } from './leading.ts'
 
 test('a leader sends heartbeats without a tick', () => {
   const leader = settledLeader()
-  leader.node.beatEarly()
+  leader.node.sendHeartbeats()
   expect(receivers(leader.flush(), 'MsgHeartbeat')).toEqual([2, 3])
 })
 
 test('a follower sends nothing', () => {
   const follower = lone({})
-  follower.node.beatEarly()
+  follower.node.sendHeartbeats()
   expect(follower.flush()).toEqual([])
 })

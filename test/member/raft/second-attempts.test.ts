@@ -305,9 +305,9 @@ describe('what is seen of a disk', () => {
   test('outlasts the term of office in which nobody asked for it, and never falls', () => {
     const member = settledLeader()
     depose(member)
-    expect(member.node.seenOf(memberId(2))).toEqual({ term: 1, index: 1 })
+    expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 1, index: 1 })
     answerHeartbeat(elect(member), 2)
-    expect(member.node.seenOf(memberId(2))).toEqual({ term: 3, index: 1 })
+    expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 3, index: 1 })
   })
 
   test('of a leader is the most that it said it holds, in any term', () => {
@@ -320,7 +320,7 @@ describe('what is seen of a disk', () => {
     ].map(([term, held]) => {
       const beat = { ...way(member, 2), term: term!, held: held!, commit: 0, context: '' }
       member.step({ type: 'MsgHeartbeat', ...beat, heldByAll: 0 })
-      return Object.values(member.node.seenOf(memberId(2))).join()
+      return Object.values(member.node.watermarkOf(memberId(2))).join()
     })
     expect(seen).toEqual(['2,5', '2,7', '3,7', '3,8'])
   })

@@ -12,15 +12,15 @@ test('an acknowledged entry counts once it is committed: others may be cut from 
     for (const from of [2, 3]) member.step(voteResp({ from, term: 1, type }))
   }
   member.step(appendResp({ from: 2, term: 1, index: 1 }))
-  expect(member.node.seenOf(memberId(2))).toEqual({ term: 1, index: 0 })
+  expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 1, index: 0 })
   member.step(appendResp({ from: 3, term: 1, index: 1 }))
-  expect(member.node.seenOf(memberId(2))).toEqual({ term: 1, index: 1 })
+  expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 1, index: 1 })
 })
 
 test('a vote is cast in a term that is on the disk, a pre-vote speaks of one that nobody is in (§9.6)', () => {
   const member = lone({ terms: [1] })
   member.step(vote({ from: 3, term: 9, last: [1, 1], type: 'MsgPreVote' }))
-  expect(member.node.seenOf(memberId(3))).toEqual({ term: 0, index: 0 })
+  expect(member.node.watermarkOf(memberId(3))).toEqual({ term: 0, index: 0 })
   member.step(vote({ from: 3, term: 9, last: [1, 1] }))
-  expect(member.node.seenOf(memberId(3))).toEqual({ term: 9, index: 0 })
+  expect(member.node.watermarkOf(memberId(3))).toEqual({ term: 9, index: 0 })
 })

@@ -144,7 +144,7 @@ describe('with the answers of another system injected', () => {
         open: (path, _flags, ...rest) => open(path, constants.O_RDONLY, ...rest),
         fsync: (_fd, done) => done({ code }),
       }))
-      expect(await outcomeOf(new DiskFileSystem({ platform }).flushDirectory(directory))).toBe(
+      expect(await outcomeOf(new DiskFileSystem({ platform }).fsyncDirectory(directory))).toBe(
         outcome,
       )
     },
@@ -190,7 +190,7 @@ describe('files', () => {
     const pieces = Array.from({ length: 1500 }, (_, i) => new Uint8Array(3).fill(i & 0xff))
     await file.write(pieces, 10)
     await file.writeAndFlush([new Uint8Array([1, 2, 3])], 4)
-    await file.flush()
+    await file.fsync()
     expect(await file.size()).toBe(10 + 4500)
     const buffer = new Uint8Array(5000)
     expect(await file.read(buffer, 4)).toBe(4506)
@@ -222,11 +222,11 @@ describe('files', () => {
     expect(flushed.includes(written) || (await writesThrough(written))).toBe(true)
     fdatasync.mockClear()
     await file.write([new Uint8Array(1)], 0)
-    await file.flush()
+    await file.fsync()
     expect(fdatasync.mock.lastCall?.[0]).toBe(write.mock.lastCall![0])
     await file.close()
     fsync.mockClear()
-    await fs.flushDirectory(directory)
+    await fs.fsyncDirectory(directory)
     expect(fsync).toHaveBeenCalledOnce()
   })
 
@@ -278,7 +278,7 @@ describe('files', () => {
     const fs = new DiskFileSystem()
     const path = join(directory, 'a')
     await (await fs.open(path, 'create')).close()
-    await fs.flushDirectory(directory)
+    await fs.fsyncDirectory(directory)
     const lock = await fs.lock(directory)
     await expect(fs.lock(directory)).rejects.toMatchObject({ code: 'DATA_DIR_LOCKED' })
     await lock.release()
@@ -291,7 +291,7 @@ describe('files', () => {
       fsync: (_fd, done) => void setImmediate(() => done({ code: 'EIO' })),
     }))
     await expect(fs.open(path, 'readWrite')).rejects.toThrow('too many files open')
-    await expect(fs.flushDirectory(directory)).rejects.toMatchObject({ code: 'DISK_FAILED' })
+    await expect(fs.fsyncDirectory(directory)).rejects.toMatchObject({ code: 'DISK_FAILED' })
     expect(openFilesIn(directory)).toEqual([])
   })
 
@@ -342,8 +342,8 @@ describe('files', () => {
   test('a directory that a killed process may have made is made durable by the next (F10)', async () => {
     const flushed: string[] = []
     const fs = new (class extends DiskFileSystem {
-      override async flushDirectory(path: string): Promise<void> {
-        await super.flushDirectory(path)
+      override async fsyncDirectory(path: string): Promise<void> {
+        await super.fsyncDirectory(path)
         flushed.push(path)
       }
     })()

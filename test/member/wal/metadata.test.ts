@@ -5,15 +5,15 @@ import { describe, expect, test } from 'vitest'
 import {
   abandonRestore,
   completeRestore,
-  LIVES_FILE,
+  DIRECTORY_IDS_FILE,
   METADATA_FILE,
   type Metadata,
-  readLives,
+  readDirectoryIds,
   readMetadata,
   readTombstone,
   RESTORED_FILE,
   RESTORING_FILE,
-  writeLives,
+  writeDirectoryIds,
   writeMetadata,
   writeTombstone,
 } from '../../../member/src/wal/metadata.ts'
@@ -141,14 +141,14 @@ describe('the other files of a data directory', () => {
       fs.losePower('none')
       const restored = await readMetadata(fs, DIRECTORY, RESTORED_FILE)
       return [
-        (await readLives(fs, DIRECTORY))?.life,
+        (await readDirectoryIds(fs, DIRECTORY))?.life,
         await readTombstone(fs, DIRECTORY),
         (await readMetadata(fs, DIRECTORY, RESTORING_FILE))?.name,
         restored?.name,
       ]
     }
     expect(await held()).toEqual([undefined, false, undefined, undefined])
-    await writeLives(fs, DIRECTORY, LIVES)
+    await writeDirectoryIds(fs, DIRECTORY, LIVES)
     await writeTombstone(fs, DIRECTORY, METADATA.memberId)
     await writeMetadata(fs, DIRECTORY, METADATA, RESTORING_FILE)
     expect(await held()).toEqual([LIVES.life, true, 'n1', undefined])
@@ -163,17 +163,17 @@ describe('the other files of a data directory', () => {
     const fs = await stored()
     fs.losePower('none')
     fs.fault = ({ kind }) => (kind === 'flushDirectory' ? { type: 'crash' } : undefined)
-    await expect(writeLives(fs, DIRECTORY, LIVES)).rejects.toThrow(SimulatedCrash)
+    await expect(writeDirectoryIds(fs, DIRECTORY, LIVES)).rejects.toThrow(SimulatedCrash)
     fs.fault = undefined
     fs.kill()
-    expect(await readLives(fs, DIRECTORY)).toEqual(LIVES)
+    expect(await readDirectoryIds(fs, DIRECTORY)).toEqual(LIVES)
     fs.losePower('none')
-    expect(await readLives(fs, DIRECTORY)).toEqual(LIVES)
-    const path = `${DIRECTORY}/${LIVES_FILE}`
+    expect(await readDirectoryIds(fs, DIRECTORY)).toEqual(LIVES)
+    const path = `${DIRECTORY}/${DIRECTORY_IDS_FILE}`
     for (let at = 0; at < fs.contents(path).length; at++) {
       const copy = fs.clone()
       copy.damage(path, at, 1)
-      expect((await readLives(copy, DIRECTORY))?.life, `byte ${at}`).toBeUndefined()
+      expect((await readDirectoryIds(copy, DIRECTORY))?.life, `byte ${at}`).toBeUndefined()
     }
   })
 })

@@ -1,7 +1,7 @@
 // No file stays open, whatever operation of the disk fails: a member may run in a program that goes on without it.
 
 import { expect, test } from 'vitest'
-import { readLives, readMetadata, writeMetadata } from '../../../member/src/wal/metadata.ts'
+import { readDirectoryIds, readMetadata, writeMetadata } from '../../../member/src/wal/metadata.ts'
 import {
   readPortableSnapshot,
   savePortableSnapshot,
@@ -72,7 +72,7 @@ async function useIdentity(fs: MemoryFileSystem): Promise<void> {
   const metadata = { ...IDENTITY, name: 'n1', incarnation: 1, token: 't', initialCluster: '' }
   await writeMetadata(fs, DIRECTORY, metadata)
   await readMetadata(fs, DIRECTORY)
-  await readLives(fs, DIRECTORY)
+  await readDirectoryIds(fs, DIRECTORY)
 }
 
 test.each([

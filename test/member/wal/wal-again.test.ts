@@ -1,7 +1,7 @@
 // The log in its later lives and segments: what a restart must take over, and what must work again after a want of space.
 
 import { describe, expect, test } from 'vitest'
-import { readLives, writeLives } from '../../../member/src/wal/metadata.ts'
+import { readDirectoryIds, writeDirectoryIds } from '../../../member/src/wal/metadata.ts'
 import { bytesBeforeDigest, sealSnapshot } from '../../../member/src/wal/portable-snapshot.ts'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
 import {
@@ -273,8 +273,8 @@ test.each(['00000000000000f1', undefined])(
         met: { [MEMBER]: '00000000000000f2' },
         seen: { [MEMBER]: { term: 3, index } },
       }
-      await writeLives(fs, '/data', lives)
-      expect(await readLives(afterOutage(fs), '/data')).toEqual(lives)
+      await writeDirectoryIds(fs, '/data', lives)
+      expect(await readDirectoryIds(afterOutage(fs), '/data')).toEqual(lives)
     }
   },
 )

@@ -259,7 +259,7 @@ test.each([
 test('each synced save tells how long it took and how large it was', async () => {
   const fs = new MemoryFileSystem()
   const told: number[][] = []
-  const { wal, timers } = await openLog(fs, { onFlush: (...flush) => told.push(flush) })
+  const { wal, timers } = await openLog(fs, { onFsync: (...flush) => told.push(flush) })
   fs.delay = async () => timers.advance(7)
   await wal.save(batch([entry(1, 1, 1000)], hardState(1, 0)))
   await wal.save({ entries: [], hardState: hardState(1, 1), sync: false })

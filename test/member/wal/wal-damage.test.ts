@@ -162,7 +162,7 @@ describe('damage told from a torn write by what stands elsewhere', () => {
     await wal.close()
     const file = await fs.open(FIRST, 'readWrite')
     await file.truncate(offsets[2]! + 10)
-    await file.flush()
+    await file.fsync()
     await file.close()
     await expect(openLog(fs)).rejects.toMatchObject({
       code: 'WAL_CORRUPT',

@@ -486,7 +486,7 @@ describe('a directory that is not this log', () => {
 test('each flush is reported with its size', async () => {
   const sizes: number[] = []
   const { wal } = await openLog(new MemoryFileSystem(), {
-    onFlush: (_durationMs, bytes) => sizes.push(bytes),
+    onFsync: (_durationMs, bytes) => sizes.push(bytes),
   })
   await wal.save(batch([entry(1, 1, 100)]))
   await wal.save(batch(entries(2, 10, 1, 100)))

@@ -262,7 +262,7 @@ export class Driver implements TransportHandler {
       this.clusterClock.onConnected(peer)
       if (this.#options.beatsAtOnce === true) {
         this.#beforeInput()
-        this.#raft.beatEarly()
+        this.#raft.sendHeartbeats()
         this.#schedule()
       }
       if (peer !== this.#leader) return

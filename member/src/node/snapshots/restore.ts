@@ -15,7 +15,7 @@ import {
   abandonRestore,
   completeRestore,
   ETCD_GUARD_FILE,
-  LIVES_FILE,
+  DIRECTORY_IDS_FILE,
   METADATA_FILE,
   readMetadata,
   RESTORED_FILE,
@@ -40,8 +40,8 @@ const NOTHING: readonly string[] = [
   ETCD_GUARD_FILE,
   `${RESTORING_FILE}.tmp`,
   // Of a member that was killed before it had its identity there.
-  LIVES_FILE,
-  `${LIVES_FILE}.tmp`,
+  DIRECTORY_IDS_FILE,
+  `${DIRECTORY_IDS_FILE}.tmp`,
 ]
 
 /** What a snapshot holds. */

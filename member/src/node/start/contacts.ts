@@ -80,7 +80,7 @@ export class Contacts {
 
   #seenOf(member: MemberId): Seen {
     const { lives, raft } = this.#options
-    return seenInAll(lives.seenOf(member), raft.seenOf(member))
+    return seenInAll(lives.seenOf(member), raft.watermarkOf(member))
   }
 
   /** Whether anything may pass on a new connection to this member. */

@@ -9,7 +9,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Seen } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
-import { readLives, type StoredLives, writeLives } from '../../wal/metadata.ts'
+import { readDirectoryIds, type StoredDirectoryIds, writeDirectoryIds } from '../../wal/metadata.ts'
 
 /** Far more than a cluster has members, those that were replaced included. */
 const LIVES_MAX = 1000
@@ -41,7 +41,7 @@ export class Lives {
     readonly log: Logger
   }): Promise<Lives> {
     const { fs, directory, fresh } = options
-    const stored = await readLives(fs, directory)
+    const stored = await readDirectoryIds(fs, directory)
     return new Lives(
       { ...options, isStored: stored !== undefined },
       stored ?? { life: fresh, met: {}, seen: {} },
@@ -55,7 +55,7 @@ export class Lives {
       readonly isStored: boolean
       readonly log: Logger
     },
-    { life, met, seen }: StoredLives,
+    { life, met, seen }: StoredDirectoryIds,
   ) {
     this.#fs = options.fs
     this.#directory = options.directory
@@ -145,7 +145,7 @@ export class Lives {
 
   async #write(): Promise<void> {
     const [met, seen] = [Object.fromEntries(this.#met), Object.fromEntries(this.#seen)]
-    await writeLives(this.#fs, this.#directory, { life: this.#own, met, seen })
+    await writeDirectoryIds(this.#fs, this.#directory, { life: this.#own, met, seen })
     this.#isStored = true
     this.#hasWarned = false
   }

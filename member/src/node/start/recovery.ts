@@ -12,7 +12,7 @@ import { StateMachineRestorer } from '../../apply/state-restorer.ts'
 import type { InitialState } from '../../raft/raw-node.ts'
 import type { ConfState, Index } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
-import { makingRoom } from '../../wal/making-room.ts'
+import { reclaimingSpace } from '../../wal/making-room.ts'
 import { SnapshotStore } from '../../wal/snapshot-file.ts'
 import { Wal } from '../../wal/wal.ts'
 import { Yielder } from '../yielder.ts'
@@ -92,7 +92,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
       const adding = tail.add(batch)
       return adding.next().done === true ? rest() : yielder.finish(adding).then(rest)
     },
-    onFlush: options.onFlush,
+    onFsync: options.onFlush,
     onFailure: options.onFailure,
   })
   takeRoomFrom(opened.wal)
@@ -132,7 +132,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
 function roomyFileSystem(fs: FileSystem): { fs: FileSystem; takeRoomFrom: (wal: Wal) => void } {
   let opened: Wal | undefined
   return {
-    fs: makingRoom(fs, async () => (await opened?.dropHeld()) === true),
+    fs: reclaimingSpace(fs, async () => (await opened?.dropHeld()) === true),
     takeRoomFrom(wal) {
       opened = wal
     },

@@ -47,7 +47,7 @@ export async function prepareSoleMember(options: SoleMemberOptions): Promise<voi
     // A crash before this point repeats the work, which is harmless: nobody was served meanwhile.
     if (isForced && !wasForced) await (await fs.open(file, 'create')).close()
     if (!isForced && wasForced) await fs.unlink(file)
-    if (isForced || wasForced) await fs.flushDirectory(path)
+    if (isForced || wasForced) await fs.fsyncDirectory(path)
   } finally {
     await locked.release()
   }

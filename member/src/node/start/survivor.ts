@@ -148,9 +148,9 @@ export class Survivor {
     const staged = (await namesIn(fs, stagingPath)).filter((name) => STAGED_NAME.test(name))
     if (staged.length === 0) return
     // A loss of power must not bring `recovering.json` back once its snapshot is gone.
-    await fs.flushDirectory(path)
+    await fs.fsyncDirectory(path)
     for (const name of staged) await fs.unlink(join(stagingPath, name))
-    await fs.flushDirectory(stagingPath)
+    await fs.fsyncDirectory(stagingPath)
   }
 
   /** Can be repeated from its beginning until its last step. */

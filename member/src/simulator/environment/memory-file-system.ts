@@ -201,7 +201,7 @@ export class MemoryFileSystem implements FileSystem {
     })
   }
 
-  flushDirectory(path: string): Promise<void> {
+  fsyncDirectory(path: string): Promise<void> {
     return this.#perform({ kind: 'flushDirectory', path }, () => {
       const directory = this.#directory(path)
       return () => directory.fsync()
@@ -337,7 +337,7 @@ class MemoryFile implements FileHandle {
     return this.#write('writeAndFlush', { buffers, position }, onSynced, onLost)
   }
 
-  flush(): Promise<void> {
+  fsync(): Promise<void> {
     return this.#fs.perform(
       { kind: 'flush', path: this.path, generation: this.#generation },
       () => {
