@@ -1,5 +1,5 @@
-// An object without the fields that are undefined: where those would mean something else than absent ones, as in JSON for the API
-// server, or do not fit a type whose fields are optional.
+// Drops an object's undefined fields. Use it where undefined differs from absent, as in JSON for
+// the API server, or does not fit a type with optional fields.
 
 type Optional<Fields> = {
   [Key in keyof Fields as undefined extends Fields[Key] ? Key : never]?: Exclude<

@@ -1,5 +1,6 @@
-// The failures of the world, one code each. Branch on `code`, never on the message. Every code has a paragraph in
-// docs/errors.md (a test keeps the two in step), and each edge maps the union with `satisfies Record<ErrorCode, …>`.
+// Operational errors, with one code each. Branch on `code`, never on the message. A test checks
+// that docs/errors.md describes every code, and each front end maps the codes with `satisfies
+// Record<ErrorCode, …>`.
 
 export const ERROR_CODES = [
   // Requests
@@ -52,7 +53,7 @@ export const ERROR_CODES = [
   'PEER_UNREACHABLE',
   'SNAPSHOT_REFUSED',
   'WIRE_MALFORMED',
-  // Bugs, as seen from an edge
+  // Bugs, as a front end reports them
   'INTERNAL',
 ] as const
 
@@ -77,7 +78,7 @@ export class RaftbaseError extends Error {
   }
 }
 
-/** Whether `error` is a {@link RaftbaseError} with this code. */
+/** True if `error` is a {@link RaftbaseError} with this code. */
 export function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof RaftbaseError && error.code === code
 }

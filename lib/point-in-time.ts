@@ -1,4 +1,4 @@
-// A point of a cluster's past as users type it: a revision, a time, or so long ago.
+// Parses a point in a cluster's history: a revision, an absolute time or a relative time.
 
 import { type Parsed, parseDuration, parseDurationIn } from './config/typed-text.ts'
 

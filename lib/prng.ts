@@ -1,4 +1,5 @@
-// Randomness arrives as a Prng, so that a simulation replays from its seed. The real one is seeded once from the system.
+// Code gets randomness through a Prng, so that a simulation can be replayed from its seed. In
+// production, the Prng is seeded once from the system.
 
 import { randomBytes, randomInt } from 'node:crypto'
 
@@ -53,7 +54,7 @@ export function randomSalt(bytes: number): Uint8Array {
 
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ'
 
-/** From the system's entropy: a secret. */
+/** Returns letters from the system's secure generator, suitable for a secret. */
 export function randomLetters(count: number): string {
   return Array.from({ length: count }, () => LETTERS[randomInt(LETTERS.length)]).join('')
 }

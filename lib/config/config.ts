@@ -1,5 +1,6 @@
-// Gathers settings from flags, environment and file (in this precedence) and collects every problem with them, each under
-// the name its user wrote. What the values mean, their defaults and their ranges belong to the caller.
+// Gathers settings from flags, the environment and a file, in that order of precedence. It collects
+// every problem under the name that the user wrote. The caller defines the values' meanings,
+// defaults and ranges.
 
 import { parseJson } from './json-text.ts'
 import { type SettingNames, SpelledNames } from './setting-names.ts'
@@ -14,17 +15,17 @@ const STRAY_WORD = 'is neither a flag nor the value of one: a value with spaces 
 type SettingSource = 'flag' | 'environment' | 'file'
 
 interface GivenValue {
-  /** Without the spaces and quotes around it. */
+  /** The value without surrounding spaces and quotes. */
   readonly text: string
-  /** As it was typed, where that is something else. */
+  /** The value as it was typed, if that differs from `text`. */
   readonly typed?: string
-  /** What the user wrote: `-client-url`, `RAFTBASE_CLIENT_URL` or `raftbase.json: client-url`. */
+  /** The name as written: `-client-url`, `RAFTBASE_CLIENT_URL` or `raftbase.json: client-url`. */
   readonly field: string
   readonly source: SettingSource
 }
 
 export interface ConfigProblem {
-  /** `usage`: the command line itself is malformed (exit code 2); `refused`: a value cannot be accepted (1). */
+  /** `usage` is a malformed command line (exit code 2), and `refused` an invalid value (1). */
   readonly kind: 'usage' | 'refused'
   readonly field: string
   readonly given?: string | undefined
@@ -33,39 +34,48 @@ export interface ConfigProblem {
   readonly accepted?: string | undefined
 }
 
-/** A variable that is no setting but looks like one. */
+/** An environment variable that is not a setting but resembles one. */
 export interface ConfigWarning {
   readonly field: string
-  /** What it resembles. */
+  /** The variable that it resembles. */
   readonly meant: string
 }
 
 export interface GatherOptions {
   readonly settings: readonly SettingNames[]
-  /** Names that are known elsewhere (etcd's flags) but do nothing here: refused with a line that says so. */
+  /**
+   * Names that etcd knows but that have no effect here. They are rejected with a message that says
+   * so.
+   */
   readonly unsupported: ReadonlySet<string>
   readonly argv: readonly string[]
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Prefix of environment variables, with its underscore. */
   readonly environmentPrefix: string
-  /** Which variables with the prefix are somebody else's; any other that resembles a setting earns a warning. */
+  /**
+   * True for variables that have the prefix but belong to other software. Any other variable that
+   * resembles a setting causes a warning.
+   */
   readonly isForeignVariable: (field: string) => boolean
-  /** The setting that names the configuration file, itself a member of `settings`; undefined: there is none. */
+  /** The one of `settings` that names the configuration file, or undefined if there is no file. */
   readonly fileSetting: string | undefined
-  /** A key of the file that is no setting: a number by which its writer tells one content from another. */
+  /**
+   * The file's key for its epoch, a number with which the writer versions the content. It is not a
+   * setting.
+   */
   readonly fileEpochKey?: string
-  /** Returns the text of the file; throws an error whose message goes on after its name. */
+  /** Returns the file's text. The message of an error that it throws follows the file's name. */
   readonly readFile: (path: string) => string
-  /** Whether words that are no flags are the user's (`raftbase member remove n3`); else each is a mistake. */
+  /** True if positional arguments are allowed, as in `raftbase member remove n3`. */
   readonly takesArguments?: boolean
 }
 
 export interface GatheredSettings {
   readonly values: ReadonlyMap<string, GivenValue>
-  /** What the file gave as its epoch. */
+  /** The epoch that the file states. */
   readonly fileEpoch: number | undefined
   readonly switches: ReadonlySet<string>
-  /** What stood between the flags, in order; empty unless arguments are taken. */
+  /** The positional arguments, in order. It is empty unless `takesArguments` is set. */
   readonly words: readonly string[]
   /** The flags that were repeated with another value. Only the last value counts. */
   readonly repeated: ReadonlySet<string>
@@ -73,7 +83,7 @@ export interface GatheredSettings {
   readonly warnings: readonly ConfigWarning[]
 }
 
-/** Values by setting name. The command line wins over the environment, which wins over the file. */
+/** Returns the values by setting name. Flags override the environment, which overrides the file. */
 export function gatherSettings(options: GatherOptions): GatheredSettings {
   const names = new SpelledNames(options.settings, options.unsupported)
   const problems: ConfigProblem[] = []
@@ -100,7 +110,10 @@ export function gatherSettings(options: GatherOptions): GatheredSettings {
   return { values, fileEpoch, switches, words, repeated, problems, warnings }
 }
 
-/** `-field: reason, given "x"; accepted: range` on one line; control characters in the given value are escaped. */
+/**
+ * Formats a problem as one line, `-field: reason (given "x"); accepted: range`, with control
+ * characters escaped.
+ */
 export function describeProblem(problem: ConfigProblem): string {
   const given = problem.given === undefined ? '' : ` (given ${quoteGiven(problem.given)})`
   const accepted = problem.accepted === undefined ? '' : `; accepted: ${problem.accepted}`
@@ -112,8 +125,8 @@ const UNSEEN =
   /[\u0000-\u001f\u007f-\u00a0\u2007\u200b-\u200f\u2028-\u202f\u2060-\u2069\ufeff]/g
 
 /**
- * Control characters, line ends included, as `\\u000a`: what goes to a terminal or into one line. The same for what nobody could see,
- * as a non-breaking space.
+ * Escapes control characters, including line ends, as in `\u000a`, for a terminal or a single line.
+ * It also escapes invisible characters such as the non-breaking space.
  */
 export function escapeControls(text: string): string {
   return text.replaceAll(UNSEEN, (character) => {
@@ -121,7 +134,7 @@ export function escapeControls(text: string): string {
   })
 }
 
-/** The value in quotes, escaped and cut to a length a line can hold. */
+/** Returns the value quoted, escaped and truncated to fit on a line. */
 export function quoteGiven(text: string): string {
   return JSON.stringify(
     text.length <= GIVEN_LENGTH_MAX ? text : `${text.slice(0, GIVEN_LENGTH_MAX)}…`,
@@ -145,8 +158,9 @@ interface FlagValues {
 }
 
 /**
- * `-name value`, `--name value`, `-name=value`; the last of several wins, as in every shell script that appends one. Where
- * arguments are taken, all is one behind `--`.
+ * Reads `-name value`, `--name value` and `-name=value`. The last occurrence wins, because shell
+ * scripts append flags to override them. If positional arguments are allowed, everything after `--`
+ * is one.
  */
 function readFlags(
   { argv: typed, takesArguments = false }: Pick<GatherOptions, 'argv' | 'takesArguments'>,
@@ -186,7 +200,7 @@ function readFlags(
     const field = `-${name}`
     if (setting === undefined) {
       problems.push(unknownFlag(name, names))
-      // Its value, if it has one, is not a second mistake.
+      // Skip the flag's value, so that it is not reported as a second mistake.
       if (attached === undefined && isValue(argv[i + 1])) i++
     } else if (setting.isSwitch === true) {
       if (attached === undefined || attached === 'true') result.switches.add(setting.name)
@@ -194,7 +208,7 @@ function readFlags(
         problems.push({ kind: 'usage', field, given: attached, reason: 'takes no value' })
       }
     } else if (setting.isBoolean === true) {
-      // `-auto-tls true`: a word by itself would mean nothing here.
+      // Accept `-auto-tls true` if the next word cannot be a positional argument.
       const isNext = !takesArguments && parseBoolean(argv[i + 1] ?? '').ok
       put(setting, attached ?? (isNext ? argv[++i]! : 'true'), field)
     } else {
@@ -250,7 +264,7 @@ function readEnvironment(
     if (given.text === '') continue
     if (options.isForeignVariable(capitals)) continue
     const name = capitals.slice(prefix.length).toLowerCase().replaceAll('_', '-')
-    // In small letters it is another variable, which no program reads.
+    // A name with lower-case letters is a different variable, which is not read.
     const isRead = field === capitals
     const setting = isRead ? names.find(name) : undefined
     if (setting !== undefined && setting.isSwitch !== true) {
@@ -329,7 +343,7 @@ function readFileSettings(
       problems.push({ kind: 'refused', field, reason })
       continue
     }
-    // As a template writes what nobody has set.
+    // Templates write null for unset values.
     if (value === null) continue
     const text = textOf(value)
     if (text === undefined) {

@@ -1,11 +1,11 @@
-// JSON as people write it: a comma behind the last item and quotes that a word processor made are read as they were meant. What
-// cannot be read is told by its line, in words for somebody who does not know what a token is. Pure.
+// Parses hand-written JSON. It tolerates trailing commas and typographic quotes, and reports errors
+// by line, in words that need no knowledge of parsers. It does no I/O.
 
 const DEPTH_MAX = 64
 
 type ParsedJson =
   | { readonly ok: true; readonly value: unknown }
-  /** `reason` goes on after the name of the file: "is not JSON: line 3 …". */
+  /** `reason` follows the file's name: "is not JSON: line 3 …". */
   | { readonly ok: false; readonly reason: string }
 
 export function parseJson(text: string): ParsedJson {
@@ -16,7 +16,7 @@ export function parseJson(text: string): ParsedJson {
   }
 }
 
-/** Of an example that was copied with the marks Markdown has around it; lines keep their numbers. */
+/** Removes the Markdown code fence from a pasted example, and preserves the line numbers. */
 function withoutFence(text: string): string {
   const [, inner] = /^\s*```\w*(\r?\n[^]*\n)```\s*$/.exec(text) ?? []
   return inner ?? text
@@ -24,7 +24,7 @@ function withoutFence(text: string): string {
 
 class JsonMistake extends Error {}
 
-/** Reads what JSON.parse refuses, and finds out why where it cannot be read either. */
+/** A lenient parser for text that JSON.parse rejects. If it fails too, it explains why. */
 class JsonReader {
   readonly #text: string
   #position = 0
@@ -90,7 +90,7 @@ class JsonReader {
     return values
   }
 
-  /** What stands between brackets, with a comma behind each but the last, where it may stand. */
+  /** Reads the comma-separated items between brackets. A trailing comma is allowed. */
   #items(end: string, readItem: () => void): void {
     const start = this.#position
     if (++this.#depth > DEPTH_MAX) this.#fail('is nested too deeply')
@@ -138,7 +138,7 @@ class JsonReader {
     }
   }
 
-  /** The word at this place. */
+  /** Returns the word at the current position, for an error message. */
   #shown(): string {
     const rest = this.#text.slice(this.#position, this.#position + 32)
     return /^[^\s,:{}[\]]+|^./.exec(rest)?.[0] ?? 'nothing'

@@ -1,8 +1,11 @@
-// Every spelling of every setting: what a flag, a variable or a key of a file means, and what a mistyped one was meant to be.
+// Resolves a flag, variable or file key to its setting, and suggests a setting for a typo.
 
 import { suggest } from './suggest.ts'
 
-/** One setting as it may be spelled. Names are kebab-case; `-client-url`, `RAFTBASE_CLIENT_URL`, `"client-url"`. */
+/**
+ * The names of one setting, in kebab-case. `client-url` stands for `-client-url`,
+ * `RAFTBASE_CLIENT_URL` and the file key `"client-url"`.
+ */
 export interface SettingNames {
   readonly name: string
   readonly aliases: readonly string[]
@@ -14,7 +17,7 @@ export interface SettingNames {
 
 export class SpelledNames {
   readonly #settings = new Map<string, SettingNames>()
-  /** By letters and digits alone. */
+  /** The settings by their names reduced to letters and digits. */
   readonly #squashed = new Map<string, SettingNames>()
   readonly #unsupported: ReadonlySet<string>
 
@@ -32,7 +35,7 @@ export class SpelledNames {
     return this.#settings.get(name)
   }
 
-  /** Also `data_dir`, `dataDir` and `DATA-DIR`. */
+  /** Like `find`, but also accepts spellings such as `data_dir`, `dataDir` and `DATA-DIR`. */
   findAsMeant(name: string): SettingNames | undefined {
     return this.find(name) ?? this.#squashed.get(squash(name))
   }

@@ -3,8 +3,9 @@
 const SUGGESTION_DISTANCE_MAX = 3
 
 /**
- * Edits (insert, delete, replace, swap of neighbours) that turn `a` into `b`: the optimal string alignment distance.
- * Takes time and memory in proportion to the product of the lengths; callers bound them.
+ * Returns the optimal string alignment distance: the number of insertions, deletions, replacements
+ * and adjacent swaps that turn `a` into `b`. Its cost is proportional to the product of the
+ * lengths, which callers must bound.
  */
 export function editDistance(a: string, b: string): number {
   let beforePrevious: number[] = []
@@ -24,7 +25,7 @@ export function editDistance(a: string, b: string): number {
   return previous[b.length]!
 }
 
-/** The candidate closest to `word`, the first of equals; undefined when none is close enough to be what was meant. */
+/** Returns the candidate closest to `word`, or undefined if none is close. The first wins a tie. */
 export function suggest(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length === 0 || word.length > 64) return undefined
   // A short word is close to everything: allow one edit for each three characters.

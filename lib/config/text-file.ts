@@ -1,5 +1,5 @@
-// Text as people and their editors save it: with or without a byte-order mark, in UTF-8 or in the UTF-16 of Windows. What is
-// no text is refused with a reason that says how to save it. Every file of text that we read is decoded here.
+// Decodes every text file that we read. It accepts UTF-8 and the UTF-16 of Windows, with or without
+// a byte-order mark. Anything else is rejected with advice on how to save the file.
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { NOT_A_FILE, readFileContent } from './watched-files.ts'
@@ -8,7 +8,7 @@ const READ_BYTES = 64 * 1024
 
 type DecodedText =
   | { readonly ok: true; readonly text: string }
-  /** `reason` goes on after the name of the file: "is no text …". */
+  /** `reason` follows the file's name: "is not a text file …". */
   | { readonly ok: false; readonly reason: string }
 
 interface Encoding {
@@ -20,12 +20,12 @@ const UTF_8: Encoding = { name: 'UTF-8', label: 'utf-8' }
 const UTF_16_LE: Encoding = { name: 'UTF-16', label: 'utf-16le' }
 const UTF_16_BE: Encoding = { name: 'UTF-16', label: 'utf-16be' }
 
-/** The text without its byte-order mark; line ends stay as they are. */
+/** Returns the text without its byte-order mark. Line ends are unchanged. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const { name, label } = encodingOf(bytes)
   let text: string
   try {
-    // It takes a byte-order mark away by itself.
+    // TextDecoder strips the byte-order mark.
     text = new TextDecoder(label, { fatal: true }).decode(bytes)
   } catch {
     const where = label === 'utf-8' ? `: line ${lineOfDamage(bytes)} has invalid bytes` : ''
@@ -35,11 +35,11 @@ export function decodeText(bytes: Uint8Array): DecodedText {
   return { ok: true, text }
 }
 
-/** A file that cannot be read or is no text. The message goes on after the name of the file. */
+/** A file is unreadable or is not text. The message follows the file's name. */
 export class UnreadableFile extends Error {}
 
 /**
- * The text of a file of at most `bytesMax`. It may be a pipe, as a shell makes of `<(…)`. Throws nothing but
+ * Reads a text file of at most `bytesMax`. It may be a pipe, as from a shell's `<(…)`. Throws only
  * {@link UnreadableFile}.
  */
 export function readTextFile(path: string, bytesMax: number): string {
@@ -53,7 +53,7 @@ export function readTextFile(path: string, bytesMax: number): string {
   return mustDecode(bytes)
 }
 
-/** As {@link readTextFile}, for a file that is read while other things go on; a pipe is refused. */
+/** Like {@link readTextFile}, but it does not block the event loop, and it rejects pipes. */
 export async function readRegularText(path: string, bytesMax: number): Promise<string> {
   const { bytes, error } = await readFileContent(path, bytesMax)
   if (bytes === undefined) throw new UnreadableFile(whyUnreadable(error))
@@ -66,7 +66,7 @@ function mustDecode(bytes: Uint8Array): string {
   return decoded.text
 }
 
-/** What the code of a system error (`ENOENT`, …) means for somebody who named a file; goes on after the name of the file. */
+/** Explains a read error such as `ENOENT` to the user. The text follows the file's name. */
 export function whyUnreadable(code: string | undefined): string {
   switch (code) {
     case 'ENOENT':
@@ -88,7 +88,7 @@ export function whyUnreadable(code: string | undefined): string {
   }
 }
 
-/** The same of a file that was to be written. */
+/** Like {@link whyUnreadable}, for a write error. */
 export function whyUnwritable(code: string | undefined): string {
   switch (code) {
     case 'ENOENT':
@@ -115,7 +115,10 @@ function userId(): string {
   return id === undefined ? '' : ` (uid ${id})`
 }
 
-/** Without a mark, zero bytes tell UTF-16: no text in UTF-8 has any, and what we read begins with an ASCII character. */
+/**
+ * Without a byte-order mark, a zero byte indicates UTF-16. UTF-8 text has none, and our files begin
+ * with an ASCII character.
+ */
 function encodingOf(bytes: Uint8Array): Encoding {
   const [first, second] = bytes
   if (first === 0xff && second === 0xfe) return UTF_16_LE
@@ -125,14 +128,17 @@ function encodingOf(bytes: Uint8Array): Encoding {
   return UTF_8
 }
 
-/** The first line that is not UTF-8. */
+/** Returns the number of the first line that is not valid UTF-8. */
 function lineOfDamage(bytes: Uint8Array): number {
   const decoded = new TextDecoder('utf-8').decode(bytes)
   const before = decoded.slice(0, decoded.indexOf('\uFFFD'))
   return before.split('\n').length
 }
 
-/** Undefined when there is more. A size tells nothing about a pipe, so that it is not asked for. Throws the system's error. */
+/**
+ * Returns undefined if the file exceeds `bytesMax`. It reads instead of checking the size, which is
+ * meaningless for a pipe. Throws the system's error.
+ */
 export function readAtMost(path: string, bytesMax: number): Uint8Array | undefined {
   const file = openSync(path, 'r')
   try {

@@ -1,6 +1,6 @@
-// Values as people type and paste them: with quotes that an env file keeps, spaces, a final comma, capitals, units, and the
-// dashes and quotes that a word processor made. Read like the clean value where the meaning is sure; else refused with what to
-// write. Pure.
+// Pure parsers for values that users type or paste. They tolerate quotes from env files, spaces,
+// trailing commas, capitals, units, and typographic dashes and quotes. A value is accepted if its
+// meaning is unambiguous, and is otherwise rejected with advice on what to write.
 
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
@@ -13,13 +13,13 @@ const CLOSING_QUOTES: Readonly<Record<string, string>> = {
   '„': '“',
   '‘': '’',
 }
-/** Of no width: they come with text that is copied from a page, and nobody sees them. */
+/** Zero-width characters, which come unnoticed with text that is copied from a web page. */
 const INVISIBLE = /[\u200B-\u200F\u2060\uFEFF]/g
 const DASHES = /[\u2010-\u2015\u2212]/g
-/** Beside the ordinary one: shells do not take them for spaces. */
+/** Non-breaking spaces, which shells do not treat as separators. */
 const SPACES = /[\u00A0\u2007\u202F]/g
 
-/** Without the spaces around it and the quotes around that: `docker run --env-file` hands both over. */
+/** Strips surrounding spaces and quotes, both of which `docker run --env-file` passes on. */
 export function unwrap(text: string): string {
   const trimmed = text.replace(/^[\s\u200B-\u200F\u2060]+|[\s\u200B-\u200F\u2060]+$/g, '')
   const closing = CLOSING_QUOTES[trimmed[0] ?? '']
@@ -29,7 +29,7 @@ export function unwrap(text: string): string {
   return inner.includes(closing) ? trimmed : unwrap(inner)
 }
 
-/** The items between commas, each without spaces and quotes around it. Empty ones, as a loop in a template leaves, are none. */
+/** Splits at commas and unwraps each item. Empty items, which template loops leave, are dropped. */
 export function splitList(text: string): readonly string[] {
   return text
     .split(',')
@@ -37,9 +37,9 @@ export function splitList(text: string): readonly string[] {
     .filter((item) => item !== '')
 }
 
-/** With the characters of a keyboard in place of those that a word processor or a web page made of them. */
+/** Replaces the typographic characters of word processors and web pages with ASCII ones. */
 export function plainText(text: string): string {
-  // Also letters and signs of double width, as an input method for Chinese or Japanese types them.
+  // NFKC also converts the full-width characters of Chinese and Japanese input methods.
   return text
     .normalize('NFKC')
     .replaceAll(INVISIBLE, '')
@@ -50,8 +50,9 @@ export function plainText(text: string): string {
 }
 
 /**
- * Parses the text as it stands (a path may have any character) and, where that is refused, with the characters of a keyboard. The
- * reason is that of the first, unless a comment is all that is wrong: env files have none behind a value.
+ * Parses the text literally, because a path may contain any character, and then retries with
+ * `plainText`. If both fail, it reports the first failure, unless the only problem is a trailing
+ * comment, which env files do not support.
  */
 export function parseAsMeant<T>(text: string, parse: (text: string) => Parsed<T>): Parsed<T> {
   const parsed = parse(text)
@@ -66,8 +67,9 @@ export function parseAsMeant<T>(text: string, parse: (text: string) => Parsed<T>
 }
 
 /**
- * Why a path that leads nowhere cannot be meant: it has what only a shell puts in place or leaves out, or is a URL. Taken as it
- * stands, it would be a file of that name. Goes on after the name of the field.
+ * Explains why a nonexistent path is probably a mistake: it is a URL, or has syntax that only a
+ * shell would expand or remove. Taken literally, it would name a file. The text follows the field's
+ * name.
  */
 export function whyNoPath(text: string): string | undefined {
   const leftover = leftoverIn(text)
@@ -84,8 +86,9 @@ function leftoverIn(text: string): string | undefined {
 }
 
 /**
- * Arguments as they were meant: `–name` begins with a dash of a word processor; `-name n1` is one argument where a manifest has it
- * as one item of a list, or where the space is a non-breaking one.
+ * Repairs pasted arguments. It replaces a typographic dash, as in `–name`. It also splits `-name
+ * n1`, which arrives as one argument from a single list item in a manifest, or if the space is
+ * non-breaking.
  */
 export function plainArguments(argv: readonly string[]): readonly string[] {
   return argv.flatMap((argument) => {
@@ -99,7 +102,7 @@ export function plainArguments(argv: readonly string[]): readonly string[] {
   })
 }
 
-/** One of `words`, in capitals or not. */
+/** Returns a case-insensitive parser for one of `words`. */
 export function parseWord<T extends string>(words: readonly T[]): (text: string) => Parsed<T> {
   return (text) => {
     const word = words.find((candidate) => candidate.toLowerCase() === text.toLowerCase())
@@ -119,7 +122,7 @@ export function parseBoolean(text: string): Parsed<boolean> {
   return value === undefined ? refused('is neither true nor false') : { ok: true, value }
 }
 
-/** Digits, which may be grouped as in code: 1_000_000. */
+/** Parses an integer, whose digits may be grouped as in 1_000_000. */
 export function parseInteger(text: string): Parsed<number> {
   const isWhole = /^[+-]?[0-9]{1,16}$/.test(text) || /^[+-]?[0-9]{1,3}(_[0-9]{3})+$/.test(text)
   const value = isWhole ? Number(text.replaceAll('_', '')) : Number.NaN
@@ -128,7 +131,7 @@ export function parseInteger(text: string): Parsed<number> {
 
 const BYTE_UNITS = ['b', 'k', 'm', 'g', 't']
 
-/** A number of bytes, or one with a unit that says that it counts in 1024: 64Mi, 1.5 GiB. */
+/** Parses a number of bytes, optionally with a binary unit: 64Mi, 1.5 GiB. */
 export function parseBytes(text: string): Parsed<number> {
   const match = /^([0-9]{1,9}(?:\.[0-9]{1,9})?) ?([kmgt])(i?)(b?)$/i.exec(text)
   if (match === null) return parseInteger(text.replace(/ ?(b|bytes?)$/i, ''))
@@ -155,7 +158,7 @@ const DURATION_UNITS_MS: ReadonlyMap<string, number> = new Map([
   ...['w', 'week', 'weeks'].map((unit) => [unit, 604_800_000] as const),
 ])
 
-/** As Go writes a duration (30m, 1h30m, 1.5h), and as people do (500 ms, 2 days). Milliseconds. */
+/** Parses a duration into milliseconds, in Go's form (1h30m, 1.5h) or in words (500 ms, 2 days). */
 export function parseDuration(text: string): Parsed<number> {
   return parseDurationIn(text, ['seconds', 'milliseconds'])
 }

@@ -1,6 +1,6 @@
-// Files that somebody else replaces while we run: certificates, settings. They are looked at every second rather than
-// watched, because a mounted Secret or ConfigMap changes by an exchange of symbolic links, and an editor by a rename, which
-// no watch of one file sees. Whether what was read makes sense, and what to do if not, is the reader's business.
+// Polls files that are replaced while the process runs, such as certificates and settings. Watching
+// a file would miss the symlink swap of a mounted Secret or ConfigMap, and an editor's rename. The
+// caller validates the content.
 
 // `promises` is loaded when it is first used, and most members watch no file.
 import { type BigIntStats, constants, promises } from 'node:fs'
@@ -8,20 +8,28 @@ import type { Clock, TimerHandle, Timers } from '../clock.ts'
 
 const WATCH_PERIOD_MS = 1000
 
-/** A time stamp is no finer than this: what was written so shortly before it was read may have changed unseen since. */
+/**
+ * The coarsest timestamp resolution. A file that was written this recently may change again without
+ * a new timestamp.
+ */
 const STAMP_MS = 2000
-/** Files that change between the first and the last one read are read again, so often within one look. */
+/** The number of attempts per poll to read all files without one of them changing meanwhile. */
 const ATTEMPTS_MAX = 3
 
-/** What is no regular file has no content that stays: a pipe gives its bytes once, and may keep a reader waiting for ever. */
+/**
+ * The error for anything but a regular file. A pipe yields its bytes only once, and may block its
+ * reader forever.
+ */
 export const NOT_A_FILE = 'not a file'
 
-/** Bytes of a file, or the code of the error with which it could not be read (`ENOENT`, `EFBIG`, …), or NOT_A_FILE. */
+/**
+ * A file's bytes, or why it could not be read: a code such as `ENOENT` or `EFBIG`, or NOT_A_FILE.
+ */
 export type FileContent =
   | { readonly bytes: Buffer; readonly error?: undefined }
   | { readonly error: string; readonly bytes?: undefined }
 
-/** By path. */
+/** Maps each path to its content. */
 export type FileContents = ReadonlyMap<string, FileContent>
 
 interface WatchedFilesOptions {
@@ -31,14 +39,16 @@ interface WatchedFilesOptions {
   readonly clock: Clock
   readonly timers: Timers
   readonly periodMs?: number
-  /** Called with all of them whenever one reads differently than before; not for the first look. Must not throw. */
+  /** Called with all files when any of them changes, but not for the first read. Must not throw. */
   readonly onChange: (contents: FileContents) => void
 }
 
 export class WatchedFiles {
   readonly #options: WatchedFilesOptions
   #contents: FileContents = new Map()
-  /** What told the state of the files apart when they were read; undefined when they must be read in any case. */
+  /**
+   * The files' metadata when they were read, or undefined if the next poll must read them again.
+   */
   #stamp: string | undefined
   #timer: TimerHandle | undefined
   #isLooking = false
@@ -48,18 +58,18 @@ export class WatchedFiles {
     this.#options = options
   }
 
-  /** As they were read last. */
+  /** The contents as they were last read. */
   get contents(): FileContents {
     return this.#contents
   }
 
-  /** Reads them for the first time and goes on looking until `stop`. Never rejects. */
+  /** Reads the files, and then polls them until `stop`. It never rejects. */
   async start(): Promise<FileContents> {
     await this.#read()
     if (this.#isStopped) return this.#contents
     const { timers, periodMs = WATCH_PERIOD_MS } = this.#options
     this.#timer = timers.every(periodMs, () => {
-      // A volume that hangs holds one look, not one for each second.
+      // A hung volume then blocks one poll, instead of another one every second.
       if (!this.#isLooking) void this.look()
     })
     return this.#contents
@@ -70,7 +80,7 @@ export class WatchedFiles {
     this.#timer?.cancel()
   }
 
-  /** Looks now. Resolves when `onChange` has been called, if there was a reason. */
+  /** Polls now. If a file has changed, `onChange` is called before this resolves. */
   async look(): Promise<void> {
     this.#isLooking = true
     try {
@@ -95,7 +105,7 @@ export class WatchedFiles {
       if (after.text === before.text) break
       before = after
     }
-    // What is still changing, or changed a moment ago, is read again at the next look.
+    // Files that changed during the read, or just before it, are read again at the next poll.
     const isSettled = this.#options.clock.wallMs() - before.newestMs > STAMP_MS
     this.#stamp = isSettled ? before.text : undefined
     const isChanged = paths.some((path) => !isSame(contents.get(path), this.#contents.get(path)))
@@ -123,7 +133,8 @@ export class WatchedFiles {
 /** Never rejects and never reads more than `bytesMax`. */
 export async function readFileContent(path: string, bytesMax: number): Promise<FileContent> {
   try {
-    // Opened as any file, a pipe that nobody writes to would hold a thread of the pool, and the end of the process with it.
+    // Without O_NONBLOCK, a pipe without a writer would block a pool thread, and with it the
+    // process's exit.
     const file = await promises.open(path, constants.O_RDONLY | constants.O_NONBLOCK)
     try {
       const found = await file.stat()

@@ -1,4 +1,4 @@
-// What a running `raftbase archive` answers to GET /status. The operator reads it by these types.
+// The response of a running `raftbase archive` to GET /status. The operator shares these types.
 
 import type { BackupFailureCode } from './backup-result.ts'
 
@@ -26,7 +26,7 @@ export interface ArchiveReport {
   readonly lastGap?: ArchiveSpan
   /** How many files were deleted or truncated in the storage since the start. 0.3.0 does not report it. */
   readonly lostFileCount?: number
-  /** Whether a base is missing, so that the log which is being archived cannot be restored yet. */
+  /** True if a base is missing, so that the log being archived cannot be restored yet. */
   readonly needsBase: boolean
   /** The time since the archive last had the whole log, or since the start. It uses no wall clock. */
   readonly lagSeconds: number
@@ -35,7 +35,7 @@ export interface ArchiveReport {
   /** The cluster's time minus the archiver's. */
   readonly clockSkewSeconds: number
   readonly sizeBytes: number
-  /** What is failing now, the most urgent first. The archiver keeps trying. */
+  /** The current failures, most urgent first. The archiver keeps retrying. `cure` is the remedy. */
   readonly failures: readonly {
     readonly task: 'log' | 'base' | 'cleanup'
     readonly code: BackupFailureCode

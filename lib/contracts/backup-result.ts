@@ -1,10 +1,10 @@
-// What `raftbase backup …` tells: one line of JSON when it ends, and its progress until then. The command writes them and the
-// operator reads them, both by the types here. docs/backup-command.md describes them. Pure.
+// The output of `raftbase backup …`: progress reports, and a final line of JSON. The command writes
+// these types and the operator reads them. docs/backup-command.md describes them.
 
-/** Another try will fail in the same way. 1 is a failure that may pass, 2 a malformed command line. */
+/** The exit code for a permanent failure. A transient failure is 1, and a usage error 2. */
 export const EXIT_REFUSED = 3
 
-/** Each code, and whether another try may end otherwise without anybody doing something. */
+/** Maps each failure code to whether a retry may succeed without intervention. */
 export const BACKUP_FAILURES = {
   CONFIG_INVALID: false,
   LIBRARY_MISSING: false,
@@ -37,23 +37,23 @@ export const BACKUP_FAILURES = {
 
 export type BackupFailureCode = keyof typeof BACKUP_FAILURES
 
-/** What is known of a backup once all its bytes have been read. */
+/** The properties of a backup that are known once all its bytes have been read. */
 export interface BackupFacts {
-  /** Of a URL, without its user, password and query. */
+  /** The path or URL. A URL has no user, password or query. */
   readonly location: string
   readonly sizeBytes: number
-  /** Of the whole file, as `sha256sum` prints it. */
+  /** The hash of the whole file, as `sha256sum` prints it. */
   readonly sha256: string
   readonly clusterId: string
   readonly raftIndex: number
   readonly raftTerm: number
 }
 
-/** What is known of a backup once its state has been built. */
+/** The properties of a backup that are known once its state has been loaded. */
 export interface BackupState {
   readonly revision: number
   readonly keyCount: number
-  /** Of keys, values and history. */
+  /** The hash of keys, values and history. */
   readonly hash: string
   readonly featureLevel: number
   readonly authEnabled: boolean
@@ -68,13 +68,13 @@ export interface BackupTaken extends BackupFacts {
   /** As the storage reports it: `AES256`, `aws:kms`, or `none`. */
   readonly encryption: string
   readonly verified: boolean
-  /** An earlier run with the same id had stored it. */
+  /** True if an earlier run with the same ID had already stored the backup. */
   readonly reused: boolean
   readonly durationMs: number
   /** The member that it was taken from. Both are absent when it is reused. */
   readonly member?: string
   readonly serverVersion?: string
-  /** Both are there when it is verified. */
+  /** Both are present if the backup was verified. */
   readonly keyCount?: number
   readonly hash?: string
 }
@@ -91,7 +91,7 @@ export interface BackupDeleted {
 
 export interface BackupRestored {
   readonly result: 'restored'
-  /** Of the new cluster. */
+  /** The ID of the new cluster. */
   readonly clusterId: string
   readonly memberId: string
   readonly revision: number
@@ -102,14 +102,14 @@ export interface BackupRestored {
 export interface RestoreSkipped {
   readonly result: 'skipped'
   readonly reason: 'HasData'
-  /** Of the data that is there. */
+  /** The cluster ID of the existing data. */
   readonly clusterId: string
 }
 
 export interface BackupFailed {
   readonly result: 'failed'
   readonly code: BackupFailureCode
-  /** The cause. */
+  /** `detail` is the cause, and `cure` the remedy. */
   readonly detail: string
   readonly cure: string
   readonly retryable: boolean
@@ -134,14 +134,14 @@ export interface BackupProgress {
     | 'verifying'
     | 'restoring'
     | 'deleting'
-  /** Read or sent in this phase. */
+  /** The bytes read or sent in this phase. */
   readonly bytes: number
   readonly totalBytes?: number
 }
 
 const FACTS = { location: 'string', sizeBytes: 'number', sha256: 'string', revision: 'number' }
 
-/** The fields without which a message is of no use, with their types. */
+/** The required fields of each message, with their types. */
 const REQUIRED: Readonly<Record<BackupMessage['result'], Readonly<Record<string, string>>>> = {
   taken: { ...FACTS, verified: 'boolean' },
   verified: FACTS,
@@ -152,13 +152,13 @@ const REQUIRED: Readonly<Record<BackupMessage['result'], Readonly<Record<string,
   failed: { code: 'string', detail: 'string', cure: 'string' },
 }
 
-/** Undefined for any other text, such as the empty message of a container that was killed. */
+/** Returns undefined for any other text, such as the empty message of a killed container. */
 export function parseBackupMessage(text: string | undefined): BackupMessage | undefined {
   let value: unknown
   try {
     value = JSON.parse(text ?? '')
   } catch {
-    // Not of this command.
+    // The text is not from this command.
     return undefined
   }
   if (typeof value !== 'object' || value === null) return undefined

@@ -1,34 +1,38 @@
-// Who a member and a cluster are, as functions of what both sides know beforehand: the member computes its
-// own ids with them, and the operator those it expects. Pure.
+// Pure functions that derive member and cluster IDs from values that are known in advance. A member
+// computes its own IDs with them, and the operator the IDs that it expects.
 
 import { hash } from 'node:crypto'
 
-/** Of a cluster as its settings describe it. */
+/** A member of the initial cluster, as the settings describe it. */
 export interface InitialMember {
   readonly name: string
   readonly peerUrls: readonly string[]
 }
 
-/** 16 lower-case hex digits. Never the same for two incarnations of a name, whose disks differ. */
+/** Returns 16 lower-case hex digits. Each incarnation of a name has its own disk and its own ID. */
 export function memberIdOf(token: string, name: string, incarnation: number): string {
   return digest('member', [token, name, String(incarnation)])
 }
 
-/** Of a cluster whose settings name none. */
+/** The token of a cluster whose settings name none. */
 export const DEFAULT_TOKEN = 'raftbase'
 
 const ROLES = ['voter', 'learner'] as const
 
 /**
- * Of a member that is added without a name, as clients of etcd do it: the 8 hex digits of `number`, which is drawn at random, and
- * 8 that follow from it, the token and the role. So the id alone tells every member that it is of this cluster, and what it is to be.
+ * Returns the ID of a member that is added without a name, as etcd's clients do. The first 8 hex
+ * digits are the random `number`, and the other 8 hash it with the token and the role. Every member
+ * can therefore recognize the cluster and the intended role from the ID alone.
  */
 export function unnamedIdOf(token: string, role: (typeof ROLES)[number], number: number): string {
   const head = number.toString(16).padStart(8, '0')
   return head + digest('unnamed member', [token, role, head]).slice(0, 8)
 }
 
-/** In which role a member was added without a name; undefined for one that was not, or not to a cluster of this token. */
+/**
+ * Returns the role that an unnamed member's ID encodes, or undefined if it is not such an ID for
+ * this token.
+ */
 export function addedAs(token: string, id: string): (typeof ROLES)[number] | undefined {
   const number = Number.parseInt(id.slice(0, 8), 16)
   return ROLES.find((role) => unnamedIdOf(token, role, number) === id)
@@ -40,15 +44,15 @@ export function clusterIdOf(token: string, initialCluster: string): string {
 }
 
 /**
- * Of a cluster that is made from a snapshot: never that of the cluster the snapshot is of, whatever its token and members
- * are called, and the same for all members that are made from the same file in the same way.
+ * Returns the ID of a restored cluster. It differs from the source cluster's ID, even with the same
+ * token and members. All members that restore the same file in the same way get the same ID.
  */
 export function restoredClusterIdOf(options: {
   readonly token: string
   readonly initialCluster: string
   /** SHA-256 of the snapshot. */
   readonly digest: string
-  /** Of the state it begins with. */
+  /** The revision and compaction point of the restored state. */
   readonly revision: number
   readonly compactRevision: number
 }): string {
@@ -57,7 +61,7 @@ export function restoredClusterIdOf(options: {
   return digest('restored cluster', [token, initialCluster, ...state])
 }
 
-/** Of the cluster that a survivor makes of itself, after the cluster `lostId` has lost its majority. */
+/** Returns the ID of the cluster that a survivor forms after `lostId` has lost its majority. */
 export function recoveredClusterIdOf(
   lostId: string,
   recovery: { readonly requestId: string; readonly survivor: string },
@@ -65,7 +69,7 @@ export function recoveredClusterIdOf(
   return digest('recovered cluster', [lostId, recovery.requestId, recovery.survivor])
 }
 
-/** The canonical text of an initial cluster, `n1=http://…,n2=http://…`: sorted. */
+/** Returns the canonical, sorted text of an initial cluster: `n1=http://…,n2=http://…`. */
 export function describeInitialCluster(members: readonly InitialMember[]): string {
   return members
     .flatMap((member) => member.peerUrls.map((url) => `${member.name}=${url}`))
@@ -73,7 +77,7 @@ export function describeInitialCluster(members: readonly InitialMember[]): strin
     .join(',')
 }
 
-/** Length-prefixed parts, so that no two lists of parts read the same. */
+/** Hashes the parts with length prefixes, so that different lists never hash the same text. */
 function digest(kind: string, parts: readonly string[]): string {
   let text = ''
   for (const part of ['raftbase', kind, ...parts]) text += `${Buffer.byteLength(part)}:${part}`

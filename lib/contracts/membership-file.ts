@@ -1,11 +1,12 @@
-// membership.json: what an operator tells the members of a cluster about it, in a file that they read at start and whenever
-// it changes. The operator writes it, the member reads it, both by the types here. A hint for bootstrap and join: a member
-// that has data goes by its log, and by this file only where it fences. Pure.
+// The types and parser of membership.json, which the operator writes and members read at startup
+// and on every change. The file guides bootstrap and joining. A member with data follows its log
+// instead, and obeys the file only where it fences members.
 //
-//   { "schema": 1, "cluster": "prod/demo", "token": "9c1e…", "phase": "Running", "clusterId": "9f3c…", "epoch": 14,
-//     "initialCluster": "demo-0=http://demo-0.demo-peer.prod.svc:2380,…",
-//     "members": [ { "name": "demo-0", "ordinal": 0, "incarnation": 1, "raftId": "a1…", "state": "Voter",
-//                    "peerUrl": "http://demo-0.demo-peer.prod.svc:2380" } ] }
+//    { "schema": 1, "cluster": "prod/demo", "token": "9c1e…", "phase": "Running",
+//      "clusterId": "9f3c…", "epoch": 14,
+//      "initialCluster": "demo-0=http://demo-0.demo-peer.prod.svc:2380,…",
+//      "members": [ { "name": "demo-0", "ordinal": 0, "incarnation": 1, "raftId": "a1…",
+//                     "state": "Voter", "peerUrl": "http://demo-0.demo-peer.prod.svc:2380" } ] }
 
 import { clusterIdOf, describeInitialCluster, memberIdOf } from './identity.ts'
 import { parseJson } from '../config/json-text.ts'
@@ -27,8 +28,9 @@ const PROBLEMS_MAX = 8
 
 const MEMBERSHIP_PHASES = ['Bootstrapping', 'Running', 'Recovering'] as const
 /**
- * Bootstrapping: the voters listed make a new cluster, unless a peer already belongs to one. Running: the cluster exists;
- * a member without data joins, or waits. Recovering: nobody takes part, and the survivor that `recovery` names prepares a new cluster.
+ * - Bootstrapping: The listed voters form a new cluster, unless a peer already belongs to one.
+ * - Running: The cluster exists. A member without data joins it or waits.
+ * - Recovering: No member participates, and the survivor in `recovery` prepares a new cluster.
  */
 export type MembershipPhase = (typeof MEMBERSHIP_PHASES)[number]
 
@@ -38,61 +40,78 @@ type MembershipState = (typeof MEMBERSHIP_STATES)[number]
 export interface MembershipEntry {
   readonly name: string
   readonly ordinal: number
-  /** 1 for the first disk of this name, one more for each disk that replaces it. */
+  /** Starts at 1, and increases with each replacement disk for this name. */
   readonly incarnation: number
-  /** 16 hex digits, as `memberIdOf` makes it of token, name and incarnation; checked when given. */
+  /** The result of `memberIdOf` for token, name and incarnation. It is verified if present. */
   readonly raftId?: string
   readonly state: MembershipState
-  /** Exactly what this member advertises to its peers. */
+  /** The exact URL that this member advertises to its peers. */
   readonly peerUrl: string
 }
 
-/** Tells one member to make a new cluster of itself. The id of that cluster is `recoveredClusterIdOf` the old id and this. */
+/**
+ * Requests one member to form a new cluster. `recoveredClusterIdOf` derives that cluster's ID from
+ * the old ID and this request.
+ */
 export interface RecoveryOrder {
   readonly requestId: string
   /** The name of one of the members. */
   readonly survivor: string
-  /** Where the survivor said that its log ends. It refuses if the log ends elsewhere, so an old order does nothing. */
+  /**
+   * The end of the survivor's log, as the survivor reported it. It rejects the request if its log
+   * ends elsewhere, so a stale request is harmless.
+   */
   readonly lastLogTerm: number
   readonly lastIndex: number
 }
 
 export interface MembershipDocument {
   readonly schema: typeof MEMBERSHIP_SCHEMA
-  /** For people: namespace and name. */
+  /** The namespace and name, for display. */
   readonly cluster: string
   /** `-initial-cluster-token` of every member. */
   readonly token: string
   readonly phase: MembershipPhase
   /**
-   * In phase Bootstrapping: a majority has made the cluster, and those who have not started yet may still come. Whoever is
-   * blank then has to be told by a majority of the others that it is not known; it cannot make anything by itself.
+   * In phase Bootstrapping, true once a majority has formed the cluster. The other initial members
+   * may still start, but one with an empty disk cannot bootstrap by itself. A majority of the
+   * others must confirm that they have never seen it.
    */
   readonly formed?: boolean
-  /** In phase Bootstrapping: the founders begin with a restored snapshot, and a blank one waits. */
+  /**
+   * In phase Bootstrapping, true if the initial members start from a restored snapshot. A member
+   * with an empty disk then waits.
+   */
   readonly restored?: boolean
-  /** An order in phase Recovering, where `clusterId` is that of the lost cluster. In other phases members pass it over. */
+  /**
+   * Applies in phase Recovering, where `clusterId` is the lost cluster's. Other phases ignore it.
+   */
   readonly recovery?: RecoveryOrder
-  /** 16 hex digits. Given in phase Running; before, `clusterIdOf` tells what it is going to be, unless it is restored. */
+  /**
+   * 16 hex digits, required in phase Running. Before that, `clusterIdOf` predicts it, unless the
+   * cluster is restored.
+   */
   readonly clusterId?: string
-  /** Grows with every change of this document; a member reports in its status which one it has read. */
+  /**
+   * Increases with every change of this document. A member's status reports the epoch it has read.
+   */
   readonly epoch: number
-  /** `NAME=URL,…`: the members that the cluster was made of. Does not change afterwards. */
+  /** The initial members as `NAME=URL,…`. It never changes. */
   readonly initialCluster: string
-  /** Everybody who belongs to the cluster now, those about to join as learners included. */
+  /** All current members, including those that are about to join as learners. */
   readonly members: readonly MembershipEntry[]
 }
 
 export type ParsedMembership =
   | { readonly ok: true; readonly document: MembershipDocument }
-  /** Every problem, each naming the field; a few at most. */
+  /** The first few problems, each of which names its field. */
   | { readonly ok: false; readonly problems: readonly string[] }
 
-/** Checks everything a member relies on. Unknown fields are passed over: a newer operator may write more. */
+/** Validates all that a member relies on. It ignores unknown fields from newer operators. */
 export function parseMembership(text: string): ParsedMembership {
   if (text.length > MEMBERSHIP_BYTES_MAX) return refused(['the file is too large'])
   const json = parseJson(text)
-  // Cut short or no JSON at all: a reader tries again when the file changes.
+  // The file is truncated or not JSON. The member retries when the file changes.
   if (!json.ok) return refused([`the file ${json.reason}`])
   if (!isObject(json.value)) return refused(['the file is not a JSON object'])
   const value = asMeant(json.value)
@@ -110,7 +129,7 @@ export function parseMembership(text: string): ParsedMembership {
   return contradictions.length > 0 ? refused(contradictions) : { ok: true, document }
 }
 
-/** `NAME=URL,…` as name and URL. A part without `=` has an undefined URL. */
+/** Splits `NAME=URL,…` into names and URLs. A part without `=` has an undefined URL. */
 export function splitInitialCluster(
   text: string,
 ): readonly { readonly name: string; readonly url: string | undefined }[] {
@@ -121,7 +140,7 @@ export function splitInitialCluster(
   })
 }
 
-/** Phases, states, ids and counts as they are compared, also when they were written in capitals, in quotes or with a space behind. */
+/** Normalizes phases, states, IDs and counts that have capitals, quotes or stray spaces. */
 function asMeant(value: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const { members, recovery } = value
   if (!Array.isArray(members)) return spell(value)
@@ -228,7 +247,7 @@ function contradictionsOfRecovery(document: MembershipDocument): string[] {
   return [`recovery.survivor: ${recovery.survivor} is none of the members`]
 }
 
-/** What contradicts itself in a document whose fields are sound each by itself. */
+/** Returns the inconsistencies between fields that are each valid by themselves. */
 function contradictionsOf(document: MembershipDocument): string[] {
   const { token, members, phase, initialCluster, clusterId } = document
   const problems = contradictionsOfRecovery(document)
@@ -301,7 +320,7 @@ function isOneOf(words: readonly string[]): (value: unknown) => boolean {
   return (value) => typeof value === 'string' && words.includes(value)
 }
 
-/** Host and port and nothing else. */
+/** True for a URL with only scheme, host and port. */
 function isPeerUrl(value: unknown): boolean {
   return (
     typeof value === 'string' &&

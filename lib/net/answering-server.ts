@@ -1,6 +1,7 @@
-// An HTTP server for short answers that need no body of a request: health, probes, metrics. Requests that need more can be
-// taken over. Whatever goes wrong while an answer is made ends that request alone, with a 500 and a line in the log. Connections, their time and the requests on each
-// are bounded. Listening and closing are the caller's.
+// An HTTP server for short responses that need no request body, such as health, probes and metrics.
+// The caller can take over other requests. A failing handler ends only its own request, with status
+// 500 and a log line. The server limits the number of connections, their time and their pipelined
+// requests. The caller listens and closes.
 
 import { Buffer } from 'node:buffer'
 import {
@@ -22,11 +23,14 @@ export interface ShortAnswer {
 }
 
 interface AnsweringOptions {
-  /** May throw or reject: then `failure` is the answer. */
+  /** Handles a request. If it throws or rejects, `failure` is sent. */
   readonly answer: (request: Question) => ShortAnswer | Promise<ShortAnswer>
-  /** Whether it serves a request by itself, body and all. May throw as long as it has not begun to. */
+  /**
+   * Returns true if it serves the request itself, including the body. It may throw until it has
+   * begun to respond.
+   */
   readonly takeOver?: (request: IncomingMessage, response: ServerResponse) => boolean
-  /** An offer to change the protocol that is not accepted here is an ordinary request. */
+  /** Handles protocol upgrades. One that is not accepted is served as an ordinary request. */
   readonly upgrades?: {
     accepts(request: IncomingMessage): boolean
     /** Takes the request's socket over. `head` is what has been read after the request. */
@@ -35,15 +39,15 @@ interface AnsweringOptions {
   /** This is called once the result of `answer` is written. The client may not have read it. */
   readonly onAnswered?: (response: ServerResponse) => void
   readonly failure: ShortAnswer
-  /** Somebody begins to speak HTTP/2, which is refused. */
+  /** Called when a client starts to speak HTTP/2, which is rejected. */
   readonly onHttp2?: (remoteAddress: string | undefined) => void
   readonly log: Pick<Logger, 'error'>
   /** It may be left out where the caller accepts the connections and limits them. */
   readonly connectionsMax?: number
   readonly headerBytesMax: number
-  /** From the first byte to the end of a request, its body included. */
+  /** Limits the time from a request's first byte to the end of its body. */
   readonly requestTimeoutMs: number
-  /** Without a byte in either direction, also while an answer waits to be read. */
+  /** Limits the time without a byte in either direction, even while a response waits to be read. */
   readonly idleTimeoutMs: number
 }
 
@@ -51,9 +55,9 @@ export interface Question extends Target {
   readonly method: string
 }
 
-/** How often the timeout of requests is looked at. */
+/** The interval at which request timeouts are checked. */
 const TIMEOUT_CHECK_MS = 1_000
-/** Requests of one connection without an answer; one that sends more is cut. */
+/** A connection with more pending requests than this is closed. */
 const PIPELINED_MAX = 64
 
 export function answeringServer(options: AnsweringOptions): Server {
@@ -88,7 +92,7 @@ export function answeringServer(options: AnsweringOptions): Server {
     server.on('upgrade', (request, socket, head) => {
       socket.on('error', () => socket.destroy())
       try {
-        // An unfinished answer would be written into the new protocol.
+        // An unfinished response would be written into the new protocol.
         if ((waiting.get(request.socket) ?? 0) > 0) socket.destroy()
         else upgrades.serve(request, head)
       } catch (err) {
@@ -102,7 +106,7 @@ export function answeringServer(options: AnsweringOptions): Server {
   return server
 }
 
-/** Of what the parser gives up on. */
+/** Returns the raw response to a request that the HTTP parser has rejected. */
 function refusal(code: string | undefined): string {
   const timedOut = code === 'ERR_HTTP_REQUEST_TIMEOUT'
   const status = timedOut ? 408 : code === 'HPE_HEADER_OVERFLOW' ? 431 : 400
@@ -110,15 +114,15 @@ function refusal(code: string | undefined): string {
   return `${head}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`
 }
 
-/** Never rejects: nobody above could answer the request, and the process would end. */
+/** Never rejects, because no caller could respond to the request and the process would exit. */
 async function respond(
   request: IncomingMessage,
   response: ServerResponse,
   { answer, takeOver, onAnswered, failure, log }: AnsweringOptions,
 ): Promise<void> {
   const { method = '', url = '/' } = request
-  // A pipelined request waits for its turn. Its answer could not leave, and would take the memory
-  // that the answer before it may be waiting for.
+  // A pipelined request waits for its turn. Its response could not be sent yet, and would take
+  // memory that the previous response may be waiting for.
   if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
   try {
     if (takeOver?.(request, response) === true) return

@@ -1,4 +1,4 @@
-// What the errors of sockets mean to somebody who typed an address. Pure.
+// Translates socket errors for a user who typed an address.
 
 const SYSTEM_REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -10,7 +10,7 @@ const SYSTEM_REASONS: Readonly<Record<string, string>> = {
   EPIPE: 'the connection was closed without an answer',
 }
 
-/** Why a request failed, in a few words for one line. */
+/** Returns why a request failed, in a few words. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (error.name === 'TimeoutError' || error.name === 'AbortError') return 'no answer in time'
@@ -20,7 +20,7 @@ export function reasonOf(error: unknown): string {
   return SYSTEM_REASONS[code] ?? (error.message === '' ? code : error.message)
 }
 
-/** The system's, or that of a library. */
+/** Returns the error's code, from the system or a library. */
 export function codeOf(error: unknown): string | undefined {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
   return typeof code === 'string' ? code : undefined

@@ -1,13 +1,13 @@
-// Connections to hosts with several addresses, as with IPv4 and IPv6. They are tried one after the other, and Node.js gives each but
-// the last 250 ms: less than an answer from the other side of the world, or by satellite, takes. Where the last one leads nowhere,
-// such a host could never be reached.
+// Node.js tries a host's addresses, such as IPv4 and IPv6, one after the other, and gives all but
+// the last only 250 ms. An intercontinental or satellite round trip takes longer. Such a host would
+// be unreachable if its last address does not work, so this module raises the timeout.
 
 import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 
-/** Leaves as much of the 1.5 s that a peer has for its whole handshake to an address behind one that leads nowhere. */
+/** After a dead address, this leaves the next one as much again of a peer handshake's 1.5 s. */
 export const ADDRESS_TIMEOUT_MS = 700
 
-/** For every connection that this thread opens from now on, libraries included. */
+/** Applies the timeout to all later connections of this thread, including those of libraries. */
 export function reachFarHosts(): void {
   setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_TIMEOUT_MS)
 }

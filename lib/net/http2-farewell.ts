@@ -1,5 +1,6 @@
-// What somebody who speaks HTTP/2 and may not come in is told: a connection that begins, and ends with the reason in words. Clients of
-// gRPC show it with the request that they have sent meanwhile; an answer of HTTP/1.1 they call a frame that is too large.
+// Rejects an HTTP/2 client with a minimal connection: SETTINGS, and then a GOAWAY with the reason
+// as text. gRPC clients report that text as the error of their pending request, whereas they would
+// report an HTTP/1.1 response as an oversized frame.
 
 import { Buffer } from 'node:buffer'
 
@@ -11,26 +12,26 @@ const DATA = 0
 const HEADERS = 1
 const SETTINGS = 4
 const GOAWAY = 7
-/** INADEQUATE_SECURITY: whatever was asked, nobody has looked at it. */
+/** The error code INADEQUATE_SECURITY. None of the client's requests was processed. */
 export const NOT_LET_IN = 12
 const STREAM_MAX = 2 ** 31 - 1
 
-/** Comes first: clients send no request before it. */
+/** The server's SETTINGS frame. It comes first, because clients send no request before it. */
 export const GREETING = frame(SETTINGS, Buffer.alloc(0))
 
 export function farewell(reason: string): Buffer {
   const head = Buffer.alloc(8)
-  // Clients try streams behind this one again elsewhere, and tell nobody why.
+  // Clients silently retry streams above this ID elsewhere, which would hide the reason.
   head.writeUInt32BE(STREAM_MAX)
   head.writeUInt32BE(NOT_LET_IN, 4)
   return frame(GOAWAY, Buffer.concat([head, Buffer.from(reason)]))
 }
 
-/** Answers a request with status 403, for clients such as curl that do not show a farewell. */
+/** Responds with status 403, for clients such as curl that do not display a GOAWAY's text. */
 export function forbidden(stream: number, problem: Buffer): Buffer {
   // HPACK's static table has `:status` at index 8 and `content-type` at 31.
   const fields = Buffer.from('\x08\x03403\x0f\x10\x18application/problem+json')
-  // The connection ends without an error, which would make some clients discard the answer.
+  // The connection ends without an error, which would make some clients discard the response.
   const last = Buffer.alloc(8)
   last.writeUInt32BE(stream)
   return Buffer.concat([

@@ -1,11 +1,11 @@
-// What all listeners share: the address for "every address", and why one cannot be opened, in etcd's words and with the cure.
+// Helpers for all listeners: the wildcard address, and bind errors in etcd's words with a remedy.
 
 import { isIP } from 'node:net'
 import { RaftbaseError } from '../errors.ts'
 
 /**
- * The host for `listen`. `::` means every address of both families, which Node.js gives to an empty host also on a kernel without
- * IPv6; there `::` itself is refused.
+ * Returns the host for `listen`. It replaces `::` with an empty host, which also means all
+ * addresses of both families, but works on a kernel without IPv6.
  */
 export function listenHost(host: string): string {
   return isIP(host) === 6 && /^[0:]+$/.test(host) ? '' : host
@@ -14,11 +14,11 @@ export function listenHost(host: string): string {
 interface RefusedAddress {
   readonly host: string
   readonly port: number
-  /** The setting that has it. */
+  /** The setting that holds the address. */
   readonly field: string
 }
 
-/** `setting` as it is typed. */
+/** Explains a bind error. `setting` is spelled as the user types it. */
 function whyRefused(code: string, setting: string): string | undefined {
   switch (code) {
     case 'EADDRINUSE':

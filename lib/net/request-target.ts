@@ -1,6 +1,8 @@
-// PURE: the target on the request line, taken apart without decoding anything. Never throws, whatever stands there.
+// Splits the target of an HTTP request line without decoding it. It never throws.
 
-/** A request target in two halves, undecoded. `query` is without its question mark; undefined when there is none. */
+/**
+ * An undecoded request target. `query` excludes the question mark, and is undefined without one.
+ */
 export interface Target {
   readonly path: string
   readonly query: string | undefined
@@ -8,7 +10,7 @@ export interface Target {
 
 const ABSOLUTE_FORM = /^https?:\/\/[^/?#]*/i
 
-/** Takes a request target apart; the absolute form (RFC 9112 §3.2.2) loses its authority. */
+/** Splits a request target, and drops the authority of the absolute form (RFC 9112 §3.2.2). */
 export function parseTarget(target: string): Target {
   const origin = target.startsWith('/') ? target : target.replace(ABSOLUTE_FORM, '')
   const mark = origin.indexOf('?')

@@ -1,5 +1,6 @@
-// Makes X.509 certificates, which Node.js can read but not write: authorities, certificates signed by one,
-// and certificates that sign themselves. ECDSA on P-256 throughout. Keys are made here and leave as PEM; nothing is stored.
+// Creates X.509 certificates, which Node.js can read but not write: CAs, certificates signed by a
+// CA, and self-signed ones. All new keys are ECDSA on P-256. They are returned as PEM and never
+// stored.
 
 import { Buffer } from 'node:buffer'
 import {
@@ -61,10 +62,10 @@ const OID = {
   client: '1.3.6.1.5.5.7.3.2',
 } as const
 
-/** By the kind of key that signs. */
+/** The signature algorithm for each type of signing key. */
 const SIGNATURE_ALGORITHMS: Readonly<Record<string, Buffer | undefined>> = {
   ec: sequence(objectIdentifier(OID.ecdsaWithSha256)),
-  // With a NULL, which RFC 4055 demands.
+  // RFC 4055 requires the NULL parameter.
   rsa: sequence(objectIdentifier(OID.rsaWithSha256), Buffer.from([0x05, 0x00])),
 }
 const KEY_USAGE_SIGN = bits(0x80, 7)
@@ -73,7 +74,7 @@ const KEY_USAGE_AUTHORITY = bits(0x06, 1)
 /** X.520's bound of a common name. */
 const COMMON_NAME_MAX = 64
 
-/** A certificate authority that may sign leaves and no further authorities. */
+/** Creates a CA that may sign leaf certificates but no further CAs. */
 export function createAuthority(
   request: Validity & { readonly commonName: string },
 ): CertificatePair {
@@ -98,7 +99,7 @@ function selfSignedAuthority(request: Validity, subject: Buffer, key: KeyPair): 
   return issue({ request, subject, extensions, key, issuer: { name: subject, ...key } })
 }
 
-/** A certificate with a new key, signed by `authority`, whose key is on an elliptic curve or RSA. */
+/** Issues a certificate with a new key, signed by `ca`, whose key must be EC or RSA. */
 export function issueCertificate(
   request: CertificateRequest,
   authority: CertificatePair,
@@ -114,7 +115,7 @@ export function issueCertificate(
   })
 }
 
-/** A certificate that signs itself, for clients that do not check who answers. */
+/** Creates a self-signed certificate, for clients that do not verify the server. */
 export function createSelfSigned(request: CertificateRequest): CertificatePair {
   const key = newKey()
   const subject = nameOf(request.commonName)
@@ -130,7 +131,7 @@ interface KeyPair {
 }
 
 interface Issuer {
-  /** DER, exactly as it stands in the issuer's certificate. */
+  /** The DER encoding, exactly as in the issuer's certificate. */
   readonly name: Buffer
   readonly keyId: Buffer
   readonly privateKey: KeyObject
@@ -212,7 +213,7 @@ function generalName(host: string): Buffer {
 
 function addressBytes(host: string): Buffer {
   if (isIP(host) === 4) return Buffer.from(host.split('.').map(Number))
-  // The URL parser expands no zeros but brings every spelling into one form.
+  // The URL parser normalizes every spelling, but does not expand `::`.
   const groups = new URL(`http://[${host}]`).hostname.slice(1, -1).split('::')
   const [head = [], tail = []] = groups.map((part) => (part === '' ? [] : part.split(':')))
   const zeros = Array.from({ length: 8 - head.length - tail.length }, () => '0')
@@ -227,7 +228,10 @@ function nameOf(commonName: string): Buffer {
   return sequence(der(TAG.set, sequence(objectIdentifier(OID.commonName), text)))
 }
 
-/** The authority's name and key identifier as its certificate has them: the chain is built by comparing both. */
+/**
+ * Copies the CA's name and key identifier from its certificate, because chains are built by
+ * comparing both.
+ */
 function readIssuer({ certificate, key }: CertificatePair): Issuer {
   const privateKey = createPrivateKey(key)
   algorithmOf(privateKey)
@@ -249,7 +253,10 @@ function readKeyId(extensions: DerValue | undefined): Buffer | undefined {
   return undefined
 }
 
-/** RFC 5280 4.2.1.2, method 1: SHA-1 of the key without its header. A name for a key, not a safeguard. */
+/**
+ * Returns the SHA-1 of the key without its header (RFC 5280 4.2.1.2, method 1). It only names the
+ * key, and has no security function.
+ */
 function keyIdOf(spki: Uint8Array): Buffer {
   const [, key] = readInside(readOne(spki), TAG.sequence)
   return createHash('sha1').update(key!.content.subarray(1)).digest()
@@ -257,7 +264,7 @@ function keyIdOf(spki: Uint8Array): Buffer {
 
 function serialOf(spki: Buffer, validity: Buffer): Buffer {
   const serial = createHash('sha256').update(spki).update(validity).digest().subarray(0, 16)
-  // Positive and never zero, in 16 bytes.
+  // This makes the serial number positive, non-zero and 16 bytes long.
   serial[0] = (serial[0]! & 0x7f) | 0x40
   return serial
 }
@@ -270,7 +277,7 @@ function bits(byte: number, unused: number): Buffer {
   return der(TAG.bitString, Buffer.from([unused, byte]))
 }
 
-/** Text armour around DER. */
+/** Wraps DER in PEM. */
 export function pemOf(label: string, bytes: Buffer): string {
   const lines = bytes.toString('base64').replace(/.{64}(?=.)/g, '$&\n')
   return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`

@@ -1,5 +1,5 @@
-// PURE: which certificate has signed which, and the chain that a server shows: in the order that TLS wants, whatever the order in
-// the file was.
+// Pure functions that find which certificate signed which, and put a server's chain into the order
+// that TLS requires, whatever the order in its file.
 
 import type { KeyObject, X509Certificate } from 'node:crypto'
 
@@ -9,12 +9,15 @@ export function hasSigned(authority: X509Certificate, certificate: X509Certifica
 
 type KeyMatch =
   | { readonly kind: 'found'; readonly leaf: X509Certificate }
-  /** It belongs to nobody there. */
+  /** The key matches none of the certificates. */
   | { readonly kind: 'none' }
-  /** It signs certificates, that of the server among them. */
+  /** The key belongs to a CA that signed another of the certificates. */
   | { readonly kind: 'authority'; readonly authority: X509Certificate }
 
-/** The certificate that this key is for: the first one, where it is at its place; otherwise the one that lasts longest. */
+/**
+ * Finds the key's certificate: the first in the list if that matches, or else the match that
+ * expires last.
+ */
 export function certificateOf(key: KeyObject, certificates: readonly X509Certificate[]): KeyMatch {
   const [first] = certificates
   if (first?.checkPrivateKey(key) === true) return { kind: 'found', leaf: first }
@@ -26,14 +29,17 @@ export function certificateOf(key: KeyObject, certificates: readonly X509Certifi
   return isAuthority ? { kind: 'authority', authority: leaf } : { kind: 'found', leaf }
 }
 
-/** `leaf`, then those above it, each behind the ones that it has signed. What has nothing to do with it is left out. */
+/**
+ * Returns `leaf` and its issuers, each after the certificates that it signed. Unrelated
+ * certificates are omitted.
+ */
 export function chainFrom(
   leaf: X509Certificate,
   certificates: readonly X509Certificate[],
 ): readonly [X509Certificate, ...X509Certificate[]] {
   const chain: [X509Certificate, ...X509Certificate[]] = [leaf]
   const seen = new Set([leaf.fingerprint256])
-  // It grows while it is walked.
+  // The loop also visits the certificates that it appends.
   for (const below of chain) {
     for (const one of certificates) {
       if (seen.has(one.fingerprint256) || !hasSigned(one, below)) continue

@@ -1,6 +1,6 @@
-// What is in a file of certificates and keys, however people, openssl and Windows have saved it: PEM with text around it, parts
-// joined without a line end, UTF-16, base64 of base64, DER, PKCS #7. Nothing is left out in silence: a part that is damaged, and
-// what is something else than a certificate, a key or a revocation list, is named with what to do about it.
+// Reads certificates, keys and revocation lists in the forms that users, openssl and Windows
+// produce: PEM with surrounding text or missing line ends, UTF-16, base64 of PEM, DER and PKCS #7.
+// Nothing is skipped silently. Damaged parts and parts of other kinds are reported with a remedy.
 
 import { Buffer } from 'node:buffer'
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
@@ -10,20 +10,20 @@ import { type DerKind, kindOfDer, withinPkcs7 } from './der-kind.ts'
 export interface CredentialFile {
   readonly certificates: readonly X509Certificate[]
   readonly keys: readonly KeyObject[]
-  /** DER of each. */
+  /** The DER encoding of each list. */
   readonly revocationLists: readonly Buffer[]
-  /** What else there is, or what cannot be read of it. */
+  /** The parts that are damaged or of other kinds. */
   readonly others: readonly OtherPart[]
 }
 
 export type Part = 'certificate' | 'key' | 'revocationList'
 
 interface OtherPart {
-  /** What it would be if it could be used; undefined: whatever is looked for. */
+  /** The kind that this part was meant to be, or undefined if it could be any. */
   readonly part: Part | undefined
-  /** It should have been read. Otherwise it is sound, and of another kind than what is used. */
+  /** True if the part is damaged, and false if it is intact but of an unusable kind. */
   readonly isDamage: boolean
-  /** Follows the name of the file, and says what to do: "has an encrypted private key: …". */
+  /** Follows the file's name, and includes a remedy: "has an encrypted private key: …". */
   readonly reason: string
 }
 
@@ -34,7 +34,7 @@ interface Found {
   readonly others: OtherPart[]
 }
 
-/** `file` is what the user calls it; commands that are proposed name it. Never throws. */
+/** `file` is the user's name for the file, which appears in suggested commands. Never throws. */
 export function readCredentials(bytes: Uint8Array, file: string): CredentialFile {
   const found: Found = { certificates: [], keys: [], revocationLists: [], others: [] }
   readInto(found, { bytes: Buffer.from(bytes), file, isInside: false })
@@ -44,7 +44,7 @@ export function readCredentials(bytes: Uint8Array, file: string): CredentialFile
 interface Source {
   readonly bytes: Buffer
   readonly file: string
-  /** It was in base64 inside the file. */
+  /** True if the bytes were decoded from a file that is entirely base64. */
   readonly isInside: boolean
 }
 
@@ -56,7 +56,7 @@ function readInto(found: Found, source: Source): void {
     return
   }
   const decoded = decodeText(bytes)
-  // Text around the parts may be in any code page; the parts are ASCII.
+  // The parts are ASCII, but the text around them may be in any code page.
   const text = decoded.ok ? decoded.text : bytes.toString('latin1')
   if (text.trim() === '') {
     add(found, { isDamage: true, reason: 'is empty' })
@@ -71,7 +71,7 @@ function readInto(found: Found, source: Source): void {
 }
 
 const JAVA_KEY_STORE = [0xfe, 0xed, 0xfe, 0xed]
-/** Of more than 255 bytes, as everything here is that is no short key. */
+/** The header of a DER sequence above 255 bytes, which covers everything here except short keys. */
 const LONG_DER = [0x30, 0x82]
 const CUT_SHORT = 'is damaged or truncated: copy it again from its source'
 
@@ -80,10 +80,10 @@ function hasHeader(bytes: Buffer, header: readonly number[]): boolean {
 }
 
 const MARK = /-----[ \t]*(BEGIN|END)[ \t]+([A-Z0-9 ]*[A-Z0-9])[ \t]*-----/g
-/** With hyphens that are too few, or that an editor has made long. */
+/** Matches a BEGIN line with too few hyphens, or with dashes that an editor substituted. */
 const ALMOST_MARK = /[-–—]\s*BEGIN [A-Z0-9 ]+/
 
-/** Returns whether it is PEM. */
+/** Returns true if the text is PEM. */
 function readPem(found: Found, text: string, file: string): boolean {
   const marks = [...text.matchAll(MARK)]
   let open: { readonly label: string; readonly start: number; readonly where: string } | undefined
@@ -110,7 +110,7 @@ interface PemPart {
   readonly label: string
   readonly body: string
   readonly file: string
-  /** " in line 3". */
+  /** The location for messages, such as " in line 3". */
   readonly where: string
 }
 
@@ -133,7 +133,7 @@ function addPart(found: Found, { label, body, file, where }: PemPart): void {
 const OPENSSH_KEY =
   'has a private key in the format of OpenSSH: convert a copy of it (ssh-keygen -p -m PEM -f COPY) and use that'
 
-/** Undefined for what is none of them, as the parameters of a curve that stand before a key. */
+/** Returns undefined for other labels, such as the curve parameters that precede a key. */
 function partOf(label: string): Part | undefined {
   if (label.includes('PRIVATE KEY')) return 'key'
   if (label.includes('CRL')) return 'revocationList'
@@ -144,7 +144,10 @@ function damageOf(label: string, where: string): string {
   return `has a damaged part (${label}${where}): copy it again from its source`
 }
 
-/** Undefined when it has other characters. People paste it with its line ends written out (`\n`), from JSON and from variables. */
+/**
+ * Decodes base64, or returns undefined if it has other characters. It ignores a literal `\n`, which
+ * users paste from JSON and variables.
+ */
 function base64Of(text: string): Buffer | undefined {
   const digits = text.replace(/\\[rn]|\s/g, '')
   return /^[A-Za-z0-9+/]{16,}={0,2}$/.test(digits) ? Buffer.from(digits, 'base64') : undefined
@@ -179,7 +182,7 @@ function addDer(found: Found, part: DerPart): void {
         add(found, OTHERS[kind](file))
     }
   } catch {
-    // The words of OpenSSL say nothing to somebody who has copied a file.
+    // OpenSSL's message would not help a user who has copied a file.
     add(found, { part: PARTS[kind], isDamage: true, reason: damageOf(PARTS[kind] ?? kind, where) })
   }
 }
@@ -232,7 +235,7 @@ function stemOf(file: string): string {
   return file.replace(/(?<=[^/])\.[A-Za-z0-9]+$/, '')
 }
 
-/** As a shell takes it for one word. */
+/** Quotes a file name as one shell word. */
 function quoted(file: string): string {
   return /^[\w@%+=:,./-]+$/.test(file) ? file : `'${file.replaceAll("'", `'\\''`)}'`
 }

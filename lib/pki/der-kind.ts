@@ -1,5 +1,5 @@
-// Tells by its structure what a DER value is. Neither the name of a file nor the label of a PEM part is reliable: Windows calls
-// PEM and DER alike .cer, and some authorities send PKCS #7 as CERTIFICATE.
+// Identifies a DER value by its structure. File names and PEM labels are unreliable: Windows uses
+// .cer for both PEM and DER, and some CAs label PKCS #7 as CERTIFICATE.
 
 import type { Buffer } from 'node:buffer'
 import { contextTag, type DerValue, objectIdentifier, readAll, readInside, TAG } from './der.ts'
@@ -9,7 +9,7 @@ export type DerKind =
   | 'revocationList'
   | 'request'
   | 'publicKey'
-  /** Private keys, by the standards that `createPrivateKey` names. */
+  /** Private keys, named as in `createPrivateKey`. */
   | 'pkcs8'
   | 'pkcs1'
   | 'sec1'
@@ -19,7 +19,7 @@ export type DerKind =
 
 const SIGNED_DATA = objectIdentifier('1.2.840.113549.1.7.2')
 
-/** Undefined when it is not DER, or none of these. */
+/** Returns undefined if the bytes are not DER, or are of another kind. */
 export function kindOfDer(bytes: Buffer): DerKind | undefined {
   if (bytes[0] !== TAG.sequence) return undefined
   try {
@@ -34,7 +34,7 @@ export function kindOfDer(bytes: Buffer): DerKind | undefined {
     if (second?.tag === TAG.bitString) return 'publicKey'
     return third?.tag === TAG.bitString ? kindOfSigned(first) : undefined
   } catch {
-    // Not DER, or cut short.
+    // The bytes are not DER, or are truncated.
     return undefined
   }
 }
@@ -49,11 +49,13 @@ function kindOfVersioned(version: DerValue, second: DerValue | undefined): DerKi
 
 function kindOfSigned(body: DerValue): DerKind | undefined {
   const fields = readAll(body.content)
-  // Only certificates have the version in a tag of its own; those of version 1 have none, and begin with the serial number.
+  // Only certificates have a tagged version. Version 1 certificates omit it, and begin with the
+  // serial number.
   if (fields[0]?.tag === contextTag(0)) return 'certificate'
   const [first, second, third, fourth] = fields
   if (first?.tag === TAG.integer) {
-    // Version, subject, key; version, algorithm, issuer, date; serial number, algorithm, issuer, validity.
+    // A request has version, subject and key. A revocation list has version, algorithm, issuer and
+    // date. A certificate has serial number, algorithm, issuer and validity.
     if (isTime(fourth)) return 'revocationList'
     if (third?.tag !== TAG.sequence || second?.tag !== TAG.sequence) return undefined
     return fourth?.tag === TAG.sequence ? 'certificate' : 'request'
@@ -65,7 +67,10 @@ function isTime(value: DerValue | undefined): boolean {
   return value?.tag === TAG.utcTime || value?.tag === TAG.generalizedTime
 }
 
-/** Certificates and revocation lists of a PKCS #7 file (RFC 2315 section 9.1). Throws a TypeError for anything else. */
+/**
+ * Returns the certificates and revocation lists in a PKCS #7 file (RFC 2315 section 9.1). Throws a
+ * TypeError for other input.
+ */
 export function withinPkcs7(
   bytes: Buffer,
 ): readonly { readonly der: Buffer; readonly kind: DerKind }[] {

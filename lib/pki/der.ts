@@ -1,5 +1,6 @@
-// DER (X.690), as much of it as certificates and revocation lists need: writing values, and reading what others wrote. The
-// reader checks every length against what is there and fails on anything else; it follows no pointer and builds no tree.
+// Reads and writes the subset of DER (X.690) that certificates and revocation lists need. The
+// reader checks every length against the input and throws on a mismatch. It follows no pointers and
+// builds no tree.
 
 import { Buffer } from 'node:buffer'
 
@@ -16,14 +17,14 @@ export const TAG = {
   set: 0x31,
 } as const
 
-/** A value with its tag: `content` without, `bytes` with header. */
+/** A tagged value. `content` excludes the header, and `bytes` includes it. */
 export interface DerValue {
   readonly tag: number
   readonly content: Buffer
   readonly bytes: Buffer
 }
 
-/** `[n]`, constructed. */
+/** Returns the constructed context-specific tag `[n]`. */
 export function contextTag(number: number): number {
   return 0xa0 | number
 }
@@ -37,7 +38,7 @@ export function sequence(...parts: readonly Uint8Array[]): Buffer {
   return der(TAG.sequence, ...parts)
 }
 
-/** A number that is not negative, from its big-endian bytes. */
+/** Encodes a non-negative integer from its big-endian bytes. */
 export function unsigned(bytes: Uint8Array): Buffer {
   let start = 0
   while (start < bytes.length - 1 && bytes[start] === 0) start++
@@ -45,7 +46,7 @@ export function unsigned(bytes: Uint8Array): Buffer {
   return der(TAG.integer, (digits[0]! & 0x80) === 0 ? Buffer.alloc(0) : Buffer.alloc(1), digits)
 }
 
-/** `1.2.840.10045.2.1`. */
+/** Encodes a dotted OID such as `1.2.840.10045.2.1`. */
 export function objectIdentifier(dotted: string): Buffer {
   const [first = 0, second = 0, ...rest] = dotted.split('.').map(Number)
   const bytes: number[] = []
@@ -59,7 +60,7 @@ export function objectIdentifier(dotted: string): Buffer {
   return der(TAG.objectIdentifier, Buffer.from(bytes))
 }
 
-/** The form that RFC 5280 asks for: UTCTime until 2049, GeneralizedTime from then on; whole seconds. */
+/** Encodes whole seconds as RFC 5280 requires: UTCTime through 2049, and GeneralizedTime later. */
 export function time(ms: number): Buffer {
   const text = `${new Date(ms).toISOString().slice(0, 19).replace(/[-:T]/g, '')}Z`
   return ms < Date.UTC(2050, 0)
@@ -67,7 +68,7 @@ export function time(ms: number): Buffer {
     : der(TAG.generalizedTime, Buffer.from(text))
 }
 
-/** The values in `content`, one after the other. Throws a TypeError for anything that is not DER. */
+/** Returns the consecutive values in `content`. Throws a TypeError if it is not DER. */
 export function readAll(content: Uint8Array): DerValue[] {
   const values: DerValue[] = []
   const buffer = Buffer.from(content.buffer, content.byteOffset, content.byteLength)
@@ -79,25 +80,25 @@ export function readAll(content: Uint8Array): DerValue[] {
   return values
 }
 
-/** The one value that `bytes` is. */
+/** Returns the single value in `bytes`, or throws a TypeError. */
 export function readOne(bytes: Uint8Array): DerValue {
   const [value, ...rest] = readAll(bytes)
   if (value === undefined || rest.length > 0) throw new TypeError('not one DER value')
   return value
 }
 
-/** The values inside a value that must have this tag. */
+/** Returns the values inside a value, which must have this tag. */
 export function readInside(value: DerValue | undefined, tag: number): DerValue[] {
   if (value?.tag !== tag) throw new TypeError(`expected DER tag ${tag}, got ${value?.tag}`)
   return readAll(value.content)
 }
 
-/** Milliseconds since 1970 of a UTCTime or GeneralizedTime in RFC 5280's form. */
+/** Parses an RFC 5280 UTCTime or GeneralizedTime into milliseconds since the Unix epoch. */
 export function readTime(value: DerValue | undefined): number {
   const text = value?.content.toString('latin1') ?? ''
   const isShort = value?.tag === TAG.utcTime
   if (!isShort && value?.tag !== TAG.generalizedTime) throw new TypeError('not a DER time')
-  // RFC 5280 4.1.2.5.1: two digits below 50 are of this century.
+  // RFC 5280 4.1.2.5.1: two-digit years below 50 are in the 21st century.
   const full = isShort ? `${Number(text.slice(0, 2)) < 50 ? '20' : '19'}${text}` : text
   const parts = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(full)
   if (parts === null) throw new TypeError('malformed DER time')

@@ -1,20 +1,21 @@
-// PURE: a certificate with its key from two files, or two fields of a Secret, that may hold more, less or the wrong one of both.
+// Matches a certificate with its key, from two files or two fields of a Secret. Either may have
+// extra, missing or swapped content. It does no I/O.
 
 import type { KeyObject, X509Certificate } from 'node:crypto'
 import { certificateOf, chainFrom } from './chain.ts'
 import type { CredentialFile, Part } from './credential-file.ts'
 
 export interface Pair {
-  /** The certificate of the key, and behind it those above it. */
+  /** The key's certificate, followed by its issuers. */
   readonly chain: readonly [X509Certificate, ...X509Certificate[]]
   /** PKCS #8. */
   readonly keyPem: string
 }
 
 interface PairProblem {
-  /** Which of the two it is about. */
+  /** The file that has the problem. */
   readonly part: 'certificate' | 'key'
-  /** Follows the name of the file. */
+  /** The text that follows the file's name. */
   readonly reason: string
 }
 
@@ -55,7 +56,7 @@ export function readPair(
   return { ok: true, pair: { chain: chainFrom(found.leaf, file.certificates), keyPem } }
 }
 
-/** Why there is none, or not all of it; undefined when everything of the kind could be read. */
+/** Explains why the file lacks this kind of part or has a damaged one, or returns undefined. */
 export function whyWithout(part: Part, file: CredentialFile): string | undefined {
   const others = file.others.filter((other) => (other.part ?? part) === part)
   const damage = others.find(({ isDamage }) => isDamage)
@@ -96,7 +97,7 @@ function isOnly(part: 'certificate' | 'key', file: CredentialFile): boolean {
   return part === 'key' ? key > 0 && certificate === 0 : certificate > 0 && key === 0
 }
 
-/** Either file may hold more than its part: some name one file for both. */
+/** Either file may hold extra parts, because some users name one file for both. */
 function matchOf(certificates: readonly X509Certificate[], keys: readonly KeyObject[]) {
   const matches = keys.map((key) => ({ key, ...certificateOf(key, certificates) }))
   const found = matches.find(({ kind }) => kind === 'found')

@@ -1,6 +1,7 @@
-// Certificate revocation lists (RFC 5280 section 5) as etcd reads them: a certificate is revoked when a list of its issuer
-// has its serial number. The file is the administrator's own, so its signature is not checked again; a list that is past
-// its next update still counts, because revoked does not become valid by waiting.
+// Reads certificate revocation lists (RFC 5280 section 5) as etcd does: a certificate is revoked if
+// a list of its issuer has its serial number. The administrator supplies the file, so its signature
+// is not checked. A list that is past its next update still applies, because a revocation does not
+// expire.
 
 import type { Buffer } from 'node:buffer'
 import type { X509Certificate } from 'node:crypto'
@@ -10,12 +11,12 @@ import { contextTag, type DerValue, readAll, readInside, readOne, readTime, TAG 
 export const REVOCATION_BYTES_MAX = 16 * 1024 * 1024
 
 export class RevocationList {
-  /** Serial numbers in lower-case hex without leading zeros, by the issuer's name in DER as base64. */
+  /** Maps an issuer's DER name, in base64, to serials in lower-case hex without leading zeros. */
   readonly #serials = new Map<string, Set<string>>()
-  /** Earliest time after which one of the lists should have been replaced; undefined when none says so. */
+  /** The earliest next update of the lists, or undefined if none states one. */
   readonly nextUpdateMs: number | undefined
 
-  /** From the DER of each list. Throws a TypeError when one of them is none. */
+  /** Takes the DER encoding of each list, and throws a TypeError if one is invalid. */
   constructor(lists: readonly Buffer[]) {
     let nextUpdateMs = Number.POSITIVE_INFINITY
     for (const bytes of lists) {

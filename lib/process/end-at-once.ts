@@ -1,30 +1,34 @@
-// Ends this process without waiting for anything. `process.exit` waits for what libuv's pool has under way, and a write to a
-// disk that hangs never comes back: the process would be neither alive nor gone, and keep its ports and its data directory.
+// Ends this process without waiting. `process.exit` waits for the work in libuv's thread pool, and
+// a write to a hung disk never returns. The process would then neither run nor exit, and would keep
+// its ports and its data directory.
 
 import { writeSync } from 'node:fs'
 
 import type { Timers } from '../clock.ts'
 
 const STDERR_FD = 2
-/** Within this time a disk that works has done what is under way. */
+/** A healthy disk finishes its pending work within this time. */
 const POOL_GRACE_MS = 300
 const POOL_LOOK_MS = 20
 
-/** Never returns. Nothing is written any more; exit status 137, as if killed, or 134 or 139 as process 1 of a container. */
+/**
+ * Kills the process without writing anything more. The exit status is 137, as after SIGKILL, or 134
+ * or 139 for process 1 of a container.
+ */
 export function endAtOnce(): never {
   process.kill(process.pid, 'SIGKILL')
-  // The kernel spares the first process of a container what it sends itself, but not what it does to itself.
+  // The kernel ignores a signal that a container's process 1 sends itself, but not a crash.
   try {
     writeSync(STDERR_FD, 'process 1 cannot kill itself: aborting\n')
   } catch {
-    // Nobody takes it, and the end must not wait for that.
+    // Standard error is unavailable, which must not delay the exit.
   }
   process.abort()
 }
 
 /**
- * Never returns: an exit with this code, or without one as `endAtOnce` does it while something is under way with files. For whoever
- * cannot let anything else of the process run on to find out whether it comes back.
+ * Exits with this code, or calls `endAtOnce` if file operations are pending. Use it when no other
+ * code may run while they finish.
  */
 export function exitAtOnce(code: number): never {
   if (isPoolBusy()) endAtOnce()
@@ -32,8 +36,8 @@ export function exitAtOnce(code: number): never {
 }
 
 /**
- * Resolves when an exit has nothing to wait for; ends the process as `endAtOnce` does if what is under way with files does not
- * come back. For whoever wants an exit code but not at any price.
+ * Resolves when no file operations would delay an exit, or calls `endAtOnce` if they do not finish
+ * soon. Use it when an exit code is preferable but not worth hanging for.
  */
 export async function readyToExit(timers: Timers): Promise<void> {
   for (let waitedMs = 0; isPoolBusy(); waitedMs += POOL_LOOK_MS) {

@@ -1,8 +1,8 @@
-// What the exit code of a process of ours means.
+// The exit codes of our processes.
 
-/** It did what it was asked for, a stop included. */
+/** The process succeeded, or stopped on request. */
 export const EXIT_CLEAN = 0
-/** It was refused (configuration, data directory, address) or failed. */
+/** The process failed, or rejected its configuration, data directory or address. */
 export const EXIT_FAILED = 1
 /** The command line is malformed. */
 export const EXIT_USAGE = 2

@@ -1,9 +1,13 @@
-// What SIGHUP means: the terminal has gone. A process that was started with nohup is meant to go on, and nohup has it ignore the
-// signal, but Node.js undoes that when it starts. What is left of nohup for certain is that no output goes to a terminal (POSIX).
+// SIGHUP means that the terminal has closed. A process started with nohup should survive it, but
+// Node.js resets the ignored signal at startup. The only reliable trace of nohup is that no output
+// goes to a terminal (POSIX).
 
 import { isatty } from 'node:tty'
 
-/** Whether this process ends with its terminal. To be asked at the start: of a terminal that has gone it cannot be told. */
+/**
+ * True if this process should end with its terminal. Call it at startup, because a closed terminal
+ * cannot be detected.
+ */
 export function endsWithTerminal(): boolean {
   return isatty(1) || isatty(2)
 }

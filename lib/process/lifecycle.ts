@@ -1,5 +1,6 @@
-// How a process of ours lives: parts start in order and stop in reverse order; a signal stops everything once, a second
-// one ends the process at once; whatever nobody caught is logged and ends it too. Before this runs, entry.ts listens to signals.
+// Runs a process. Its parts start in order and stop in reverse order. The first signal stops them,
+// and a second one exits immediately. An uncaught error is logged and ends the process. entry.ts
+// handles signals until this module takes over.
 
 import { DOCS_URL } from '../addresses.ts'
 import { systemClock, type Timers } from '../clock.ts'
@@ -10,13 +11,16 @@ import { endsWithTerminal } from './hang-up.ts'
 import type { Logger } from '../telemetry/logger.ts'
 import { ServiceManager } from './service-manager.ts'
 
-/** Ctrl-C under npx arrives twice, from the terminal and from npm: repeats within this time are one signal. */
+/**
+ * Repeats within this time count as one signal. Under npx, Ctrl-C arrives from both the terminal
+ * and npm.
+ */
 const SIGNAL_REPEAT_MS = 500
 
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const
 type StopSignal = keyof typeof SIGNAL_NUMBERS
 
-/** Parts of a process in the order they were started. */
+/** Holds the parts of a process in the order in which they started. */
 export class Lifecycle {
   readonly #log: Logger
   readonly #closers: { readonly name: string; readonly close: () => Promise<void> }[] = []
@@ -26,7 +30,9 @@ export class Lifecycle {
     this.#log = options.log
   }
 
-  /** Opens a part and returns it. When `open` rejects the caller stops what was started before, through {@link stop}. */
+  /**
+   * Opens a part and returns it. If `open` rejects, the caller must {@link stop} the earlier parts.
+   */
   async start<T>(part: {
     readonly name: string
     readonly open: () => Promise<T>
@@ -42,7 +48,10 @@ export class Lifecycle {
     return opened
   }
 
-  /** Closes every part once, last first. One that fails to close does not keep the others; the first error is thrown. */
+  /**
+   * Closes every part once, in reverse order. It continues after a failure, and then throws the
+   * first error.
+   */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop()
     return this.#stopping
@@ -69,33 +78,36 @@ export class Lifecycle {
   }
 }
 
-/** What runs in the process. */
+/** The service that runs in the process. */
 export interface Running {
   stop(): Promise<void>
-  /** Resolves when it must end by itself; never rejects. */
+  /** Resolves if the service must end by itself. It never rejects. */
   readonly failed: Promise<Error>
-  /** Resolves once it serves, if that is later than its start. Never rejects. */
+  /** Resolves once the service is ready, if that is later than its start. It never rejects. */
   readonly serving?: Promise<void>
 }
 
 export interface RunOptions {
   readonly log: Logger
   readonly timers: Timers
-  /** `signal` aborts when a stop is wanted: a start that has not ended may give up with SHUTTING_DOWN. */
+  /**
+   * `signal` aborts when a stop is requested. An unfinished start may then reject with
+   * SHUTTING_DOWN.
+   */
   readonly start: (signal: AbortSignal) => Promise<Running>
-  /** A stop that takes longer ends the process without it, with EXIT_FAILED. */
+  /** If stopping takes longer, the process exits anyway, with EXIT_FAILED. */
   readonly stopTimeoutMs: number
-  /** Resolves with a reason when something else than a signal wants a stop. */
+  /** Resolves with a reason if something other than a signal requests a stop. */
   readonly stopRequested?: Promise<string> | undefined
-  /** Whether this failure is the intended end of the process: stop in order, EXIT_CLEAN. */
+  /** True if this failure is an intended end, which stops gracefully with EXIT_CLEAN. */
   readonly isIntendedEnd?: (error: Error) => boolean
-  /** What the process ends of, if not of a stop that was wanted. Must not throw. */
+  /** Receives the error that ends the process, unless it stops on request. Must not throw. */
   readonly onFailure?: (error: unknown) => void
 }
 
 /**
- * Runs until a signal, a request to stop or a failure; returns the exit code, which the caller passes to `process.exit`.
- * A failure ends without stopping: what failed may be what a stop would wait for.
+ * Runs until a signal, a stop request or a failure, and returns the code for `process.exit`. A
+ * failure skips the graceful stop, which might wait for the very part that failed.
  */
 export async function runProcess(options: RunOptions): Promise<number> {
   const { log, isIntendedEnd } = options
@@ -133,7 +145,7 @@ export async function runProcess(options: RunOptions): Promise<number> {
   return stopInTime(options, starting)
 }
 
-/** Stops what runs, or what is about to: a start that does not give up by itself is waited for. */
+/** Stops the service. A start that is still in progress, and does not abort, is awaited first. */
 async function stopInTime(options: RunOptions, starting: Promise<Running>): Promise<number> {
   const { log, timers, stopTimeoutMs } = options
   const timedOut = Promise.withResolvers<number>()
@@ -158,12 +170,12 @@ async function stopInTime(options: RunOptions, starting: Promise<Running>): Prom
     )
   const code = await Promise.race([stopped, timedOut.promise])
   timer.cancel()
-  // A stop takes too long where a disk hangs, and there an exit takes as long.
+  // A hung disk makes the stop time out, and would block the exit as well.
   if (code !== EXIT_CLEAN) await readyToExit(timers)
   return code
 }
 
-/** The disk may hang beside whatever failed, and then an exit would never come. */
+/** Reports a failure and prepares the exit, which a hung disk would otherwise block forever. */
 async function failInTime(
   options: RunOptions,
   err: unknown,
@@ -179,7 +191,7 @@ function fail(
   err: unknown,
   message: 'start failed' | 'stop failed' | 'failed',
 ): number {
-  // Where it says what to do.
+  // The manual's section for this error has the remedy.
   const see =
     err instanceof RaftbaseError ? `${DOCS_URL}/errors.md#${err.code.toLowerCase()}` : undefined
   log.fatal({ err, see }, message)
@@ -188,8 +200,8 @@ function fail(
 }
 
 /**
- * Resolves with the name of the first signal that asks for a stop; a second one, but for an immediate repeat, calls `onSecond`.
- * SIGHUP asks for one only where the process ends with its terminal.
+ * Resolves with the name of the first stop signal. A second one calls `onSecond`, unless it is an
+ * immediate repeat. SIGHUP counts only if the process ends with its terminal.
  */
 export function stopSignal(onSecond: (exitCode: number) => void): Promise<string> {
   const first = Promise.withResolvers<string>()
@@ -209,24 +221,27 @@ export function stopSignal(onSecond: (exitCode: number) => void): Promise<string
   return first.promise
 }
 
-/** A bug: the line says which, the process ends, and its supervisor starts it again. */
+/** An uncaught error is a bug. The process logs it and exits, and its supervisor restarts it. */
 function exitOnUncaught({ log, onFailure }: RunOptions): void {
   process.on('uncaughtException', (err, origin) => {
     log.fatal({ err, origin }, 'uncaught error')
     onFailure?.(err)
-    // Nothing of it runs on after a bug, not even until a write has come back.
+    // No code may run after a bug, not even while a write finishes.
     exitAtOnce(EXIT_FAILED)
   })
 }
 
-/** Node.js opens its inspector on SIGUSR1, and with it everything in memory, unless somebody listens (X14). */
+/** Without a listener, SIGUSR1 opens Node.js' inspector, which exposes all memory (X14). */
 function keepDebuggerClosed(log: Logger): void {
   process.on('SIGUSR1', () => {
     log.warn('SIGUSR1 ignored: the debugger opens only with --inspect at the start')
   })
 }
 
-/** Somebody may also send it for a service to read its configuration again, which needs no signal here. */
+/**
+ * Ignores SIGHUP without a terminal. Users also send it to reload the configuration, which happens
+ * automatically here.
+ */
 function outliveTerminal(log: Logger): void {
   if (endsWithTerminal()) return
   process.on('SIGHUP', () => {

@@ -1,6 +1,6 @@
-// Tells systemd how far a process is that it started with Type=notify: READY=1 and STOPPING=1, as sd_notify(3) has them. The
-// message goes to a Unix datagram socket, which Node.js does not have, so systemd's own program sends it. It knows every form of
-// address, those of the abstract namespace included.
+// Notifies systemd with READY=1 and STOPPING=1 in a Type=notify unit, as in sd_notify(3). Node.js
+// has no Unix datagram sockets, so systemd-notify sends the message. It supports every form of
+// address, including the abstract namespace.
 
 import { execFile } from 'node:child_process'
 import type { Timers } from '../clock.ts'
@@ -9,8 +9,8 @@ import type { Logger } from '../telemetry/logger.ts'
 const PROGRAM = 'systemd-notify'
 const PROGRAM_TIMEOUT_MS = 10_000
 /**
- * systemd ends a service that is not ready after 90 s. One that waits for a majority, or reads a large log, would be ended again
- * and again.
+ * systemd kills a service that is not ready after 90 s. A member that waits for a majority, or
+ * replays a large log, would otherwise be killed repeatedly.
  */
 const READY_AFTER_MS = 30_000
 
@@ -24,7 +24,7 @@ export class ServiceManager {
   readonly #options: ServiceManagerOptions
   #isStopping = false
 
-  /** Undefined when no service manager waits for a word. */
+  /** Returns undefined if no service manager expects notifications. */
   static of(options: ServiceManagerOptions): ServiceManager | undefined {
     const address = options.environment['NOTIFY_SOCKET']
     return address === undefined || address === '' ? undefined : new ServiceManager(options)
@@ -34,14 +34,17 @@ export class ServiceManager {
     this.#options = options
   }
 
-  /** Ready once `serving` resolves, or after some time: it has started, and what it waits for is for others to bring. */
+  /**
+   * Reports readiness once `serving` resolves, or after READY_AFTER_MS. By then the process has
+   * started, and is waiting for something outside its control.
+   */
   starting(serving: Promise<unknown>): void {
     const late = this.#options.timers.after(READY_AFTER_MS, () => this.#ready())
     const onServing = (): void => {
       late.cancel()
       this.#ready()
     }
-    // A start that fails is the end of the process, which systemd sees by itself.
+    // A failed start ends the process, which systemd notices by itself.
     serving.then(onServing, () => late.cancel())
   }
 

@@ -1,11 +1,11 @@
-// Why a process of ours ended, for the person who looks after it: one line of JSON where Kubernetes reads it. Written at the very
-// end, so nothing here may throw or wait.
+// Writes why the process ended as one line of JSON, for Kubernetes to show to the administrator.
+// This runs just before the exit, so it must neither throw nor wait.
 
 import { accessSync, constants, writeFileSync } from 'node:fs'
 import { RaftbaseError } from '../errors.ts'
 import { whyUnwritable } from '../config/text-file.ts'
 
-/** Kubernetes makes this file; elsewhere it does not exist, and nothing is written. */
+/** Kubernetes creates this file. Elsewhere it does not exist, and nothing is written. */
 const SYSTEM_FILE = '/dev/termination-log'
 /** Kubernetes reads 4096 bytes. */
 const DETAIL_LENGTH_MAX = 1024
@@ -16,7 +16,7 @@ export interface TerminationMessage {
   readonly code: string
   /** One sentence. */
   readonly detail: string
-  /** What the error says besides. */
+  /** The error's details, if they are short enough. */
   readonly details?: Readonly<Record<string, unknown>>
 }
 
@@ -31,7 +31,7 @@ export function terminationMessage(error: unknown): TerminationMessage {
   return { code: 'INTERNAL', detail: detail.slice(0, DETAIL_LENGTH_MAX) }
 }
 
-/** A file that could not be written, with the reason for somebody who named it. */
+/** A file that could not be written, with the reason for the user. */
 interface UnwrittenFile {
   readonly file: string
   readonly reason: string
@@ -42,7 +42,7 @@ export interface CommandResult {
   readonly result: string
 }
 
-/** Returns why it could not be written; nothing where there is nowhere to write. */
+/** Returns why the file could not be written, or undefined if it was written or there is none. */
 export function writeTerminationMessage(
   message: TerminationMessage | CommandResult,
   path: string | undefined,
@@ -62,7 +62,7 @@ function isWritable(path: string): boolean {
     accessSync(path, constants.W_OK)
     return true
   } catch {
-    // Not under Kubernetes.
+    // The process is not running under Kubernetes.
     return false
   }
 }

@@ -1,6 +1,6 @@
-// Severities, apart from the logger so that reading a configuration does not load it.
+// The log levels. They are separate so that reading a configuration does not load the logger.
 
-/** From least to most severe: a step; a change of state; degraded and handled; a person should look; we exit. */
+/** In order: a single step, a state change, a handled problem, a problem for a person, an exit. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'fatal'] as const
 
 export type LogLevel = (typeof LOG_LEVELS)[number]

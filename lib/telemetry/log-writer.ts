@@ -1,6 +1,6 @@
-// Where log lines go: standard error, without ever waiting for it and without ending for it. A disk can be full behind it, a
-// pipe closed, or its reader asleep. Then lines wait here, up to a bound, and are tried again; what found no room is counted,
-// and the log says so once it can be written again.
+// Writes log lines to standard error without blocking or failing, even if its disk is full, its
+// pipe is closed or its reader is stalled. Unwritten lines wait in a bounded buffer and are
+// retried. Further lines are dropped, and their count is logged once writing works again.
 
 import { constants, openSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
@@ -8,26 +8,32 @@ import { systemClock, systemTimers, type Timers } from '../clock.ts'
 import { terminalText } from '../process/terminal.ts'
 
 const STDERR_FD = 2
-/** Of lines that wait; a pipe holds as much again. */
+/** The limit for buffered lines. A pipe holds as much again. */
 const WAITING_BYTES_MAX = 256 * 1024
 const RETRY_MS = 100
-/** How long a reader that is only slow may take for the last lines of a process. */
+/** The time that a slow reader gets for the last lines at exit. */
 const FLUSH_MS = 250
 const FLUSH_LOOK_MS = 10
 
-/** Takes some of the bytes and returns how many. Throws when it takes none, as EAGAIN when it may take them soon. */
+/**
+ * Writes some of the bytes and returns their count. Throws if it writes none, with EAGAIN if a
+ * retry may succeed soon.
+ */
 type WriteSome = (bytes: Uint8Array) => number
 
 export class LogWriter {
   readonly #writeSome: WriteSome
   readonly #timers: Timers
   readonly #isTerminal: boolean
-  /** Whole lines, but for the first, of which a part may be written. Never empty while a gap is still to be reported. */
+  /**
+   * The buffered lines, of which the first may be partly written. It is never empty while dropped
+   * lines remain to be reported.
+   */
   readonly #waiting: Uint8Array[] = []
   #waitingBytes = 0
   #droppedCount = 0
   #isRetrying = false
-  /** Whether the last attempt found a reader that may go on. */
+  /** True if the last write failed with EAGAIN. */
   #isSlow = false
 
   constructor(writeSome: WriteSome, timers: Timers, { isTerminal = false } = {}) {
@@ -36,11 +42,11 @@ export class LogWriter {
     this.#timers = timers
   }
 
-  /** One line with its end. Written before this returns whenever it can be. */
+  /** Takes one line with its line end, and writes it synchronously if possible. */
   write(line: string): void {
     const bytes = Buffer.from(this.#isTerminal ? terminalText(line) : line)
     const isFull = this.#waiting.length > 0 && this.#waitingBytes + bytes.length > WAITING_BYTES_MAX
-    // Behind a gap nothing is taken until the gap has been reported: lines keep their order.
+    // After a drop, keep dropping until the gap is reported, so that lines stay in order.
     if (isFull || this.#droppedCount > 0) {
       this.#droppedCount++
       return
@@ -49,7 +55,7 @@ export class LogWriter {
     if (!this.#isRetrying) this.#drain()
   }
 
-  /** Gives a slow reader a moment for what waits. For the end of a process: nothing else runs meanwhile. */
+  /** Blocks briefly while a slow reader takes the buffered lines. Use it only at exit. */
   flushSync(): void {
     this.#writeWaiting()
     const cell = new Int32Array(new SharedArrayBuffer(4))
@@ -72,7 +78,7 @@ export class LogWriter {
     try {
       while (this.#waiting.length > 0) this.#writeFirst()
     } catch (error) {
-      // There is nowhere to say it: the lines wait, and the count of those that could not is logged later.
+      // The error cannot be logged. The lines stay buffered, and dropped ones are counted.
       this.#isSlow = (error as NodeJS.ErrnoException).code === 'EAGAIN'
     }
   }
@@ -99,14 +105,14 @@ export class LogWriter {
   }
 }
 
-/** In the form of every other line. */
+/** Returns a log line, in the usual format, that reports the dropped lines. */
 function gapLine(droppedCount: number): string {
   const ts = new Date(systemClock.wallMs()).toISOString()
   const msg = 'log lines were dropped: standard error took none for a while'
   return `${JSON.stringify({ level: 'warn', ts, droppedCount, msg })}\n`
 }
 
-/** The standard error of this process. */
+/** Returns a writer for this process's standard error. */
 export function standardErrorWriter(): LogWriter {
   const fd = unblockedStandardError()
   let flushesAtExit = false
@@ -123,21 +129,25 @@ export function standardErrorWriter(): LogWriter {
   return writer
 }
 
-/** A descriptor that refuses with EAGAIN what its reader has no room for, instead of waiting for the reader. */
+/** Returns a descriptor that fails with EAGAIN instead of blocking on a slow reader. */
 function unblockedStandardError(): number {
   if (isatty(STDERR_FD)) return unblockedTerminal()
-  // Node.js sees to that for a pipe or a socket as soon as somebody asks for the stream. A file never waits for a reader.
+  // Node.js makes a pipe or socket non-blocking when the stream is first accessed. A file never
+  // waits for a reader.
   void process.stderr
   return STDERR_FD
 }
 
-/** Opened once more: a terminal that is held with Ctrl-S would hold the process, and its shell shares the first descriptor. */
+/**
+ * Reopens the terminal as non-blocking, so that Ctrl-S cannot stall the process. The original
+ * descriptor is shared with the shell.
+ */
 function unblockedTerminal(): number {
   const { O_WRONLY, O_NONBLOCK, O_NOCTTY } = constants
   try {
     return openSync(`/proc/self/fd/${STDERR_FD}`, O_WRONLY | O_NONBLOCK | O_NOCTTY)
   } catch {
-    // Not Linux, or a terminal of another user: then it is written to as it is.
+    // This is not Linux, or the terminal is another user's. Fall back to the original descriptor.
     return STDERR_FD
   }
 }

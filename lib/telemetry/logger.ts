@@ -1,6 +1,9 @@
-// The root logger: one JSON object a line on standard error, nothing on standard output. Keys are `level` (a word), `ts`
-// (ISO 8601, UTC), `msg`, and the error, if any, under `err`. Lines are written at once wherever somebody takes them, so that the
-// last one before the process ends is there; there are few of them, one for each change of state. The only importer of pino.
+// Creates the root logger, and is the only importer of pino. It writes one JSON object per line to
+// standard error. The keys are `level` (a word), `ts` (ISO 8601, UTC), `msg`, and `err` for an
+// error.
+//
+// Lines are written synchronously where possible, so that the last one survives an exit. This is
+// cheap, because there is only one line per state change.
 
 import { type DestinationStream, type Logger, pino } from 'pino'
 import { defined } from '../defined.ts'
@@ -13,7 +16,7 @@ export type { Logger } from 'pino'
 
 const CAUSES_MAX = 5
 
-/** Never logged, at the top of a line and one level below: what users store, and what lets somebody in. */
+/** Fields with user data or credentials. They are redacted at the top level and one level below. */
 const REDACTED = [
   'key',
   'value',
@@ -28,15 +31,15 @@ const REDACTED = [
 
 interface LoggerOptions {
   readonly level: LogLevel | 'silent'
-  /** Can change the level of this logger and of all that come from it. */
+  /** Allows changing the level of this logger and all its children later. */
   readonly levels?: LogLevels
   /** Receives one line at a time; standard error unless given. */
   readonly destination?: DestinationStream
 }
 
-/** One level for a logger and all its children, which otherwise keep the one they were made with. */
+/** Sets one level for a logger and all its children, which otherwise keep their initial level. */
 export class LogLevels {
-  /** A child whose part has ended is forgotten. */
+  /** The references are weak, so that the loggers of stopped parts can be collected. */
   #loggers: WeakRef<Logger>[] = []
 
   add(logger: Logger): void {
@@ -71,7 +74,7 @@ export function createLogger(options: LoggerOptions): Logger {
   return logger
 }
 
-/** An error as data: code, details and causes of ours, name and stack of any. */
+/** Serializes an error with its type, code, message, details and causes, and a bug's stack. */
 export function describeError(error: unknown, depth = 0): unknown {
   if (!(error instanceof Error)) return error
   const { name, message, stack, cause } = error
@@ -82,7 +85,7 @@ export function describeError(error: unknown, depth = 0): unknown {
     ...defined({ code }),
     message,
     ...defined({ details }),
-    // The stack of a failure of the world says nothing that code and details do not.
+    // An operational error's stack adds nothing to its code and details.
     ...(isBug(error, depth) ? { stack } : {}),
     ...(cause === undefined || depth >= CAUSES_MAX
       ? {}
@@ -90,10 +93,13 @@ export function describeError(error: unknown, depth = 0): unknown {
   }
 }
 
-/** What somebody may have to look for in the program: neither ours nor a cause that the operating system or SQLite gave. */
+/**
+ * True if the error needs a stack: it is neither one of ours nor a cause from the operating system
+ * or SQLite.
+ */
 function isBug(error: Error, depth: number): boolean {
   const { name, message, stack } = error
-  // Errors of ours that this file does not know have cut theirs.
+  // Our other error classes, which this file does not import, have removed their stack frames.
   if (error instanceof RaftbaseError || stack === `${name}: ${message}`) return false
   return depth === 0 || !('errno' in error || 'errcode' in error)
 }

@@ -53,7 +53,7 @@ export class Histogram {
     this.#sum[0]! += value
   }
 
-  /** How many values were at most each bound, then how many there were at all. */
+  /** Returns the number of values at or below each bound, followed by the total count. */
   cumulativeCounts(): number[] {
     let count = 0
     return Array.from(this.#counts, (inBucket) => (count += inBucket))
@@ -113,7 +113,7 @@ interface MetricOptions {
 
 interface FamilyOptions extends MetricOptions {
   readonly labelNames: readonly string[]
-  /** How many combinations of label values are told apart; 128 if left out. */
+  /** The limit on distinct combinations of label values. The default is 128. */
   readonly seriesMax?: number
 }
 
@@ -125,7 +125,9 @@ export interface Sample {
   readonly value: number
 }
 
-/** What is read when scraped: it returns at once. No samples means that there is nothing to report. */
+/**
+ * Reads a metric synchronously at a scrape. It returns no samples if there is nothing to report.
+ */
 type ReadSamples = () => number | readonly Sample[]
 
 /** Every metric of a process. Registering a name twice throws. */

@@ -1,5 +1,5 @@
-// What any of our processes tells about itself: memory, CPU, descriptors, event-loop delay, start and build. Everything is
-// read when it is scraped, except the delay, which a timer samples.
+// The metrics of every process: memory, CPU, descriptors, event loop delay, start time and build.
+// They are read at each scrape, except the delay, which a timer samples.
 
 import { readdirSync } from 'node:fs'
 import { createHistogram, type EventLoopUtilization, performance } from 'node:perf_hooks'
@@ -11,7 +11,7 @@ const DELAY_QUANTILES = ['0.5', '0.99', '1'] as const
 const DESCRIPTOR_DIRECTORY = '/proc/self/fd'
 
 interface ProcessMetricsOptions {
-  /** Of raftbase, as in package.json. */
+  /** The version of raftbase, as in package.json. */
   readonly version: string
   /** When the process started, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
@@ -58,7 +58,10 @@ export function registerProcessMetrics(
   return registerEventLoopDelay(registry)
 }
 
-/** Not `monitorEventLoopDelay`: it drops the first sample after each reset, and so a stall next to a scrape. */
+/**
+ * This avoids `monitorEventLoopDelay`, which drops the first sample after each reset and would miss
+ * a stall next to a scrape.
+ */
 function registerEventLoopDelay(registry: Registry): () => void {
   const delaysMicros = createHistogram()
   let sampledAtMs = performance.now()
@@ -93,17 +96,23 @@ function registerEventLoopDelay(registry: Registry): () => void {
   return () => clearInterval(timer)
 }
 
-/** The descriptor that reads the directory is not counted. No samples where there is no such directory (macOS). */
+/**
+ * Counts the open descriptors, except the one that reads the directory. Returns no samples on
+ * systems without that directory, such as macOS.
+ */
 export function countDescriptors(): number | readonly Sample[] {
   try {
     return readdirSync(DESCRIPTOR_DIRECTORY).length - 1
   } catch {
-    // Not Linux, or out of descriptors: the one value that cannot be told is left out, the others are still served.
+    // This is not Linux, or no descriptors are left. The other metrics are still served.
     return []
   }
 }
 
-/** How much of the time since the last call the event loop of this process was busy, 0 to 1; at first since the start. */
+/**
+ * Returns a function that measures the event loop's utilization, from 0 to 1, since its previous
+ * call or since the start.
+ */
 export function busyShareMeter(): () => number {
   let before: EventLoopUtilization | undefined
   return () => {

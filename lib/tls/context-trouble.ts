@@ -1,4 +1,4 @@
-// What OpenSSL will not take, although it could be read: in words, by what it has to be replaced with.
+// Explains why OpenSSL rejects a readable certificate or key, and how to replace it.
 
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 
@@ -13,14 +13,14 @@ const REASONS: Readonly<Record<string, string>> = {
     'is signed with SHA-1 or MD5, which is not safe: have it signed with SHA-256',
 }
 
-/** Follows the name of the file; undefined when there is nothing wrong. */
+/** Returns text that follows the file's name, or undefined if OpenSSL accepts the options. */
 export function troubleOfContext(options: SecureContextOptions): string | undefined {
   try {
     createSecureContext(options)
     return undefined
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    // Its last part says it.
+    // The last part of OpenSSL's message is the reason.
     const words = message.split(':').at(-1)!.trim()
     return REASONS[code ?? ''] ?? `is not accepted by OpenSSL (${words}): have it reissued`
   }

@@ -1,16 +1,16 @@
-// PURE: what is wrong with the certificate of somebody who was dialled, in the terms of the one who typed the address.
+// Explains to a user who typed an address why the server's certificate was rejected.
 
 import type { CertificateRefusal } from './judge.ts'
 
 interface Dialler {
   readonly nowMs: number
-  /** Which authorities were trusted: goes on after "not signed by an authority". */
+  /** Describes the trusted CAs. It follows the words "not signed by a CA". */
   readonly trusted: string
-  /** How to name the right one. */
+  /** The remedy: how to specify the right CA. */
   readonly cure: string
 }
 
-/** Goes on after the address. */
+/** Returns text that follows the server's address. */
 export function whyNotBelieved(
   { reason, detail, expected, got }: CertificateRefusal,
   { nowMs, trusted, cure }: Dialler,

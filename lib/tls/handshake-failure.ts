@@ -1,6 +1,7 @@
-// PURE: why two sides did not even come to speak of certificates, in words instead of the codes of OpenSSL and the system.
+// Translates OpenSSL's and the system's codes for handshakes that fail before a certificate is
+// verified.
 
-/** The only one that an address with http:// cures. */
+/** This is the only failure that an http:// address fixes. */
 export const SPEAKS_NO_TLS = 'it does not speak TLS'
 
 const REASONS: readonly (readonly [RegExp, string])[] = [
@@ -27,14 +28,14 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/ECONNRESET|EPIPE/, 'it closed the connection before the end of the handshake'],
 ]
 
-/** `code` is that of the error: `ERR_SSL_…`, or the system's. */
+/** `code` is the error's code: `ERR_SSL_…` or a system code. */
 export function whyNoHandshake(code: string): string {
-  // OpenSSL's own words stand where it gives no code: "wrong version number".
+  // Where OpenSSL gives no code, `code` is its message, such as "wrong version number".
   const normal = code.toUpperCase().replaceAll(' ', '_')
   return REASONS.find(([pattern]) => pattern.test(normal))?.[1] ?? 'the handshake has failed'
 }
 
-/** What a dial has failed for before there was a certificate; undefined when it was not TLS that failed. */
+/** Explains a dial that failed in the TLS handshake, or returns undefined for other failures. */
 export function troubleOfDial(error: unknown): string | undefined {
   const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: string }
   if (typeof code !== 'string') return undefined
@@ -43,7 +44,10 @@ export function troubleOfDial(error: unknown): string | undefined {
   return code === 'EPROTO' && message !== undefined ? whyNoHandshake(message) : undefined
 }
 
-/** The whole answer to somebody who typed http://, and would see nothing but a closed connection. */
+/**
+ * Returns the raw HTTP response for a user who typed http:// on a TLS port, and would otherwise see
+ * only a closed connection.
+ */
 export function answerWithoutTls(): string {
   const code = 'INVALID_ARGUMENT'
   const detail = 'this port speaks TLS: the URL has to begin with https://'

@@ -1,4 +1,5 @@
-// PURE: whether the certificate that somebody shows is good enough, and if not, why, in words for both logs.
+// Pure functions that validate a presented certificate, and explain a rejection for the logs of
+// both sides.
 
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
@@ -8,12 +9,12 @@ export type CertificateFault =
   | 'missing'
   | 'expired'
   | 'notYetValid'
-  /** No authority that is trusted here has signed it. */
+  /** No trusted CA has signed the certificate. */
   | 'authority'
   | 'revoked'
-  /** Not meant for what it is used for (extended key usage). */
+  /** The extended key usage does not allow this use. */
   | 'usage'
-  /** Neither a name nor an address that it has to be valid for. */
+  /** The certificate is valid for none of the required names or addresses. */
   | 'hostName'
   | 'commonName'
 
@@ -24,13 +25,13 @@ export interface CertificateRefusal {
   readonly got?: string
 }
 
-/** Restrictions beside the authority; each empty list allows everything. */
+/** Restrictions in addition to the CA. An empty list allows everything. */
 export interface AllowedCertificates {
   readonly commonNames: readonly string[]
   readonly hostNames: readonly string[]
 }
 
-/** A dial failed for what the other side's certificate is, found by a check beside OpenSSL's. */
+/** A dial failed because one of our own checks, not OpenSSL, rejected the server's certificate. */
 export class CertificateError extends Error {
   readonly refusal: CertificateRefusal
 
@@ -40,11 +41,14 @@ export class CertificateError extends Error {
   }
 }
 
-/** Names of OpenSSL's verdicts on a certificate, as errors of a dial have them in `code`. */
+/** Matches OpenSSL's certificate verification errors in the `code` of a failed dial. */
 const VERDICT =
   /^(UNABLE_TO_(GET|VERIFY|DECRYPT|DECODE)_|CERT_|DEPTH_ZERO_|SELF_SIGNED_|INVALID_(CA|PURPOSE)|PATH_LENGTH_|AKID_|HOSTNAME_|ERR_TLS_CERT_)/
 
-/** What is wrong with the certificate of the one who was dialled; undefined when the dial failed for another reason. */
+/**
+ * Returns why the server's certificate was rejected, or undefined if the dial failed for another
+ * reason.
+ */
 export function refusalOf(error: unknown): CertificateRefusal | undefined {
   if (error instanceof CertificateError) return error.refusal
   const { code, host, cert } = (error ?? {}) as {
@@ -58,7 +62,10 @@ export function refusalOf(error: unknown): CertificateRefusal | undefined {
   return { ...refusal, expected: host, got: cert?.subjectaltname || 'no names' }
 }
 
-/** What somebody who calls is told whose certificate OpenSSL has found wrong, with what can be read in it. */
+/**
+ * Turns OpenSSL's result for a client certificate into a rejection for that client, with details
+ * from the certificate. Returns undefined if OpenSSL accepted it.
+ */
 export function judgeCaller(
   code: string | undefined,
   shown: ShownCertificates | undefined,
@@ -76,13 +83,13 @@ export function judgeCaller(
       nowMs < validFromDate.getTime() || validToDate.getTime() <= nowMs,
   )
   if (wrong === undefined) return refusal
-  // Without the time that it is: what differs with each attempt is logged with each.
+  // The current time is omitted, because a rejection that differs each time is logged each time.
   const [from, to] = [wrong.validFromDate, wrong.validToDate].map((date) => date.toISOString())
   const got = `${namesIn(wrong.subject)}, valid from ${from} to ${to}`
   return { ...refusal, got }
 }
 
-/** The verdict of OpenSSL, translated. */
+/** Translates one of OpenSSL's verification errors. */
 function judgeVerification(code: string, shownBy: 'client' | 'server'): CertificateRefusal {
   switch (code) {
     case 'CERT_HAS_EXPIRED':
@@ -127,7 +134,7 @@ function namesIn(name: string): string {
   return name.replaceAll('\n', ', ')
 }
 
-/** Whether the certificate is among the allowed ones. */
+/** Returns a rejection unless the certificate has an allowed common name and host name. */
 export function judgeNames(
   certificate: X509Certificate,
   { commonNames, hostNames }: AllowedCertificates,
@@ -140,7 +147,7 @@ export function judgeNames(
   return hostNames.length === 0 ? undefined : judgeHosts(certificate, hostNames)
 }
 
-/** Whether the certificate is valid for at least one of these names or addresses. */
+/** Returns a rejection unless the certificate is valid for one of these names or addresses. */
 export function judgeHosts(
   certificate: X509Certificate,
   hosts: readonly string[],
@@ -161,7 +168,7 @@ export function isValidFor(certificate: X509Certificate, host: string): boolean 
     : certificate.checkIP(host) !== undefined
 }
 
-/** As certificates and TLS have a name: without the final dot that makes one absolute. */
+/** Removes the final dot of an absolute name, which certificates and TLS do not use. */
 export function serverName(host: string): string {
   return host.replace(/\.$/, '')
 }

@@ -1,5 +1,6 @@
-// What TLS runs on, as it was read from files: certificates, key, authorities, revocation list. Files are taken together or
-// not at all; what is wrong with them is said by file, with what to do about it. Nothing here opens a file or a socket.
+// Builds the TLS material from the contents of its files: certificates, keys, CAs and revocation
+// lists. The files are accepted together or not at all. Problems are reported per file, with a
+// remedy. This module does no I/O.
 
 import type { X509Certificate } from 'node:crypto'
 import { type CredentialFile, type Part, readCredentials } from '../pki/credential-file.ts'
@@ -13,20 +14,20 @@ import { troubleOfContext } from './context-trouble.ts'
 export interface TlsFiles {
   readonly certificate: string | undefined
   readonly key: string | undefined
-  /** Shown to others when we connect; the pair above where there is none. */
+  /** The pair for outgoing connections. The default is the pair above. */
   readonly clientCertificate?: string | undefined
   readonly clientKey?: string | undefined
-  /** Certificates of the authorities that others must be signed by. */
+  /** The certificates of the trusted CAs. */
   readonly authorities: string | undefined
   readonly revocations: string | undefined
 }
 
 export interface CertificateWithKey {
-  /** The leaf, and behind it the authorities above it that the file has. */
+  /** The leaf, followed by those of its issuers that the file has. */
   readonly pem: string
   readonly keyPem: string
   readonly leaf: X509Certificate
-  /** As in `pem`. */
+  /** The same certificates as in `pem`. */
   readonly chain: readonly X509Certificate[]
 }
 
@@ -40,7 +41,7 @@ export interface TlsMaterial {
 }
 
 export interface TlsFileProblem {
-  /** What the file is for. */
+  /** The purpose of the file. */
   readonly role: keyof TlsFiles
   readonly file: string
   readonly reason: string
@@ -50,7 +51,7 @@ type ReadMaterial =
   | { readonly ok: true; readonly material: TlsMaterial }
   | { readonly ok: false; readonly problems: readonly TlsFileProblem[] }
 
-/** Every path that is given, each once. */
+/** Returns the configured paths, without duplicates. */
 export function pathsOf(files: TlsFiles): readonly string[] {
   const { certificate, key, clientCertificate, clientKey, authorities, revocations } = files
   const all = [certificate, key, clientCertificate, clientKey, authorities, revocations]
@@ -120,7 +121,7 @@ class MaterialReader {
     }
   }
 
-  /** Undefined where no file is named, and where it cannot be read. */
+  /** Returns undefined if no file is configured, or records a problem if it is unreadable. */
   #open(role: Role): CredentialFile | undefined {
     const path = this.#files[role]
     if (path === undefined) return undefined
@@ -129,7 +130,9 @@ class MaterialReader {
     return this.#refuse(role, content?.error === NOT_A_FILE ? PIPE : whyUnreadable(content?.error))
   }
 
-  /** Whether all that is looked for could be read; says what stands in the way. */
+  /**
+   * Returns true if the file has such parts and none is damaged. Otherwise it records a problem.
+   */
   #has(part: Part, file: CredentialFile, role: Role): boolean {
     const reason = whyWithout(part, file)
     if (reason !== undefined) this.#refuse(role, reason)

@@ -1,5 +1,5 @@
-// What the other side of a connection has shown in its handshake, as certificates that can be kept. They are read once: Node.js
-// takes certificates out of its own chain whenever it is asked for one (`getPeerX509Certificate`), and keeps none for later.
+// Copies the certificates that the other side presented in its handshake. They are read only once,
+// because `getPeerX509Certificate` removes certificates from Node.js' chain for good.
 
 import { X509Certificate } from 'node:crypto'
 import type { DetailedPeerCertificate, PeerCertificate } from 'node:tls'
@@ -7,14 +7,17 @@ import { hasSigned } from '../pki/chain.ts'
 
 export interface ShownCertificates {
   readonly leaf: X509Certificate
-  /** Those above it, as far as they were shown or are trusted here; in no order that could be relied on. */
+  /** The leaf's issuers, as far as they were presented or are trusted, in no reliable order. */
   readonly above: readonly X509Certificate[]
 }
 
-/** No real chain is longer; of one that is, only so much is looked at. */
+/** No real chain is longer. Further certificates are ignored. */
 const ABOVE_MAX = 16
 
-/** From `getPeerCertificate(true)`, or what `checkServerIdentity` is given; undefined when none was shown. */
+/**
+ * Takes the result of `getPeerCertificate(true)`, or the argument of `checkServerIdentity`. Returns
+ * undefined if no certificate was presented.
+ */
 export function readShown(
   shown: PeerCertificate | DetailedPeerCertificate | null,
 ): ShownCertificates | undefined {
@@ -23,7 +26,7 @@ export function readShown(
   let current: PeerCertificate | DetailedPeerCertificate = shown
   while (above.size < ABOVE_MAX && 'issuerCertificate' in current) {
     const next: DetailedPeerCertificate | undefined = current.issuerCertificate
-    // One that has signed itself is its own issuer.
+    // A self-signed certificate is its own issuer.
     if (!next?.raw || next === current) break
     above.add(new X509Certificate(next.raw))
     current = next
@@ -32,9 +35,11 @@ export function readShown(
 }
 
 /**
- * The way from a verified certificate to an authority that is trusted, both included, over certificates that `isAllowed`;
- * undefined when there is none. It is looked for again, although OpenSSL has found one: who shows several certificates of one
- * authority, one of them revoked, must not choose which one is looked at.
+ * Finds a path from a verified leaf to a trusted CA, including both, through certificates that
+ * satisfy `isAllowed`. Returns undefined if there is none.
+ *
+ * OpenSSL has found a path already. We search again, so that a peer that presents several
+ * certificates of one CA, one of them revoked, cannot choose which one is checked.
  */
 export function pathToTrust(
   { leaf, above }: ShownCertificates,
@@ -54,7 +59,8 @@ export function pathToTrust(
     if (authority !== undefined) return [...path, authority]
     for (const one of left) {
       if (!hasSigned(one, last)) continue
-      // Whether it leads to an authority does not depend on what is below it.
+      // Each certificate is tried once: whether it leads to a CA does not depend on the path so
+      // far.
       left.delete(one)
       const found = search([...path, one])
       if (found !== undefined) return found

@@ -15,7 +15,7 @@ const PORT_CURE = 'close connections to this port, which has a limit of its own'
 
 interface ConnectionLimitOptions {
   readonly clientsMax: number
-  /** The log gives this advice on raising `clientsMax`. */
+  /** The remedy that the log suggests for raising `clientsMax`. */
   readonly cure: string
   readonly registry: Registry
   readonly clock: Pick<Clock, 'monotonicMs'>

@@ -1,6 +1,6 @@
 // Bounds the memory of client connections themselves: sockets, TLS, handshakes, unfinished headers
-// and open HTTP/1.1 requests. They borrow the memory that the store does not need yet, so the room
-// changes while the member runs. budget/ bounds what is sent over the connections.
+// and open HTTP/1.1 requests. They borrow the memory that the store does not need yet, so the
+// capacity changes while the member runs. budget/ bounds what is sent over the connections.
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -17,10 +17,10 @@ const REQUEST_BYTES = 4096
 const STRING_BYTES = 32
 /** No port takes longer headers. */
 const HEADER_BYTES_MAX = 32 * 1024
-/** Node.js buffers this much of a body that nobody reads yet. */
+/** Node.js buffers this much of a body that is not being read yet. */
 const UNREAD_BODY_BYTES_MAX = 128 * 1024
 
-/** Idle connections may fill this share of the room, so that their requests still fit. */
+/** Idle connections may fill this share of the capacity, so that their requests still fit. */
 export const IDLE_SHARE = 7 / 8
 /** Connections are closed down to this share, so that they are not sorted for every byte. */
 const RELIEVED_SHARE = 15 / 16
@@ -28,12 +28,12 @@ const RELIEVED_SHARE = 15 / 16
 const HEAVY_BYTES = 16 * 1024
 /**
  * A closed connection frees its memory only after the turn of the event loop, and one turn can read
- * from every connection. Once closed ones have read this share of the room, most others are closed
- * before they are read.
+ * from every connection. Once closed ones have read this share of the capacity, most others are
+ * closed before they are read.
  */
 const BURST_SHARE = 1 / 4
 const SURVIVING_SHARE = 1 / 16
-/** Each counts with one read at most, so that a few connections cannot cause that. */
+/** Each closed connection counts with at most one read, so that a few cannot trigger that. */
 const READ_BYTES = 64 * 1024
 
 interface Held {
@@ -99,8 +99,8 @@ export class ConnectionMemory {
 
   /** Charges the open requests and unfinished headers of an HTTP/1.1 server. */
   follow(http: Server): void {
-    // node:http does not tell what its parser holds, so all bytes outside of bodies count, from
-    // the chunk that ended the last headers on.
+    // node:http does not expose what its parser holds, so all bytes outside of bodies count,
+    // starting with the chunk that ended the last headers.
     const inputs = new WeakMap<Socket, { chunkBytes: number; unparsedBytes: number }>()
     http.on('connection', (socket: Socket) => {
       const input = { chunkBytes: 0, unparsedBytes: 0 }
@@ -142,7 +142,7 @@ export class ConnectionMemory {
     })
   }
 
-  /** Closes the connections that hold most, and then the newest, if the room is exceeded. */
+  /** If the capacity is exceeded, closes the connections that hold most, and then the newest. */
   #relieve(): void {
     if (this.#usedBytes <= this.#roomBytes) return
     const all = [...this.#held.values()]

@@ -1,18 +1,23 @@
-// PURE: whether a browser sends a change on behalf of somebody else's page. Such a page cannot read an answer, but a change
-// needs none. Browsers say where a request comes from, in headers that no page can set; programs and commands send neither.
+// Protects against cross-site request forgery. A page of another site cannot read a response, but a
+// write does not need one. Browsers state a request's origin in two headers that pages cannot set.
+// Other clients send neither header.
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { RaftbaseError } from '../../../lib/errors.ts'
 
-/** Nobody can register a name in these, and make it lead here: RFC 6761, RFC 6762 appendix G, RFC 8375, ICANN. */
+/**
+ * Names in these domains cannot be registered, so an attacker cannot point one here (RFC 6761, RFC
+ * 6762 appendix G, RFC 8375, ICANN).
+ */
 const PRIVATE_DOMAIN =
   /(^|\.)(localhost|local|internal|svc|intranet|private|corp|home|lan|localdomain|home\.arpa)$/
 
 /**
- * Throws ORIGIN_REFUSED for a page of another site, and for a page under a name that may have been made to lead here (DNS
- * rebinding): then the page and this API have one origin, and only the name tells. Over https that cannot happen, because
- * the certificate would be of another name. `advertised` are URLs under which members are known.
+ * Throws ORIGIN_REFUSED for a page of another site, or for a page whose host name may have been
+ * pointed here by DNS rebinding. Such a page has the same origin as this API, so only the name
+ * reveals it. Rebinding is impossible over https, where the certificate would not match.
+ * `advertised` returns the members' known URLs.
  */
 export function refuseForeignPage(
   headers: IncomingHttpHeaders,
@@ -23,15 +28,15 @@ export function refuseForeignPage(
   if (site === 'cross-site' || site === 'same-site') throw otherSite()
   if (origin === undefined) return
   const page = URL.canParse(origin) ? new URL(origin) : undefined
-  // `null`: a page that does not say where it is from.
+  // A page that hides its origin sends `null`.
   if (page === undefined) throw otherSite()
-  // Behind a proxy that puts a name of its own into `Host`, the browser still knows.
+  // The browser's header still works behind a proxy that rewrites `Host`.
   const isSame = site === 'same-origin' || page.host === hostIn(headers.host, page.protocol)
   if (!isSame) throw otherSite()
   if (page.protocol !== 'https:' && !isOurs(page.hostname, advertised)) throw unknownName()
 }
 
-/** As a URL has it: without the port that goes without saying. */
+/** Normalizes a Host header as URL does, which drops the default port. */
 function hostIn(host: string | undefined, protocol: string): string | undefined {
   const url = `${protocol}//${host}`
   return host !== undefined && URL.canParse(url) ? new URL(url).host : undefined
@@ -40,7 +45,7 @@ function hostIn(host: string | undefined, protocol: string): string | undefined 
 function isOurs(hostname: string, advertised: () => Iterable<string>): boolean {
   const name = hostname.replace(/\.$/, '')
   if (isIP(name.replace(/^\[|\]$/g, '')) !== 0) return true
-  // A name without a dot means something in the network of the browser only.
+  // A name without a dot resolves only in the browser's own network.
   if (!name.includes('.') || PRIVATE_DOMAIN.test(name)) return true
   for (const url of advertised()) {
     if (URL.canParse(url) && new URL(url).hostname === name) return true

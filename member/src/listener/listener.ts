@@ -15,7 +15,7 @@ import type { ConnectionLimit } from './connection-limit.ts'
 import { HANDSHAKE_BYTES, PREFACE_BYTES, SOCKET_BYTES, TLS_BYTES } from './connection-memory.ts'
 import { detectProtocol, type Protocol } from './first-bytes.ts'
 
-/** What a port serves. */
+/** The servers and settings of a port. */
 export interface Service {
   /** Serves HTTP/1.1. Its `maxConnections` and its `drop` event apply to all protocols. */
   readonly http: HttpServer
@@ -29,7 +29,7 @@ export interface Service {
   /** The limit that this port shares with the other ports for clients. */
   readonly connections?: ConnectionLimit
   readonly tls?: SecureServer | undefined
-  /** Whether a port with `tls` also serves clients without it. */
+  /** True if a port with `tls` also serves plain connections. */
   readonly allowsPlain?: boolean
 }
 

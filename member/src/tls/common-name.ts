@@ -1,5 +1,5 @@
-// The common name of the certificate that a client has shown. It is noted when the certificate is verified, so that a later
-// handshake on the same connection cannot change it.
+// Holds the common name of a client's certificate. It is recorded when the certificate is verified,
+// so that a later handshake on the same connection cannot change it.
 
 const COMMON_NAME = Symbol('common name')
 
@@ -7,13 +7,13 @@ interface Named {
   [COMMON_NAME]?: string | undefined
 }
 
-/** For a certificate that was verified. Of several common names the last counts, as in etcd. */
+/** Records a verified certificate's common name. Among several, the last counts, as in etcd. */
 export function noteCommonName(socket: object, names: string | readonly string[] = []): void {
   const name = typeof names === 'string' ? names : names.at(-1)
   ;(socket as Named)[COMMON_NAME] = name === '' ? undefined : name
 }
 
-/** Undefined without TLS, without a verified certificate, or if that has no common name. */
+/** Returns undefined without TLS, without a verified certificate, or without a common name. */
 export function verifiedCommonName(socket: object): string | undefined {
   return (socket as Named)[COMMON_NAME]
 }

@@ -1,5 +1,5 @@
-// From what was read and allowed to what node:tls takes: contexts of listeners and of dials, the same versions and ciphers for
-// both.
+// Builds the node:tls contexts for listeners and dials from the TLS material. Both use the same
+// versions and ciphers.
 
 import { constants } from 'node:crypto'
 import {
@@ -18,7 +18,7 @@ import { readShown, type ShownCertificates } from '../../../lib/tls/shown.ts'
 export interface TlsVersions {
   readonly minVersion: SecureVersion
   readonly maxVersion: SecureVersion
-  /** OpenSSL's names, for TLS 1.2 only; undefined: Node.js' choice. */
+  /** OpenSSL's cipher names, for TLS 1.2 only. Undefined selects Node.js' defaults. */
   readonly ciphers: readonly string[] | undefined
 }
 
@@ -28,14 +28,14 @@ const CIPHERS_OF_TLS_13 = [
   'TLS_CHACHA20_POLY1305_SHA256',
 ]
 
-/** Throws what OpenSSL finds wrong with it (a key too short, an algorithm too old). */
+/** Creating a context from these throws if OpenSSL rejects a short key or an old algorithm. */
 export function serverOptions(material: TlsMaterial, versions: TlsVersions): SecureContextOptions {
   const { server, authorities } = material
   return {
     ...common(versions),
     ...(server === undefined ? {} : { cert: server.pem, key: server.keyPem }),
     ...(authorities === undefined ? {} : { ca: authorities.pem }),
-    // A session that is resumed was judged by the rules of its time.
+    // A resumed session would skip validation under the current rules.
     secureOptions: constants.SSL_OP_NO_TICKET,
     honorCipherOrder: true,
   }
@@ -50,7 +50,10 @@ export function clientContext(material: TlsMaterial, versions: TlsVersions): Sec
   })
 }
 
-/** Checks of a dial: the host in the URL, then what `judge` knows of certificates that OpenSSL has verified. */
+/**
+ * Returns a dial's checks of a certificate that OpenSSL has verified: first the URL's host, and
+ * then `validate`.
+ */
 export function serverChecks(
   judge: (shown: ShownCertificates) => CertificateRefusal | undefined,
 ): Pick<ConnectionOptions, 'checkServerIdentity'> {
@@ -74,7 +77,7 @@ function common({ minVersion, maxVersion, ciphers }: TlsVersions): SecureContext
   return {
     minVersion,
     maxVersion,
-    // Go, and so etcd, trusts an intermediate that is given as an authority.
+    // Go, and therefore etcd, trusts an intermediate that is configured as a CA.
     allowPartialTrustChain: true,
     ...(ciphers === undefined ? {} : { ciphers: [...ciphers, ...CIPHERS_OF_TLS_13].join(':') }),
   }

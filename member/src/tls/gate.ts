@@ -1,5 +1,5 @@
-// Lets connections in by the certificates that they have shown, and remembers them: when a new revocation list names one of
-// them, or an authority above it, the connection is cut. The same for those who come and for those who are dialled.
+// Validates the certificates of accepted and dialled connections, and remembers their chains. When
+// a new revocation list names a certificate or one of its CAs, its connections are closed.
 
 import type { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
@@ -21,11 +21,11 @@ interface CertificateGateOptions {
   readonly allowed: AllowedCertificates
   readonly clock: Pick<Clock, 'wallMs'>
   readonly log: { warn(fields: object, message: string): void }
-  /** Said of the connections that are cut. */
+  /** The log message for connections that are closed. */
   readonly cutMessage: string
 }
 
-/** Certificates from the one that was shown up to the authority that is trusted. */
+/** The certificates from the presented leaf up to the trusted CA. */
 type Path = readonly X509Certificate[]
 
 export class CertificateGate {
@@ -40,11 +40,13 @@ export class CertificateGate {
     })
   }
 
-  /** What is wrong with certificates that OpenSSL has verified; undefined when the connection may stay. */
+  /**
+   * Checks certificates that OpenSSL has verified. Returns undefined if the connection may stay.
+   */
   judge(socket: TLSSocket, shown: ShownCertificates): CertificateRefusal | undefined {
     const { holder, allowed } = this.#options
     const { revocations, authorities } = holder.material
-    // Whether there are lists is settled by the settings: none comes later.
+    // The settings decide whether revocation lists are used, so none can appear later.
     if (revocations === undefined) return judgeNames(shown.leaf, allowed)
     const trusted = authorities?.certificates ?? []
     const path = this.#soundPath(shown, { revocations, authorities: trusted })
@@ -54,7 +56,7 @@ export class CertificateGate {
     return judgeNames(shown.leaf, allowed)
   }
 
-  /** Dates count as well: an old certificate of an authority must not stand in for the one that was revoked. */
+  /** Also checks dates, so that a CA's expired certificate cannot stand in for its revoked one. */
   #soundPath(shown: ShownCertificates, { revocations, authorities }: Judges): Path | undefined {
     const nowMs = this.#options.clock.wallMs()
     const isAllowed = (one: X509Certificate): boolean =>
@@ -64,7 +66,7 @@ export class CertificateGate {
     return pathToTrust(shown, { authorities, isAllowed })
   }
 
-  /** One line for each certificate, however many connections it has. */
+  /** Closes the revoked connections, and logs one line per certificate. */
   #cut(revocations: RevocationList): void {
     const cut = new Map<string, { readonly revoked: X509Certificate; readonly from: string[] }>()
     for (const [socket, path] of this.#open) {

@@ -1,5 +1,6 @@
-// The TLS material of one use (peers, clients), kept as new as its files. New files are taken when they fit together; until
-// then the old ones stay in force, and the log says so once.
+// Holds the TLS material for one use, such as peers or clients, and reloads it when its files
+// change. New files take effect once they are consistent. Until then the old material stays in use,
+// and the problem is logged once.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -21,10 +22,10 @@ interface TlsLog {
 }
 
 interface TlsHolderOptions {
-  /** What it is used for, as the log says it. */
+  /** The name of the use in log lines. */
   readonly use: string
   readonly files: TlsFiles
-  /** Those who show these certificates trust the same authorities: members among themselves. */
+  /** True if all holders of these certificates trust the same CAs, as peers do. */
   readonly isMutual: boolean
   readonly clock: Clock
   readonly timers: Timers
@@ -61,7 +62,7 @@ export class TlsHolder {
     })
   }
 
-  /** Reads the files. Rejects with CONFIG_INVALID, and everything that is wrong with them in its details. */
+  /** Reads the files. Rejects with CONFIG_INVALID, whose details list every problem. */
   static async open(options: TlsHolderOptions): Promise<TlsHolder> {
     const holder = new TlsHolder(options)
     const contents = await holder.#files.start()
@@ -91,7 +92,7 @@ export class TlsHolder {
     return { certificate, ...trusts, ...problem }
   }
 
-  /** Calls back with whatever comes into force from now on; the result ends it. */
+  /** Calls `listener` with each later material, and returns a function that unsubscribes. */
   subscribe(listener: (material: TlsMaterial) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)

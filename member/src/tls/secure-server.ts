@@ -1,5 +1,5 @@
 // Terminates TLS for a listener. A connection is passed on after its handshake, and only if its
-// certificate is accepted. A refused client gets one answer that says why, and none of its
+// certificate is accepted. A refused client gets one response that says why, and none of its
 // requests is parsed. Handshakes are bounded in number and time.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
@@ -26,35 +26,38 @@ export interface SecureServerOptions {
   /** Rotated certificates apply to new handshakes. Open connections stay. */
   readonly holder: Pick<TlsHolder, 'material' | 'subscribe'>
   readonly versions: TlsVersions
-  /** Whether a certificate that an authority of the context signed is demanded. */
+  /** True if clients must present a certificate that a trusted CA has signed. */
   readonly requiresCertificate: boolean
-  /** Whether its common name is not to be taken for the name of the caller. */
+  /** True if the certificate's common name must not be used as the caller's name. */
   readonly ignoresCommonNames?: boolean | undefined
-  /** Judges a certificate that was verified. */
+  /** Runs further checks on a certificate that OpenSSL has verified. */
   readonly judge: (socket: TLSSocket, shown: ShownCertificates) => CertificateRefusal | undefined
-  /** The whole answer, head and body, to somebody who may not come in. */
+  /** Returns the raw response, with head and body, for a refused client. */
   readonly refusalText: (refusal: CertificateRefusal) => Uint8Array
   readonly onRefused: (refusal: CertificateRefusal | HandshakeFailure, by: RefusedCaller) => void
-  /** What the server speaks, the best first. */
+  /** The supported protocols, in order of preference. */
   readonly protocols: readonly ('h2' | 'http/1.1')[]
   readonly clock: Pick<Clock, 'wallMs'>
   readonly timers: Timers
   readonly handshakeTimeoutMs: number
-  /** Beyond, the oldest handshake under way is cut. */
+  /** Beyond this limit, the oldest handshake in progress is aborted. */
   readonly handshakesMax: number
 }
 
 export interface RefusedCaller {
   readonly remoteAddress: string | undefined
-  /** What it has shown. */
+  /** The certificate that the client presented. */
   readonly certificate: X509Certificate | undefined
 }
 
-/** No certificate was judged: not TLS, no version or cipher in common, too slow, cut. */
+/**
+ * A handshake failed before certificate validation: it was not TLS, had no common version or
+ * cipher, timed out or was aborted.
+ */
 export interface HandshakeFailure {
   readonly reason: 'handshake'
   readonly detail: string
-  /** OpenSSL's or the system's; `ECONNRESET` when nothing but the connection came. */
+  /** OpenSSL's or the system's error code. It is `ECONNRESET` if the client only connected. */
   readonly got: string
 }
 
@@ -66,7 +69,7 @@ interface Handshake {
   readonly onSecure: (socket: TLSSocket) => void
 }
 
-/** An HTTP/2 client gets this long to send the request that the refusal answers. */
+/** An HTTP/2 client gets this long to send a request, which then fails with the refusal. */
 const FAREWELL_MS = 100
 
 export class SecureServer {
@@ -88,7 +91,7 @@ export class SecureServer {
     const server = createServer({
       ...serverOptions(holder.material, versions),
       requestCert: requiresCertificate,
-      // `judge` refuses after the handshake, when the client can be told why.
+      // We refuse after the handshake instead, when the client can be sent the reason.
       rejectUnauthorized: false,
       ALPNCallback(this: TLSSocket, { protocols: offered }) {
         if (offered.includes('http/1.1')) webClients.add(this)
@@ -153,7 +156,8 @@ export class SecureServer {
   }
 
   #onError({ code, message }: NodeJS.ErrnoException, socket: TLSSocket): void {
-    // A closed connection may be reported in the context of whoever closed it. `#abort` handles it.
+    // A closed connection may be reported in the context of the code that closed it. `#abort`
+    // handles that case.
     const handshake = code === 'ECONNRESET' ? undefined : this.#current.getStore()
     if (handshake !== undefined && this.#end(handshake)) {
       if (code === 'ERR_SSL_HTTP_REQUEST') handshake.accepted.write(answerWithoutTls())
@@ -189,7 +193,7 @@ function judge(
   return refusal ?? options.judge(socket, shown!)
 }
 
-/** Answers and closes, at the latest after the time that a handshake may take. */
+/** Sends the refusal and closes the connection, at the latest after the handshake timeout. */
 function refuse(
   socket: TLSSocket,
   refusal: CertificateRefusal,
@@ -198,7 +202,7 @@ function refuse(
   const { timers, handshakeTimeoutMs, refusalText, isWebClient } = options
   const cut = timers.after(handshakeTimeoutMs, () => socket.destroy())
   socket.once('close', () => cut.cancel())
-  // The other side may be gone already; that it is closed says it all.
+  // The client may already be gone, and the 'close' event does the cleanup.
   socket.on('error', () => {})
   if (socket.alpnProtocol === 'h2') {
     const { detail, got } = refusal

@@ -1,5 +1,6 @@
-// Certificates that sign themselves, for auto-TLS: made once in a directory of the member's own and used again until a third
-// of their life is left. To trust them is to trust anybody; they only keep listeners from reading along.
+// Creates self-signed certificates for auto-TLS in the member's own directory, and reuses them
+// until a third of their lifetime is left. They authenticate nothing, and only prevent
+// eavesdropping.
 
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -17,13 +18,13 @@ export interface SelfSignedOptions {
   readonly certificatePath: string
   readonly keyPath: string
   readonly commonName: string
-  /** Names and addresses it is made for. */
+  /** The names and addresses that the certificate must be valid for. */
   readonly hosts: readonly string[]
   readonly years: number
   readonly clock: Clock
 }
 
-/** Returns whether it had to be made. Rejects with the system's error. */
+/** Returns true if a new certificate was created. Rejects with the system's error. */
 export async function ensureSelfSigned(options: SelfSignedOptions): Promise<boolean> {
   const { certificatePath, keyPath, commonName, hosts, years, clock } = options
   if (await isStillGood(options)) return false
@@ -75,7 +76,7 @@ async function isStillGood(options: SelfSignedOptions): Promise<boolean> {
     const isYoung = from <= nowMs && nowMs < to - (to - from) / 3
     return isYoung && hosts.every((host) => isValidFor(certificate, host))
   } catch {
-    // Missing, damaged or half written: a new one costs nothing, because nobody trusts it in particular.
+    // The files are missing or damaged. Replacing them is harmless, because nothing pins them.
     return false
   }
 }

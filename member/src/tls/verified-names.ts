@@ -1,12 +1,13 @@
-// Subject and alternative names of the certificate that a client has shown. They are noted when the certificate is verified: the
-// socket itself would tell those of a later handshake on the same connection, which nobody has judged.
+// Holds the subject and alternative names of a client's certificate. They are recorded when the
+// certificate is verified, because the socket would report those of a later, unvalidated handshake
+// on the same connection.
 
 import type { X509Certificate } from 'node:crypto'
 
 const NAMES = Symbol('verified names')
 
 export interface CertificateNames {
-  /** Undefined where it is empty. */
+  /** The subject, or undefined if it is empty. */
   readonly subject: string | undefined
   readonly subjectAltName: string | undefined
 }
@@ -15,12 +16,12 @@ interface Named {
   [NAMES]?: CertificateNames
 }
 
-/** For a certificate that was verified. */
+/** Records the names of a verified certificate. */
 export function noteNames(socket: object, { subject, subjectAltName }: X509Certificate): void {
   ;(socket as Named)[NAMES] = { subject, subjectAltName }
 }
 
-/** Undefined without TLS, and without a verified certificate. */
+/** Returns undefined without TLS or without a verified certificate. */
 export function verifiedNames(socket: object): CertificateNames | undefined {
   return (socket as Named)[NAMES]
 }

@@ -1,5 +1,5 @@
-// PURE: what will keep certificates that can be read from being believed, by file and with what to do. Nothing stops for it: a new
-// file, or another clock, cures it without a restart.
+// Finds the reasons why other parties will reject readable certificates, by file and with a remedy.
+// They are only warnings, because a new file or a corrected clock fixes them without a restart.
 
 import type { X509Certificate } from 'node:crypto'
 import { hasSigned } from '../../../lib/pki/chain.ts'
@@ -7,7 +7,7 @@ import type { CertificateWithKey, TlsFiles, TlsMaterial } from '../../../lib/tls
 
 interface WeaknessOptions {
   readonly files: TlsFiles
-  /** Those who show these certificates trust the same authorities: members among themselves. */
+  /** True if all holders of these certificates trust the same CAs, as peers do. */
   readonly isMutual: boolean
   readonly nowMs: number
 }
@@ -54,7 +54,7 @@ function ofShown(
   const found: string[] = []
   const dates = ofDates(leaf, nowMs)
   if (dates !== undefined) found.push(dates)
-  // Without the list everything is allowed.
+  // A certificate without extended key usage allows every use.
   const allowed = leaf.keyUsage as readonly string[] | undefined
   for (const usage of usages) {
     if (allowed?.includes(USAGES[usage as keyof typeof USAGES]) !== false) continue

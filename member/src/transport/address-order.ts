@@ -1,21 +1,22 @@
-// Which address of a host is tried first. One that leads nowhere (IPv6 that is announced and not routed) costs each dial most of its
-// time when it comes first, so it goes behind those that may answer, until one of them fails as well.
+// Orders a host's addresses for dialling. A dead address, such as unrouted IPv6, uses up most of a
+// dial's time if it comes first. It is therefore moved behind the others, until they have failed
+// too.
 
-/** As a lookup answers. */
+/** An address in the form that a DNS lookup returns. */
 interface Address {
   readonly address: string
 }
 
 export class AddressOrder {
-  /** By host name, of its newest answer: the addresses where the last attempt failed. */
+  /** Maps a host name to those of its current addresses whose last attempt failed. */
   readonly #failed = new Map<string, Set<string>>()
 
-  /** The same addresses, those that failed last. */
+  /** Returns the same addresses, with the failed ones at the end. */
   sort<T extends Address>(host: string, addresses: readonly T[]): T[] {
     const known = this.#failed.get(host)
     if (known === undefined) return [...addresses]
     const current = addresses.filter(({ address }) => known.has(address))
-    // All of them: then nothing speaks for one of them any more.
+    // If all or none have failed, there is no reason to prefer any.
     if (current.length === addresses.length || current.length === 0) {
       this.#failed.delete(host)
       return [...addresses]

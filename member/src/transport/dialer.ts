@@ -1,5 +1,6 @@
-// One attempt to open a peer link: connect to a peer URL, send the HTTP/1.1 Upgrade with our identity, check the identity
-// of whoever answers. Ends exactly once, with an open socket or with the reason.
+// Makes one attempt to open a peer link. It connects to a peer URL, sends the HTTP/1.1 upgrade with
+// our identity, and validates the responder's identity. It ends exactly once, with an open socket
+// or an error.
 
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
@@ -23,18 +24,18 @@ interface DialOptions {
   readonly to: MemberId
   readonly self: PeerIdentity
   readonly known: KnownMembers
-  /** Starts to connect; throws for a URL it cannot serve. */
+  /** Starts to connect, or throws for an unsupported URL. */
   readonly connect: (url: URL) => Socket
   readonly timers: Timers
   readonly timeoutMs: number
   readonly onOpen: (opened: OpenedLink) => void
-  /** PEER_UNREACHABLE with the system's error as cause, or what the peer, or we, found wrong with the identity. */
+  /** Receives PEER_UNREACHABLE caused by the system's error, or either side's rejection. */
   readonly onFailed: (error: RaftbaseError) => void
 }
 
 export interface OpenedLink {
   readonly socket: Socket
-  /** Bytes that came right behind the answer. */
+  /** The bytes that arrived right after the response. */
   readonly head: Buffer
   readonly identity: PeerIdentity
 }
@@ -46,7 +47,7 @@ export class Dial {
   #socket: Socket | undefined
   #ended = false
 
-  /** Starts at once; calls back later, never from here. */
+  /** Starts immediately, but never calls back synchronously. */
   constructor(options: DialOptions) {
     this.#options = options
     this.#timer = options.timers.after(options.timeoutMs, () => this.#fail('timeout', undefined))
@@ -57,7 +58,7 @@ export class Dial {
     }
   }
 
-  /** Gives up; no callback follows. */
+  /** Abandons the attempt. No callback follows. */
   cancel(): void {
     if (this.#ended) return
     this.#end()

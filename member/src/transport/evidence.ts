@@ -1,13 +1,14 @@
-// PURE: what a member knows of another one's disk, told to that one at each contact. A disk that holds less has forgotten what its
-// member promised: it was exchanged for a blank one, or put back to an earlier state. Only its own member can tell without a race.
+// Encodes what a member remembers about a peer's disk, which it sends to that peer on every
+// connection. A disk that holds less was replaced or rolled back, and has lost votes or
+// acknowledged entries. Only the disk's own member can make that comparison without a race.
 
-/** What somebody has seen of a member. Each part is on that member's disk before anybody can see it. */
+/** A peer's record of a member. Each value was on that member's disk before a peer could see it. */
 export interface Evidence {
-  /** The life of its data directory (node/start/lives.ts); left out where it has never told. */
+  /** The member's data directory ID, or absent if it never sent one. */
   readonly life?: string
-  /** The highest term in which it has said anything that binds it; 0: none. */
+  /** The highest term in which the member has sent a binding message, or 0. */
   readonly term: number
-  /** Up to where it has acknowledged entries that are committed; 0: none. */
+  /** The highest committed index that the member has acknowledged, or 0. */
   readonly index: number
 }
 
@@ -17,7 +18,7 @@ export function encodeEvidence({ life = '-', term, index }: Evidence): string {
   return `${life} ${term} ${index}`
 }
 
-/** Undefined for what is left out or malformed: it says nothing. */
+/** Returns undefined for a missing or malformed header, which proves nothing. */
 export function decodeEvidence(text: string | undefined): Evidence | undefined {
   const match = FORM.exec(text ?? '')
   if (match === null) return undefined

@@ -1,11 +1,14 @@
-// Frames on an established peer link: u32 length | u32 crc32 | u8 type | payload, integers big-endian; length and checksum
-// cover type and payload. Packs what is sent into few buffers and cuts what arrives into frames without copying, except
-// for a frame that is spread over several chunks, which is copied once. What a payload means is left to others.
+// Encodes and parses the frames of a peer link, and treats their payloads as opaque:
+//
+//    u32 length | u32 crc32 | u8 type | payload
+//
+// Integers are big-endian, and length and checksum cover type and payload. Outgoing frames are
+// packed into few buffers. An incoming frame is copied only if it spans several chunks.
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
 
-/** Numbers are for ever: a type that goes out of use is not reused. */
+/** These numbers are permanent. A retired type is never reused. */
 export const FRAME_TYPE = {
   /** A PeerMessage of the Raft core. */
   raft: 1,
@@ -16,13 +19,13 @@ export const FRAME_TYPE = {
   pong: 4,
   /** The sender closes this connection on purpose; no payload. */
   goodbye: 5,
-  /** For the console: a question for the receiver's figures, or the sender's. From feature level 1. */
+  /** Console statistics, or a request for them. It needs feature level 1. */
   figures: 6,
 } as const
 
 type FrameType = (typeof FRAME_TYPE)[keyof typeof FRAME_TYPE]
 
-/** A frame that waits to be sent. Two peers may share one. Nobody writes to `payload` again. */
+/** A frame that waits to be sent. Peers may share a frame, so `payload` must not be modified. */
 export interface Frame {
   readonly type: FrameType
   readonly crc: number
@@ -30,7 +33,10 @@ export interface Frame {
   readonly departure: Departure
 }
 
-/** When a frame is written: at the end of its turn, then but behind the answers to clients, or only with the next frame. */
+/**
+ * When a frame is written: at the end of the turn, at the end of the turn but after the responses
+ * to clients, or only together with the next frame.
+ */
 export type Departure = 'endOfTurn' | 'afterAnswers' | 'withNext'
 
 /** Bytes before the payload: length, checksum, type. */
@@ -57,7 +63,7 @@ export function frameBytes(frame: Frame): number {
   return FRAME_HEADER_BYTES + frame.payload.length
 }
 
-/** The frames one after the other, in as few buffers as pays off: large payloads are not copied. */
+/** Concatenates frames into few buffers, without copying large payloads. */
 export function packFrames(frames: readonly Frame[]): Uint8Array[] {
   let copiedBytes = 0
   for (const { payload } of frames) {
@@ -87,7 +93,10 @@ export function packFrames(frames: readonly Frame[]): Uint8Array[] {
 /** Why the rest of a connection cannot be read. */
 export type FrameFault = 'frameLength' | 'frameChecksum'
 
-/** Called for each whole frame; returns false to stop parsing. Owns `payload`, which is a view into received bytes. */
+/**
+ * Receives each complete frame, and returns false to stop parsing. It owns `payload`, which is a
+ * view into the received bytes.
+ */
 type OnFrame = (type: number, payload: Uint8Array) => boolean
 
 /**
@@ -113,7 +122,7 @@ export class FrameParser {
     return this.#body?.length ?? 0
   }
 
-  /** Takes ownership of `chunk`. Returns what is wrong with the stream, or undefined. */
+  /** Takes ownership of `chunk`. Returns the stream's fault, if it has one. */
   push(chunk: Buffer): FrameFault | undefined {
     let position = 0
     while (position < chunk.length) {
@@ -154,7 +163,7 @@ export class FrameParser {
     return position + count
   }
 
-  /** Length and checksum: in place when the chunk has them whole, gathered in `#prefix` otherwise. */
+  /** Reads length and checksum in place, or collects them in `#prefix` if they span chunks. */
   #nextPrefix(chunk: Buffer, position: number): PrefixRead {
     const available = chunk.length - position
     if (this.#prefixFilled === 0 && available >= PREFIX_BYTES) {

@@ -1,6 +1,6 @@
-// Callers that this member has not heard of, of its own cluster all the same: it was away when they joined, and the leader
-// may be one of them. They are peers like the others for as long as they are here, few at a time, until the membership
-// tells of them.
+// Tracks guests: members of this cluster that this member does not know, because it was offline
+// when they joined. The leader may be one of them. A limited number are treated as ordinary peers
+// while they are connected, until the membership includes them.
 
 import type { MemberId } from '../raft/types.ts'
 import type { PeerIdentity } from './options.ts'
@@ -8,7 +8,7 @@ import type { Peer } from './peer.ts'
 
 interface GuestsOptions {
   readonly guestsMax: number
-  /** Whether its id is one that this cluster gives out. */
+  /** True if the peer's ID is one that this cluster issues. */
   readonly isOneOfOurs: (identity: PeerIdentity) => boolean
   readonly isRemoved: (member: MemberId) => boolean
 }
@@ -21,7 +21,10 @@ export class Guests {
     this.#options = options
   }
 
-  /** Whether this caller, who is no peer, may come in. One that cannot be dialled back could not be answered. */
+  /**
+   * True if this unknown peer may connect. It needs peer URLs, because responses are sent on a
+   * connection back to it.
+   */
   admits(identity: PeerIdentity): boolean {
     const { guestsMax, isOneOfOurs } = this.#options
     const { memberId, peerUrls = [] } = identity
@@ -33,17 +36,17 @@ export class Guests {
     this.#peers.set(peer.address.id, peer)
   }
 
-  /** The membership tells of it now, or it is cut off. */
+  /** Forgets a guest that is now in the membership, or was disconnected. */
   forget(id: MemberId): void {
     this.#peers.delete(id)
   }
 
-  /** Whether a peer that the membership does not tell of stays: it may be newer than the membership known here. */
+  /** True if a peer stays although the membership omits it. The local membership may be stale. */
   keeps(id: MemberId): boolean {
     return this.#peers.has(id) && !this.#options.isRemoved(id)
   }
 
-  /** Those who are not here any more. */
+  /** Returns the guests that are no longer connected. */
   gone(): readonly Peer[] {
     return [...this.#peers.values()].filter((peer) => !peer.isHere)
   }

@@ -1,5 +1,6 @@
-// PURE: who may talk to whom. Identity travels in HTTP header fields in both directions and is judged on both sides: same
-// protocol, same cluster, the member that was meant, a member of this cluster (docs/architecture.md, promise 6).
+// Pure functions for the peer handshake. Both sides send their identity in HTTP headers. They check
+// that protocol and cluster are the same, and that the other side is the intended member of this
+// cluster (docs/architecture.md, guarantee 6).
 
 import type { ErrorCode } from '../../../lib/errors.ts'
 import type { CertificateFault } from '../../../lib/tls/judge.ts'
@@ -11,7 +12,10 @@ export const PEER_PATH = '/raftbase/peer'
 export const SNAPSHOT_PATH = '/raftbase/snapshot'
 export const UPGRADE_TOKEN = 'raftbase-peer/1'
 
-/** Names as Node.js gives them: lower case. On the wire they are written `Raftbase-Cluster-Id` and so on. */
+/**
+ * The header names in lower case, as Node.js reports them. They are sent capitalized, as in
+ * `Raftbase-Cluster-Id`.
+ */
 const FIELD = {
   version: 'raftbase-protocol-version',
   cluster: 'raftbase-cluster-id',
@@ -26,10 +30,10 @@ const FIELD = {
   evidence: 'raftbase-evidence',
 } as const
 
-/** A longer text is left out: it only helps a person to find the difference. */
+/** A longer text is omitted, because it only helps a user to find a mismatch. */
 const INITIAL_CLUSTER_CHARACTERS_MAX = 4096
 const NAME_CHARACTERS_MAX = 256
-/** A longer list is not sent, and malformed where it is received. */
+/** A longer list is not sent, and is malformed if received. */
 const PEER_URLS_CHARACTERS_MAX = 2048
 const PEER_URLS_MAX = 8
 
@@ -42,18 +46,18 @@ export type RefusalReason =
   | 'self'
   /** Another member answers at the URL dialled. */
   | 'otherMember'
-  /** The dialler is not in the set of members that this one knows (yet, or any more). */
+  /** The dialler is not, or no longer, among the members that this one knows. */
   | 'notKnownHere'
   | 'removed'
   /** The id is known with another incarnation. */
   | 'incarnation'
-  /** The receiver could not take it. */
+  /** The receiver failed to process the request. */
   | 'failed'
-  /** Too much of it at the moment; nothing is wrong. */
+  /** The receiver is temporarily busy. */
   | 'busy'
   | CertificateFault
 
-/** Why a connection is refused. `expected` and `got` are from the point of view of the one who refuses. */
+/** Why a connection is refused. `expected` and `got` are from the refusing side's point of view. */
 export interface Refusal {
   readonly status: number
   readonly code: ErrorCode
@@ -61,7 +65,7 @@ export interface Refusal {
   readonly detail: string
   readonly expected?: string
   readonly got?: string
-  /** What the refusing member's cluster was made of. */
+  /** The refusing member's initial cluster. */
   readonly initialCluster?: string
 }
 
@@ -71,21 +75,21 @@ export type Judgement =
 
 export type Fields = Readonly<Record<string, string | readonly string[] | undefined>>
 
-/** What the judging member knows of the others. */
+/** The validating member's knowledge of its peers. */
 export interface KnownMembers {
   isPeer(member: MemberId): boolean
-  /** Whether somebody who is no peer may come in all the same: of this cluster, only not heard of here yet. */
+  /** True if an unknown member of this cluster may connect as a guest. */
   admits(stranger: PeerIdentity): boolean
   isRemoved(member: MemberId): boolean
-  /** Where this peer is reached, as the membership has it; undefined for who is no peer. */
+  /** Returns a peer's URLs from the membership, or undefined if it is not a peer. */
   peerUrlsOf(member: MemberId): readonly string[] | undefined
   /** The incarnation that this id was first seen with; undefined before. */
   incarnationOf(member: MemberId): number | undefined
-  /** What this one has seen of its disk. */
+  /** Returns what this member remembers about that member's disk. */
   evidenceOf(member: MemberId): Evidence | undefined
 }
 
-/** Header fields with which `self` opens a connection to `to`, of whose disk it has seen `evidence`. */
+/** Returns the headers with which `self` dials `to`. `evidence` describes the disk of `to`. */
 export function helloFields(
   self: PeerIdentity,
   to: MemberId,
@@ -94,7 +98,7 @@ export function helloFields(
   return { ...welcomeFields(self, evidence), [wireName(FIELD.to)]: to }
 }
 
-/** Header fields with which `self` accepts a connection of somebody of whose disk it has seen `evidence`. */
+/** Returns the headers with which `self` accepts a peer. `evidence` describes that peer's disk. */
 export function welcomeFields(self: PeerIdentity, evidence?: Evidence): Record<string, string> {
   const fields: Record<string, string> = {
     [wireName(FIELD.version)]: String(self.protocolVersion),
@@ -117,7 +121,7 @@ export function welcomeFields(self: PeerIdentity, evidence?: Evidence): Record<s
   return fields
 }
 
-/** The acceptor's judgement of a dialler's header. */
+/** Validates a dialler's headers on the accepting side. */
 export function judgeHello(self: PeerIdentity, fields: Fields, known: KnownMembers): Judgement {
   const judged = judgeIdentity(self, fields)
   if (!judged.accepted) return judged
@@ -132,7 +136,7 @@ export function judgeHello(self: PeerIdentity, fields: Fields, known: KnownMembe
   return judgeIncarnation(identity, known) ?? judged
 }
 
-/** The dialler's judgement of an acceptor's header: it must be `to`. */
+/** Validates an acceptor's headers on the dialling side. The acceptor must be `to`. */
 export function judgeWelcome(
   self: PeerIdentity,
   fields: Fields,
@@ -148,10 +152,10 @@ export function judgeWelcome(
   return judgeIncarnation(identity, to.known) ?? judged
 }
 
-/** What both sides check: the fields are there, the protocol and the cluster are the same. */
+/** Runs the checks of both sides: the headers are complete, and protocol and cluster match. */
 function judgeIdentity(self: PeerIdentity, fields: Fields): Judgement {
   const version = one(fields[FIELD.version])
-  // First: what the other fields mean depends on it.
+  // The version comes first, because the meaning of the other headers depends on it.
   if (version !== undefined && version !== String(self.protocolVersion)) {
     return { accepted: false, refusal: protocolRefusal(self, version) }
   }
@@ -208,7 +212,10 @@ function readIdentity(fields: Fields): PeerIdentity | undefined {
   }
 }
 
-/** Empty where the field is left out, undefined where it is malformed: these are dialled. */
+/**
+ * Returns no URLs if the header is absent, and undefined if it is malformed. They are validated
+ * strictly because they will be dialled.
+ */
 function readPeerUrls(value: string | readonly string[] | undefined): string[] | undefined {
   if (value === undefined) return []
   const list = one(value)
@@ -218,7 +225,10 @@ function readPeerUrls(value: string | readonly string[] | undefined): string[] |
   return urls.every((url) => url !== undefined && isPeerUrl(url)) ? (urls as string[]) : undefined
 }
 
-/** A scheme, a host and perhaps a port, or the path of a socket, and nothing that could make a dial say something else. */
+/**
+ * True for only a scheme, host and optional port, or a socket path. Other parts could alter the
+ * request that a dial sends.
+ */
 function isPeerUrl(url: string): boolean {
   if (!URL.canParse(url)) return false
   const { protocol, hostname, username, password, pathname, search, hash } = new URL(url)
@@ -291,7 +301,7 @@ function decimal(value: string | undefined): number | undefined {
   return value !== undefined && /^(0|[1-9][0-9]{0,14})$/.test(value) ? Number(value) : undefined
 }
 
-/** Percent-decoded and free of control characters, or undefined. */
+/** Percent-decodes a header. Returns undefined if it is invalid or has control characters. */
 function text(value: string | undefined, charactersMax: number): string | undefined {
   if (value === undefined || value.length > charactersMax * 9) return undefined
   let decoded: string

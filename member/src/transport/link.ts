@@ -1,6 +1,6 @@
-// One established peer connection, in either direction: a bounded send queue that leaves in one write for each turn, a
-// parser, and keep-alive. Frames go from the dialler to the acceptor; only pongs come back. Knows sockets and frames,
-// not members or messages.
+// One established peer connection, in either direction. It has a frame parser, keep-alive, and a
+// bounded send queue that is written once per turn. Frames go from the dialler to the acceptor, and
+// only pongs come back. A link knows nothing about members or messages.
 
 import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../lib/clock.ts'
@@ -10,14 +10,14 @@ import { RoundTrip } from './round-trip.ts'
 import type { Socket } from './socket.ts'
 import { LARGE_MESSAGE_BYTES } from './transport.ts'
 
-/** Why a link closed without our asking. */
+/** Why a link closed other than by `end` or `destroy`. */
 export type LinkClosure =
-  /** By the other side; `goodbye` when it said so first. */
+  /** The other side closed it. `goodbye` is true if it announced that. */
   | { readonly kind: 'ended'; readonly goodbye: boolean }
   | { readonly kind: 'failed'; readonly cause: Error }
-  /** What arrived is not what may arrive: the frame layer's fault, or the payload's. */
+  /** A frame or its payload was invalid. */
   | { readonly kind: 'malformed'; readonly fault: string }
-  /** Keep-alive heard nothing. */
+  /** The keep-alive timed out. */
   | { readonly kind: 'silent' }
 
 interface LinkOptions {
@@ -27,9 +27,9 @@ interface LinkOptions {
   readonly limits: TransportLimits
   readonly metrics: TransportMetrics
   readonly clock: Clock
-  /** A message arrived; returns what is wrong with it, or undefined. Only on accepted links. */
+  /** Receives a message on an accepted link, and returns its fault if it is invalid. */
   readonly onMessage: (type: number, payload: Uint8Array) => string | undefined
-  /** Anything arrived. */
+  /** Called when any frame has arrived. */
   readonly onHeard: () => void
   /** A part of a large frame arrived. */
   readonly onSending: () => void
@@ -37,7 +37,9 @@ interface LinkOptions {
   readonly onClosed: (closure: LinkClosure) => void
 }
 
-/** For microtasks: `queueMicrotask` makes a resource of `async_hooks` for each. */
+/**
+ * This schedules microtasks, because `queueMicrotask` creates an `async_hooks` resource for each.
+ */
 const RESOLVED = Promise.resolve()
 
 const GOODBYE: Frame = frameOf(FRAME_TYPE.goodbye, new Uint8Array(0))
@@ -49,13 +51,13 @@ export class Link {
   readonly #roundTrip: RoundTrip
   #state: 'open' | 'ending' | 'closed' = 'open'
   #queue: Frame[] = []
-  /** What is left of a frame that is larger than one write; leaves before the queue. */
+  /** The remainder of a frame that is larger than one write. It is sent before the queue. */
   #rest: Uint8Array | undefined
-  /** Bytes of both. */
+  /** The bytes in `#queue` and `#rest`. */
   #queueBytes = 0
   /** A flush is due at the end of this turn. */
   #scheduled = false
-  /** The socket has more than it wants; `drain` follows. */
+  /** True while the socket applies backpressure, until `drain`. */
   #blocked = false
   #goodbye = false
   #failure: Error | undefined
@@ -63,11 +65,11 @@ export class Link {
   #pings = 0
   /** The payload of the last ping. Before the first, it is a number that the dialler does not time. */
   #lastPing: Uint8Array = new Uint8Array(4).fill(0xff)
-  /** Whether a large frame was arriving in this keep-alive period, and no ping has come since. */
+  /** True if a large frame was arriving in this keep-alive period, and no ping has come since. */
   #isPongOwed = false
   /** Keep-alive periods since anything was heard. */
   #silentPeriods = 0
-  /** Bytes that had left for the system's buffers one period ago, while more were waiting. */
+  /** The bytes handed to the kernel as of one period ago, if more were waiting then. */
   #leftBytes: number | undefined
 
   constructor(options: LinkOptions) {
@@ -80,7 +82,7 @@ export class Link {
     })
   }
 
-  /** Starts reading. `head` is what came right behind the handshake. */
+  /** Starts reading. `head` holds the bytes that arrived right after the handshake. */
   start(head: Buffer): void {
     const socket = this.#socket
     socket.setNoDelay(true)
@@ -113,7 +115,10 @@ export class Link {
     return this.#queueBytes + this.#socket.writableLength
   }
 
-  /** Queues a frame for the write at the end of this turn; false: there is no room, it was certainly not sent. */
+  /**
+   * Queues a frame for the end of this turn. Returns false if it was dropped, because the queue is
+   * full or the link is closed.
+   */
   maybeSend(frame: Frame): boolean {
     if (this.#state !== 'open') return false
     const { sendQueueBytes, sendQueueCount } = this.#options.limits
@@ -123,13 +128,15 @@ export class Link {
     return true
   }
 
-  /** One period of keep-alive: closes a link that was silent for too long, and asks a dialled one for a pong. */
+  /**
+   * Runs one keep-alive period: closes the link if it was silent too long, and pings if dialled.
+   */
   keepAlive(): void {
     if (this.#state !== 'open') return
     this.#silentPeriods = this.#isMoving() ? 0 : this.#silentPeriods + 1
     const { keepAliveMs, keepAliveTimeoutMs } = this.#options.limits
-    // Whole periods are counted, not time: after a pause of this process late calls are not made up for, so what waits
-    // in the socket is read before anything counts as silent.
+    // Count periods instead of time. Timer calls that a process pause skipped are not made up for,
+    // so waiting data is read before the link counts as silent.
     if (this.#silentPeriods >= Math.max(2, Math.ceil(keepAliveTimeoutMs / keepAliveMs))) {
       this.#close({ kind: 'silent' })
       return
@@ -146,7 +153,7 @@ export class Link {
     this.maybeSend(frameOf(FRAME_TYPE.ping, number))
   }
 
-  /** Writes what is queued, says goodbye and ends the connection. Nothing is reported any more. */
+  /** Writes the queue, sends a goodbye and ends the connection. No callback follows. */
   end(): void {
     if (this.#state !== 'open') return
     if (this.#options.direction === 'dialled') this.#enqueue(GOODBYE)
@@ -154,7 +161,7 @@ export class Link {
     this.#flush()
   }
 
-  /** Closes at once; what is queued is lost. Nothing is reported any more. */
+  /** Closes immediately and discards the queue. No callback follows. */
   destroy(): void {
     this.#state = 'closed'
     this.#queue = []
@@ -169,7 +176,7 @@ export class Link {
     if (this.#scheduled || this.#blocked) return
     if (frame.departure === 'withNext' && this.#queue.length === 1) return
     this.#scheduled = true
-    // Answers to clients leave in a microtask as well, which is queued later than this one.
+    // Responses to clients are also sent in a microtask, which is queued later than this one.
     const due = frame.departure === 'afterAnswers' ? RESOLVED.then(() => undefined) : RESOLVED
     void due.then(this.#onEndOfTurn)
   }
@@ -190,7 +197,7 @@ export class Link {
     if (this.#state === 'ending' && isEmpty) this.#socket.end()
   }
 
-  /** One write: everything that waits, or the first part of a long queue. */
+  /** Writes the whole queue at once, or the first part of a long one. */
   #writeBatch(): void {
     const { limits, metrics } = this.#options
     let count = 0
@@ -205,7 +212,10 @@ export class Link {
     metrics.sent(count, bytes)
   }
 
-  /** Keeps back what is too much of the last chunk: keep-alive sees that whole writes leave, not how far one has got. */
+  /**
+   * Holds back the excess of the last chunk, because keep-alive sees only completed writes and not
+   * the progress within one.
+   */
   #write(chunks: Uint8Array[]): void {
     const { writeBytes } = this.#options.limits
     const last = chunks.at(-1)!
@@ -223,7 +233,7 @@ export class Link {
   #onData(chunk: Buffer): void {
     if (this.#state !== 'open') return
     this.#heardFrames = 0
-    // A large frame may take longer than silence may last.
+    // A large frame may take longer than the keep-alive timeout, so any data counts.
     this.#silentPeriods = 0
     const fault = this.#parser.push(chunk)
     this.#options.metrics.received(this.#heardFrames, chunk.length)
@@ -276,7 +286,7 @@ export class Link {
     this.maybeSend(frameOf(FRAME_TYPE.pong, this.#lastPing))
   }
 
-  /** Whether bytes that waited for room have left since the last period: then somebody reads them. */
+  /** True if backlogged bytes have been sent since the last period, so the peer is reading. */
   #isMoving(): boolean {
     const socket = this.#socket
     const left = socket.bytesWritten - socket.writableLength
@@ -292,5 +302,5 @@ export class Link {
   }
 }
 
-/** Pongs that wait at the same time; a dialler sends one ping a period. */
+/** The limit on queued pongs. A dialler sends only one ping per period. */
 const PONGS_MAX = 16

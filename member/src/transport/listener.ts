@@ -1,6 +1,6 @@
-// The accepting side: HTTP/1.1 on the listen addresses, of which two requests are served, the upgrade to a peer link and
-// the upload of a snapshot. Bounds connections and handshakes in number and time. Who may come in is judged in
-// handshake.ts; what happens on an accepted connection is left to others.
+// The accepting side of the transport: an HTTP/1.1 server for peer link upgrades, snapshot uploads
+// and bootstrap requests. It limits connections and handshakes in number and time. handshake.ts
+// validates the peers, and the callbacks take over accepted connections.
 
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
@@ -48,9 +48,12 @@ interface PeerListenerOptions {
   readonly limits: TransportLimits
   readonly metrics: TransportMetrics
   readonly onLink: (opened: OpenedLink) => void
-  /** A snapshot of an accepted peer; answers `response` itself. */
+  /** Receives an accepted peer's snapshot, and sends the response itself. */
   readonly onSnapshot: (from: PeerIdentity, upload: Upload) => void
-  /** Whether there is evidence that this member once took part; undefined where the question is not served. */
+  /**
+   * True if there is evidence that the member has participated before. If this is undefined,
+   * bootstrap requests are not served.
+   */
   readonly hasTakenPart: ((member: MemberId) => boolean) | undefined
   readonly isBlank: () => boolean
   readonly describeCluster: (() => ClusterView | undefined) | undefined
@@ -60,7 +63,7 @@ interface PeerListenerOptions {
 export interface Upload {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  /** The sender waits for leave to send the body. */
+  /** True if the sender waits for 100 Continue before it sends the body. */
   readonly expectsContinue: boolean
 }
 
@@ -69,7 +72,7 @@ export class PeerListener {
   readonly #ports: PeerPort[] = []
   /** Every accepted connection that is not closed. */
   readonly #sockets = new Set<Socket>()
-  /** Those among them whose handshake has not ended, oldest first, with the deadline of each. */
+  /** The connections that are in a handshake, oldest first, with their deadlines. */
   readonly #pending = new Map<Socket, TimerHandle>()
   /** The last refusal logged for each claimed member, oldest first. */
   readonly #complaints = new Map<string, string>()
@@ -79,7 +82,10 @@ export class PeerListener {
     this.#options = options
   }
 
-  /** Rejects with ADDRESS_IN_USE, or CONFIG_INVALID for an address that cannot be listened on; nothing is open then. */
+  /**
+   * Rejects with ADDRESS_IN_USE, or CONFIG_INVALID for an unusable address, and then leaves nothing
+   * open.
+   */
   async open(addresses: readonly ListenAddress[]): Promise<void> {
     try {
       for (const address of addresses) await this.#listen(address)
@@ -89,7 +95,7 @@ export class PeerListener {
     }
   }
 
-  /** Where it listens, with the real ports. */
+  /** Returns the listening addresses, with their actual ports. */
   addresses(): ListenAddress[] {
     return this.#ports.flatMap((port) => {
       const address = port.address()
@@ -97,7 +103,7 @@ export class PeerListener {
     })
   }
 
-  /** Stops accepting at once and closes what is in a handshake; resolves when every accepted connection is closed. */
+  /** Stops accepting and aborts pending handshakes. Resolves when all connections are closed. */
   async close(): Promise<void> {
     this.#closed = true
     const closing = this.#ports.map((port) => port.close())
@@ -105,7 +111,7 @@ export class PeerListener {
     await Promise.all(closing)
   }
 
-  /** Cuts every accepted connection. */
+  /** Destroys every accepted connection. */
   destroy(): void {
     for (const socket of this.#sockets) socket.destroy()
   }
@@ -146,7 +152,7 @@ export class PeerListener {
     await port.listen(address)
   }
 
-  /** What is thrown here would end the process: it ends the connection. */
+  /** Runs a handler so that an exception ends only the connection, and not the process. */
   #guard(socket: Socket, act: () => void): void {
     try {
       act()
@@ -163,7 +169,8 @@ export class PeerListener {
       return
     }
     const { limits, timers } = this.#options
-    // The oldest one goes: a real peer is through in milliseconds, so a client that fills the table cannot keep it out.
+    // Close the oldest handshake. A real peer finishes in milliseconds, so a client that fills the
+    // table cannot lock it out.
     if (this.#pending.size >= limits.maxPendingHandshakes) {
       for (const oldest of this.#pending.keys()) {
         this.#settle(oldest)
@@ -176,7 +183,7 @@ export class PeerListener {
       socket,
       timers.after(limits.handshakeTimeoutMs, () => socket.destroy()),
     )
-    // 'close' follows and says it all.
+    // The 'close' event follows, and does the cleanup.
     socket.on('error', () => {})
     socket.on('close', () => {
       this.#settle(socket)
@@ -184,15 +191,15 @@ export class PeerListener {
     })
   }
 
-  /** The handshake ended: its deadline is gone and it counts no more. */
+  /** Cancels the deadline of a finished handshake, and stops counting it. */
   #settle(socket: Socket): void {
     this.#pending.get(socket)?.cancel()
     this.#pending.delete(socket)
   }
 
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
-    // No member sends a body with its upgrade. While one is unfinished, Node.js 26 hands over a wrapper of the socket, whose errors
-    // nobody would hear.
+    // Members send no body with an upgrade. For an unfinished body, Node.js 26 passes a wrapper of
+    // the socket, whose errors would be unhandled.
     if (this.#closed || socket.destroyed || socket !== request.socket) {
       socket.destroy()
       return
@@ -224,13 +231,13 @@ export class PeerListener {
     return this.#judgeClaim(request)
   }
 
-  /** Who it says it is, and whether its certificate says so too. */
+  /** Validates the identity in the headers, and that the certificate matches it. */
   #judgeClaim({ headers, socket }: IncomingMessage): Judgement {
     const { self, known, network } = this.#options
     const judged = judgeHello(self, headers, known)
     if (!judged.accepted) return judged
     const { identity } = judged
-    // What is known of it counts; only of a member not heard of before, what it says.
+    // Use the URLs from the membership. Only an unknown member's own claim is used.
     const peerUrls = known.peerUrlsOf(identity.memberId) ?? identity.peerUrls ?? []
     const fault = network.judgePeer?.(socket, peerUrls)
     if (fault === undefined) return judged
@@ -251,7 +258,10 @@ export class PeerListener {
     this.#options.onSnapshot(judged.identity, upload)
   }
 
-  /** A member with a blank disk asks who is known here: anybody may ask, and learns ids, names and peer URLs. */
+  /**
+   * Serves the bootstrap requests of a member with an empty disk, and returns whether it did. Any
+   * caller may send them, and learns IDs, names and peer URLs.
+   */
   #answerQuestion(request: IncomingMessage, response: ServerResponse): boolean {
     const { self, hasTakenPart, isBlank, describeCluster } = this.#options
     if (hasTakenPart === undefined || request.method !== 'GET') return false
@@ -275,7 +285,10 @@ export class PeerListener {
     return this.#judgeClaim(request)
   }
 
-  /** One line for each claimed member and reason, not for each attempt. Strangers are only counted. */
+  /**
+   * Logs a refusal once per claimed member and reason. Callers that are not members are only
+   * counted.
+   */
   #complain(request: IncomingMessage, judged: Judgement & { accepted: false }): void {
     const { refusal, identity } = judged
     const { log, metrics, self, known, onOtherOrigin } = this.#options
@@ -283,7 +296,7 @@ export class PeerListener {
     const { code, reason, detail, expected, got } = refusal
     const { remoteAddress } = request.socket
     const fields = { remoteAddress, code, reason, detail, expected, got }
-    // Of its own attempts the dialling side of this member tells.
+    // This member's dialler logs its own attempts.
     if (reason === 'self') return
     if (reason === 'malformed') {
       log.debug(fields, 'refused a peer connection')
@@ -298,7 +311,7 @@ export class PeerListener {
     if (told.differs?.length === 0 && known.isPeer(identity!.memberId)) onOtherOrigin(identity!)
   }
 
-  /** Whether this was not the last thing said about somebody. */
+  /** Records a message about a caller, and returns true if it differs from the last one. */
   #isNews(about: string, complaint: string): boolean {
     if (this.#complaints.get(about) === complaint) return false
     this.#complaints.delete(about)
@@ -312,7 +325,7 @@ export class PeerListener {
     return true
   }
 
-  /** Somebody is in: what is wrong with it later is news again. */
+  /** Forgets an accepted peer's refusals, so that a later one is logged again. */
   #forgive(member: MemberId, remoteAddress: string | undefined): void {
     this.#complaints.delete(member)
     for (const about of this.#complaints.keys()) {
@@ -320,7 +333,9 @@ export class PeerListener {
     }
   }
 
-  /** Before a word of HTTP: no TLS, or a certificate that is not good enough. Who it is, only the address tells. */
+  /**
+   * Logs a connection that failed in TLS, before any HTTP. Only its address identifies the caller.
+   */
   #onTurnedAway(
     refusal: CertificateRefusal | HandshakeFailure,
     { remoteAddress, certificate }: RefusedCaller,
@@ -329,7 +344,7 @@ export class PeerListener {
     const fields = { remoteAddress, ...refusal, subject: certificate?.subject }
     metrics.refused('CERTIFICATE_REFUSED')
     const { reason, detail } = refusal
-    // A client that only connects and goes is a probe of the port.
+    // A client that connects and immediately disconnects is a port probe.
     const isProbe = reason === 'handshake' && refusal.got === 'ECONNRESET'
     const about = [remoteAddress, certificate?.fingerprint256, reason, detail].join(' ')
     if (isProbe || !this.#isNews(about, '')) {
@@ -344,7 +359,7 @@ const COMPLAINTS_MAX = 64
 
 const SERVER_OPTIONS = {
   maxHeaderSize: HEADER_BYTES_MAX,
-  // Deadlines are ours: one for the whole handshake, one for each piece of a snapshot.
+  // We enforce our own deadlines, for the whole handshake and for each chunk of a snapshot.
   headersTimeout: 0,
   requestTimeout: 0,
   keepAliveTimeout: 0,
@@ -374,7 +389,7 @@ const FAILED: Refusal = {
   detail: 'internal error in the member; see its log',
 }
 
-/** Answers with a problem document and closes the connection behind it. */
+/** Responds with a problem document and closes the connection. */
 export function sendProblem(response: ServerResponse, refusal: Refusal): void {
   const body = encodeProblem(refusal)
   response.writeHead(refusal.status, {
@@ -398,7 +413,7 @@ function rawProblem(refusal: Refusal): Buffer {
   return Buffer.concat([Buffer.from(head), body])
 }
 
-/** Values are ours or percent-encoded: no line break can be smuggled in. */
+/** The values are our own or percent-encoded, so they cannot inject a line break. */
 function rawHead(status: number, title: string, fields: Readonly<Record<string, string>>): string {
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
   return `HTTP/1.1 ${status} ${title}\r\n${lines.join('')}\r\n`

@@ -1,5 +1,5 @@
-// What a PeerTransport is built from: identity, addresses, time, log, bounds, and the network itself, which is injected so
-// that TLS is another implementation of the same pair of functions.
+// The options of a PeerTransport: identity, addresses, time, log, limits and the network. The
+// network is injected, so that TLS is only another implementation of listening and connecting.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -21,42 +21,47 @@ export const PEER_PROTOCOL_VERSION = 1
 export interface ListenAddress {
   /** An IP address. */
   readonly host: string
-  /** 0: any free port; `PeerTransport.addresses()` tells which. */
+  /** 0 picks a free port, which `PeerTransport.addresses()` reports. */
   readonly port: number
-  /** Of a Unix socket, in place of host and port. */
+  /** The path of a Unix socket, in place of host and port. */
   readonly path?: string
-  /** With TLS; default: without. */
+  /** True for TLS. The default is plain TCP. */
   readonly isSecure?: boolean
 }
 
 export interface TransportLimits {
   /** Largest frame, type and payload, that is sent or accepted. */
   readonly maxFrameBytes: number
-  /** Per peer: bytes and frames that wait to be written, the socket's own buffer included in the bytes. */
+  /** These limit each peer's send queue. The bytes include the socket's own buffer. */
   readonly sendQueueBytes: number
   readonly sendQueueCount: number
-  /** Largest part of a frame that is written at once, and the bytes after which a write takes no further frame. */
+  /**
+   * The largest part of a frame in one write, and the size at which a write takes no more frames.
+   */
   readonly writeBytes: number
-  /** From the start of a dial, or from an accepted connection, to the answer. */
+  /** Limits the time from dialling or accepting a connection to the handshake's response. */
   readonly handshakeTimeoutMs: number
   /** Period of pings on each connection. */
   readonly keepAliveMs: number
-  /** Without a frame for this long (rounded up to whole periods, two at least) a connection is destroyed. */
+  /**
+   * A connection that is silent for this long is destroyed. It is rounded up to at least two whole
+   * periods.
+   */
   readonly keepAliveTimeoutMs: number
   /** Delay before the first repeated dial; doubles up to the maximum, with jitter. */
   readonly redialMinMs: number
   readonly redialMaxMs: number
   /** How long a peer whose connection closed has to come back before it counts as down. */
   readonly peerLostMs: number
-  /** Accepted connections whose handshake has not ended; beyond, the oldest one is closed. */
+  /** Limits the accepted connections in a handshake. Beyond it, the oldest one is closed. */
   readonly maxPendingHandshakes: number
-  /** Accepted connections altogether. */
+  /** Limits all accepted connections. */
   readonly maxConnections: number
-  /** Callers of this cluster that this member has not heard of and that are let in; more are refused. */
+  /** Limits the unknown members of this cluster that are admitted at a time. */
   readonly maxGuests: number
-  /** Longest wait for the next piece of a snapshot, or for room to send one. */
+  /** Limits the wait for a snapshot's next chunk, or for the socket to take one. */
   readonly snapshotIdleMs: number
-  /** From the last byte of a snapshot to the receiver's answer that it is durable. */
+  /** Limits the time from a snapshot's last byte to the response that it is durable. */
   readonly snapshotInstallMs: number
 }
 
@@ -127,33 +132,35 @@ export interface PeerTransportOptions {
   readonly log: TransportLog
   readonly limits: TransportLimits
   readonly metrics?: TransportMetrics
-  /** Whether this id belonged to a member that was removed: it is told so (MEMBER_REMOVED). Default: never. */
+  /** True for the ID of a removed member, which is rejected with MEMBER_REMOVED. Default: false. */
   readonly isRemoved?: (member: MemberId) => boolean
-  /** Whether this member is known to have taken part before; without it nobody is told. */
+  /** True if the member has participated before. Without it, bootstrap requests are not served. */
   readonly hasTakenPart?: (member: MemberId) => boolean
-  /** Whether the log here is as empty as that of a new cluster. Default: it may not be. */
+  /** True if the local log is as empty as that of a new cluster. Default: false. */
   readonly isBlank?: () => boolean
-  /** What this member has seen of that one's disk: told to it at each contact. Default: nothing. */
+  /** Returns the record of a peer's disk that each handshake sends to it. Default: none. */
   readonly evidenceOf?: (member: MemberId) => Evidence | undefined
   /**
-   * Called for each connection, either way, before anything passes on it. False: one of the two has lost its disk, and nothing
-   * does.
+   * Called for each connection, in either direction, before it is used. It returns false if one of
+   * the two members has lost its disk, and the connection is then closed.
    */
   readonly onContact?: (peer: PeerIdentity) => boolean
   /**
-   * That peer has the token and the initial cluster of this member, and another cluster id: one of the two was restored from a
-   * snapshot.
+   * Called if a peer has the same token and initial cluster but another cluster ID, which means
+   * that one of the two was restored from a snapshot.
    */
   readonly onOtherOrigin?: (peer: PeerIdentity) => void
-  /** Who belongs to the cluster, for members that are about to join it; undefined while this member does not know. */
+  /** Returns the membership for joining members, or undefined while it is unknown. */
   readonly describeCluster?: () => ClusterView | undefined
   /**
-   * Whether a caller of the same cluster that is not among the peers, nor removed, is one that this member has not heard of
-   * yet. Default: never.
+   * True if a caller that is neither a peer nor removed is a member that this one has not learned
+   * of yet. Default: false.
    */
   readonly isOneOfOurs?: (identity: PeerIdentity) => boolean
   /** A peer refused this member because it was removed from the cluster. */
   readonly onRemoved?: () => void
-  /** What a peer gave to `sendFigures`. Returns false when it is malformed; must not throw. */
+  /**
+   * Receives a payload of a peer's `sendFigures`. Returns false if it is malformed. Must not throw.
+   */
   readonly onFigures?: (from: MemberId, payload: Uint8Array) => boolean
 }

@@ -1,6 +1,9 @@
-// By what two members differ that were started for different clusters, in terms of their settings. Pure.
+// Pure functions that explain a cluster ID mismatch in terms of the two members' settings.
 
-/** Entries of two initial clusters that differ, by member; `here` or `there` is undefined where the member is missing. */
+/**
+ * A member whose entry differs between two initial clusters. `here` or `there` is undefined if it
+ * is missing on that side.
+ */
 interface ClusterDifference {
   readonly name: string
   readonly here: string | undefined
@@ -19,14 +22,17 @@ export function diffInitialClusters(here: string, there: string): ClusterDiffere
   return differences
 }
 
-/** For a log: what differs, and behind the detail of the refusal what to do. Empty where a side has not told its initial cluster. */
+/**
+ * Returns log fields with the differences, and with a remedy appended to `detail`. The result is
+ * empty if either side's initial cluster is unknown.
+ */
 export function tellDifference(
   detail: unknown,
   here: string | undefined,
   there: unknown,
 ): { readonly differs?: readonly ClusterDifference[]; readonly detail?: string } {
   if (here === undefined || typeof there !== 'string') return {}
-  // A member that has joined or was recovered records no founders.
+  // A member that has joined or was recovered records no initial members.
   if (here === '' || there === '') return { detail: `${String(detail)}; ${REJOIN}` }
   const differs = diffInitialClusters(here, there)
   const isOneMore = differs.some((one) => one.here === undefined || one.there === undefined)
@@ -36,7 +42,7 @@ export function tellDifference(
   return { differs, detail: `${String(detail)}; ${cure}` }
 }
 
-/** Founders from DNS are listed as `srv-PORT-HOST`. */
+/** Initial members from DNS are listed as `srv-PORT-HOST`. */
 const SAME_RECORDS =
   'correct DNS, so that both get the same SRV records; if one of them serves already, add the other with "etcdctl member add" and start it with --initial-cluster-state=existing'
 const SAME_CLUSTER = 'give both the same -initial-cluster'

@@ -1,4 +1,4 @@
-// Who a member says it is, and what it says of the one that it talks to, whenever a connection opens.
+// What a member states in every handshake, about itself and about the other side.
 
 import type { MemberId } from '../raft/types.ts'
 import type { Evidence } from './evidence.ts'
@@ -8,17 +8,19 @@ export interface PeerIdentity {
   readonly clusterId: string
   readonly memberId: MemberId
   readonly name: string
-  /** Which life of this name it is; the same for as long as the id is. */
+  /** Counts the replacements of this name. It is constant for a given ID. */
   readonly incarnation: number
   readonly protocolVersion: number
-  /** `n1=http://…,n2=http://…` that the cluster was made of: lets a refusal name the entry that differs. */
+  /**
+   * The initial cluster as `n1=http://…,n2=http://…`, so that a refusal can name the difference.
+   */
   readonly initialCluster?: string
-  /** Where it says that it is reached; empty or left out: it does not say. */
+  /** The URLs that the member advertises, if any. */
   readonly peerUrls?: readonly string[]
-  /** Of its data directory: 16 hex digits. Members of 0.1.0 have none. */
+  /** The member's data directory ID, as 16 hex digits. Members of 0.1.0 have none. */
   readonly life?: string | undefined
   /** Members compare state hashes only if this is equal. Releases up to 0.2.0 have none. */
   readonly hashScheme?: string
-  /** What it has seen of the disk of the member that it talks to. */
+  /** The member's record of the other side's disk. */
   readonly evidence?: Evidence
 }

@@ -1,5 +1,6 @@
-// The questions of a member with a blank disk: before it makes a cluster, do you know me? Before it joins one, who are you? One
-// HTTP request on a peer URL, outside of any link, because the member that asks has no membership yet.
+// The bootstrap requests of a member with an empty disk. Before it forms a cluster, it asks whether
+// its peers have seen it before. Before it joins one, it asks for the membership. Each is a plain
+// HTTP request to a peer URL, because the member has no membership or links yet.
 
 import { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
@@ -9,32 +10,34 @@ import { type PeerNetwork, requestOn, type ServerResponse } from './socket.ts'
 
 export const QUESTION_PATH = '/raftbase/member'
 export const CLUSTER_PATH = '/raftbase/cluster'
-/** Of the longest answer: 32 members with 8 URLs each. */
+/** This fits the longest response: 32 members with 8 URLs each. */
 const ANSWER_BYTES_MAX = 128 * 1024
 
 export interface PeerAnswer {
   readonly clusterId: string
   readonly memberId: MemberId
   readonly name: string
-  /** It has evidence that the member asked about once took part in this cluster. */
+  /** True if the responder has evidence that the member has participated in this cluster. */
   readonly takenPart: boolean
-  /** Its log is as empty as that of a new cluster. Left out where it is not, and by members of 0.1.0. */
+  /** Set if the responder's log is as empty as that of a new cluster. Members of 0.1.0 omit it. */
   readonly isBlank?: true
 }
 
-/** Who belongs to the cluster, as the member that answers has it applied. */
+/** The membership that the responder has applied. */
 export interface ClusterView {
-  /** Index of the newest change: of several answers the highest counts. */
+  /** The index of the latest change. Among several responses, the highest one wins. */
   readonly epoch: number
   readonly members: readonly {
     readonly id: MemberId
     readonly name: string
     readonly role: 'voter' | 'learner'
     readonly peerUrls: readonly string[]
-    /** It has told what it is: a member with its id and a blank disk has lost one. */
+    /**
+     * True if the member has recorded a start. With this ID, an empty disk then means a lost one.
+     */
     readonly hasStarted: boolean
   }[]
-  /** Told only while a member that was added without a name has not started: nobody has given it one. */
+  /** Present only while a member added without a name, which lacks the token, has yet to start. */
   readonly token?: string
   /** The feature level. Releases up to 0.2.0 leave it out. */
   readonly level?: number
@@ -44,7 +47,7 @@ export interface ClusterAnswer extends ClusterView {
   readonly clusterId: string
 }
 
-/** The member asked about; undefined when the target is not this question. */
+/** Returns the member that the request is about, or undefined for another request target. */
 export function questionOf(target: string): MemberId | undefined {
   const match = /^\/raftbase\/member\?id=([0-9a-f]{16})$/.exec(target)
   return match === null ? undefined : (match[1] as MemberId)
@@ -67,19 +70,19 @@ interface QuestionOptions {
   readonly timeoutMs: number
 }
 
-/** Undefined when nobody answers there in time, or not as a member: not resolved, refused, silent. Never rejects. */
+/** Resolves with undefined if no member responds in time, for whatever reason. Never rejects. */
 export async function askPeer(
   options: QuestionOptions & { readonly about: MemberId },
 ): Promise<PeerAnswer | undefined> {
   return readAnswer(await get(options, `${QUESTION_PATH}?id=${options.about}`))
 }
 
-/** As {@link askPeer}. */
+/** Requests the membership, and fails like {@link queryMember}. */
 export async function askCluster(options: QuestionOptions): Promise<ClusterAnswer | undefined> {
   return readCluster(await get(options, CLUSTER_PATH))
 }
 
-/** What the answer's JSON says, of any kind; undefined without one. */
+/** Resolves with the response's unvalidated JSON, or with undefined on any failure. */
 function get({ url, network, timers, timeoutMs }: QuestionOptions, path: string): Promise<unknown> {
   return new Promise((resolve) => {
     const parsed = new URL(url)
@@ -115,7 +118,7 @@ function parse(bytes: Buffer): unknown {
   try {
     return JSON.parse(bytes.toString('utf8'))
   } catch {
-    // Not a member of ours.
+    // The responder is not a raftbase member.
     return undefined
   }
 }

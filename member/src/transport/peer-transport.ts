@@ -1,5 +1,6 @@
-// Peer links over TCP: the facade. Keeps one Peer for each other member, routes what is sent and what
-// arrives, and owns start and stop. Promises at most one delivery of each message, in the order sent on a connection.
+// The facade of the peer transport over TCP. It keeps one Peer for each other member, routes
+// outgoing and incoming messages, and handles start and stop. Each message is delivered at most
+// once, and in order within a connection.
 
 import type { TimerHandle } from '../../../lib/clock.ts'
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
@@ -58,17 +59,17 @@ export class PeerTransport implements Transport {
   readonly #known: KnownMembers
   readonly #listener: PeerListener
   readonly #snapshots: SnapshotReceiver
-  /** Guests among them. */
+  /** The peers, including guests. */
   readonly #peers = new Map<MemberId, Peer>()
   readonly #guests: Guests
   /** Connections we opened that are not closed. */
   readonly #dialledSockets = new Set<Socket>()
   readonly #stopping = new AbortController()
-  /** Undefined before `start` and from `stop` on: nothing is delivered then. */
+  /** Undefined before `start` and after `stop`, when nothing is delivered. */
   #handler: TransportHandler | undefined
   #state: 'new' | 'running' | 'stopped' = 'new'
   #keepAlive: TimerHandle | undefined
-  /** Whether the log has been told of a message that no frame can hold. */
+  /** True once an oversized message has been logged. */
   #tooLargeLogged = false
 
   /** Throws CONFIG_INVALID when the limits do not fit each other. */
@@ -132,12 +133,12 @@ export class PeerTransport implements Transport {
     for (const peer of this.#peers.values()) peer.start()
   }
 
-  /** Where it listens, with the real ports; empty before `start` has resolved. */
+  /** Returns the listening addresses with their actual ports, or none until `start` resolves. */
   addresses(): ListenAddress[] {
     return this.#listener.addresses()
   }
 
-  /** From the call on nothing is delivered and `onPeerDown` is not called. */
+  /** Once this is called, nothing is delivered and `onPeerDown` is not called. */
   async stop(graceMs: number): Promise<void> {
     this.#state = 'stopped'
     this.#handler = undefined
@@ -194,7 +195,7 @@ export class PeerTransport implements Transport {
         continue
       }
       if (shared === undefined || !isSameAppend(shared.message, message)) {
-        // Without entries it tells of a commit, and the clients that have waited for that come first.
+        // An empty append only announces a commit, so the clients that waited for it go first.
         const departure = message.entries.length === 0 ? 'afterAnswers' : 'endOfTurn'
         shared = { message, frame: frameOf(FRAME_TYPE.raft, encodePeerMessage(message), departure) }
       }
@@ -215,7 +216,7 @@ export class PeerTransport implements Transport {
     return this.#sendFrame(peer, frameOf(FRAME_TYPE.node, encodeNodeMessage(message)))
   }
 
-  /** As `sendToNode`, for bytes that are none of the driver's business. */
+  /** Like `sendToNode`, for console statistics, which bypass the driver. */
   sendFigures(to: MemberId, payload: Uint8Array): boolean {
     const peer = this.#peers.get(to)
     return peer?.isOpen === true && this.#sendFrame(peer, frameOf(FRAME_TYPE.figures, payload))
@@ -246,7 +247,7 @@ export class PeerTransport implements Transport {
     return this.#peers.get(peer)?.status ?? { connected: false, lastHeardMs: undefined }
   }
 
-  /** Who was let in is a peer, or a guest from now on. */
+  /** Hands an accepted link to its peer. An unknown member becomes a guest. */
   #onLink(opened: OpenedLink): void {
     const { memberId: id, name, peerUrls = [] } = opened.identity
     let peer = this.#peers.get(id)
@@ -344,7 +345,7 @@ export class PeerTransport implements Transport {
   }
 }
 
-/** What `decode` returns, or undefined for bytes that are no message. */
+/** Returns the result of `decode`, or undefined if the message is malformed. */
 function decoded<T>(decode: () => T): T | undefined {
   try {
     return decode()
@@ -354,7 +355,7 @@ function decoded<T>(decode: () => T): T | undefined {
   }
 }
 
-/** Whether two appends have the same bytes on the wire, where addresses do not travel. */
+/** True if two appends have the same encoding, which omits sender and receiver. */
 function isSameAppend(a: MsgApp, b: MsgApp): boolean {
   if (a.prevIndex !== b.prevIndex || a.prevTerm !== b.prevTerm || a.term !== b.term) return false
   if (a.commit !== b.commit || a.entries.length !== b.entries.length) return false

@@ -1,5 +1,6 @@
-// What this member knows of one other: the link it dials, the link it accepted, and whether the peer is up, that is, both
-// work. Redials with back-off; tells loss from a connection that closed and opened again.
+// Manages the two links to one peer: the dialled one and the accepted one. The peer is up while
+// both are open. It redials with backoff, and distinguishes a lost peer from a connection that
+// closed and reopened.
 
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
@@ -26,15 +27,15 @@ interface PeerOptions {
   readonly log: TransportLog
   readonly limits: TransportLimits
   readonly metrics: TransportMetrics
-  /** A message arrived; returns what is wrong with it, or undefined. */
+  /** Receives a message, and returns its fault if it is invalid. */
   readonly onMessage: (type: number, payload: Uint8Array) => string | undefined
   /** A part of a large message arrived. */
   readonly onSending: () => void
   readonly onUp: () => void
-  /** The link that messages go out on is another one, and the peer was up all the time. */
+  /** Called if the outgoing link was replaced while the peer stayed up. */
   readonly onReconnected: () => void
   readonly onDown: () => void
-  /** Whether the connection may be used. */
+  /** Returns true if the connection may be used. */
   readonly onContact: (peer: PeerIdentity) => boolean
   /** The peer says that this member was removed from the cluster. */
   readonly onRemoved: () => void
@@ -45,35 +46,35 @@ const COMPLAINTS_MAX = 64
 export class Peer {
   readonly #options: PeerOptions
   #address: PeerAddress
-  /** Where it said itself that it is reached, as it called. */
+  /** The URLs that the peer advertised when it connected. */
   #statedUrls: readonly string[] = []
   #dial: Dial | undefined
   #dialled: Link | undefined
-  /** Where `#dialled` leads: the list of URLs may have changed since. */
+  /** The URL of `#dialled`. The list of URLs may have changed since. */
   #dialledUrl: string | undefined
   #dialledHashScheme: string | undefined
-  /** The last that was sent on `#dialled`. */
+  /** The last acknowledgement that was sent on `#dialled`. */
   #acknowledged: MsgAppResp | undefined
   #accepted: Link | undefined
   #redial: TimerHandle | undefined
-  /** Runs from the loss of a connection of a peer that is up, until it is back or counts as down. */
+  /** Runs after an up peer loses a connection, until that is back or the peer counts as down. */
   #loss: TimerHandle | undefined
   /** Invariant: `onUp` was called as often as `onDown`, plus one while this holds. */
   #up = false
   #upSinceMs: number | undefined
   #urlIndex = 0
-  /** Rounds over all URLs that failed since the last link that held. */
+  /** The failed rounds over all URLs since the last stable link. */
   #failedRounds = 0
-  /** Clock.monotonicMs of the last redial that was not delayed, by its cause. */
+  /** The Clock.monotonicMs of the last immediate redial, for each cause. */
   readonly #promptDialMs: { closed?: number; called?: number } = {}
   #lastHeardMs: number | undefined
   #incarnation: number | undefined
   #life: string | undefined
-  /** What the log said last about failing to reach each URL; empty after success. */
+  /** The last logged failure for each URL. A successful dial clears it. */
   readonly #complaints = new Map<string, string>()
-  /** Of the last dial; undefined after one that succeeded. */
+  /** The error of the last dial, or undefined if it succeeded. */
   #failure: RaftbaseError | undefined
-  /** It said that it stops, since it was up. */
+  /** True if the peer has announced its shutdown since it came up. */
   #goodbye = false
   #closed = false
 
@@ -90,7 +91,7 @@ export class Peer {
     return this.#address
   }
 
-  /** The incarnation it was first seen with; undefined before. */
+  /** The incarnation that the peer was first seen with, or undefined before. */
   get incarnation(): number | undefined {
     return this.#incarnation
   }
@@ -104,12 +105,12 @@ export class Peer {
     return { connected: this.#up, upSinceMs, life: this.#life, lastHeardMs, problem, backlogBytes }
   }
 
-  /** Whether what is sent now has a connection to go out on. */
+  /** True if the outgoing link is open. */
   get isOpen(): boolean {
     return this.#dialled !== undefined
   }
 
-  /** Whether the process behind the open link hashes its state as this one does. */
+  /** True if the process at the end of the outgoing link uses the same hash scheme. */
   get hashesAlike(): boolean {
     return this.#dialledHashScheme === this.#options.self.hashScheme
   }
@@ -129,12 +130,15 @@ export class Peer {
     return urls[this.#urlIndex % Math.max(1, urls.length)]
   }
 
-  /** Whether a connection that it opened is open, or it counts as up. */
+  /** True if the peer's incoming link is open, or the peer counts as up. */
   get isHere(): boolean {
     return this.#accepted !== undefined || this.#up
   }
 
-  /** What the membership says comes first; what it says itself helps when it has moved and nobody knows yet (F38). */
+  /**
+   * The membership's URLs come first. The advertised ones help if the peer has moved and the
+   * membership does not know yet (F38).
+   */
   get #urls(): readonly string[] {
     const { peerUrls } = this.#address
     return [...peerUrls, ...this.#statedUrls.filter((url) => !peerUrls.includes(url))]
@@ -159,7 +163,7 @@ export class Peer {
     this.#startDial()
   }
 
-  /** Queues a frame; the answer says why it was certainly not sent. */
+  /** Queues a frame. Any result but `queued` means that it was not sent. */
   send(frame: Frame): 'queued' | 'notConnected' | 'queueFull' {
     const link = this.#dialled
     if (link === undefined) return 'notConnected'
@@ -167,9 +171,10 @@ export class Peer {
   }
 
   /**
-   * Notes an answer to an append that is about to be sent, and returns whether it is the first repetition of an acknowledgement.
-   * A follower sends one whenever it is told a new commit index. That need not wake the leader: it can leave with the next
-   * message, at the latest with the answer to a heartbeat. A leader that asks a third time is answered at once.
+   * Records an outgoing MsgAppResp, and returns true if it is the first repetition of an
+   * acknowledgement. A follower sends one for each new commit index. That need not wake the leader,
+   * so it can wait for the next message, at the latest a heartbeat response. A second repetition is
+   * sent immediately.
    */
   isRepeated(answer: MsgAppResp): boolean {
     const last = this.#acknowledged
@@ -178,10 +183,10 @@ export class Peer {
     return isRepeated
   }
 
-  /** Takes over a connection that this peer opened to us; the newest replaces the one before. */
+  /** Adopts a connection that this peer has opened. It replaces the previous one. */
   accept(opened: OpenedLink): void {
     if (!this.#options.onContact(opened.identity)) {
-      // It is still to read what this member has seen of its disk.
+      // The peer still needs to read the handshake, which has our record of its disk.
       opened.socket.destroySoon()
       return
     }
@@ -192,7 +197,7 @@ export class Peer {
     const link = this.#link('accepted', opened.socket)
     this.#accepted = link
     this.#maybeUp()
-    // It runs, so it is worth dialling now rather than at the end of the back-off.
+    // The peer is running, so dial it now instead of after the backoff.
     if (this.#redial !== undefined) this.#dialPromptly('called')
     link.start(opened.head)
   }
@@ -202,7 +207,9 @@ export class Peer {
     this.#accepted?.keepAlive()
   }
 
-  /** Stops dialling. `flush` writes what is queued before it ends the links; otherwise they are cut. No call follows. */
+  /**
+   * Stops dialling and closes the links. `flush` writes their queues first. No callback follows.
+   */
   close(how: 'flush' | 'cut'): void {
     this.#closed = true
     this.#dial?.cancel()
@@ -218,8 +225,9 @@ export class Peer {
   }
 
   /**
-   * Without delay, unless that was done a moment ago for the same cause: then with back-off, so that no loop can form. A peer that
-   * restarts gives both causes within a moment: its link closes, and it calls.
+   * Dials immediately, unless it just did so for the same cause. It then backs off to avoid a loop.
+   * The causes are tracked separately because a restarting peer triggers both: its link closes, and
+   * it connects.
    */
   #dialPromptly(cause: 'closed' | 'called'): void {
     const now = this.#options.clock.monotonicMs()
@@ -233,7 +241,7 @@ export class Peer {
     this.#startDial()
   }
 
-  /** After 1/2 to 1 of the back-off, which doubles with each failed round. */
+  /** Redials after half to all of the backoff, which doubles with each failed round. */
   #dialLater(): void {
     if (this.#closed || this.#redial !== undefined) return
     const { limits, prng, timers } = this.#options
@@ -362,12 +370,12 @@ export class Peer {
     this.#options.onDown()
   }
 
-  /** One line for each new reason, not for each attempt. */
+  /** Logs a failed dial, but only if the reason is new. */
   #complain(error: RaftbaseError): void {
     const { reason, expected, got, url, detail } = error.details
     const complaint = [error.code, reason, expected, got].join(' ')
     if (this.#complaints.get(String(url)) === complaint) return
-    // Where it is reached it says itself: a peer that tells ever new URLs gets a line for one again, and no memory.
+    // A peer advertises its own URLs, so bound this map. Clearing it only repeats a log line.
     if (this.#complaints.size >= COMPLAINTS_MAX) this.#complaints.clear()
     this.#complaints.set(String(url), complaint)
     const { id, name } = this.#address

@@ -1,4 +1,4 @@
-// Refusals as RFC 9457 problem documents: written by the member that refuses, read by the one that is refused.
+// Encodes and decodes the refusal of a peer connection as an RFC 9457 problem document.
 
 import { Buffer } from 'node:buffer'
 import { type ErrorCode, ERROR_CODES, RaftbaseError } from '../../../lib/errors.ts'
@@ -23,7 +23,7 @@ const TITLE: Readonly<Record<number, string>> = {
   503: 'Service Unavailable',
 }
 
-/** The reason where another port of a member answers, or another program. */
+/** The reason if the responder is another port of a member, or another program. */
 export const NOT_A_PEER = 'notAPeer'
 
 export function titleOf(status: number): string {
@@ -37,7 +37,7 @@ export function encodeProblem(refusal: Refusal): Buffer {
   return Buffer.from(JSON.stringify({ ...problem, initialCluster }))
 }
 
-/** What a refused member learns. Fields the other side left out or garbled are undefined. */
+/** A received refusal. Missing or invalid fields are undefined. */
 export interface Problem {
   readonly status: number
   readonly code: ErrorCode | undefined
@@ -48,13 +48,13 @@ export interface Problem {
   readonly initialCluster: string | undefined
 }
 
-/** Reads an answer that may come from anybody; whatever it is, it is a problem. */
+/** Decodes an untrusted response. Any input yields a Problem. */
 export function decodeProblem(status: number, body: Uint8Array): Problem {
   let parsed: unknown
   try {
     parsed = JSON.parse(Buffer.from(body).toString())
   } catch {
-    // Not ours: a proxy or another program answers at this address. The status is all there is.
+    // A proxy or another program has responded, so only the status is usable.
     parsed = undefined
   }
   const fields = (typeof parsed === 'object' && parsed !== null ? parsed : {}) as Record<
@@ -77,7 +77,10 @@ export function decodeProblem(status: number, body: Uint8Array): Problem {
   }
 }
 
-/** The error of the one who was refused. `expected` is what the other side wanted, `got` what it was given. */
+/**
+ * Converts a received refusal to an error. `expected` and `got` are from the refusing side's point
+ * of view.
+ */
 export function problemError(problem: Problem, details: Record<string, unknown>): RaftbaseError {
   const { status, code, reason, detail, expected, got, initialCluster } = problem
   if (code === undefined || code === 'ROUTE_NOT_FOUND') {

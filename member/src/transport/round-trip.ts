@@ -1,4 +1,5 @@
-// Times the pings of one connection, one at a time: so a pong counts however many periods it takes.
+// Measures a connection's round-trip time. It times one ping at a time, so a pong counts however
+// many periods it takes.
 
 import type { Clock } from '../../../lib/clock.ts'
 
@@ -14,7 +15,10 @@ export class RoundTrip {
     this.#timed ??= { number, sentMs: this.#clock.monotonicMs() }
   }
 
-  /** Milliseconds since its ping, if that was timed. A later number means that the peer has left that pong out. */
+  /**
+   * Returns the milliseconds since the ping, if that ping was timed. A higher number means that the
+   * peer skipped the timed one.
+   */
   ponged(number: number): number | undefined {
     const timed = this.#timed
     if (timed === undefined || number < timed.number) return undefined

@@ -1,5 +1,6 @@
-// Receives snapshots: one at a time, with back-pressure, a deadline for each piece, and an answer that says whether it is
-// durable here. The HTTP body's own end tells a whole snapshot from one whose sender died.
+// Receives one snapshot at a time, with backpressure and a deadline for each chunk. The response
+// says whether the snapshot is durable. The end of the HTTP body distinguishes a complete snapshot
+// from one whose sender died.
 
 import type { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
@@ -19,7 +20,7 @@ interface SnapshotReceiverOptions {
 
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions
-  /** Invariant: one at most. */
+  /** The upload in progress. There is at most one. */
   #current: Upload | undefined
 
   constructor(options: SnapshotReceiverOptions) {
@@ -41,7 +42,7 @@ export class SnapshotReceiver {
     })
   }
 
-  /** Cuts the one that is arriving; its chunks end with an error. */
+  /** Aborts the upload in progress, whose chunks then end with an error. */
   abort(): void {
     this.#current?.request.destroy()
   }
@@ -59,7 +60,7 @@ export class SnapshotReceiver {
       if (!response.headersSent && !request.destroyed) sendProblem(response, refusalOf(error))
     } finally {
       this.#current = undefined
-      // What is left of the body is thrown away so that the answer is not lost to a reset.
+      // Discard the rest of the body, so that a reset does not destroy the response.
       request.resume()
       this.#closeSoon(upload)
     }
@@ -76,7 +77,7 @@ export class SnapshotReceiver {
     const iterator = request.iterator({ destroyOnReturn: false })
     try {
       while (true) {
-        // Not while the consumer is busy with the piece before.
+        // The deadline does not run while the consumer processes a chunk.
         const deadline = timers.after(limits.snapshotIdleMs, expire)
         const next = (await iterator
           .next()
@@ -92,7 +93,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** The sender closes when it has read the answer; one that does not is cut. */
+  /** Destroys the connection unless the sender closes it soon after reading the response. */
   #closeSoon({ request }: Upload): void {
     const { timers, limits } = this.#options
     const { socket } = request

@@ -1,5 +1,6 @@
-// Sends a snapshot: POST /raftbase/snapshot on a connection of its own, so that heartbeats never queue behind it. Waits
-// for the receiver's leave before the first byte, for room before each further one, for its answer after the last.
+// Sends a snapshot with POST /raftbase/snapshot on a separate connection, so that heartbeats never
+// queue behind it. It waits for 100 Continue before the first byte, respects backpressure, and
+// waits for the response after the last byte.
 
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
@@ -20,7 +21,10 @@ interface SnapshotUploadOptions {
   readonly signal: AbortSignal
 }
 
-/** Resolves once the receiver has it; rejects with the receiver's reason, PEER_UNREACHABLE, or the signal's. */
+/**
+ * Resolves once the receiver has the snapshot. Rejects with the receiver's error, PEER_UNREACHABLE
+ * or the signal's reason.
+ */
 export async function uploadSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   options: SnapshotUploadOptions,
@@ -39,14 +43,14 @@ export async function uploadSnapshot(
     upload.destroy()
     throw error
   } finally {
-    // Not awaited: a source that hangs must not hold us, and what it fails with now concerns nobody.
+    // This is not awaited: a hung source must not block us, and its errors no longer matter.
     Promise.resolve(iterator.return?.()).catch(() => {})
   }
 }
 
 const ENDED = Symbol('the receiver answered')
 
-/** One request; `#outcome` settles exactly once, with the receiver's answer or with what went wrong. */
+/** One upload request. `#outcome` settles exactly once, with the response or a failure. */
 class SnapshotUpload {
   readonly #options: SnapshotUploadOptions
   readonly #request: ClientRequest
@@ -86,7 +90,7 @@ class SnapshotUpload {
         this.#interrupt()
       }
     })
-    // Awaited wherever we wait for something else; here only so that no rejection is unobserved in between.
+    // Every wait observes the outcome. This only prevents an unhandled rejection between waits.
     this.#outcome.catch(() => {})
     signal.addEventListener('abort', abort, { once: true })
     request.on('error', (error) => this.#settle(this.#unreachable('connection', error)))
@@ -101,14 +105,16 @@ class SnapshotUpload {
     await this.#unlessSettled(this.#leave)
   }
 
-  /** `promise`, unless the request ends first. */
+  /** Resolves like `promise`, or with ENDED if the request ends first. */
   async orEnd<T>(promise: Promise<T>): Promise<T | typeof ENDED> {
-    // The source reads a local file; its own failures end the wait.
+    // The source reads a local file and needs no deadline, because its failures end the wait.
     this.#deadline?.cancel()
     return await this.#unlessSettled(promise)
   }
 
-  /** Returns once there is room for more; false when the receiver has answered already. */
+  /**
+   * Resolves once the socket can take more, or with false if the receiver has already responded.
+   */
   async write(chunk: Uint8Array): Promise<boolean> {
     if (this.#request.write(chunk)) return true
     this.#within(this.#options.limits.snapshotIdleMs)

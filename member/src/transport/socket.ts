@@ -1,5 +1,5 @@
-// The only file that reaches the network, beside tls.ts, which it is given: listening, connecting, and HTTP/1.1 on a
-// connection.
+// Listens, connects and sends HTTP/1.1 requests. Only this file and the injected tls.ts give the
+// transport access to the network.
 
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns'
 import {
@@ -23,28 +23,34 @@ export type { ClientRequest, IncomingHttpHeaders, IncomingMessage, Server, Serve
 export interface PeerNetwork {
   /** Returns a listener that has no address yet. It speaks TLS if `handshakes` is given. */
   createListener(options: ListenerOptions, handshakes: Handshakes | undefined): PeerPort
-  /** Starts to connect to a peer URL; failures arrive as the socket's error. Throws for a URL it cannot serve. */
+  /**
+   * Starts to connect to a peer URL. Failures arrive as socket errors, but an unsupported URL
+   * throws.
+   */
   connect(url: URL): Socket
-  /** What is wrong with the certificate of an accepted connection for a member that is reached at these URLs. */
+  /** Returns a rejection unless the connection's certificate fits a member with these URLs. */
   judgePeer?(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
 
 export type PeerPort = Pick<Listener, 'listen' | 'address' | 'close'>
 
-/** How TLS handshakes are bounded, and how refusals are answered and reported. */
+/** The limits of TLS handshakes, and how refusals are sent and reported. */
 export type Handshakes = Pick<
   SecureServerOptions,
   'onRefused' | 'refusalText' | 'handshakeTimeoutMs' | 'handshakesMax'
 >
 
-/** How TLS is put between; see tls.ts. */
+/** The TLS layer of a PeerNetwork, which tls.ts implements. */
 export interface PeerSecurity {
   createServer(handshakes: Handshakes): SecureServer
   connect(options: TcpNetConnectOpts | { readonly path: string; readonly host: string }): Socket
   judgePeer(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
 
-/** TCP, with TLS where the URL says https. Names are resolved anew at each connect, never twice at the same time. */
+/**
+ * Returns a TCP network that uses TLS for https URLs. Names are resolved again for each connection,
+ * and concurrent lookups of a name are shared.
+ */
 export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNetwork {
   const lookupShared = sharedLookup(lookupOne)
   const order = new AddressOrder()
@@ -79,8 +85,8 @@ export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNet
 }
 
 /**
- * TCP and Unix sockets, for a member that listens on one itself. Peer URLs come from outside: they must not lead any other member
- * to the sockets of its machine.
+ * Returns a network with TCP and Unix sockets, only for a member that listens on a Unix socket
+ * itself. Peer URLs are external input, and must not lead other members to their machine's sockets.
  */
 export function unixNetwork(security?: PeerSecurity): PeerNetwork {
   const tcp = tcpNetwork(security)
@@ -96,12 +102,16 @@ export function unixNetwork(security?: PeerSecurity): PeerNetwork {
   }
 }
 
-/** The host that the certificate behind a peer URL has to be valid for. An absolute path has none of its own. */
+/**
+ * Returns the host that a peer URL's certificate must be valid for: localhost for an absolute path.
+ */
 export function certifiedHost({ hostname }: URL): string {
   return hostname === '' ? 'localhost' : hostname.replace(/^\[|\]$/g, '')
 }
 
-/** An HTTP/1.1 request on `socket`, which it closes after the answer. No redirect is followed. */
+/**
+ * Starts an HTTP/1.1 request on `socket`, which closes after the response. It ignores redirects.
+ */
 export function requestOn(
   socket: Socket,
   options: { url: URL; method: string; path: string; headers: OutgoingHttpHeaders },
@@ -115,18 +125,18 @@ export function requestOn(
   })
 }
 
-/** Bound of a request's or an answer's header; the largest part of it is the initial cluster. */
+/** Limits the headers of a request or response. The initial cluster is the largest of them. */
 export const HEADER_BYTES_MAX = 16 * 1024
 
-/** Dials of one name that wait for the same answer. */
+/** Limits the dials that wait for one lookup. */
 const LOOKUP_CALLBACKS_MAX = 16
 
 type LookupCallback = Parameters<LookupFunction>[2]
 
-/** Names that are looked up at the same time: the pool has four threads, and the disk must find one. */
+/** Limits concurrent lookups, so that the disk always gets one of the pool's four threads. */
 const LOOKUPS_MAX = 2
 
-/** The system's lookup, or one that a test brings. */
+/** The system's DNS lookup, or a test's replacement. */
 export type Lookup = (
   hostname: string,
   options: LookupOptions,
@@ -138,8 +148,8 @@ export type Lookup = (
 ) => void
 
 /**
- * A name server that does not answer holds a thread of libuv's pool, which the disk needs as well: one at a time for each
- * name, however often it is dialled, and two at a time altogether. The number of names is the number of peer URLs.
+ * Limits DNS lookups to one per name and two in total. An unresponsive name server blocks a thread
+ * of libuv's pool, which the disk also needs. The queue is bounded by the number of peer URLs.
  */
 export function sharedLookup(lookupOne: Lookup = lookup): LookupFunction {
   const waiting = new Map<string, LookupCallback[]>()
@@ -156,7 +166,7 @@ export function sharedLookup(lookupOne: Lookup = lookup): LookupFunction {
     const key = `${hostname} ${options.family ?? 0} ${options.all === true}`
     const callbacks = waiting.get(key)
     if (callbacks !== undefined) {
-      // Those that came first belong to dials that have timed out.
+      // The oldest callbacks belong to dials that have timed out.
       if (callbacks.length >= LOOKUP_CALLBACKS_MAX) callbacks.shift()
       callbacks.push(callback)
       return

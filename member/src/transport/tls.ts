@@ -1,5 +1,6 @@
-// TLS between members: one context for those who come, one for dials, both as new as the files they are made of. A member is
-// let in by its certificate first, then by what it says of itself, and the certificate has to fit that too.
+// TLS between members, with one context for accepting and one for dialling. Both follow their files
+// as those are rotated. A peer is validated first by its certificate, and then by its stated
+// identity, which the certificate must match.
 
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
@@ -17,17 +18,17 @@ export interface PeerTlsOptions {
   readonly holder: Pick<TlsHolder, 'material' | 'subscribe'>
   readonly versions: TlsVersions
   readonly allowed: AllowedCertificates
-  /** Nobody is checked: certificates sign themselves. */
+  /** True if certificates are self-signed, and are therefore not verified. */
   readonly isSelfSigned: boolean
   readonly requiresCertificate: boolean
-  /** A certificate has to be valid for the host of a peer URL of the member that shows it. */
+  /** True if a member's certificate must be valid for the host of one of its peer URLs. */
   readonly checksPeerHosts: boolean
   readonly clock: Clock
   readonly timers: Timers
   readonly log: TransportLog
 }
 
-/** Lives as long as the process. */
+/** The result lives as long as the process. */
 export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
   const { holder, versions, allowed, isSelfSigned, requiresCertificate, timers } = options
   const { clock, log } = options

@@ -1,5 +1,6 @@
-// What the driver needs of the network: at most one delivery of each message, bounded queues, never blocking. The real one
-// is peer links over TCP (`peer-transport.ts`); tests and the simulator bring their own.
+// The driver's interface to the network. A transport delivers each message at most once, bounds its
+// queues and never blocks. `peer-transport.ts` implements it over TCP, and tests and the simulator
+// have their own implementations.
 
 import type { PeerMessage } from '../raft/message.ts'
 import type { MemberId, Term } from '../raft/types.ts'
@@ -13,11 +14,14 @@ export interface PeerAddress {
   readonly peerUrls: readonly string[]
 }
 
-/** Requests carried to the leader. The receiver proposes them only while it leads exactly `term`, each at most once. */
+/**
+ * Requests that are forwarded to the leader. The receiver proposes each at most once, and only
+ * while it leads exactly `term`.
+ */
 export interface Forward {
   readonly type: 'Forward'
   readonly term: Term
-  /** Identity of the sender's process: 16 hex digits, new at each start. */
+  /** Identifies the sender's process with 16 hex digits, which are new at each start. */
   readonly origin: string
   readonly requests: readonly ForwardedRequest[]
 }
@@ -38,19 +42,19 @@ export interface ForwardRefused {
   readonly reason: 'notLeader' | 'overloaded' | 'transferring' | 'noSpace'
 }
 
-/** Questions about leases, to the leader. Asking twice does no harm. */
+/** Lease requests to the leader. They are idempotent. */
 export interface LeaseAsk {
   readonly type: 'LeaseAsk'
   readonly questions: readonly {
-    /** Chosen by the member that asks. */
+    /** The sender chooses this number to match the response. */
     readonly number: number
     readonly lease: string
-    /** Whether its time begins anew. */
+    /** True if the request renews the lease. */
     readonly renews: boolean
   }[]
 }
 
-/** What the leader answered; a question without an answer is asked again. */
+/** The leader's response to lease requests. A request without a response is repeated. */
 export interface LeaseTold {
   readonly type: 'LeaseTold'
   readonly answers: readonly {
@@ -61,10 +65,13 @@ export interface LeaseTold {
   }[]
 }
 
-/** A change of the membership, to the leader. Asking twice does no harm: it is made only in the membership of `epoch`. */
+/**
+ * Requests a membership change from the leader. It is idempotent, because it applies only to the
+ * membership of `epoch`.
+ */
 export interface MemberAsk {
   readonly type: 'MemberAsk'
-  /** The process that asks, and its number for the question. */
+  /** The requesting process, and its number for this request. */
   readonly origin: string
   readonly number: number
   readonly epoch: number
@@ -77,7 +84,9 @@ export interface MemberTold {
   readonly type: 'MemberTold'
   readonly origin: string
   readonly number: number
-  /** After any but `done` and `unknown`, that question has changed nothing and never will. */
+  /**
+   * Any result but `done` and `unknown` means that the request has had no effect and never will.
+   */
   readonly verdict: 'done' | 'unknown' | 'again' | 'learnerBehind' | 'unhealthy' | 'managed'
 }
 
@@ -98,7 +107,7 @@ export interface HashWanted {
   readonly term: Term
 }
 
-/** Asks for a peer's wall clock, or answers. clock.proto describes the fields. */
+/** A request for a peer's wall clock, or the response. clock.proto describes the fields. */
 export interface ClockReading {
   readonly type: 'ClockReading'
   readonly question: number
@@ -118,7 +127,7 @@ export type NodeMessage =
   | HashReport
   | HashWanted
 
-/** Only bulk data is this large. Pings and votes, which say nothing about who leads, never are. */
+/** Only bulk data is this large. Pings and votes, which do not show who leads, never are. */
 export const LARGE_MESSAGE_BYTES = 4096
 
 /** Called by the transport, never re-entrantly from `send`. Must not throw. */
@@ -126,15 +135,16 @@ export interface TransportHandler {
   /** `message.from` is the authenticated identity of the connection. */
   onMessage(message: PeerMessage): void
   onNodeMessage(from: MemberId, message: NodeMessage): void
-  /** A part of a large message arrived. Whatever the peer sent later waits behind the rest. */
+  /** A part of a large message arrived. The peer's later messages wait behind the rest of it. */
   onPeerSending(peer: MemberId): void
   /** Both directions to this peer work. */
   onPeerUp(peer: MemberId): void
-  /** A connection to a peer that stayed up broke, and another took its place: what was sent last may be lost. */
+  /** A connection was replaced while the peer stayed up. The last messages sent may be lost. */
   onPeerReconnected(peer: MemberId): void
   /**
-   * The peer's process is gone or cannot be reached: its connection closed and a new one was refused, or did not open
-   * within `peerLostMs`; or keep-alive found it silent. Not called for a connection that closed and opened again.
+   * The peer is gone or unreachable. Either its connection closed and a new one was refused or did
+   * not open within `peerLostMs`, or the keep-alive timed out. A connection that closes and reopens
+   * does not count.
    */
   onPeerDown(peer: MemberId): void
   /** A snapshot arrives. Resolves once it is durable and handed to the core; rejects with the reason to refuse it. */
@@ -143,30 +153,37 @@ export interface TransportHandler {
 
 export interface PeerConnectionStatus {
   readonly connected: boolean
-  /** Clock.monotonicMs since which it is connected; left out by transports that do not keep it. */
+  /** The Clock.monotonicMs at which the peer connected, if the transport tracks that. */
   readonly upSinceMs?: number | undefined
-  /** Clock.monotonicMs of the last frame received from it; undefined before the first. */
+  /** The Clock.monotonicMs of the peer's last frame, or undefined before the first. */
   readonly lastHeardMs: number | undefined
-  /** Bytes for this peer that have not left the process; left out by transports without a queue. */
+  /** The bytes for this peer that have not left the process, if the transport has a queue. */
   readonly backlogBytes?: number | undefined
-  /** Of the data directory that it is with; left out where it has not told. */
+  /** The peer's data directory ID, if it has sent one. */
   readonly life?: string | undefined
-  /** Why the last attempt to reach it failed, for people to read; undefined while a connection to it is open. */
+  /** Why the last dial failed, for display. It is undefined while the outgoing link is open. */
   readonly problem?: string | undefined
 }
 
 export interface Transport {
   /** Opens the listeners and starts dialling; rejects with ADDRESS_IN_USE. */
   start(handler: TransportHandler): Promise<void>
-  /** Closes everything; resolves when all sockets are closed. Frames already accepted are sent first, within `graceMs`. */
+  /** Sends the queued frames within `graceMs`, and resolves when all sockets are closed. */
   stop(graceMs: number): Promise<void>
-  /** Replaces the set of peers: new ones are dialled, missing ones are cut off. Own id is not in it. */
+  /**
+   * Replaces the peers, which exclude this member. It dials new ones and disconnects missing ones.
+   */
   setPeers(peers: readonly PeerAddress[]): void
-  /** Queues each message for its `to`; one socket write per peer and turn. What does not fit is dropped. */
+  /**
+   * Queues each message for its `to`, with one write per peer and turn. Excess ones are dropped.
+   */
   send(messages: readonly PeerMessage[]): void
-  /** Returns false when the peer is not connected or its queue is full: it was certainly not sent. */
+  /** Returns false if the message was not sent because the peer is down or its queue is full. */
   sendToNode(to: MemberId, message: NodeMessage): boolean
-  /** Streams a snapshot on a connection of its own, with back-pressure. Resolves when the peer has it, rejects otherwise. */
+  /**
+   * Streams a snapshot on a separate connection, with backpressure. Resolves when the peer has it,
+   * and rejects otherwise.
+   */
   sendSnapshot(to: MemberId, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
   peerStatus(peer: MemberId): PeerConnectionStatus
 }
@@ -174,7 +191,7 @@ export interface Transport {
 /** Why a message was not sent. */
 export type DropReason = 'notConnected' | 'queueFull' | 'tooLarge'
 
-/** Where the transport counts. Methods add; they must not throw. */
+/** The transport's counters. The methods must not throw. */
 export interface TransportMetrics {
   sent(frames: number, bytes: number): void
   received(frames: number, bytes: number): void
@@ -184,6 +201,6 @@ export interface TransportMetrics {
   peerUp(): void
   peerDown(): void
   roundTrip?(ms: number): void
-  /** Takes the place of this one for all that concerns one peer. */
+  /** Returns the metrics to use instead of these for one peer. */
   ofPeer?(id: string): TransportMetrics
 }

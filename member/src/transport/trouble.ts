@@ -1,8 +1,8 @@
-// Why a peer cannot be reached, as a person would say it: which name or address, and what is wrong with it. Pure.
+// Explains to a user why a peer is unreachable: which name or address failed, and how.
 
 import type { RaftbaseError } from '../../../lib/errors.ts'
 
-/** By the system's code; `at` is the name for those of resolving it, else name and port. */
+/** The text for each system error code. DNS errors name the host, and the others host and port. */
 const TEXTS: Readonly<Record<string, (at: { host: string; port: string }) => string>> = {
   ENOTFOUND: ({ host }) => `the name ${host} cannot be resolved: DNS does not know it`,
   EAI_AGAIN: ({ host }) => `the name ${host} cannot be resolved: DNS does not answer`,
@@ -13,7 +13,10 @@ const TEXTS: Readonly<Record<string, (at: { host: string; port: string }) => str
   timeout: ({ host, port }) => `${host}:${port} does not answer`,
 }
 
-/** `error`: of a dial that failed. One sentence without a full stop; the code is at its end, to search for. */
+/**
+ * Describes a failed dial in one sentence without a full stop. It ends with the error code, so that
+ * users can search for it.
+ */
 export function troubleText({ code, message, details }: RaftbaseError): string {
   const { url, reason, detail } = details
   const where = URL.canParse(String(url)) ? new URL(String(url)) : undefined

@@ -1,4 +1,4 @@
-// One core on its own, fed message by message: for what a single member does with a single message.
+// A single core that tests feed one message at a time, and builders for those messages.
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { RaftConfig } from '../../../member/src/raft/config.ts'
@@ -14,7 +14,7 @@ import type { Ready } from '../../../member/src/raft/ready.ts'
 import type { ConfState, Entry, HardState } from '../../../member/src/raft/types.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 
-/** `ET` of the tests, in ticks; a follower's timeout is 10 to 19. */
+/** The tests' election timeout in ticks. A follower's randomized timeout is 10 to 19. */
 export const ELECTION_TICKS = 10
 
 export interface LoneOptions {
@@ -28,7 +28,7 @@ export interface LoneOptions {
   readonly config?: Partial<RaftConfig>
 }
 
-/** A restarted member 1 of {1, 2, 3} with the given log; its term is that of its newest entry unless told. */
+/** Returns a restarted member 1 of {1, 2, 3}. Its term defaults to that of its last entry. */
 export function lone(options: LoneOptions = {}): LoneNode {
   return new LoneNode(options)
 }
@@ -36,7 +36,7 @@ export function lone(options: LoneOptions = {}): LoneNode {
 export class LoneNode {
   readonly id: number
   readonly node: RawNode
-  /** Everything it has handed out so far. */
+  /** Every Ready that the core has returned. */
   readonly readies: Ready[] = []
 
   constructor(options: LoneOptions) {
@@ -76,7 +76,7 @@ export class LoneNode {
     return ready
   }
 
-  /** Reports everything handed out as durable and applied; returns what it would send by then. */
+  /** Reports every Ready as durable and applied, and returns the messages to send. */
   flush(): readonly PeerMessage[] {
     const messages: PeerMessage[] = []
     while (this.node.hasReady()) {
@@ -96,7 +96,7 @@ export class LoneNode {
     return this.flush()
   }
 
-  /** Ticks until it asks for pre-votes. */
+  /** Ticks until the member requests pre-votes. */
   campaign(): readonly PeerMessage[] {
     for (let i = 0; i < 2 * ELECTION_TICKS && this.node.role === 'follower'; i++) this.node.tick()
     return this.flush()
@@ -131,7 +131,7 @@ function way({ from, to = 1, term }: Way): Pick<PeerMessage, 'from' | 'to' | 'te
   return { from: memberId(from), to: memberId(to), term }
 }
 
-/** Entries of the given terms behind `prev`. */
+/** Builds a MsgApp with entries of the given terms after `prev`. */
 export function append(
   options: Way & {
     readonly prev: readonly [index: number, term: number]

@@ -7,10 +7,10 @@ import { runChaos } from './chaos.ts'
 const STEPS = 1000
 /** About ten seconds on two cores. */
 const SEEDS = 400
-/** It computes all the time: on a busy machine that takes long. */
+/** The test is CPU-bound, and takes long on a busy machine. */
 const TIMEOUT_MS = 180_000
 
-/** Seeds that found something. */
+/** Seeds that once found a bug. */
 const FOUND = [1489, 7175, 14_230]
 
 function seeds(): readonly number[] {
@@ -20,7 +20,7 @@ function seeds(): readonly number[] {
 }
 
 test(
-  'whatever is lost, doubled, reordered or crashes, the invariants of Figure 3 hold and progress follows',
+  'the invariants of Figure 3 hold under loss, duplication, reordering and crashes, and progress resumes',
   () => {
     for (const seed of seeds()) {
       try {

@@ -1,6 +1,7 @@
-// A random history of a cluster from one seed: messages lost, doubled and reordered, flushes and applies at any moment,
-// crashes that lose what is not flushed, changes of membership, hand-overs, snapshots and reads. Then everything heals
-// and the cluster must make progress.
+// Generates a cluster's history from one seed. Messages are lost, duplicated and reordered, fsyncs
+// and applies happen at any moment, and crashes lose unsynced state. It also has membership
+// changes, leadership transfers, snapshots and reads. Finally all faults heal, and the cluster must
+// make progress.
 
 import { invariant } from '../../../lib/assert.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -10,7 +11,7 @@ import { Cluster, confStateOf, memberId, memberNumber } from './cluster.ts'
 import type { Member } from './cluster.ts'
 
 const EMPTY = new Uint8Array(0)
-/** Beyond, the oldest messages are lost: a cluster that nobody listens to would fill the network. */
+/** Beyond this, the oldest messages are lost, so that undelivered ones cannot pile up. */
 const NETWORK_MAX = 200
 
 export interface ChaosOptions {
@@ -26,10 +27,10 @@ export function runChaos({ seed, steps }: ChaosOptions): void {
 class Chaos {
   readonly #prng: SeededPrng
   readonly #cluster: Cluster
-  /** The highest index applied anywhere when a read was asked. */
+  /** For each read, the highest index that any member had applied when it was requested. */
   readonly #asked = new Map<string, number>()
   readonly #membersMax = 6
-  /** How often, of 100 steps, something worse than a message or a tick happens. */
+  /** The percentage of steps that inject a fault or another disruption. */
   readonly #trouble: number
   #reads = 0
   #proposals = 0
@@ -78,7 +79,7 @@ class Chaos {
     if (network.length > NETWORK_MAX) network.splice(0, network.length - NETWORK_MAX)
   }
 
-  /** Takes any message: most arrive, some are lost, some arrive and stay to arrive again. */
+  /** Picks a random message. Most are delivered, some are lost, and some are duplicated. */
   #moveMessage(): void {
     const { network } = this.#cluster
     if (network.length === 0) return
@@ -210,7 +211,7 @@ class Chaos {
     this.#cluster.settle(member)
   }
 
-  /** A read sees everything that was applied anywhere before it was asked. */
+  /** A read must see everything that any member had applied before it was requested. */
   #checkRead(context: string, index: number): void {
     const asked = this.#asked.get(context)
     invariant(asked !== undefined, 'a read is answered twice', { context })
@@ -218,7 +219,7 @@ class Chaos {
     this.#asked.delete(context)
   }
 
-  /** Everybody is well again: within twenty election timeouts a proposal is applied by every voter. */
+  /** Heals all faults. Every voter must then apply a proposal within twenty election timeouts. */
   #recover(): void {
     const cluster = this.#cluster
     cluster.heal()
