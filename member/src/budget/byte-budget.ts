@@ -1,10 +1,11 @@
-// The one bound on the memory that a member holds for its clients (`-client-memory-bytes`).
-// Calls, requests and watchers that do not fit are refused. Answers wait before they are encoded,
-// and connections that keep them waiting are closed. account.ts counts for one connection.
+// The one bound on the memory that a member holds for its clients (`-client-memory-bytes`). Calls,
+// requests and watchers that do not fit are refused. Responses wait before they are encoded, and
+// connections that keep them waiting are closed. account.ts counts for one connection.
 //
 // All kinds share three quarters of the budget, of which watchers may take two. Requests and
-// answers can each always use a quarter, so that neither kind can shut the other out. A confined
-// user gets only a share of the room for calls, requests and watchers, over all its connections.
+// responses can each always use a quarter, so that neither kind can shut the other out. A confined
+// user gets only a share of the capacity for calls, requests and watchers, over all its
+// connections.
 
 import type { Duplex } from 'node:stream'
 import { systemTimers, type TimerHandle, type Timers } from '../../../lib/clock.ts'
@@ -20,7 +21,7 @@ const FIRST_CALLS_BYTES = 24 * 1024
 const WATCHER_SHARE = 7
 /** A confined user may always hold this part of the budget in calls, and as much in requests. */
 const USER_PART_MIN = 1 / 64
-/** One answer may wait for each this many bytes of the budget. */
+/** One response may wait for every this many bytes of the budget. */
 const WAITER_BYTES = 1024
 /** This holds the JSON of any value within the default request limit. */
 const SHARED_BYTES_MAX = 10 * 1024 * 1024
@@ -113,7 +114,7 @@ export class ByteBudget implements Ledger {
     return this.limitBytes / (share === undefined ? 4 : 8)
   }
 
-  /** Whether a confined user's requests hold more than they leave to those of others. */
+  /** True if a confined user's requests hold more than they leave to those of others. */
   isOverShare(user: string): boolean {
     const { limitBytes } = this
     const freeBytes = Math.max(
@@ -214,7 +215,7 @@ export class ByteBudget implements Ledger {
     this.#unmeasuredBytes += bytes
     if (this.#unmeasuredBytes < this.limitBytes / 16) return
     this.measure()
-    // Only answers that cannot wait get this far, and there is no time to see who reads them.
+    // Only responses that cannot wait get this far, and there is no time to see who reads them.
     if (this.#excessBytes > this.limitBytes) {
       this.#disconnectWhile(() => this.isOverdrawn, this.#slowestFirst(), 'overdrawn')
     }
@@ -239,7 +240,7 @@ export class ByteBudget implements Ledger {
     this.#options.onDisconnect?.(disconnection)
   }
 
-  /** The largest answer does not count, because a single one may exceed the whole budget. */
+  /** The largest response does not count, because a single one may exceed the whole budget. */
   get #excessBytes(): number {
     return this.unreadBytes - this.largestBytes - this.limitBytes
   }
@@ -276,7 +277,7 @@ export class ByteBudget implements Ledger {
       this.#disconnectWhile(isStarved, largest, 'slow')
       this.#starvedPolls = 0
     }
-    // This comes first, so that another poll takes back the room that resumed waiters leave unused.
+    // This comes first, so that another poll reclaims the memory that resumed waiters leave unused.
     this.#schedule()
     this.#resume()
   }
@@ -292,7 +293,7 @@ export class ByteBudget implements Ledger {
     }
   }
 
-  /** Connections take turns, one answer each. */
+  /** Connections take turns, one response each. */
   #resume(): void {
     let line = [...this.active].filter(({ waiters }) => waiters.size > 0)
     line.sort((a, b) => a.rank - b.rank)

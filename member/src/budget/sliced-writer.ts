@@ -1,4 +1,4 @@
-// Writes long answers to a stream in slices, as the client reads. A socket reports progress only
+// Writes long responses to a stream in slices, as the client reads. A socket reports progress only
 // when a whole write is done, so the reader of one large write would look stalled.
 
 import { Buffer } from 'node:buffer'
@@ -9,7 +9,7 @@ import type { Account, Backlog } from './account.ts'
 export const SLICE_BYTES = 64 * 1024
 /** A chunk up to this size is not worth cutting. */
 const WHOLE_BYTES_MAX = 2 * SLICE_BYTES
-/** This estimates the objects behind one queued answer. */
+/** This estimates the objects behind one queued response. */
 const QUEUED_BYTES = 256
 /** Slices may be encoded on demand, so the event loop turns after this many bytes of them. */
 const TURN_BYTES = 8 * SLICE_BYTES
@@ -63,7 +63,7 @@ export class SlicedWriter implements Backlog {
     this.#account = account
   }
 
-  /** Whether further writes would only wait in memory. */
+  /** True if further writes would only wait in memory. */
   get isBlocked(): boolean {
     return this.#isBlocked
   }

@@ -1,6 +1,6 @@
-// What the services know of a call, whatever carries it: headers, messages, flow control and an end. It comes over HTTP/2
-// (node-http2.ts has that of Node.js, own-http2.ts our own), as JSON (client-url/json-call.ts), or from the program
-// that the member runs in (sdk/embed/port-calls.ts).
+// The interface between the services and the transport of a call: headers, messages, flow control
+// and a final status. A call arrives over HTTP/2 (node-http2.ts or own-http2.ts), as JSON
+// (client-url/json-call.ts), or from the program that embeds the member (sdk/embed/port-calls.ts).
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
@@ -12,11 +12,11 @@ import type { Code, Status } from './status.ts'
 
 /** One call of a client. */
 export interface Call {
-  /** `/package.Service/Method` */
+  /** The path has the form `/package.Service/Method`. */
   readonly path: string
-  /** Of the request, by its lower-case name. */
+  /** Returns the request header with this lower-case name. */
   header(name: string): string | undefined
-  /** Of the client's certificate, if that was verified. */
+  /** The common name of the client's certificate, if that was verified. */
   readonly commonName?: string | undefined
   /** Only the program in a member's own pod makes such a call, which needs no credentials. */
   readonly isTrusted?: boolean | undefined
@@ -24,59 +24,65 @@ export interface Call {
   readonly account?: Account | undefined
   /** The auth interceptor sets this once it has verified the call's JWT. */
   verifiedToken?: VerifiedToken | undefined
-  /** What the budget is charged for its HTTP/2 stream. */
+  /** The bytes charged to the budget for the call's HTTP/2 stream. */
   readonly chargedBytes?: number
   /** The auth interceptor sets this for a confined user, before the method sees the call. */
   share?: CallShare | undefined
   /** This is set once the caller has been identified, for the log of slow requests. */
   user?: string | undefined
   /**
-   * Sends one message, whose first PREFIX_BYTES are free for the connection to fill in. Returns whether the client keeps up:
-   * if not, a caller with more to send waits for `ready`. Several calls may be given the same message: none changes the rest of it.
+   * Sends one message, whose first PREFIX_BYTES are left for the connection to fill in. Returns
+   * false if the client is not keeping up, in which case the caller waits for `ready` before it
+   * sends more. Only the prefix is modified, so several calls may share a message.
    */
   send(message: Uint8Array): boolean
-  /** As `send`, for some bytes of a message whose prefix is filled in. Absent where only whole messages can be carried. */
+  /**
+   * Like `send`, for part of a message whose prefix is filled in. It is absent if the transport
+   * carries only whole messages.
+   */
   sendPiece?(bytes: Uint8Array): boolean
-  /** How long a piece should be, where each byte is more work than it is for gRPC. */
+  /** The preferred size of a piece, for a transport that does more work per byte than gRPC. */
   readonly pieceBytes?: number
-  /** The last thing that is sent; with the message before it in one go if there is one. */
+  /** Ends the call with `status`. A final `message` is sent together with it. */
   end(status: Status, message?: Uint8Array): void
 }
 
-/** Who serves a call. The connection calls these, one at a time; none may throw. */
+/** Serves one call. The connection invokes these methods one at a time, and none may throw. */
 export interface CallHandler {
-  /** Whether nothing can happen before another message has come: the client has only so long for it. */
+  /**
+   * True if the call cannot proceed without another message, for which the client has limited time.
+   */
   readonly needsMessage: boolean
-  /** The bytes are the handler's to keep. */
+  /** The handler may keep the bytes. */
   message(bytes: Uint8Array): void
-  /** The client has no more to send; it still reads. */
+  /** The client has finished sending, but still reads. */
   halfClosed(): void
   /** The client keeps up again. */
   ready(): void
-  /** The last of all, on whichever side the call was ended. */
+  /** This is the last method to run, whichever side ended the call. */
   closed(): void
 }
 
-/** Judges a new call; what it returns serves it. */
+/** Validates a new call and returns its handler. */
 export type Accept = (call: Call) => CallHandler
 
-/** A request on a connection of HTTP/2 that is not gRPC: its body, and its answer. */
+/** An HTTP/2 request that is not gRPC. The stream reads its body and writes its response. */
 export interface PlainRequest extends Duplex {
-  /** Whether it came without a body. */
+  /** True if the request has no body. */
   readonly endAfterHeaders: boolean
   readonly headersSent: boolean
   respond(headers: Record<string, string | number>, options?: { endStream: boolean }): void
-  /** Breaks it off, with a code of HTTP/2. */
+  /** Resets the stream with an HTTP/2 error code. */
   close(code: number): void
 }
 
-/** With the pseudo-headers. */
+/** The request headers, including the pseudo-headers. */
 export type PlainHeaders = IncomingHttpHeaders & {
   readonly ':method'?: string | undefined
   readonly ':path'?: string | undefined
 }
 
-/** May not throw. */
+/** Serves a request that is not gRPC. It must not throw. */
 export type AnswerPlainly = (stream: PlainRequest, headers: PlainHeaders) => void
 
 /** Counts the calls of one method. */
@@ -88,16 +94,16 @@ export interface CallMeter {
   ended(code: Code, startedMs: number, user: string | undefined): void
 }
 
-/** Bounds of every connection. */
+/** The limits that apply to every connection. */
 export interface ConnectionLimits {
-  /** Largest message taken from a client. */
+  /** The size limit of a message from a client. */
   readonly messageBytesMax: number
-  /** Shared by all connections. */
+  /** All connections share this budget. */
   readonly budget: ByteBudget
   /** All connections share this too. Without it, compressed messages are refused. */
   readonly gzip?: GzipScheduler
   readonly callsMax: number
   readonly headerBytesMax: number
-  /** In a row that find neither a call nor a ping. */
+  /** A connection is closed after this many consecutive checks that find no call and no ping. */
   readonly idleLooksMax: number
 }

@@ -1,9 +1,9 @@
-// Counts a call that does not come over HTTP/2, whose connections count their own.
+// Counts a call that does not arrive over HTTP/2. HTTP/2 connections count their own calls.
 
 import type { Accept, Call, CallHandler, CallMeter } from './connection.ts'
 import { type Code, CODES } from './status.ts'
 
-/** Serves `call` by `accept`, and tells `meter` once of its start and once of its end. */
+/** Serves `call` with `accept`, and reports its start and its end to `meter`, once each. */
 export function acceptCounted(call: Call, meter: CallMeter, accept: Accept): CallHandler {
   const startedMs = meter.started(call)
   let hasEnded = false

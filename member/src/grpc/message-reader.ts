@@ -1,10 +1,11 @@
-// Takes the messages of a call out of its bytes, however these were cut: each has a byte that says whether it is compressed,
-// four with its length, and then itself. A length is judged before anything is kept for it.
+// Splits the bytes of a call into messages, however they are chunked. Each message has a one-byte
+// compression flag, a four-byte length and then its body. The length is validated before any memory
+// is allocated for the body.
 
 import { Buffer } from 'node:buffer'
 import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 
-/** In front of every message, here and in what we send. */
+/** The size of the prefix before every message, in both directions. */
 export const PREFIX_BYTES = 5
 /** A message gets all of its memory once this share of it has arrived. */
 const TRUSTED_SHARE = 1 / 8
@@ -24,7 +25,10 @@ interface Receiver {
 export class MessageReader {
   readonly #receiver: Receiver
   readonly #budget: ByteBudget | undefined
-  /** The beginning of a message, if one is incomplete. Grows with what has come, not with what was announced. */
+  /**
+   * The received part of an incomplete message. It grows with the bytes that arrive, not with the
+   * declared length.
+   */
   #memory = NOTHING
   #bytes = 0
   #isWithinBudget = true
@@ -35,12 +39,15 @@ export class MessageReader {
     this.#budget = budget
   }
 
-  /** Bytes of a message that is not complete. */
+  /** The number of bytes received of an incomplete message. */
   get pendingBytes(): number {
     return this.#bytes
   }
 
-  /** Returns why nothing more can be read, if so. Messages may share the memory of `chunk`. */
+  /**
+   * Returns the reason if the call cannot be read any further. Messages may share the memory of
+   * `chunk`.
+   */
   push(chunk: Uint8Array, messageBytesMax: number): Unreadable | undefined {
     let rest = chunk
     while (rest.length > 0 && !this.#isClosed) {
@@ -70,7 +77,10 @@ export class MessageReader {
     return undefined
   }
 
-  /** Reads no more, and keeps nothing: a client may leave a call open long after its end. */
+  /**
+   * Stops reading and frees the buffer, because a client may leave a stream open long after its
+   * call has ended.
+   */
   close(): void {
     this.#isClosed = true
     this.#letGo()
@@ -88,7 +98,7 @@ export class MessageReader {
     this.#bytes = 0
   }
 
-  /** Takes bytes until there are `end`; returns the others. */
+  /** Buffers bytes until `end` have been received, and returns the rest. */
   #keep(bytes: Uint8Array, end: number): Uint8Array {
     const taken = bytes.subarray(0, end - this.#bytes)
     const needed = this.#bytes + taken.length
@@ -105,7 +115,10 @@ export class MessageReader {
   }
 }
 
-/** The message, if `chunk` is exactly one that can be read. Most requests come so, and need no reader. */
+/**
+ * Returns the message if `chunk` is exactly one readable message. Most requests arrive that way and
+ * need no reader.
+ */
 export function loneMessage(chunk: Uint8Array, messageBytesMax: number): Uint8Array | undefined {
   const isWhole = chunk.length >= PREFIX_BYTES && chunk.length === PREFIX_BYTES + lengthOf(chunk)
   return isWhole && judge(chunk, messageBytesMax) === undefined

@@ -1,5 +1,5 @@
-// gRPC on Node.js' HTTP/2: where `-client-http2=node` is set. What a call needs to live hangs on its stream,
-// so that each costs one object of ours and no closure.
+// gRPC on the HTTP/2 of Node.js, for `-client-http2=node`. A call's state is attached to its
+// stream, so each call costs one object and no closure.
 
 import {
   constants,
@@ -30,12 +30,12 @@ import { CODES, FAILURE, OK, type Status, status, TOO_MANY_REQUESTS } from './st
 
 interface Http2Options {
   readonly accept: Accept
-  /** By the path of the method. */
+  /** The meters, by the path of the method. */
   readonly meters?: ReadonlyMap<string, CallMeter> | undefined
   readonly answerPlainly: AnswerPlainly
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error' | 'debug'>
-  /** A ping of the client. Returns whether it was one too many. */
+  /** Runs for each ping from the client. Returns true if the client has sent too many. */
   readonly onPing?: () => boolean
   readonly onClose: (connection: NodeConnection) => void
 }
@@ -43,7 +43,7 @@ interface Http2Options {
 type CallOptions = Http2Options & {
   readonly calls: Set<Http2Call>
   readonly account: Account
-  /** A call has closed before its answer began. */
+  /** Runs when a call closes before its response has begun. */
   readonly onCancel: () => void
   readonly commonName: string | undefined
 }
@@ -51,14 +51,17 @@ type CallOptions = Http2Options & {
 /** This estimates the memory of a stream without its headers. */
 const STREAM_BYTES = 3072
 const GRPC_TYPE = 'application/grpc'
-/** Bytes a client may have on the way to us: of one call, and of all calls of a connection. */
+/** The flow control windows for data from the client, per call and per connection. */
 const CALL_WINDOW_BYTES = 256 * 1024
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
 /** Megabytes that Node.js may hold for a connection before it refuses further calls. */
 const SESSION_MEGABYTES_MAX = 64
-/** Pings between two messages of any kind: a client that sends more has nothing else to say. */
+/** The limit on pings between two requests. A client that sends more is doing no useful work. */
 const IDLE_PINGS_MAX = 100
-/** Frames of settings between two requests. Node.js bounds only those whose answers are not read. */
+/**
+ * The limit on SETTINGS frames between two requests. Node.js limits only those whose
+ * acknowledgements are not read.
+ */
 const SETTINGS_MAX = 1000
 /** Node.js counts every reset, so its bound for ten seconds must exceed the open calls. */
 const SPARE_RESETS = 1000
@@ -74,25 +77,28 @@ const WITHOUT_BODY = { endStream: true }
 const OK_TRAILERS = { 'grpc-status': '0' }
 const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in time')
 
-/** A connection that begins with the preface of HTTP/2, from its first byte to its last. */
+/** Serves one connection that begins with the HTTP/2 preface. */
 export class NodeConnection {
   readonly #socket: Duplex
   readonly #session: ServerHttp2Session
   readonly #options: CallOptions
   readonly #calls = new Set<Http2Call>()
   readonly #guard = new FloodGuard()
-  /** Requests that are not gRPC. */
+  /** The number of open requests that are not gRPC. */
   #plainCount = 0
   #idlePings = 0
-  /** Since it last had a call or said anything. */
+  /** The number of checks since the connection last had a call or a ping. */
   #idleLooks = 0
-  /** Since the last request. */
+  /** The number of SETTINGS frames since the last request. */
   #settingsCount = 0
-  /** The last stream whose headers are known to have ended, and the last that had begun at the last look. */
+  /**
+   * The last stream whose headers are known to be complete, and the last stream that had begun at
+   * the previous check.
+   */
   #wholeStream = 0
   #begunStream = 0
   #isSentAway = false
-  /** Since the session ended. */
+  /** The number of checks since the session was destroyed. */
   #lateLooks = 0
 
   constructor(socket: Duplex, options: Http2Options) {
@@ -139,20 +145,21 @@ export class NodeConnection {
     if (!this.#session.destroyed) this.#session.ping(ignore)
   }
 
-  /** Ends it at once, without waiting for the client to read. */
+  /** Destroys the connection at once, without waiting for the client to read. */
   cut(): void {
     this.#session.destroy()
     this.#socket.destroy()
   }
 
-  /** Takes no more calls, and closes once those it has are over. */
+  /** Accepts no more calls, and closes the connection once the open ones have ended. */
   close(): void {
     this.#session.close()
   }
 
   /**
-   * Ends the calls whose message was not whole at the last look either, and the connection once it is idle for long. Node.js'
-   * own timeout of a session outlives the session and holds it until it is over.
+   * Ends the calls whose message was already incomplete at the previous check, and closes a
+   * connection that has long been idle. Node.js' own session timeout is not used, because it keeps
+   * a closed session in memory until it fires.
    */
   look(): void {
     this.#guard.look()
@@ -164,8 +171,9 @@ export class NodeConnection {
   }
 
   /**
-   * Node.js tells of a stream only once its headers have ended, and never of one that it has refused. A ping tells the two apart:
-   * a client in the middle of headers cannot answer it.
+   * Node.js reports a stream only once its headers are complete, and never reports one that it has
+   * refused. A ping distinguishes the two cases, because a client in the middle of a header block
+   * cannot acknowledge it.
    */
   #lookAtHeaders(): void {
     const session = this.#session
@@ -205,7 +213,8 @@ export class NodeConnection {
     this.#isSentAway = true
     session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from(reason))
     session.close()
-    // Calls that last would hold it open. Node.js writes the reason first, at the end of this turn.
+    // Long-lived calls would keep the session open. Node.js writes the GOAWAY first, at the end of
+    // this turn.
     systemTimers.endOfTurn(() => session.destroy())
   }
 
@@ -218,7 +227,8 @@ export class NodeConnection {
   }
 
   #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-    // `close` follows, and says it all; a client that goes away is no failure of ours.
+    // The `close` event follows and cleans up. A client that disconnects is not the member's
+    // failure.
     stream.on('error', ignore)
     const isGrpc = headers['content-type']?.startsWith(GRPC_TYPE) === true
     if (!this.#maybeCharge(stream, headers)) {
@@ -292,7 +302,7 @@ class Http2Call implements Call {
   readonly #handler: CallHandler
   trailers: Record<string, string> = OK_TRAILERS
   #hasEnded = false
-  /** Whether a message was missing at the last look. */
+  /** True if a message was outstanding at the previous check. */
   #isLate = false
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, options: CallOptions) {
@@ -354,7 +364,7 @@ class Http2Call implements Call {
       if (!stream.headersSent) stream.respond(HEADERS, WITH_TRAILERS)
       this.#writer.end(message === undefined ? undefined : prefixed(message))
     }
-    // What the client still sends is of no use to anybody.
+    // Anything that the client still sends is discarded.
     stream.resume()
   }
 
@@ -377,7 +387,7 @@ class Http2Call implements Call {
     }
   }
 
-  /** From the reader. The next message has its own time. */
+  /** The reader calls this. The time limit starts again for the next message. */
   message(bytes: Uint8Array): void {
     this.#isLate = false
     this.#handler.message(bytes)
@@ -416,7 +426,7 @@ class Http2Call implements Call {
     }
   }
 
-  /** Ends this call alone: nobody above could, and the process would end. */
+  /** Ends only this call. No caller could handle the error, so throwing would end the process. */
   fail(err: unknown): void {
     this.#options.log.error({ err, method: this.path }, 'call failed')
     this.end(FAILURE)

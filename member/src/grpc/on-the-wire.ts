@@ -1,11 +1,14 @@
-// What gRPC puts around messages and at the end of a call, whichever HTTP/2 carries it.
+// gRPC's message prefixes and trailers, which both HTTP/2 implementations use.
 
 import { Buffer } from 'node:buffer'
 import { InvariantViolation } from '../../../lib/assert.ts'
 import { PREFIX_BYTES, type Unreadable } from './message-reader.ts'
 import { status, type Status, TOO_MANY_REQUESTS, tooLarge } from './status.ts'
 
-/** Fills in the bytes that `send` asks to be free; `length` is given where more of the message follows. */
+/**
+ * Fills in the prefix that `send` requires to be left free. Pass `length` if more of the message
+ * follows.
+ */
 export function prefixed(message: Uint8Array, length = message.length - PREFIX_BYTES): Uint8Array {
   if (length < 0) throw new InvariantViolation('a message has no room for its length', { length })
   message[0] = 0
@@ -16,7 +19,7 @@ export function prefixed(message: Uint8Array, length = message.length - PREFIX_B
   return message
 }
 
-/** How a call ended, beside OK. */
+/** Returns the trailers of a call that ended with a status other than OK. */
 export function trailersOf({
   code,
   message,
@@ -32,7 +35,10 @@ export function trailersOf({
   return trailers
 }
 
-/** Printable ASCII but for the percent sign as it is, the rest as percent-encoded UTF-8: what gRPC says of messages. */
+/**
+ * Encodes a status message as gRPC specifies: printable ASCII other than the percent sign is
+ * unchanged, and the rest becomes percent-encoded UTF-8.
+ */
 function percentEncoded(message: string): string {
   return message.replaceAll(/[^\x20-\x24\x26-\x7e]+/g, (part) => {
     return Array.from(
@@ -42,7 +48,7 @@ function percentEncoded(message: string): string {
   })
 }
 
-/** Of a message that cannot be taken. */
+/** Returns the status for a message that cannot be accepted. */
 export function refusal(unreadable: Unreadable, messageBytesMax: number): Status {
   if (unreadable.reason === 'noRoom') return TOO_MANY_REQUESTS
   if (unreadable.reason === 'compressed') {

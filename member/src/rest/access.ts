@@ -21,15 +21,15 @@ interface AccessRequest {
   readonly request: IncomingMessage
   /** The key in the path, still percent-encoded. It is empty for a route without one. */
   readonly encodedKey: string
-  /** Throws where the query is malformed. */
+  /** Throws if the query is malformed. */
   readonly query: () => ReadonlyMap<string, string>
 }
 
-/** Who sent a request, and whether that user may have it carried out. */
+/** Identifies the user of a request and checks that user's permissions. */
 export class RequestAccess {
   readonly #node: MemberNode
   readonly #target: AccessRequest
-  /** Undefined until it is admitted, and while authentication is off. */
+  /** Undefined until the request is admitted, and while authentication is off. */
   caller: Caller | undefined
 
   constructor(node: MemberNode, target: AccessRequest) {
@@ -37,24 +37,36 @@ export class RequestAccess {
     this.#target = target
   }
 
-  /** A member that has not read its log knows no users. It has no keys and no membership to give away either. */
+  /**
+   * This is false on a member that has not read its log. Such a member knows no users, but it has
+   * no keys or membership to reveal either.
+   */
   get needsAuthorization(): boolean {
     return this.#target.rule.needs !== 'nothing' && this.#node.access?.isEnabled === true
   }
 
-  /** To be called while `isJudged`. Rejects with UNAUTHENTICATED and PERMISSION_DENIED, also with OVERLOADED and TIMEOUT. */
+  /**
+   * Call this only if `needsAuthorization`. Rejects with UNAUTHENTICATED, PERMISSION_DENIED,
+   * OVERLOADED or TIMEOUT.
+   */
   async admit(options: CallOptions): Promise<void> {
     this.caller = this.#isOperator() ? OWN_WORK : await this.#identify(this.#node.access!, options)
   }
 
-  /** By the users as they are now: for a request that has waited for its body, or whose answer lasts. */
+  /**
+   * Checks the request against the current users, after it has waited for its body or while its
+   * response streams.
+   */
   refusal(): RaftbaseError | undefined {
     if (!this.needsAuthorization || this.#isOperator()) return undefined
     const caller = this.caller === undefined ? undefined : { ...this.caller, isPinned: false }
     return this.#node.access!.errorOf(caller, needOf(this.#target))
   }
 
-  /** Whether `error` may only mean that the users have changed since the request was admitted. Nothing was done then. */
+  /**
+   * True if `error` may only mean that the users have changed since the request was admitted. The
+   * request had no effect in that case.
+   */
   isOutdated(error: unknown): boolean {
     if (!(error instanceof RaftbaseError) || error.code !== 'UNAUTHENTICATED') return false
     return (
@@ -63,7 +75,9 @@ export class RequestAccess {
     )
   }
 
-  /** A refusal in words that say what to send instead; any other error as it is. */
+  /**
+   * Rewords a refusal so that it says what to send instead. Other errors are returned unchanged.
+   */
   explained(error: unknown): unknown {
     if (!(error instanceof RaftbaseError)) return error
     const { code, details } = error
@@ -102,7 +116,7 @@ function needOf({ rule, encodedKey, query }: AccessRequest): Need {
     const key = percentDecode(encodedKey, 'key')
     return key.length === 0 ? USER : { type: needs === 'readKey' ? 'read' : 'write', key }
   } catch {
-    // The handler meets the same mistake, and tells a user of it.
+    // The handler hits the same error, and reports it to an authenticated user.
     return USER
   }
 }

@@ -50,7 +50,7 @@ const ROUTE_PLUGINS = [
   consoleRoutes,
 ]
 
-/** These statuses mean that a read or a write was carried out, whatever it found. */
+/** These statuses mean that a read or a write was executed, whatever its result. */
 const EXECUTED_STATUSES: ReadonlySet<number | undefined> = new Set([200, 304, 404, 412])
 
 /** These operations stream or wait by design, so they are never logged as slow. */
@@ -79,7 +79,7 @@ export function createRestApp(options: RestAppOptions): RestApp {
   const ledger: RequestLedger = new RequestLedger({
     budget,
     pipelinedMax: limits.pipelinedMax,
-    // Unlike the onResponse hook, this also runs for a request whose client has gone.
+    // Unlike the onResponse hook, this also runs for a request whose client has disconnected.
     onLeave(scope, status) {
       gate.leave(scope)
       const { config, schema } = scope.route

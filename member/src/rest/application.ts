@@ -4,7 +4,7 @@ import type { ApplicationReport } from '../../../lib/contracts/application.ts'
 import type { ActivateMachineRequest, Status } from './contract.ts'
 
 export interface Application {
-  /** It never waits for the program. */
+  /** Returns the latest report without waiting for the program. */
   report(): ApplicationReport
   /** Sets the one listener that is called when the report may have changed. */
   onChange(listener: () => void): void

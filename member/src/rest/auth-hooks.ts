@@ -38,7 +38,7 @@ export function addAuthHooks(app: FastifyInstance, services: Services): void {
   })
 }
 
-/** Holds an authenticated request to the share of its user, and queues it in that user's line. */
+/** Charges an authenticated request to its user's share, and adds it to that user's queue. */
 function admitUser(
   { scope, access }: FastifyRequest,
   { gate, node }: Services,
@@ -63,7 +63,10 @@ async function authenticate({ scope, access }: FastifyRequest, services: Service
   scope.waitedMs = Math.floor(services.clock.monotonicMs() - scope.startedAtMs)
 }
 
-/** The member refuses a caller from before a change of users. Such a request is tried again. */
+/**
+ * The member refuses a caller who was identified before the users changed. Such a request is
+ * authenticated again and retried.
+ */
 function withReauthentication(handler: RouteHandlerMethod, services: Services): RouteHandlerMethod {
   return async function (request, reply) {
     for (let attempt = 1; ; attempt++) {

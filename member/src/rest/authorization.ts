@@ -1,5 +1,5 @@
-// PURE: the header Authorization: a name with its password (RFC 7617), or a token (RFC 6750). A token without a scheme is taken
-// too, because etcd's JSON gateway takes it so.
+// Parses the Authorization header: a name with its password (RFC 7617), or a token (RFC 6750). A
+// token without a scheme is accepted too, because etcd's JSON gateway accepts it.
 
 import { Buffer, isUtf8 } from 'node:buffer'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -11,7 +11,10 @@ export type Authorization =
 const HEADER = /^(?:(basic|bearer) +)?(\S+)$/i
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/
 
-/** Undefined where there is none. Throws UNAUTHENTICATED for one that cannot be read: the certificate must not stand in for it. */
+/**
+ * Returns undefined if there is no header. Throws UNAUTHENTICATED for a malformed one, so that the
+ * client's certificate is not used in its place.
+ */
 export function parseAuthorization(header: string | undefined): Authorization | undefined {
   if (header === undefined || header === '') return undefined
   const [, scheme, value] = HEADER.exec(header) ?? []

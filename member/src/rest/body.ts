@@ -34,7 +34,7 @@ export function parseBodies(
       // oxlint-disable-next-line promise/no-callback-in-promise -- A failure must not reach `done`.
       (body) => done(null, body),
       // Fastify closes the connection after a parser's error, and a client that is still sending
-      // would miss the answer. So the error goes straight to the error handler.
+      // would miss the response. So the error goes straight to the error handler.
       (error: unknown) => void request.scope.reply.send(error),
     )
   })
@@ -61,22 +61,22 @@ export async function receiveBody(gate: Gate, options: ReadBodyOptions): Promise
   return arrived ?? gate.receive(options.scope, () => readBody(options))
 }
 
-/** Whether a body of a length that is accepted may have come together with the headers. */
+/** True if the body has an acceptable length and may have arrived with the headers. */
 function mayHaveArrived({ scope: { request }, bodyBytesMax }: ReadBodyOptions): boolean {
   const bytes = Number(request.headers['content-length'] ?? 0)
   return bytes > 0 && bytes <= bodyBytesMax && !awaitsContinue(request)
 }
 
 /**
- * The whole body if it has come together with the headers, as a short one does: it needs no listener and no timer then.
- * Otherwise undefined, and nothing has been read. Rejects as `readBody` does.
+ * Returns the body if all of it arrived with the headers, as a short one does. That needs no
+ * listener or timer. Otherwise it reads nothing and returns undefined. Rejects as `readBody` does.
  */
 async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undefined> {
   const { scope, ledger } = options
   const { request } = scope
   const bytes = Number(request.headers['content-length'])
   scope.isReading = true
-  // Node.js tells of a request before it has looked behind the headers.
+  // Node.js emits a request before it has parsed the bytes after the headers.
   await Promise.resolve()
   scope.isReading = false
   if (isDisconnected(request)) throw truncated()
@@ -88,9 +88,10 @@ async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undef
 }
 
 /**
- * The whole body; the caller owns it. Rejects with REQUEST_TOO_LARGE, with OVERLOADED when too many bodies are held, or
- * with INVALID_ARGUMENT when it breaks off. What a refused client still sends is read and dropped, so that it gets to see
- * the answer; the request timeout bounds for how long.
+ * Returns the whole body, which the caller owns. Rejects with REQUEST_TOO_LARGE, with OVERLOADED if
+ * too many bodies are held, or with INVALID_ARGUMENT if the body is truncated. The rest of a
+ * refused body is read and discarded, so that the client receives the response. The request timeout
+ * limits how long that takes.
  */
 async function readBody(options: ReadBodyOptions): Promise<Uint8Array> {
   const { request } = options.scope
@@ -113,7 +114,7 @@ async function readBody(options: ReadBodyOptions): Promise<Uint8Array> {
   }
 }
 
-/** Whether the client sends the body only when told so; one that is refused beforehand need not send it at all. */
+/** True if the client waits for 100 Continue, so a refused request never sends its body. */
 function awaitsContinue(request: IncomingMessage): boolean {
   const { expect } = request.headers
   return expect?.toLowerCase() === '100-continue' && request.httpVersionMinor >= 1
@@ -139,12 +140,15 @@ function collect(options: ReadBodyOptions, body: GrowingBody): Promise<Uint8Arra
     request.on('data', onData)
     request.on('end', onEnd)
     request.on('close', onClose)
-    // The close that follows tells the same; without a listener the error would end the process.
+    // The `close` event follows and rejects. Without a listener, the error would end the process.
     request.on('error', () => undefined)
   })
 }
 
-/** One buffer that doubles: a body that comes in chunks of one byte costs no more than any other. */
+/**
+ * One buffer that doubles in size, so a body that arrives byte by byte costs no more memory than
+ * any other.
+ */
 class GrowingBody {
   readonly #options: ReadBodyOptions
   readonly #capacityMax: number
@@ -184,7 +188,10 @@ class GrowingBody {
   }
 }
 
-/** For what stood behind the body, its client may have been told that nothing was done (app.ts). */
+/**
+ * After malformed bytes behind the body, the client may already have received an error saying that
+ * nothing was applied (app.ts). Such a request must not run.
+ */
 function isDisconnected({ socket }: IncomingMessage): boolean {
   return socket.destroyed
 }

@@ -1,11 +1,15 @@
-// PURE: what is written to a bare socket when the HTTP parser gives up: a problem document like any other, then the end.
+// Builds the problem document that is written directly to the socket, before it is closed, when the
+// HTTP parser fails.
 
 import { Buffer } from 'node:buffer'
 import { STATUS_CODES } from 'node:http'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type BufferedResponse, problemResponse } from './errors.ts'
 
-/** A whole HTTP/1.1 response for one of Node.js' parser errors; anything unknown is a malformed request. */
+/**
+ * Returns a whole HTTP/1.1 response for an error of Node.js' parser. An unknown code counts as a
+ * malformed request.
+ */
 export function clientErrorText(code: string | undefined): string {
   const { status, headers, body } = clientErrorResponse(code)
   const text = String(body)

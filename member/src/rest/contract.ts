@@ -107,7 +107,7 @@ export const PeerSchema = Type.Object({
 })
 export type Peer = Static<typeof PeerSchema>
 
-/** A member of the configuration, as the state of the member that answers has it. */
+/** A member of the configuration, according to the responding member's state. */
 export const ConfiguredMemberSchema = Type.Object({
   id: memberId,
   name: Type.String({
@@ -226,8 +226,9 @@ const ApplicationSchema = Type.Object(
 )
 
 /**
- * Positions are absent until the log has been read, and on a member that is parked. Raft figures (role, term,
- * leader, peers, members) come with them. A member that is parked for a recovery tells its term and where its log ends.
+ * The log positions and Raft fields (role, term, leader, peers, members) are absent until the log
+ * has been read, and on a parked member. A member that is parked for a recovery reports its term
+ * and the end of its log.
  */
 export const StatusSchema = Type.Object({
   clusterId: Type.Optional(Type.String({ description: 'Absent until it is known.' })),
@@ -292,8 +293,9 @@ export const StatusSchema = Type.Object({
 export type Status = Static<typeof StatusSchema>
 
 /**
- * Data of the events named `status` of GET /v1/status/stream: first how it is, then again whenever one of these changes.
- * Each is complete; when a reader is slow, those it has not read are replaced by the newest.
+ * The data of a `status` event of GET /v1/status/stream. One is sent at the start and whenever a
+ * field changes. Each event is complete, so the newest replaces any that a slow reader has not
+ * read.
  */
 export const StatusEventSchema = Type.Object({
   name: Type.String(),
@@ -464,7 +466,10 @@ export const CompactionResultSchema = Type.Object({
 })
 export type CompactionResult = Static<typeof CompactionResultSchema>
 
-/** RFC 9457. Everything from `field` on is present where the code has it; docs/errors.md lists the codes. */
+/**
+ * A problem document (RFC 9457). The fields from `field` on depend on the code, and docs/errors.md
+ * lists the codes.
+ */
 export const ProblemSchema = Type.Object(
   {
     type: Type.String({ format: 'uri', description: '`urn:raftbase:error:` and the code.' }),

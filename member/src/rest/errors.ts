@@ -1,5 +1,6 @@
-// Defines what each error code means over HTTP, as an RFC 9457 problem document. Two promises: a client always learns
-// whether a write certainly did not happen or may have happened, and nothing but whitelisted details leaves the process.
+// Defines what each error code means over HTTP, as an RFC 9457 problem document. A client always
+// learns whether a write was certainly not applied or may have been, and only the listed details
+// leave the process.
 
 import { Buffer } from 'node:buffer'
 import type { FastifyReply } from 'fastify'
@@ -17,13 +18,18 @@ export interface BufferedResponse {
 interface Meaning {
   readonly status: number
   readonly title: string
-  /** `notApplied`: it did not happen and will not. `unknown`: it may have. Absent where a write cannot meet the code. */
+  /**
+   * `notApplied` means that the write was not applied and never will be, and `unknown` that it may
+   * have been. It is absent for codes that a write cannot cause.
+   */
   readonly outcome?: 'notApplied' | 'unknown'
-  /** Worth another try after this many seconds, unchanged. */
+  /** The client may retry the same request after this many seconds. */
   readonly retryAfterSeconds?: number
 }
 
-/** Failures that end the process, or of peers and disks: a request that meets one cannot know how far it got. */
+/**
+ * Fatal errors, and failures of peers and disks. The outcome of a request that hits one is unknown.
+ */
 const BROKEN: Meaning = { status: 500, title: 'Member failed', outcome: 'unknown' }
 
 const MEANINGS = {
@@ -109,12 +115,15 @@ const PUBLIC_DETAILS = [
 const CHALLENGES = 'Basic realm="raftbase", charset="UTF-8", Bearer realm="raftbase"'
 
 interface ProblemOptions {
-  /** Instead of the code's own status: 408 and 431 have no code of their own. */
+  /** Overrides the code's status, because 408 and 431 have no error code of their own. */
   readonly status?: number
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** The answer to a request that ends with `error`. Anything but a RaftbaseError becomes INTERNAL, its text kept back. */
+/**
+ * Returns the response for `error`. Any error but a RaftbaseError becomes INTERNAL, and its message
+ * is withheld.
+ */
 export function problemResponse(error: unknown, options: ProblemOptions = {}): BufferedResponse {
   const known =
     error instanceof RaftbaseError ? error : new RaftbaseError('INTERNAL', 'internal error')
@@ -139,7 +148,7 @@ export function problemResponse(error: unknown, options: ProblemOptions = {}): B
   return { status, headers: { ...headers, ...options.headers }, body: JSON.stringify(problem) }
 }
 
-/** Whether the member itself is at fault, so that a person should look. */
+/** True if the member itself is at fault, so that an administrator should investigate. */
 export function isFault(error: unknown): boolean {
   if (!(error instanceof RaftbaseError)) return true
   return error.code === 'INTERNAL' || MEANINGS[error.code] === BROKEN
@@ -164,7 +173,7 @@ function publicDetails(details: Readonly<Record<string, unknown>>): Record<strin
   const result: Record<string, PublicValue> = {}
   for (const name of PUBLIC_DETAILS) {
     const value = Object.hasOwn(details, name) ? details[name] : undefined
-    // The store's word for "never".
+    // The store uses -1 for "never compacted".
     if (name === 'compactRevision' && value === -1) continue
     if (isPublicValue(value)) result[name] = value
   }

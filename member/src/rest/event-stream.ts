@@ -1,16 +1,16 @@
-// Server-sent events to one reader, as browsers and curl take them. A comment now and then shows that a silent stream lives; a
-// reader that takes nothing is cut off.
+// Sends server-sent events to one reader, such as a browser or curl. Periodic comments show that an
+// idle stream is alive. A reader that stops reading is disconnected.
 
 import type { ServerResponse } from 'node:http'
 import type { Account } from '../budget/account.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { SlicedWriter } from '../budget/sliced-writer.ts'
 
-/** Between two comments: `beat` is called so often. */
+/** The interval at which the owner calls `beat`, which sends a comment. */
 export const HEARTBEAT_MS = 5_000
-/** A reader that has taken nothing for so many heartbeats is cut off. */
+/** A reader that has read nothing for this many heartbeats is disconnected. */
 const BLOCKED_HEARTBEATS_MAX = 3
-/** A browser, or a client that goes by the standard, comes back after this time. */
+/** Browsers and other conforming clients reconnect after this delay. */
 const RETRY_MS = 500
 
 /** Formats one event. `data` is JSON, which never contains a line break. */
@@ -25,7 +25,7 @@ export function eventHead(name: string, id?: number): string {
 
 interface EventStreamOptions {
   readonly budget?: ByteBudget | undefined
-  /** The stream takes more again, after `isBlocked` or a refusal of `admit`. */
+  /** Runs when the stream accepts data again, after `isBlocked` or a refusal by `admit`. */
   readonly onDrain: () => void
   readonly onClose: () => void
 }
@@ -42,7 +42,7 @@ export class EventStream {
     this.#account = budget?.accountOf(response.req.socket)
     this.#writer = new SlicedWriter(response, this.#account)
     this.#onDrain = onDrain
-    // A client that has gone already closes nothing any more.
+    // The response emits no `close` event if the client has already disconnected.
     if (response.destroyed) queueMicrotask(onClose)
     response.on('close', onClose)
     response.on('drain', () => {
@@ -50,7 +50,7 @@ export class EventStream {
       this.#writer.drained()
       if (!this.isBlocked) onDrain()
     })
-    // 'close' follows and says it all.
+    // The `close` event follows and cleans up.
     response.on('error', () => {})
     response.writeHead(200, {
       'content-type': 'text/event-stream',
@@ -60,12 +60,12 @@ export class EventStream {
     response.write(`retry: ${RETRY_MS}\n\n`)
   }
 
-  /** Whether more would only wait in memory. */
+  /** True if further events would only wait in memory. */
   get isBlocked(): boolean {
     return this.#writer.isBlocked
   }
 
-  /** Returns whether the memory budget has room for events of about this size. */
+  /** Returns whether the memory budget admits events of about this size. */
   admit(bytes: number): boolean {
     if (this.#account === undefined || this.#account.admit(bytes)) return true
     this.#account.wait(this, bytes, this.#onDrain)

@@ -1,6 +1,6 @@
 // Admission control for REST: under overload a request waits in the queue, or is refused, before
-// its body is read. node/requests/admission.ts decides whose turn it is. A request gives up its
-// place while it waits for a slow body or for a password check.
+// its body is read. node/requests/admission.ts decides whose turn it is. A request releases its
+// slot while it waits for a slow body or for a password check.
 
 import type { Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -9,9 +9,9 @@ import type { RequestLedger, RequestScope } from './ledger.ts'
 import type { RestLimits } from './limits.ts'
 import { parseDuration } from './target.ts'
 
-/** Of a body that nobody reads Node.js takes no more into memory: what fits its buffer, and one read from the socket. */
+/** Node.js holds at most this much of an unread body: its buffer plus one read from the socket. */
 const UNREAD_BYTES_MAX = 131_072
-/** How long a body may take to arrive before the place of its request is somebody else's. */
+/** A request releases its slot if its body takes longer than this to arrive. */
 const BODY_MS_MAX = 100
 
 interface GateOptions {
@@ -47,7 +47,7 @@ export class Gate {
     return fits ? undefined : this.#refusals.overloaded
   }
 
-  /** Calls `done` once the request has a place, or with the reason why it will not get one. */
+  /** Calls `done` once the request has a slot, or with the reason why it will not get one. */
   pass(scope: RequestScope, done: (refusal?: Error) => void): void {
     const { ledger } = this.#options
     if (scope.isAborted) return done(this.#refusals.gone)
@@ -63,9 +63,9 @@ export class Gate {
   }
 
   /**
-   * Reads the body of a request by `read`. One that is slow to arrive gives its place back, so that those who send theirs byte
-   * by byte keep nobody out, and waits in line once more when all of it is there. Rejects as `read` does, and with OVERLOADED or
-   * TIMEOUT as that wait ends.
+   * Reads a request's body with `read`. If the body is slow to arrive, the request releases its
+   * slot, so that clients which send byte by byte block no others. It queues again once the body is
+   * complete. Rejects as `read` does, or with OVERLOADED or TIMEOUT from the queue.
    */
   async receive<T>(scope: RequestScope, read: () => Promise<T>): Promise<T> {
     if (!scope.hasSlot) return read()
@@ -81,8 +81,9 @@ export class Gate {
   }
 
   /**
-   * Finds out by `admit` who has sent a request. One that has to wait for that, as for the hash of its password, gives its place
-   * back meanwhile: a storm of logins keeps nobody out who is known already. Rejects as `receive` does.
+   * Authenticates a request with `admit`. If that has to wait, for example for a password hash, the
+   * request releases its slot meanwhile, so that a flood of logins does not block authenticated
+   * clients. Rejects as `receive` does.
    */
   async identify(scope: RequestScope, admit: () => Promise<void>): Promise<void> {
     if (!scope.hasSlot) return admit()
@@ -98,7 +99,10 @@ export class Gate {
     if (!scope.hasSlot) await this.#reenter(scope)
   }
 
-  /** The request is over, or what is left of it is up to its client. To be called once at least. */
+  /**
+   * Releases the slot when the request is over or only waits for its client. Call this at least
+   * once per request.
+   */
   leave(scope: RequestScope): void {
     if (!scope.hasSlot) return
     scope.hasSlot = false
@@ -119,7 +123,7 @@ export class Gate {
     })
   }
 
-  /** Neither callback is called if the client goes away first. */
+  /** Neither callback runs if the client disconnects first. */
   #wait(
     scope: RequestScope,
     refuse: (error: Error) => void,
@@ -143,7 +147,7 @@ export class Gate {
   }
 }
 
-/** Returns what `?timeout=` asks for. Throws INVALID_ARGUMENT. */
+/** Returns the timeout that `?timeout=` requests. Throws INVALID_ARGUMENT. */
 export function requestedTimeoutMs({ reply }: RequestScope, limits: RestLimits): number {
   const { timeout } = reply.request.query as { readonly timeout?: unknown }
   if (typeof timeout !== 'string') return limits.deadlineMsDefault
@@ -156,7 +160,7 @@ export function timeoutMsOf(scope: RequestScope, limits: RestLimits): number {
   try {
     return requestedTimeoutMs(scope, limits)
   } catch {
-    // The client is told of its mistake once it has been admitted and authenticated.
+    // The error is reported once the request has been admitted and authenticated.
     return limits.deadlineMsDefault
   }
 }

@@ -27,7 +27,7 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
     const scope = ledger.enter(reply, clock.monotonicMs())
     request.scope = scope
     if (scope.disposition === 'ignored') {
-      // The connection closes before this request's turn to be answered.
+      // The connection closes before this request's turn for a response.
       reply.hijack()
     } else if (scope.disposition === 'last') {
       reply.header('connection', 'close')
@@ -35,7 +35,7 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
     } else if (scope.route.config.isQueued === true) {
       const refusal = gate.refusalOfCount()
       if (refusal !== undefined) return done(refusal)
-      // With users, a request is queued once it is known whose it is (auth-hooks.ts).
+      // With authentication on, a request is queued once its user is known (auth-hooks.ts).
       if (services.node.access?.isEnabled !== true) return gate.pass(scope, done)
     }
     done()

@@ -1,5 +1,6 @@
-// PURE: keys and values in JSON: text as text, other bytes in base64 under a name that says so.
-// JSON writes a control character as six bytes, so long texts are produced in pieces.
+// Encodes keys and values as JSON: UTF-8 as text, and other bytes as base64 in a field whose name
+// ends in `Base64`. JSON writes a control character as six bytes, so long texts are produced in
+// pieces.
 
 import { isUtf8 } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
@@ -7,7 +8,7 @@ import type { KeyValue } from '../node/types.ts'
 
 /** This is a multiple of three, so that base64 pads only the last piece. */
 const PIECE_BYTES = 9 * 1024
-/** This estimates the objects of an entry. */
+/** The estimated memory of an entry's objects. */
 const ENTRY_BYTES = 256
 
 /** Returns the memory that an entry keeps alive until it is encoded. */

@@ -1,6 +1,7 @@
-// GET /v1/watch: changes of keys as server-sent events, each once and in order. A reader that is slow is sent nothing more until
-// it has read; what it missed meanwhile comes from history. The last change of a revision carries the event's id, so that a
-// reader that comes back with it misses none, and may see again what it had of a revision that was cut off.
+// GET /v1/watch streams changes of keys as server-sent events, each once and in order. A slow
+// reader is sent nothing more until it has read, and then catches up from history. Only the last
+// change of a revision carries an event ID. A reader that reconnects with that ID therefore misses
+// nothing, but may receive part of an interrupted revision again.
 
 import type { ServerResponse } from 'node:http'
 import { equalBytes } from '../../../lib/bytes.ts'
@@ -25,13 +26,13 @@ interface KeyStreamsOptions {
   readonly keys: KeyNode
   readonly timers: Timers
   readonly budget?: ByteBudget
-  /** Streams at the same time. */
+  /** The limit on concurrent streams. */
   readonly streamsMax: number
 }
 
 interface KeyStreamRequest {
   readonly prefix: Uint8Array
-  /** Changes after this revision; undefined: from now on. */
+  /** The stream has the changes after this revision. The default is the current revision. */
   readonly since?: number
   readonly caller?: Caller | undefined
 }
@@ -41,14 +42,17 @@ export class KeyStreams {
   readonly #streams = new Set<KeyStream>()
   readonly #shares = new UserShares()
   #heartbeat: TimerHandle | undefined
-  /** Streams that hear of the same changes within one turn share their bytes. */
+  /** Streams that receive the same changes within one turn share the encoded bytes. */
   #last: { readonly changes: readonly KeyChange[]; readonly events: Shared } | undefined
 
   constructor(options: KeyStreamsOptions) {
     this.#options = options
   }
 
-  /** Throws OVERLOADED when there are too many, and as `watch` of a KeyNode. The response belongs to the stream from now on. */
+  /**
+   * Returns a function that takes ownership of the response and starts the stream. Throws
+   * OVERLOADED if there are too many streams, and the errors of `KeyNode.watch`.
+   */
   open(request: KeyStreamRequest, confinedUser?: string): (response: ServerResponse) => void {
     const { keys, timers, streamsMax, budget } = this.#options
     if (this.#streams.size >= streamsMax) {
@@ -109,7 +113,7 @@ class KeyStream implements KeyListener {
   readonly #onClose: () => void
   #watch: KeyWatch | undefined
   #events: EventStream | undefined
-  /** What came before the answer began. */
+  /** The events that arrived before the response began. */
   #early = ''
 
   constructor(encode: Encode, onClose: () => void) {
@@ -131,7 +135,7 @@ class KeyStream implements KeyListener {
         this.#onClose()
       },
     })
-    // For a reader that is cut off before the first change.
+    // This ID lets a reader resume even if it is disconnected before the first change.
     this.#events.write(`id: ${this.#watch!.since}\n\n${this.#early}`)
     this.#early = ''
     this.#watch!.resume()
@@ -168,7 +172,9 @@ class KeyStream implements KeyListener {
     this.ended()
   }
 
-  /** Also when the user has lost the right to it: the reader learns that when it comes back. */
+  /**
+   * This also runs if the user has lost the permission, which the reader learns when it reconnects.
+   */
   ended(): void {
     this.#events?.end()
   }

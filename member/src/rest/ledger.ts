@@ -1,6 +1,7 @@
-// Which requests are in flight, on which connection, and how much of their bodies is held. Each request enters once and
-// leaves once, however it ends: answered, cut off in the middle, or cut off while its answer queued behind another one
-// (Node.js 24 closes the queued ones too; a test holds it to that).
+// Tracks the requests in flight, their connections and the memory of their bodies. Each request
+// enters once and leaves once, whether it gets its response, is interrupted, or loses its
+// connection while its response is queued behind another. Node.js 24 closes queued responses too,
+// which a test verifies.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -9,38 +10,40 @@ import { UserShares } from '../auth/user-shares.ts'
 import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 import type { CallOptions } from '../node/types.ts'
 
-/** Undefined status: the client had gone before it was answered. */
+/** The status is undefined if the client disconnected before the response. */
 type OnLeave = (scope: RequestScope, status: number | undefined) => void
 
 interface Connection {
-  /** Oldest first; few. */
+  /** The requests in flight, oldest first. There are few. */
   readonly active: RequestScope[]
   newest: IncomingMessage
-  /** Took more requests than it may leave unanswered: nothing more of it is carried out. */
+  /** True once the client has pipelined too many requests. No further ones are executed. */
   isOver: boolean
 }
 
-/** One request from its headers to the end of its answer. */
+/** The state of one request, from its headers to the end of its response. */
 export class RequestScope {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly reply: FastifyReply
-  /** Fastify builds this object anew on every access, so it is kept here. */
+  /** Fastify builds this object again on every access, so it is cached here. */
   readonly route: FastifyRequest['routeOptions']
   readonly startedAtMs: number
-  /** Of its body, as charged to the ledger. */
+  /** The bytes of its body that are charged to the ledger. */
   heldBytes = 0
   /** This is set once the request is known to be a confined user's. */
   share: CallShare | undefined
-  /** The budget keeps this much room for its answer. */
+  /** The bytes that the budget reserves for its response. */
   reservedBytes = 0
-  /** Among those that are carried out; to be given back, see gate.ts. */
+  /** True while it holds a slot in admission control, which must be released (gate.ts). */
   hasSlot = false
   /** How long it waited before it began. */
   waitedMs = 0
-  /** What the connection may still expect: its answer, the last one of the connection, or none. */
+  /** The request gets a normal response, the connection's last response, or none. */
   disposition: 'answered' | 'last' | 'ignored' = 'answered'
-  /** While true nothing has been asked of the cluster: whatever ends the request now, it was not applied. */
+  /**
+   * While this is true, the request has not reached the cluster, so it was not applied if it ends.
+   */
   isReading = false
   #onAbort: (() => void)[] | undefined
   #isAborted = false
@@ -53,12 +56,15 @@ export class RequestScope {
     this.startedAtMs = nowMs
   }
 
-  /** Whether the client has gone. */
+  /** True if the client has disconnected. */
   get isAborted(): boolean {
     return this.#isAborted
   }
 
-  /** Aborts when the client goes away. The scope is its own signal: an AbortSignal costs as much as applying a put. */
+  /**
+   * Aborts when the client disconnects. The scope acts as its own signal, because creating an
+   * AbortSignal costs as much as applying a put.
+   */
   get signal(): NonNullable<CallOptions['signal']> {
     return this
   }
@@ -131,7 +137,10 @@ export class RequestLedger {
     return true
   }
 
-  /** Charges `byteCount` more to the request until it leaves; false, and nothing charged, when too much is held. */
+  /**
+   * Charges `byteCount` more to the request until it leaves. Returns false, and charges nothing, if
+   * that exceeds the budget.
+   */
   maybeHold(scope: RequestScope, byteCount: number): boolean {
     // A request that has left would never give the bytes back.
     if (scope.isAborted) return false
@@ -145,7 +154,7 @@ export class RequestLedger {
     return true
   }
 
-  /** Sets how much room the budget keeps for the answer. */
+  /** Sets how many bytes the budget reserves for the response. */
   reserve(scope: RequestScope, bytes: number): void {
     if (bytes === scope.reservedBytes) return
     const account = this.#budget.accountOf(scope.request.socket)
@@ -162,8 +171,9 @@ export class RequestLedger {
   }
 
   /**
-   * Whether an answer written to the bare socket now would certainly be read as the answer to what is being received,
-   * and would certainly be true. Otherwise it could be taken for the answer to a write that is still under way.
+   * True if an error written directly to the socket now would be accurate, and would be read as the
+   * response to the request that is arriving. Otherwise the client could mistake it for the
+   * response to a write that is still in progress.
    */
   mayWriteRawError(socket: Socket): boolean {
     const connection = this.#connections.get(socket)

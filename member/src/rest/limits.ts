@@ -1,43 +1,57 @@
-// Every bound of the REST API. The timeouts relate to each other: a request may wait 60 s for the cluster, so a connection
-// is called idle only after that.
+// The limits of the REST API. The timeouts depend on each other: a request may wait 60 s for the
+// cluster, so a connection counts as idle only after that.
 
 import { SNAPSHOT_EXPORT_MS_MAX, SNAPSHOT_EXPORT_STALL_MS } from '../config/limits.ts'
 
 import { invariant } from '../../../lib/assert.ts'
 
 export interface RestLimits {
-  /** Key and value of one request together, in bytes. */
+  /** The limit on the key and value of one request together. */
   readonly requestBytesMax: number
-  /** A key after percent-decoding; three times this, and the other headers, fit `headerBytesMax`. */
+  /**
+   * The limit on a key after percent-decoding. Three times this, plus the other headers, must fit
+   * `headerBytesMax`.
+   */
   readonly keyBytesMax: number
-  /** A JSON body. */
+  /** The limit on a JSON body. */
   readonly jsonBytesMax: number
-  /** Request line and headers together. */
+  /** The limit on the request line and headers together. */
   readonly headerBytesMax: number
-  /** Requests being received, waiting or carried out; beyond, what is admitted (node/requests/admission.ts) is refused at once. */
+  /**
+   * The limit on requests that are arriving, queued or executing. Beyond it, requests that are
+   * subject to admission control (node/requests/admission.ts) are refused at once.
+   */
   readonly requestsInFlightMax: number
-  /** Requests of one connection that are not answered yet; one that pipelines more is answered no further, and closed. */
+  /**
+   * The limit on pending requests per connection. A connection that pipelines more gets no further
+   * responses and is closed.
+   */
   readonly pipelinedMax: number
-  /** Watchers of /v1/status/stream at the same time. */
+  /** The limit on concurrent readers of /v1/status/stream. */
   readonly statusStreamsMax: number
-  /** Watchers of /v1/watch at the same time. */
+  /** The limit on concurrent readers of /v1/watch. */
   readonly keyStreamsMax: number
-  /** How long a piece of a snapshot may wait for its client to read on, and how long the whole may take. */
+  /**
+   * How long a piece of a snapshot may wait for its client to read, and how long the whole download
+   * may take.
+   */
   readonly snapshotStallMs: number
   readonly snapshotMsMax: number
-  /** From the first byte, or from the connection's start, to the end of the headers. */
+  /** The time allowed from the first byte, or the connection's start, to the end of the headers. */
   readonly headersTimeoutMs: number
-  /** From the first byte to the end of the body. */
+  /** The time allowed from the first byte to the end of the body. */
   readonly requestTimeoutMs: number
-  /** Between requests on a connection. */
+  /** The time allowed between requests on a connection. */
   readonly keepAliveTimeoutMs: number
-  /** Without a byte in either direction, also while an answer waits to be read. */
+  /**
+   * The time allowed without a byte in either direction, even while a response waits to be read.
+   */
   readonly idleTimeoutMs: number
-  /** How often the first two timeouts are looked at. */
+  /** How often the headers timeout and the request timeout are checked. */
   readonly timeoutCheckMs: number
-  /** After a stop: how long requests in flight may still take before their connections are closed. */
+  /** How long requests in flight may continue at shutdown before their connections are closed. */
   readonly closeGraceMs: number
-  /** `?timeout=`: without it, and the range of what it may say. */
+  /** The default and the allowed range of `?timeout=`. */
   readonly deadlineMsDefault: number
   readonly deadlineMsMin: number
   readonly deadlineMsMax: number
@@ -65,7 +79,7 @@ export const REST_LIMITS: RestLimits = {
   deadlineMsMax: 60_000,
 }
 
-/** Throws unless the bounds fit each other. */
+/** Throws unless the limits are consistent with each other. */
 export function checkRestLimits(limits: RestLimits): void {
   const { keyBytesMax, headerBytesMax } = limits
   invariant(keyBytesMax * 3 < headerBytesMax, 'longest key does not fit the headers', {

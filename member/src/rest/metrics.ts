@@ -1,12 +1,12 @@
-// The metrics of this API. Labels are bounded by the route table: a path or a method that is not ours counts as "other",
-// and every series exists from the start.
+// The metrics of the REST API. The route table bounds the labels: an unknown path or method counts
+// as "other", and every series exists from the start.
 
 import type { Counter, Family, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
 
 const OTHER = 'other'
 const SERIES_MAX = 256
 
-/** How requests end; `aborted` when the client had gone before its answer was written. */
+/** The results of requests. `aborted` means that the client disconnected before the response. */
 const RESULTS = ['2xx', '3xx', '4xx', '5xx', 'aborted'] as const
 type Result = (typeof RESULTS)[number]
 
@@ -19,7 +19,7 @@ interface RouteMetrics {
   readonly duration: Histogram
 }
 
-/** Read when scraped. */
+/** These are read at each scrape. */
 interface RestGauges {
   readonly inFlight: () => number
   readonly heldBodyBytes: () => number
@@ -31,7 +31,10 @@ export interface RestMetrics {
   readonly droppedConnections: Counter
   /** Creates the series of a route. Requests of a route that was not added count as "other". */
   readonly addRoute: (route: string, method: string) => void
-  /** Counts one finished request; undefined status: aborted. Undefined route: no route has this path and method. */
+  /**
+   * Counts a finished request. Its status is undefined if it was aborted, and its route is
+   * undefined if none matched its path and method.
+   */
   readonly count: (request: FinishedRequest) => void
 }
 

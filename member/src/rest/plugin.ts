@@ -67,7 +67,7 @@ export type TypedApp = FastifyInstance<
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** A probe is answered even while the member stops. */
+    /** A probe is served even while the member stops. */
     isProbe?: boolean
     /** Requests of the route pass admission control, so overload delays or refuses them. */
     isQueued?: boolean

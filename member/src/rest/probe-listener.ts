@@ -1,5 +1,6 @@
-// Probes and metrics on a plain listener of their own, so that kubelet and Prometheus need no certificate where the API
-// requires one. Nothing else is served here, and nothing here waits for the cluster or the disk.
+// Serves probes and metrics on a separate listener without TLS, so that the kubelet and Prometheus
+// need no certificate even if the API requires one. It serves nothing else, and never waits for the
+// cluster or the disk.
 
 import type { Server } from 'node:http'
 import { answeringServer, type Question } from '../../../lib/net/answering-server.ts'
@@ -41,7 +42,7 @@ const PROBES: ReadonlyMap<string, Probe> = new Map(
   }),
 )
 
-/** Not yet listening: the caller listens and closes. */
+/** Returns a server that is not listening yet. The caller starts and closes it. */
 export function createProbeServer(options: {
   readonly node: MemberNode
   readonly application?: Application | undefined

@@ -1,5 +1,5 @@
-// Makes a read wait until the memory budget has room for its answer. A waiting request holds no
-// result and no place in admission control. It reads again when its turn has come.
+// Makes a read wait until its response fits the memory budget. A waiting request holds no result
+// and no admission slot. It reads again when its turn has come.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { SMALL_ANSWER_BYTES } from '../budget/account.ts'
@@ -8,11 +8,11 @@ import type { Services } from './plugin.ts'
 
 interface SizedRead<Result> {
   readonly read: () => Promise<Result>
-  /** Returns the memory that the answer holds while it is sent. */
+  /** Returns the memory that the response holds while it is sent. */
   readonly bytesOf: (result: Result) => number
 }
 
-/** The room stays reserved until the answer is written. Rejects if the client goes away. */
+/** The memory stays reserved until the response is written. Rejects if the client disconnects. */
 export async function readWithinBudget<Result>(
   scope: RequestScope,
   { budget, ledger, gate }: Services,
@@ -21,7 +21,7 @@ export async function readWithinBudget<Result>(
   const { request, response } = scope
   const account = budget.accountOf(request.socket)
   const maybeReserve = (bytes: number): boolean => {
-    // Pipelined answers must not fill the budget: the answer before them may still need room.
+    // Pipelined responses must not fill the budget, which the response before them may still need.
     const isEarly = response.socket === null && bytes > SMALL_ANSWER_BYTES
     if (isEarly && budget.answerBytes + bytes > budget.limitBytes / 8) return false
     if (scope.isAborted || !account.admit(bytes)) return false

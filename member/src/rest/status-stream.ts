@@ -1,5 +1,5 @@
-// GET /v1/status/stream: server-sent events. Each event is the whole of what a watcher follows, so that a slow reader
-// loses nothing by missing some: what waits for it is the newest one, and never more than that one.
+// GET /v1/status/stream sends the member's status as server-sent events. Each event is complete, so
+// a slow reader can skip some. Only the newest event is buffered for it.
 
 import type { ServerResponse } from 'node:http'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
@@ -14,10 +14,10 @@ import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 
 interface Watcher {
   readonly stream: EventStream
-  /** Whether its user may still be told. */
+  /** Returns whether the user still has permission to read the status. */
   readonly isAllowed: () => boolean
   readonly confinedUser: string | undefined
-  /** What it has not been sent, because the connection takes no more. */
+  /** The newest event that could not be sent because the connection is blocked. */
   pending: string | undefined
 }
 
@@ -26,7 +26,7 @@ export interface StatusStreamsOptions {
   readonly application?: Application | undefined
   readonly timers: Timers
   readonly budget?: ByteBudget
-  /** Streams at the same time. */
+  /** The limit on concurrent streams. */
   readonly streamsMax: number
 }
 
@@ -48,7 +48,10 @@ export class StatusStreams {
     return this.#watchers.size
   }
 
-  /** Throws OVERLOADED when there are too many. The response belongs to the stream from now on. */
+  /**
+   * Returns a function that takes ownership of the response and starts the stream. Throws
+   * OVERLOADED if there are too many streams.
+   */
   admit(isAllowed: () => boolean, confinedUser?: string): (response: ServerResponse) => void {
     const { streamsMax } = this.#options
     const free = streamsMax - this.#watchers.size
@@ -60,7 +63,7 @@ export class StatusStreams {
     return (response) => this.#open(response, { isAllowed, confinedUser })
   }
 
-  /** Tells every watcher how it is a last time, and ends the streams. */
+  /** Sends every watcher the final status, and ends the streams. */
   close(): void {
     this.#broadcast()
     for (const { stream } of this.#watchers) stream.end()
@@ -82,7 +85,7 @@ export class StatusStreams {
     else this.#broadcast()
   }
 
-  /** What changes in one turn is one event. */
+  /** All changes within one turn of the event loop become one event. */
   #broadcastSoon(): void {
     if (this.#isBroadcastDue) return
     this.#isBroadcastDue = true
@@ -121,7 +124,7 @@ export class StatusStreams {
     }
   }
 
-  /** The reader learns why when it comes back. */
+  /** The reader learns the reason when it reconnects. */
   #disconnect(watcher: Watcher): void {
     watcher.pending = undefined
     watcher.stream.end()

@@ -1,4 +1,4 @@
-// PURE: decodes the parts of a request target. Keys are bytes, not text: `%FF`, `%00`, `%2F` and a
+// Decodes the parts of a request target. Keys are bytes, not text: `%FF`, `%00`, `%2F` and a
 // literal slash each stand for one byte, so they are decoded here and not by the router.
 
 import { Buffer } from 'node:buffer'
@@ -27,8 +27,9 @@ export function pathTemplate(url: string): string {
 }
 
 /**
- * The bytes that `text` stands for. Every character of a request line is one byte (Node.js reads it as Latin-1), so what
- * is not percent-encoded is taken as it is. Throws INVALID_ARGUMENT on a percent sign without two hex digits.
+ * Returns the bytes that `text` encodes. Node.js reads the request line as Latin-1, so each
+ * character that is not percent-encoded is one byte. Throws INVALID_ARGUMENT for a percent sign
+ * without two hex digits.
  */
 export function percentDecode(text: string, field: string): Uint8Array {
   const bytes = new Uint8Array(text.length)
@@ -71,7 +72,10 @@ export function durationAccepted(minMs: number, maxMs: number): string {
   return `a duration like 500ms or 5s, from ${minMs}ms to ${maxMs / 1000}s`
 }
 
-/** Milliseconds from `500ms`, `5s` or `1m`. Throws INVALID_ARGUMENT when malformed or outside [min, max]. */
+/**
+ * Parses `500ms`, `5s` or `1m` into milliseconds. Throws INVALID_ARGUMENT if the text is malformed
+ * or outside [minMs, maxMs].
+ */
 export function parseDuration(
   text: string,
   options: { readonly field: string; readonly minMs: number; readonly maxMs: number },
@@ -85,7 +89,7 @@ export function parseDuration(
   return durationMs
 }
 
-/** A positive safe integer in decimal. Throws INVALID_ARGUMENT otherwise. */
+/** Parses a positive safe integer in decimal. Throws INVALID_ARGUMENT for any other text. */
 export function parsePositiveInteger(text: string, field: string): number {
   const value = /^\d{1,16}$/.test(text) ? Number(text) : 0
   if (value < 1 || !Number.isSafeInteger(value)) {

@@ -1,5 +1,5 @@
-// The JSON document that says what fills the store and who loads it. contract.ts explains how such
-// schemas are used.
+// The JSON document that reports the largest and the busiest prefixes, and their users. contract.ts
+// explains how such schemas are used.
 
 import { type Static, type TProperties, Type } from 'typebox'
 import { count } from './contract.ts'

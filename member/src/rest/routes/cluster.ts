@@ -1,4 +1,5 @@
-// /cluster: who the members are, who leads, and handing leadership over.
+// The routes below /cluster that describe the members and the leader, transfer leadership, finalize
+// an upgrade and activate a state machine.
 
 import { ACTIVATE_MACHINE_PATH } from '../../../../lib/contracts/application.ts'
 import { defined } from '../../../../lib/defined.ts'
@@ -144,7 +145,7 @@ function clusterOf(node: MemberNode): Cluster {
   }
 }
 
-/** An id goes before a name: a member may be called what another one's id is. */
+/** An ID takes precedence, because a member's name may equal another member's ID. */
 function findVoter(nodes: readonly NodeInfo[], target: string): NodeInfo {
   const found = nodes.find(({ id }) => id === target) ?? nodes.find(({ name }) => name === target)
   if (found === undefined || found.status === 'learner') {
@@ -171,7 +172,7 @@ function mustBeEpoch(node: MemberNode, expectedEpoch: number | undefined): void 
   )
 }
 
-/** Tells the client which member to ask instead. */
+/** Returns a NOT_LEADER error that names the member to contact instead. */
 export function notLeader(node: MemberNode, cause: unknown): RaftbaseError {
   const { leader } = node.status()
   const info = node.nodes().find(({ id }) => id === leader)

@@ -1,5 +1,6 @@
-// The routes of the console (docs/console.md), which are no part of the API. Its files hold no data and are open to all. Its
-// state needs what /cluster/nodes needs; for keys it calls the API as any client does.
+// The routes of the console (docs/console.md), which are not part of the API. Its files hold no
+// data and are public. Its state needs the same permission as /cluster/nodes. For keys, it calls
+// the API like any client.
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { REST_RULES } from '../../auth/permission-table.ts'
@@ -8,7 +9,10 @@ import type { BufferedResponse } from '../errors.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { noSuchPath } from './not-found.ts'
 
-/** Nothing but our own files, nothing inline, no text that becomes markup, and no frame of another page around it. */
+/**
+ * The policy allows only the console's own files. It forbids inline code, parsing text as markup,
+ * and framing by another page.
+ */
 const PAGE_HEADERS = {
   'content-security-policy': [
     "default-src 'none'",
@@ -43,7 +47,7 @@ export async function consoleRoutes(app: TypedApp, { view }: Services): Promise<
   })
 }
 
-/** A browser answers the challenge Basic with a dialog of its own, and the console has a login. */
+/** A browser shows its own dialog for a Basic challenge, but the console has a login form. */
 export function withoutBasicChallenge(
   response: BufferedResponse,
   headers: IncomingHttpHeaders,

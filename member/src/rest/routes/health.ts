@@ -1,6 +1,6 @@
-// Probes and what is asked without a cluster: none of these waits for the cluster or the disk. /healthz and /livez look at
-// the process only, so that a member without a quorum is not restarted; /startupz says whether the start is over, /readyz
-// whether requests should be sent here.
+// The probes and metrics, none of which waits for the cluster or the disk. /healthz and /livez
+// check only the process, so that a member without a quorum is not restarted. /startupz reports
+// whether startup has finished, and /readyz whether requests should be sent to this member.
 
 import type { FastifySchema } from 'fastify'
 import { DOCS_URL } from '../../../../lib/addresses.ts'
@@ -15,12 +15,15 @@ import { content, problems } from './schemas.ts'
 
 const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** The core is given its time every few milliseconds; without it for so long, the process hangs. */
+/**
+ * The Raft core is ticked every few milliseconds. The process counts as hung after this long
+ * without a tick.
+ */
 const TICK_AGE_MAX_MS = 20_000
-/** A process that was stopped and goes on is given so long to make up for it before it is called dead. */
+/** A process that resumes after a pause gets this long to tick before it is reported as hung. */
 const RECHECK_MS = 250
 
-/** What probes need of the server. */
+/** The dependencies of the probes. */
 export interface ProbeServices {
   readonly node: MemberNode
   readonly application?: Application | undefined
@@ -72,14 +75,17 @@ export function getHealth(): BufferedResponse {
   return textResponse('ok')
 }
 
-/** Over when the member takes part, or is parked for a reason it knows. */
+/** Startup has finished once the member participates, or is parked for a known reason. */
 export function getStartup(services: ProbeServices): BufferedResponse {
   const { startupPhase } = services.node.status()
   if (startupPhase === 'complete' || startupPhase === 'parked') return textResponse('ok')
   return notReady('startup has not finished', startupPhase)
 }
 
-/** Never looks at quorum, disk or load: an answer says that the event loop turns, and the tick that the core gets its time. */
+/**
+ * Ignores quorum, disk and load. Any response shows that the event loop runs, and a recent tick
+ * shows that the Raft core does.
+ */
 export async function getLiveness(services: ProbeServices): Promise<BufferedResponse> {
   const { node, timers } = services
   if (isTickStale(node))

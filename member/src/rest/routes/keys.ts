@@ -1,4 +1,4 @@
-// /v1/kv and /v1/watch: the keys below a prefix, as they are and as they change.
+// /v1/kv lists the keys below a prefix, and /v1/watch streams their changes.
 
 import { Buffer } from 'node:buffer'
 import { Type } from 'typebox'

@@ -1,4 +1,5 @@
-// /v1/kv/{key}: raw bytes in and out of the replicated state. The key is everything after the prefix, percent-decoded.
+// /v1/kv/{key} reads and writes values as raw bytes. The key is the rest of the path,
+// percent-decoded.
 
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
@@ -20,7 +21,7 @@ import { KV_PREFIX, percentDecode } from '../target.ts'
 
 const ETAG_DIGITS = 16
 
-/** Ignoring one of these would do what the client asked not to be done. */
+/** Ignoring one of these headers would perform a write that the client wanted to prevent. */
 const REFUSED_WRITE_HEADERS = ['if-modified-since', 'if-unmodified-since', 'content-range'] as const
 
 export const KEY_PARAMS = Type.Object({
@@ -174,14 +175,18 @@ function valueHeaders(kv: KeyValue) {
 }
 
 /**
- * The revision alone is no tag: after a restore the cluster counts on from an earlier one, and gives revisions that clients
- * know to other values. Where one file is restored twice, nothing but the value itself tells the two clusters apart.
+ * The revision alone cannot be the tag: after a restore, the cluster continues from an earlier
+ * revision and reuses revisions that clients have seen with other values. If one file is restored
+ * twice, only the value itself distinguishes the two clusters.
  */
 function etagOf({ modRevision, value }: KeyValue): string {
   return `"${modRevision}-${hash('sha256', value, 'hex').slice(0, ETAG_DIGITS)}"`
 }
 
-/** The key's bytes. Throws INVALID_ARGUMENT when it is empty or malformed, REQUEST_TOO_LARGE when it is too long. */
+/**
+ * Returns the key's bytes. Throws INVALID_ARGUMENT if it is empty or malformed, and
+ * REQUEST_TOO_LARGE if it is too long.
+ */
 export function keyOf({ params }: FastifyRequest, limitBytes: number): Uint8Array {
   const key = percentDecode((params as { '*': string })['*'], 'key')
   if (key.length === 0) {
@@ -202,8 +207,8 @@ function hasCondition({ headers }: FastifyRequest): boolean {
 }
 
 /**
- * What `If-Match` and `If-None-Match: *` ask for. Throws CONDITION_FAILED when the key has none of the values that are named;
- * whether it still has it when the write happens is up to the write.
+ * Returns the condition for `If-Match` or `If-None-Match: *`. Throws CONDITION_FAILED if the key's
+ * value matches none of the tags. The write itself then checks that the key is still unchanged.
  */
 async function conditionOf(
   request: FastifyRequest,
@@ -237,7 +242,7 @@ function refuseConditions(request: FastifyRequest): void {
   }
 }
 
-/** Whether `If-None-Match` names the tag; weak comparison (RFC 9110 §13.1.2). */
+/** True if `If-None-Match` names the tag, by weak comparison (RFC 9110 §13.1.2). */
 function matchesTag(header: string | undefined, etag: string): boolean {
   if (header === undefined) return false
   return header.split(',').some((item) => {

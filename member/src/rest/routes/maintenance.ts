@@ -1,5 +1,5 @@
-// The maintenance routes: compaction, and the whole state as a streamed file. Only the file's own
-// trailer says that it is complete. A response that is cut off lacks it, and lacks the last chunk.
+// The maintenance routes: compaction, and the download of a snapshot. Only the file's trailer shows
+// that it is complete. An interrupted response lacks the trailer and HTTP's last chunk.
 
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
@@ -89,7 +89,10 @@ interface Sending {
   readonly timers: Timers
 }
 
-/** Resolves when the client has everything, or has gone. Rejects with what cut the answer off. */
+/**
+ * Resolves when the whole snapshot is written or the client has disconnected. Rejects with any
+ * other error that interrupted the response.
+ */
 export async function sendSnapshot(response: ServerResponse, sending: Sending): Promise<void> {
   const { snapshot, limits, timers } = sending
   const ended = new AbortController()

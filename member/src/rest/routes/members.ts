@@ -1,5 +1,6 @@
-// /cluster/members: who the members are, and changing that at the leader. Each call is safe to repeat after an answer that
-// was lost, and refused when the membership is not the one its caller means.
+// /cluster/members lists the members and, at the leader, changes them. Each call is idempotent, so
+// it can be repeated after a lost response. It is refused if the membership epoch is not the one
+// that the caller expects.
 
 import type { FastifyRequest } from 'fastify'
 import { type Static, Type } from 'typebox'

@@ -1,5 +1,5 @@
-// Answers requests that match no route: with the methods that the path takes, or with the path
-// that the client probably meant.
+// Responds to requests that match no route, with the methods that the path supports or with the
+// path that the client probably meant.
 
 import type { FastifyInstance } from 'fastify'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -9,7 +9,7 @@ import { escapeForRouter, KV_PREFIX, pathTemplate } from '../target.ts'
 
 const KV_PATH = `${KV_PREFIX}{key}`
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'PATCH']
-/** Of etcd: its JSON gateway, the API before it, and its gRPC services. */
+/** Matches the paths of etcd's JSON gateway, its v2 API and its gRPC services. */
 const ETCD_PATH = /^\/+(v2|v3|v3alpha|v3beta|v3lockpb|v3electionpb|etcdserverpb)[./]/
 /** A key in the path may be long. */
 const INSTEAD_CHARACTERS_MAX = 256
@@ -56,7 +56,7 @@ function suggestedPath(
   const plain = withoutOuterSlashes(path)
   if (plain === '/kv') return KV_PATH
   const candidates = [
-    // Also an address that ends with a slash, before a path that begins with one.
+    // This covers a base URL that ends with a slash, joined to a path that begins with one.
     plain,
     plain.toLowerCase(),
     `/v1${plain}`,
@@ -67,7 +67,10 @@ function suggestedPath(
   return (served ?? suggest(plain, templates))?.slice(0, INSTEAD_CHARACTERS_MAX)
 }
 
-/** With one at its start. By hand: an expression for those at the end takes the square of a long path's length. */
+/**
+ * Returns the path with one leading slash and no trailing one. A regular expression for trailing
+ * slashes would take quadratic time on a long path.
+ */
 function withoutOuterSlashes(path: string): string {
   let [start, end] = [0, path.length]
   while (path[start] === '/') start++

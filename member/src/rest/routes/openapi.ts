@@ -24,7 +24,7 @@ const SECURITY_SCHEMES = {
   },
 }
 
-/** The empty one is for a cluster whose authentication is off. */
+/** The empty requirement is for a cluster whose authentication is off. */
 const SECURITY = [{}, ...Object.keys(SECURITY_SCHEMES).map((name) => ({ [name]: [] }))]
 
 const NEEDS: Readonly<Record<AccessRule['needs'], string>> = {

@@ -1,5 +1,5 @@
-// /v1/revision translates a time into the revision that the store had then. The answer is
-// linearizable, and it is refused rather than guessed where the log does not tell.
+// /v1/revision translates a time into the revision that the store had then. The read is
+// linearizable. If the log does not determine the revision, the request is refused.
 
 import { Type } from 'typebox'
 import { defined } from '../../../../lib/defined.ts'

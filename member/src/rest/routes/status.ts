@@ -1,4 +1,5 @@
-// /v1/status: everything about this member. Memory only, so it is answered at once whatever else hangs.
+// /v1/status describes this member. It reads only memory, so it responds at once even if the disk
+// or the cluster hangs.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { TlsStatus } from '../../tls/holder.ts'
@@ -95,7 +96,7 @@ function configFileOf({ pendingRestart, ...rest }: NonNullable<NodeStatus['confi
   return { ...rest, pendingRestart: [...pendingRestart] }
 }
 
-/** What the log and the core know. */
+/** Returns the fields that come from the log and the Raft core. */
 function figuresOf(status: NodeStatus) {
   const { leader } = status
   return {

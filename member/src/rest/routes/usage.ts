@@ -1,4 +1,4 @@
-// /v1/usage lists the largest and the busiest prefixes. People ask for it when the cluster is full
+// /v1/usage lists the largest and the busiest prefixes. It is needed most when the cluster is full
 // or overloaded, so it needs no quorum and bypasses admission control. The queue of costly reads
 // bounds its work instead.
 
