@@ -14,7 +14,7 @@ import { failureStatus, refusalAt } from './error-map.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { FAILURE, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 
-/** What keeping a message costs beside its bytes. */
+/** The estimated memory of a buffered message, in addition to its bytes. */
 const MESSAGE_BYTES = 256
 
 interface AuthInterceptorOptions {
@@ -158,7 +158,7 @@ class WaitingCall implements CallHandler {
     return this.#messages.splice(0)
   }
 
-  /** Returns whether there is budget. */
+  /** Sets the bytes charged for buffered messages. Returns false if they exceed the budget. */
   #hold(bytes: number): boolean {
     const before = this.#heldBytes
     this.#heldBytes = bytes

@@ -1,4 +1,5 @@
-// Counts calls over gRPC under the names that dashboards and alerts of etcd ask for. A call looks its method up once.
+// Counts gRPC calls under the metric names that etcd's dashboards and alerts use. Each method has
+// its own meter, so a call needs only one lookup.
 
 import type { Clock } from '../../../lib/clock.ts'
 import type { Counter, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
@@ -8,14 +9,14 @@ import { METHODS } from './methods.ts'
 import { CODES } from '../grpc/status.ts'
 
 const LABELS = ['grpc_type', 'grpc_service', 'grpc_method']
-/** Seconds. */
+/** The bounds of the histogram's buckets, in seconds. */
 const BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
-/** By their numbers. */
+/** The names of the status codes, indexed by code. */
 const CODE_NAMES = Object.keys(CODES).map((name) =>
   name === 'ok' ? 'OK' : name[0]!.toUpperCase() + name.slice(1),
 )
 
-/** All others are unary. */
+/** The type of each streaming method. All other methods are unary. */
 const STREAMS: Readonly<Record<string, string>> = {
   '/etcdserverpb.KV/RangeStream': 'server_stream',
   '/etcdserverpb.Watch/Watch': 'bidi_stream',
@@ -29,7 +30,7 @@ const STREAMS: Readonly<Record<string, string>> = {
 const LONG_LIVED = /\/(Watch|LeaseKeepAlive|Snapshot|Observe|Lock|Campaign)$/
 
 interface Observers {
-  /** Its histogram is told the milliseconds of each call that succeeds. */
+  /** Returns the histogram that records the milliseconds of a method's successful calls. */
   readonly trafficOf?: (path: string) => Histogram | undefined
   readonly slowRequests?: SlowRequests
 }
@@ -50,7 +51,8 @@ export function registerCallMetrics(
     help: 'Calls started.',
     labelNames: LABELS,
   })
-  // Each code is there from the start: a rate needs a sample before the first failure.
+  // Every code has a series from the start, because a rate needs a sample from before the first
+  // failure.
   registry.counterFrom(
     {
       name: 'grpc_server_handled_total',
@@ -118,7 +120,7 @@ function registerBytes(registry: Registry): Record<'received' | 'sent', Counter>
   }
 }
 
-/** Clients say what they like: only what reads as a version becomes a label. */
+/** Clients can send any text, so only a value that looks like a version becomes a label. */
 function registerVersions(
   registry: Registry,
 ): Record<'unary' | 'stream', (version: string) => void> {

@@ -1,5 +1,6 @@
-// Who makes a call, and whether they may. The caller is found once, when it is first needed while authentication is on: a
-// call that lasts outlives its token, but not its user's rights or password.
+// Identifies the caller of a call and checks its permissions. The caller is identified once, at the
+// first check while authentication is on. A long-lived call therefore survives the expiry of its
+// token, but not the loss of its user's permissions or a change of its password.
 
 import type { Need } from '../apply/state-machine.ts'
 import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
@@ -18,7 +19,7 @@ export class CallPermissions {
     this.#access = access
   }
 
-  /** What its writes carry; undefined until something was judged. */
+  /** The identity that the call's writes carry. It is undefined before the first check. */
   get caller(): Caller | undefined {
     return this.#caller
   }
@@ -30,7 +31,7 @@ export class CallPermissions {
     return needs === 'nothing' ? undefined : this.refusalOf(needs === 'root' ? ROOT : USER)
   }
 
-  /** By the state here; undefined if the caller may. */
+  /** Checks `need` against the local state. Returns undefined if the caller has the permission. */
   refusalOf(need: Need): AuthRefusal | undefined {
     const access = this.#access
     if (!access.isEnabled) return undefined
@@ -40,7 +41,7 @@ export class CallPermissions {
     if (typeof identity === 'string') return identity
     call.user = identity.user
     const refusal = access.refusalOf(identity, need)
-    // A JWT that was new enough to begin a read stays so for the rest of it.
+    // A JWT that was recent enough to start a read stays valid for the rest of that read.
     const isReadStarted =
       refusal === undefined && need.type === 'read' && identity.isPinned === true
     this.#caller = isReadStarted ? { ...identity, isPinned: false } : identity

@@ -1,5 +1,6 @@
-// Our refusals and failures in etcd's words: its clients recognise an error by the exact sentence first and by the code
-// second, and go on by themselves after Unavailable only.
+// Translates raftbase's refusals and failures into etcd's statuses. etcd's clients recognize an
+// error first by its exact message and then by its code, and retry automatically only after
+// Unavailable.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyRefusal } from '../apply/state-machine.ts'
@@ -96,19 +97,19 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
   tooManyAlarms: TOO_MANY_REQUESTS,
 }
 
-/** With the limit of the member that was asked. */
+/** Returns the status with the limit of the member that received the request. */
 export function tooManyOps(limitOps: number): Status {
   return { ...REFUSALS.tooManyOps, details: { limitOps } }
 }
 
-/** Only what a request of these services can meet; anything else is a failure of ours. */
+/** The errors that a request to these services can cause. Any other error is internal. */
 const FAILURES: Partial<Record<ErrorCode, Status>> = {
   NO_LEADER,
   NOT_LEADER: NO_LEADER,
   NOT_READY: NO_LEADER,
   SHUTTING_DOWN: STOPPED,
   TIMEOUT: { ...TIMEOUT, isUndone: true },
-  // Safe although it may have happened: clients repeat reads only.
+  // Unavailable is safe even though the write may have been applied: clients retry only reads.
   OUTCOME_UNKNOWN: TIMEOUT,
   OVERLOADED: TOO_MANY_REQUESTS,
   REQUEST_TOO_LARGE: TOO_LARGE,
@@ -117,13 +118,13 @@ const FAILURES: Partial<Record<ErrorCode, Status>> = {
   LEVEL_UNSUPPORTED: NOT_CAPABLE,
 }
 
-/** Whose own words say what to do. */
+/** The messages of these errors name a remedy, so they are sent as hints. */
 const CODES_WITH_HINT: ReadonlySet<ErrorCode> = new Set(['NO_SPACE', 'REQUEST_TOO_LARGE'])
 
-/** Where the store stood when it refused. */
+/** The revisions of the store at the moment when it refused a request. */
 export interface StoreRevisions {
   readonly revision: number
-  /** -1: never compacted. */
+  /** This is -1 if the store was never compacted. */
   readonly compactRevision: number
 }
 
@@ -133,20 +134,23 @@ export function refusalStatus(reason: ApplyRefusal, at?: StoreRevisions): Status
   return at === undefined || !isRevisionError ? refusal : withDetails(refusal, { ...at })
 }
 
-/** As the method at `path` tells it: etcd's services for locks and elections give every refusal the code Unknown. */
+/**
+ * Returns the status that the method at `path` sends. etcd's Lock and Election services give every
+ * refusal the code Unknown.
+ */
 export function refusalAt(path: string, reason: ApplyRefusal, at?: StoreRevisions): Status {
   const refusal = refusalStatus(reason, at)
   return path.startsWith('/v3') ? status('unknown', refusal.message) : refusal
 }
 
-/** Of those that errors of the REST API have too. */
+/** The details that clients receive. Errors of the REST API have them too. */
 const PUBLIC_DETAILS = ['bytes', 'limitBytes', 'reason', 'revision', 'compactRevision'] as const
 
 function withDetails(known: Status, details: Readonly<Record<string, unknown>>): Status {
   const exposed: Record<string, string | number> = {}
   for (const name of PUBLIC_DETAILS) {
     const value = details[name]
-    // The store's word for "never".
+    // The store uses -1 for "never compacted".
     if (name === 'compactRevision' && value === -1) continue
     if (typeof value === 'string' || typeof value === 'number') exposed[name] = value
   }
@@ -155,14 +159,14 @@ function withDetails(known: Status, details: Readonly<Record<string, unknown>>):
     : { ...known, details: exposed satisfies StatusDetails }
 }
 
-/** Whether time was up: of a write nobody knows then whether it happens. */
+/** True if the deadline passed, in which case the outcome of a write may be unknown. */
 export function isTimeout(error: unknown): boolean {
   return (
     error instanceof RaftbaseError && (error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN')
   )
 }
 
-/** Undefined for a failure that no client can do anything about: it belongs into the log. */
+/** Returns undefined for a failure that no client can remedy. The caller should log it. */
 export function failureStatus(error: unknown): Status | undefined {
   if (!(error instanceof RaftbaseError)) return undefined
   if (error.code === 'WIRE_MALFORMED') {
@@ -173,7 +177,7 @@ export function failureStatus(error: unknown): Status | undefined {
   }
   const { reason } = error.details
   if (reason === 'txnDepth' || reason === 'txnKeys') {
-    // etcd has no such limits, so no client expects one of its sentences.
+    // etcd has no such limits, so no client expects one of etcd's messages.
     return withDetails(status('invalidArgument', error.message), error.details)
   }
   const known = FAILURES[error.code]

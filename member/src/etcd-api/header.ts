@@ -1,4 +1,4 @@
-// The header of every answer: which cluster and member answered, at which revision and term.
+// Encodes the header of every response: the cluster ID, member ID, revision and term.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { ServingMember } from '../node/facade.ts'
@@ -12,7 +12,7 @@ const TERM_TAG = 4 << 3
 
 export class Header {
   readonly member: ServingMember
-  /** What never changes, encoded once. */
+  /** The cluster and member IDs, which never change and are encoded once. */
   readonly #identity: Uint8Array
 
   constructor(member: ServingMember) {
@@ -25,7 +25,7 @@ export class Header {
     this.#identity = w.finish()
   }
 
-  /** As the first field of an answer. */
+  /** Writes the header as the first field of a response. */
   write(w: Writer, revision: number): void {
     w.byte(HEADER_TAG)
     const mark = w.begin()
@@ -40,7 +40,7 @@ export class Header {
   }
 }
 
-/** Of an answer within another: nothing but the revision. */
+/** Writes the header of a nested response, which has only the revision. */
 export function writeInnerHeader(w: Writer, revision: number): void {
   invariant(revision > 0, 'an answer has no revision', { revision })
   w.byte(HEADER_TAG)

@@ -1,5 +1,5 @@
-// Many watchers are told of the same changes, one right after the other. This keeps the last
-// answer, so that its events are encoded once. Connections only read a message, so they share it.
+// Many watchers receive the same changes, one right after the other. This caches the last response,
+// so that its events are encoded once. Connections only read a message, so they can share it.
 
 import type { Records, Told } from '../mvcc/store.ts'
 
@@ -9,19 +9,19 @@ export interface EventFormat {
   readonly fragment: boolean
 }
 
-/** An answer as it was encoded for the first watcher. Others may need another head before it. */
+/** A response as it was encoded for the first watcher. Other watchers may need a different head. */
 export interface EncodedEvents {
   readonly rows: readonly number[]
   readonly id: bigint
   readonly revision: number
   /** In each message the events begin at this offset. */
   readonly headBytes: number
-  /** There are several only if the answer is fragmented. */
+  /** There are several only if the response is fragmented. */
   readonly messages: readonly Uint8Array[]
 }
 
 export class LastEvents {
-  /** Weak: records keep the memory of the state that they come from. */
+  /** The map is weak because records keep the memory of their state alive. */
   readonly #last = new WeakMap<Records, (EncodedEvents | undefined)[]>()
 
   find({ records, rows }: Told, format: EventFormat): EncodedEvents | undefined {

@@ -1,5 +1,6 @@
-// Decides when a client hears "no leader". etcd's clients give up a watch or a keep-alive for good
-// when they hear it, so a member must not say it during an ordinary election or while it starts.
+// Decides when a client receives "no leader". etcd's clients permanently abandon a watch or a
+// keep-alive after that error, so a member must not send it during an ordinary election or while it
+// starts.
 
 import type { Call } from '../grpc/connection.ts'
 import { status, type Status } from '../grpc/status.ts'
@@ -7,8 +8,9 @@ import type { ServingMember } from '../node/facade.ts'
 import { NO_LEADER } from './error-map.ts'
 
 /**
- * A follower of etcd believes in a silent leader for up to this many election timeouts. Ours
- * forgets a leader as soon as the connection closes, which clients must not notice.
+ * An etcd follower keeps reporting a silent leader for up to this many election timeouts. A
+ * raftbase follower forgets its leader as soon as the connection closes, which clients must not
+ * notice.
  */
 const SILENT_ELECTIONS_MAX = 2
 

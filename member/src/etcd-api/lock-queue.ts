@@ -1,5 +1,6 @@
-// Keys below one name, as people in a queue: the oldest stands at the front, and holds a lock or leads. Each hangs on the lease of
-// whoever stands there. etcd's client libraries make the same keys by themselves, so that all of them queue together.
+// The queue behind a lock or an election: the keys below one name, in order of creation. The oldest
+// key holds the lock or leads. Each key is attached to its client's lease. etcd's client libraries
+// create the same keys themselves, so they share the queue with clients of these services.
 
 import { Buffer } from 'node:buffer'
 import { invariant } from '../../../lib/assert.ts'
@@ -20,7 +21,7 @@ import { CANCELED, Ended, type LongRequest } from './long-call.ts'
 import { status } from '../grpc/status.ts'
 
 const SLASH = 0x2f
-/** Of the lease of a client that brings none: nobody renews it. */
+/** The TTL of the lease that is granted for a client without one. That lease is never renewed. */
 const TTL_SECONDS = 60
 /**
  * A name with more keys below it is read in slices. Real queues are shorter, so handing over a lock
@@ -29,15 +30,15 @@ const TTL_SECONDS = 60
 const KEYS_AT_ONCE_MAX = 20_000
 const EXPIRED = status('unknown', 'mutex: session is expired')
 
-/** Where somebody stands. */
+/** A client's position in the queue. */
 export interface QueueEntry {
   readonly key: Uint8Array
-  /** Of its creation: who is older stands in front. */
+  /** The key's create revision. Entries with lower revisions come first. */
   readonly revision: number
   readonly lease: string
 }
 
-/** A change seen, and whether it took the key away. */
+/** A watched change of a key. */
 export interface Change {
   readonly isDelete: boolean
   readonly record: KeyValue
@@ -58,7 +59,7 @@ export class LockQueue {
     this.#interval = { key, rangeEnd: Buffer.concat([name, Buffer.of(SLASH + 1)]) }
   }
 
-  /** Stands at the end of the queue, or where this lease stands already. */
+  /** Joins the end of the queue, or returns the entry that this lease already has. */
   async enter(givenLease: string, value: Uint8Array): Promise<QueueEntry> {
     const { member, timeoutMs } = this.#long
     if (member.access.isEnabled) {
@@ -81,7 +82,10 @@ export class LockQueue {
     return { key, revision, lease }
   }
 
-  /** Resolves once nobody stands in front. Gives up the place when that fails: a client that is told so does not hold on to it. */
+  /**
+   * Resolves once no older entry remains. On failure it deletes the entry, because a client that
+   * receives an error does not expect to keep it.
+   */
   async reachFront(entry: QueueEntry): Promise<void> {
     try {
       for (;;) {
@@ -96,7 +100,7 @@ export class LockQueue {
         await this.next({ key }, older.revision + 1, ({ isDelete }) => isDelete)
       }
     } catch (error) {
-      // Where this fails too, the place goes with its lease, and what failed first is told.
+      // If the deletion fails too, the entry expires with its lease. The first error is reported.
       await this.leave(entry).catch(() => undefined)
       throw error
     }
@@ -106,7 +110,7 @@ export class LockQueue {
     }
   }
 
-  /** Puts another value at a place; whether it was still held. */
+  /** Replaces the value of an entry. The transaction fails if the entry no longer exists. */
   async change({ key, revision, lease }: QueueEntry, value: Uint8Array): Promise<TxnResult> {
     return this.txn({
       compares: [{ key, target: 'create', result: 'equal', number: revision }],
@@ -123,7 +127,7 @@ export class LockQueue {
     })
   }
 
-  /** Of the queue as everybody sees it. */
+  /** Reads the queue linearizably. */
   async read(
     query: Omit<RangeQuery, 'key' | 'rangeEnd'>,
   ): Promise<{ readonly revision: number; readonly kvs: Records }> {
@@ -144,7 +148,10 @@ export class LockQueue {
     return result
   }
 
-  /** The next change, from `revision` on, that `isIt` says yes to; of the whole queue without an interval. */
+  /**
+   * Resolves with the first matching change from `revision` on. Without an interval, it watches the
+   * whole queue.
+   */
   next(
     interval: Interval | undefined,
     revision: number,
@@ -184,7 +191,7 @@ export class LockQueue {
               if (matches(change)) return done(change)
             }
           },
-          // What was missed is read anew.
+          // The caller reads the queue again to learn what it missed.
           compacted: () => done(undefined),
         },
       )
@@ -218,7 +225,7 @@ export class LockQueue {
   }
 }
 
-/** Only the sentence says why: etcd's services for locks and elections give every refusal this code. */
+/** etcd's Lock and Election services give every refusal this code, so only the message differs. */
 function refused(reason: ApplyRefusal): Ended {
   return new Ended(status('unknown', refusalStatus(reason).message))
 }

@@ -1,19 +1,20 @@
-// An answer of the KV service with many records: one message, encoded piece by piece as its client reads. Rows copy nothing and
-// never change, so a client that does not read holds one piece, and others are served between two (X4, X12).
+// A KV response with many records: one message, encoded piece by piece as its client reads. Rows
+// are immutable and are not copied, so a client that does not read holds only one piece. Other
+// clients are served between pieces (X4, X12).
 
 import type { Records, Slices } from '../mvcc/store.ts'
 import { Writer } from '../wire/writer.ts'
 import { rowsBytes, writeTaggedRow } from './records.ts'
 
-/** Shorter answers leave in one go. */
+/** Shorter responses are sent whole. */
 export const PIECE_BYTES = 256 * 1024
-/** For the row that fills a piece; a larger one makes it grow. */
+/** Extra capacity for the row that fills a piece. A larger row makes the buffer grow. */
 const SPARE_BYTES = 8192
 const MEASURED_AT_ONCE = 512
 /** A row in a list of records takes this much memory. */
 export const ROW_BYTES = 24
 
-/** A repeated field that is not encoded yet, and its length once it is. */
+/** A repeated field that is not encoded yet, with its encoded length. */
 interface Rows {
   readonly tag: number
   readonly records: Records
@@ -23,7 +24,7 @@ interface Rows {
 
 export type Part = Uint8Array | Rows
 
-/** In slices: every row has to be looked at for its length. */
+/** Measures the rows in slices, because the length depends on every row. */
 export function* rowsPart(tag: number, records: Records): Slices<Part> {
   let length = 0
   let largestBytes = 0
@@ -44,7 +45,7 @@ export function written(write: (w: Writer) => void): Part {
   return w.finish()
 }
 
-/** As a message within another. */
+/** Wraps the parts as a nested message. */
 export function nested(tag: number, parts: readonly Part[]): Part[] {
   const head = written((w) => {
     w.byte(tag)
@@ -64,7 +65,7 @@ export function listBytes(parts: readonly Part[]): number {
   return ROW_BYTES * rows
 }
 
-/** Returns the most memory that an answer holds while it is sent: its parts and one piece. */
+/** Returns the most memory that a response holds while it is sent: its parts and one piece. */
 export function sendingBytes(parts: readonly Part[]): number {
   let writtenBytes = 0
   let largestBytes = 0
@@ -75,7 +76,9 @@ export function sendingBytes(parts: readonly Part[]): number {
   return listBytes(parts) + writtenBytes + PIECE_BYTES + largestBytes
 }
 
-/** No row and no written part is cut in two. */
+/**
+ * Encodes the parts in pieces of about `pieceBytes`, without splitting a row or an encoded part.
+ */
 export function* piecesOf(
   parts: readonly Part[],
   pieceBytes = PIECE_BYTES,

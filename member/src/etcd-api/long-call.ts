@@ -1,5 +1,6 @@
-// A call with one request that may wait for others for as long as its client likes: for a lock, or for news of an election.
-// Few, and each written as one async function; calls that are many have unary.ts.
+// A call with one request that may wait as long as its client likes, for example for a lock or for
+// the result of an election. Such calls are few, so each method is one async function. Frequent
+// calls use unary.ts.
 
 import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Need } from '../apply/state-machine.ts'
@@ -15,13 +16,13 @@ import type { LongLivedCall, Method, Services } from './service-context.ts'
 import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { newMessage } from './unary.ts'
 
-/** Calls of this kind at a time, of all clients. */
+/** The limit on concurrent long calls, over all clients. */
 const LONG_CALLS_MAX = 10_000
 
 export const CANCELED = status('canceled', 'context canceled')
 const TOO_SLOW = status('deadlineExceeded', 'the client reads too slowly')
 
-/** Thrown by a method: the call ends with it. */
+/** A method throws this to end its call with a status. */
 export class Ended extends Error {
   readonly status: Status
 
@@ -36,27 +37,30 @@ interface Reservation {
   readonly pinnedBytes: number
 }
 
-/** What a method works with. */
+/** The request and the operations that a method can use. */
 export interface LongRequest<Request> {
   readonly request: Request
   readonly member: ServingMember
-  /** The client has gone, or is sent elsewhere. */
+  /** Aborts when the client disconnects or the member ends the call. */
   readonly signal: AbortSignal
-  /** For each step that goes through the log. */
+  /** The timeout of each step that goes through the log. */
   readonly timeoutMs: number
-  /** What its writes carry. */
+  /** The identity that the call's writes carry. */
   readonly caller: Caller | undefined
-  /** Throws unless the caller has it, by the state here. */
+  /** Throws unless the caller has the permission according to the local state. */
   mustHave(need: Need): void
-  /** As a costly read. Rejects if it is refused or the call is over. */
+  /** Runs `work` as a costly read. Rejects if the read is refused or the call is over. */
   inSlices<Result>(work: Slices<Result>): Promise<Result>
-  /** Begins a message with its header. */
+  /** Starts a response and writes its header. */
   begun(revision: number): Writer
-  /** As the first field of a message within another. */
+  /** Writes the header as the first field of a nested message. */
   writeHeader(w: Writer, revision: number): void
-  /** Resolves once the client takes more; rejects once the call is over, so that nothing is worked out for nobody. */
+  /**
+   * Resolves once the client can take more. Rejects once the call is over, so that the method stops
+   * working for it.
+   */
   send(message: Writer): Promise<void>
-  /** As `send`, but `encode` runs only once the memory budget has room for about `bytes`. */
+  /** Like `send`, but `encode` runs only once the memory budget admits about `bytes`. */
   sendWithRoom(bytes: number, encode: () => Writer): Promise<void>
   /**
    * Reserves `bytes` of the memory budget until the call ends, or throws. `pinnedBytes` is the size
@@ -67,7 +71,7 @@ export interface LongRequest<Request> {
 
 interface LongMethod<Request> {
   readonly isForLearners?: true
-  /** How long a message may wait for the client to read on, and how long the whole call may take. */
+  /** How long a message may wait for the client to read, and how long the whole call may take. */
   readonly timeouts?: { readonly stallMs: number; readonly totalMs: number }
   /** Throws WIRE_MALFORMED. */
   decode(bytes: Uint8Array): Request

@@ -1,4 +1,5 @@
-// Which method serves which path. What each needs of its caller is in needs.ts.
+// Maps each gRPC path to its method. The permissions that each method needs are in
+// auth/permission-table.ts.
 
 import { alarm } from './services/alarm.ts'
 import { AUTH_METHODS } from './services/auth.ts'
@@ -68,7 +69,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/grpc.health.v1.Health/Watch', watchHealth],
 ])
 
-/** How a call ends that nothing serves. */
+/** Returns the status of a call to an unknown service or method. */
 export function unknownMethod(path: string): Status {
   const [, service = '', method = ''] = path.split('/')
   const isKnown = [...METHODS.keys()].some((known) => known.startsWith(`/${service}/`))

@@ -1,5 +1,5 @@
-// The rows of a long answer cost nothing while the store holds them too. After a compaction the
-// answer may be all that keeps them in memory, so the budget is charged while its client stalls.
+// The rows of a long response cost nothing while the store holds them too. After a compaction the
+// response may be all that keeps them in memory, so the budget is charged while its client stalls.
 
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { Account } from '../budget/account.ts'

@@ -1,4 +1,4 @@
-// Records of the key space as clients are sent them, written straight from where they are kept.
+// Encodes records as etcd's KeyValue and Event messages, directly from the store's memory.
 
 import type { KeyValue, Records } from '../mvcc/store.ts'
 import { varintSize, type Writer } from '../wire/writer.ts'
@@ -14,10 +14,10 @@ const EVENT_KV = (2 << 3) | 2
 const EVENT_PREVIOUS = (3 << 3) | 2
 const DELETE = 1
 
-/** Room for everything of a record beside its key and value. */
+/** The capacity to reserve for a record's fields other than its key and value. */
 export const RECORD_OVERHEAD_BYTES = 64
 
-/** The rows as a repeated field with this tag. */
+/** Writes the rows as a repeated field with this tag. */
 export function writeRows(w: Writer, tag: number, records: Records): void {
   const { length } = records
   for (let row = 0; row < length; row++) {
@@ -27,7 +27,7 @@ export function writeRows(w: Writer, tag: number, records: Records): void {
   }
 }
 
-/** One of those. */
+/** Writes one element of such a repeated field. */
 export function writeTaggedRow(
   w: Writer,
   { tag, records }: { readonly tag: number; readonly records: Records },
@@ -38,7 +38,7 @@ export function writeTaggedRow(
   writeRow(w, records, row)
 }
 
-/** Exactly what `writeRows` writes, for the rows in `[from, to)`. */
+/** Returns exactly how many bytes `writeRows` writes for the rows in `[from, to)`. */
 export function rowsBytes(records: Records, { from = 0, to = records.length } = {}): number {
   let bytes = 0
   for (let row = from; row < to; row++) bytes += fieldBytes(rowBytes(records, row))
@@ -58,12 +58,12 @@ function rowBytes(records: Records, row: number): number {
   )
 }
 
-/** With its tag and its length. */
+/** Returns the size of a field, including its tag and its length. */
 function fieldBytes(bytes: number): number {
   return 1 + varintSize(bytes) + bytes
 }
 
-/** As a field of its own. */
+/** Writes the record as a field with this tag. */
 export function writeRecord(w: Writer, tag: number, record: KeyValue): void {
   w.byte(tag)
   const mark = w.begin()
@@ -71,7 +71,7 @@ export function writeRecord(w: Writer, tag: number, record: KeyValue): void {
   w.end(mark)
 }
 
-/** The row as an event, with the record before it if that is asked for and there is one. */
+/** Writes the row as an event, followed by the key's previous record if one is given. */
 export function writeEvent(
   w: Writer,
   { records, row }: { readonly records: Records; readonly row: number },

@@ -1,5 +1,5 @@
-// etcd's services over gRPC: their connections, and which calls are refused before a method sees them (methods.ts has the
-// methods). Listening is the caller's, who hands over each connection that speaks HTTP/2.
+// The gRPC server for etcd's services. It tracks connections and refuses some calls before they
+// reach a method (see methods.ts). The caller listens, and passes it each HTTP/2 connection.
 
 import { Buffer, isUtf8 } from 'node:buffer'
 import type { Duplex } from 'node:stream'
@@ -37,19 +37,22 @@ export { databaseBytes, databaseBytesInUse } from './services/maintenance.ts'
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
 const PLAIN = /^[ -~]*$/
 
-/** Beside the largest request: what etcd's clients may put around it. */
+/** etcd's clients may add this much to the largest request. */
 const MESSAGE_OVERHEAD_BYTES = 512 * 1024
-/** So many looks in a row without a leader, and clients that need one are sent elsewhere. */
+/** After this many consecutive checks without a leader, calls that require one are ended. */
 const LEADERLESS_CHECKS_MAX = 3
 
-/** How often connections are looked at: a message may take so long from its first byte to its last, at most twice as long. */
+/**
+ * How often connections are checked. A message has between one and two such intervals from its
+ * first byte to its last.
+ */
 const CHECK_INTERVAL_MS = 10_000
 
 const NO_PINGS: PingTimes = { intervalMs: 0, timeoutMs: 0, spacingMs: 0 }
 
 const LIMITS = {
   headerBytesMax: 32 * 1024,
-  /** Two hours. */
+  /** This amounts to two hours. */
   idleLooksMax: 720,
 }
 
@@ -58,11 +61,11 @@ interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
   readonly meters?: ReadonlyMap<string, CallMeter>
   readonly requestBytesMax: () => number
   readonly electionMs: number
-  /** Whether clients are spoken to by ../http2/, and not by Node.js. */
+  /** True to serve clients with ../http2/ instead of the HTTP/2 of Node.js. */
   readonly hasOwnHttp2: boolean
-  /** Between notices of progress to watchers that ask for them. */
+  /** The interval between progress notifications, for watchers that request them. */
   readonly progressMs: number
-  /** At a time, on each connection. */
+  /** The limit on concurrent calls per connection. */
   readonly callsMax?: number
   readonly pings?: PingTimes
 }
@@ -92,7 +95,7 @@ export class GrpcServer {
     }
   }
 
-  /** The largest message taken from a client. */
+  /** The size limit of a message from a client. */
   get messageBytesMax(): number {
     return this.#limits.messageBytesMax
   }
@@ -125,7 +128,7 @@ export class GrpcServer {
     ]
   }
 
-  /** Serves a connection whose client speaks HTTP/2; what is not gRPC is for `answerPlainly`. */
+  /** Serves an HTTP/2 connection. Requests that are not gRPC go to `servePlain`. */
   serve(socket: Duplex & ByteCounts, answerPlainly: AnswerPlainly): void {
     const pings = new Pings(socket, this.#options.pings ?? NO_PINGS)
     const common = {
@@ -147,8 +150,8 @@ export class GrpcServer {
   }
 
   /**
-   * New calls are refused and lasting ones end; those under way may finish within `graceMs`. Cutting what is left of the
-   * connections is the caller's.
+   * Refuses new calls and ends long-lived ones. Calls in progress may finish within `graceMs`. The
+   * caller must destroy the connections that remain afterwards.
    */
   async stop(graceMs: number): Promise<void> {
     this.#isStopping = true
@@ -170,14 +173,14 @@ export class GrpcServer {
     for (const call of this.#services.longLived) call.stop(STOPPED)
   }
 
-  /** What serves a call, over gRPC or as JSON. */
+  /** Returns the handler of a gRPC or JSON call, and counts the call. */
   accept(call: Call): CallHandler {
     const meter = this.#options.meters?.get(call.path)
     if (meter === undefined) return this.#accept(call)
     return acceptCounted(call, meter, (counted) => this.#accept(counted))
   }
 
-  /** A connection counts its calls itself. */
+  /** Does not count the call, because a connection counts its own calls. */
   #accept(call: Call): CallHandler {
     const method = METHODS.get(call.path)
     if (method === undefined) return refused(call, unknownMethod(call.path))
@@ -208,7 +211,10 @@ export class GrpcServer {
     }
   }
 
-  /** An election takes a moment; a member that is cut off does not come back by itself. */
+  /**
+   * Ends the calls that require a leader. An election is brief, but a member that stays without a
+   * leader is probably partitioned, and its clients should move.
+   */
   #checkLeader(): void {
     const { member, longLived } = this.#services
     const isExpected = expectsLeader(member, this.#options.electionMs)
@@ -218,7 +224,7 @@ export class GrpcServer {
   }
 }
 
-/** Whether the bytes of a header are UTF-8. */
+/** True if the header is absent or valid UTF-8. */
 function isText(value: string | undefined): boolean {
   return value === undefined || PLAIN.test(value) || isUtf8(Buffer.from(value, 'latin1'))
 }

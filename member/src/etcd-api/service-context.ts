@@ -1,4 +1,4 @@
-// What all services share: the member they ask, whether a request may begin now, and how long it may take.
+// The dependencies that all services share: the member, admission control and the timeouts.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -21,24 +21,24 @@ export interface ServicesOptions {
   readonly clock: Clock
   readonly timers: Timers
   readonly log: Pick<Logger, 'error'>
-  /** How long the cluster may take over a request whose client does not say. */
+  /** The timeout of a request whose client sets no deadline. */
   readonly requestTimeoutMs: number
-  /** Largest message taken from a client, and sent in one piece to those that ask for pieces. */
+  /** The size limit of a message from a client, and of a fragment of a watch response. */
   readonly messageBytesMax: () => number
   readonly txnOpsMax?: number
 }
 
-/** A call that lasts until somebody ends it. */
+/** A call that stays open until the client or the member ends it. */
 export interface LongLivedCall {
-  /** Its client goes on elsewhere, and is told why. */
+  /** Ends the call with a status that sends its client to another member. */
   stop(ending: Status): void
-  /** Now and then, for clients that asked to hear how far they are. */
+  /** Runs periodically, for clients that requested progress notifications. */
   notifyProgress(): void
-  /** Whether its client would rather be elsewhere while this member knows no leader. */
+  /** True if the client wants the call to end while this member has no leader. */
   readonly needsLeader: boolean
 }
 
-/** A method of a service: makes what serves one call. */
+/** A method of a service, which creates the handler of one call. */
 export type Method = (call: Call, services: Services) => CallHandler
 
 export class Services {
@@ -52,10 +52,10 @@ export class Services {
   readonly costlyReads: CostlyReads
   readonly lastEvents = new LastEvents()
   readonly longLived = new Set<LongLivedCall>()
-  /** Of these, how many may wait for others (long-call.ts). */
+  /** The number of long calls (long-call.ts) among the long-lived ones. */
   longCalls = 0
   readonly longCallShares = new UserShares()
-  /** These count the lease renewals that are not answered yet. */
+  /** These count the lease renewals that have no response yet. */
   readonly renewalShares = new UserShares()
   readonly #messageBytesMax: () => number
   readonly #node: Pick<MemberNode, 'serving'>

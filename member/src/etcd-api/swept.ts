@@ -15,7 +15,7 @@ export function onceSwept<Request>(
 ): void {
   const deadlineMs = call.clock.monotonicMs() + WAIT_MS
   const timer = call.timers.every(POLL_MS, () => {
-    // Asked anew each time: a snapshot may have replaced the store.
+    // The store is looked up each time, because a snapshot may have replaced it.
     const isSwept = member.stateMachine.store.sweptRevision >= revision
     if (!isSwept && !call.isAborted && call.clock.monotonicMs() < deadlineMs) return
     timer.cancel()

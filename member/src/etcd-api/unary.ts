@@ -1,5 +1,6 @@
-// A call with one request and one answer, from its bytes to its end. One object does it all: it waits for its turn, for its
-// entry to be applied or for its read to be confirmed, so that a request needs no closure, timer or promise.
+// A call with one request and one response, from decoding to its end. The same object waits for
+// admission, for its entry to be applied or for its read to be confirmed, so a request needs no
+// closure, timer or promise.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { NotBegun, Waiter } from '../node/requests/admission.ts'
@@ -37,27 +38,30 @@ import type { Method, Services } from './service-context.ts'
 import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { timeoutOf } from '../grpc/timeout.ts'
 
-/** What makes a method of its own. `begin` ends in one of `write`, `read`, `answer`, `turnDown` and `end` of the call. */
+/**
+ * The steps that differ between methods. `begin` must lead to the call's `write`, `read`,
+ * `respond`, `reject` or `end`.
+ */
 export interface UnaryMethod<Request> {
   /** Throws WIRE_MALFORMED. */
   decode(bytes: Uint8Array): Request
   begin(call: UnaryCall<Request>, member: ServingMember): void
   /**
-   * After `write`: the entry was applied, and not refused. This and `confirmed` are called again
-   * if the memory budget had no room for their answer.
+   * Runs after `write`, once the entry was applied and not refused. This and `confirmed` run again
+   * if their response did not fit the memory budget.
    */
   applied?(call: UnaryCall<Request>, member: ServingMember, outcome: ApplyOutcome): void
-  /** After `read`: the state here has everything that was acknowledged before the call. */
+  /** Runs after `read`, once the local state has every write acknowledged before the call. */
   confirmed?(call: UnaryCall<Request>, member: ServingMember): void
 }
 
-/** As etcd has it: no client takes more. */
+/** This is etcd's limit. No client accepts a longer message. */
 const RESPONSE_BYTES_MAX = 2 ** 31 - 1
-/** A costly read may well have a short answer, which leaves in one go. */
+/** A costly read may have a short response, which is sent whole up to this size. */
 const SHORT_BYTES = 16 * 1024
-/** Preparing a long answer holds the event loop for this long at a time. */
+/** Preparing a long response holds the event loop for this long at a time. */
 const FINISH_SLICE_MS = 2
-/** An answer of this size takes less memory than a call that waits to send it. */
+/** A response of this size takes less memory than a call that waits to send it. */
 const TINY_BYTES = 1024
 const NO_DATA = new Uint8Array(0)
 const PREFIX = new Uint8Array(PREFIX_BYTES)
@@ -66,7 +70,7 @@ export function unary<Request>(method: UnaryMethod<Request>): Method {
   return (call, services) => new UnaryCall(call, method, services)
 }
 
-/** A message to be sent: begins with the room that the connection asks for. */
+/** Starts a message, leaving space for the prefix that the connection fills in. */
 export function newMessage(capacity?: number): Writer {
   const w = new Writer(capacity === undefined ? undefined : capacity + PREFIX_BYTES)
   w.raw(PREFIX)
@@ -81,30 +85,30 @@ export class UnaryCall<Request>
   readonly #services: Services
   #request: Request | undefined
   #member: ServingMember | undefined
-  /** Only while authentication is on. */
+  /** This is set only while authentication is on. */
   #permissions: CallPermissions | undefined
-  /** Whether a place has to be given back. */
+  /** True while the call holds a slot in admission control. */
   #hasSlot = false
   #isOver = false
-  /** What is left of a long answer. */
+  /** The unsent pieces of a long response. */
   #pieces: Iterator<Uint8Array, void> | undefined
   #isPieceDue = false
   #pinned: PinnedRows | undefined
-  /** The budget is charged these for the request and for a long answer. */
+  /** The bytes charged to the budget for the request, and reserved for a long response. */
   #heldBytes = 0
   #reservedBytes = 0
-  /** A costly read asks for room before it begins, so that its work is never thrown away. */
+  /** The budget admits a costly read before it starts, so that its work is never thrown away. */
   #isAdmitted = false
   #outcome: ApplyOutcome | undefined
 
-  /** Its client wants no answer later than it says. */
+  /** True if the client's deadline is shorter than the member's request timeout. */
   readonly #hasOwnDeadline: boolean
 
   // Waiter
   readonly timeoutMs: number
   isAborted = false
 
-  // WaitingRead, PendingProposal: their tables fill these in
+  // WaitingRead, PendingProposal: the tables of reads and proposals set these fields.
   deadlineMs = 0
   settled = false
   sequence = 0
@@ -146,13 +150,18 @@ export class UnaryCall<Request>
     return this.#services.timers
   }
 
-  /** `work` ends the call. Costly reads have a line of their own, so that they keep no other request from its place. */
+  /**
+   * Queues `work`, which must end the call. Costly reads have their own queue, so they release
+   * their admission slot to other requests.
+   */
   inSlices(work: Slices<void>): void {
     this.#services.costlyReads.add(this.#withinBudget(work), this)
     this.#releaseSlot()
   }
 
-  /** As `inSlices`, for a result that exists already. A write must not be refused at that point. */
+  /**
+   * Like `inSlices`, for a result that exists already. A write must not be refused at that point.
+   */
   finishInSlices(work: Slices<void>): void {
     const endMs = this.clock.monotonicMs() + FINISH_SLICE_MS
     try {
@@ -166,25 +175,31 @@ export class UnaryCall<Request>
     }
   }
 
-  /** Whether the caller has what is needed, by the state here. If not, the call has ended. */
+  /**
+   * Checks a permission against the local state. If the caller lacks it, this ends the call and
+   * returns false.
+   */
   authorize(need: Need): boolean {
     if (!this.#member!.access.isEnabled) return true
     return this.#passes(this.#ownPermissions.refusalOf(need))
   }
 
-  /** Proposes it; `applied` of the method follows. */
+  /** Proposes the request. The method's `applied` runs next. */
   write(request: RequestBody): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
     else this.#member!.requests.enterWrite(request, this, this.timeoutMs, this.caller)
   }
 
-  /** Makes sure that the state here is new enough; `confirmed` of the method follows. */
+  /**
+   * Confirms that the local state is recent enough for a linearizable read. The method's
+   * `confirmed` runs next.
+   */
   read(): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
     else this.#member!.requests.enterRead(this, this.timeoutMs)
   }
 
-  /** Begins an answer with its header. */
+  /** Starts a response and writes its header. */
   newResponse(revision: number, capacity?: number): Writer {
     const w = newMessage(capacity)
     this.#services.headerOf(this.#member!).write(w, revision)
@@ -196,7 +211,10 @@ export class UnaryCall<Request>
     this.#finish(OK, message.finish())
   }
 
-  /** `parts` follow the header. The call gives its place back at once, however slowly its client reads. */
+  /**
+   * Sends `parts` after the header. The call releases its admission slot at once, however slowly
+   * its client reads.
+   */
   respondLong(revision: number, parts: readonly Part[]): void {
     const head = this.newResponse(revision).finish()
     const length = head.length - PREFIX_BYTES + lengthOf(parts)
@@ -221,7 +239,7 @@ export class UnaryCall<Request>
     }
   }
 
-  /** The key space refuses it. */
+  /** Ends the call with the status for a refusal by the state machine. */
   reject(reason: ApplyRefusal, at?: StoreRevisions): void {
     this.#finish(refusalAt(this.#call.path, reason, at))
   }
@@ -265,7 +283,7 @@ export class UnaryCall<Request>
 
   ready(): void {
     if (this.#pieces === undefined || this.#isPieceDue) return
-    // One piece a turn: a client that reads fast would otherwise keep the event loop to itself.
+    // One piece is sent per turn, or a fast client would monopolize the event loop.
     this.#isPieceDue = true
     this.timers.endOfTurn(() => this.#sendPiece())
   }
@@ -275,7 +293,7 @@ export class UnaryCall<Request>
     this.#hold(0)
     this.#call.account?.cancel(this)
     this.#dropPieces()
-    // What was sent to the log runs its course and gives its place back then.
+    // A proposal that was already sent runs to completion, and releases its slot then.
     if (this.#hasSlot && !this.settled && this.sequence > 0) this.#member!.requests.abandon(this)
   }
 
@@ -334,7 +352,8 @@ export class UnaryCall<Request>
       this.#finish(known)
       return
     }
-    // Whether a write may have happened stays as it was told: the client's deadline says nothing about that.
+    // The status keeps its outcome, because the client's deadline does not show whether a write was
+    // applied.
     const { code, message } = DEADLINE_EXCEEDED
     this.#finish({ ...known, code, message })
   }
@@ -343,7 +362,7 @@ export class UnaryCall<Request>
     return (this.#permissions ??= new CallPermissions(this.#call, this.#member!))
   }
 
-  /** Asked again after each wait: the rights may be others by then. */
+  /** This runs again after each wait, because the permissions may have changed. */
   #mayCall(): boolean {
     return !this.#member!.access.isEnabled || this.#passes(this.#ownPermissions.refusalOfMethod())
   }
@@ -375,7 +394,10 @@ export class UnaryCall<Request>
     else account!.wait(this, PIECE_BYTES, () => this.inSlices(work))
   }
 
-  /** Returns true if the answer has no room. The caller drops it, and it is built again later. */
+  /**
+   * Returns true if the response does not fit the budget. The caller drops the response, and it is
+   * built again later.
+   */
   #maybePostpone(bytes: number, outcomeBytes = 0): boolean {
     const { account } = this.#call
     const outcome = this.#outcome
@@ -387,7 +409,7 @@ export class UnaryCall<Request>
     else if (outcomeBytes <= this.#heldBytes || this.#hold(outcomeBytes)) {
       account.wait(this, bytes, () => this.applied({ outcome }))
     } else {
-      // The write has happened, so a refusal would be untrue (promise 4).
+      // The write was applied, so a refusal would be untrue (guarantee 4).
       account.disconnect('overdrawn')
     }
     return true
@@ -427,7 +449,7 @@ export class UnaryCall<Request>
     if (this.#leave()) this.#call.end(ending, message)
   }
 
-  /** Returns whether the client still waits for an answer. */
+  /** Releases the call's resources. Returns true if the client still waits for a response. */
   #leave(): boolean {
     if (this.#isOver) return false
     this.#isOver = true

@@ -1,5 +1,5 @@
-// Encodes the answers of the Watch service. Events are encoded for the first watcher that hears of
-// them, and further watchers get the same bytes behind a head of their own.
+// Encodes the responses of the Watch service. Events are encoded for the first watcher that
+// receives them, and further watchers get the same bytes behind a head of their own.
 
 import type { Call } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
@@ -36,7 +36,9 @@ export class WatchResponses {
     this.#member = member
   }
 
-  /** Begins an answer with its header and watch id, and room for `bytes` of keys and values. */
+  /**
+   * Starts a response with its header and watch ID, and capacity for `bytes` of keys and values.
+   */
   newResponse(revision: number, id: bigint, bytes = 0): Writer {
     const w = newMessage(2 * RECORD_OVERHEAD_BYTES + bytes)
     this.#services.headerOf(this.#member).write(w, revision)
@@ -47,7 +49,9 @@ export class WatchResponses {
     return w
   }
 
-  /** Returns the size of the previous values, or 0 while the budget admits answers of any size. */
+  /**
+   * Returns the size of the previous values, or 0 while the budget admits responses of any size.
+   */
   previousBytes({ records, rows }: Told): number {
     const { hasRoom, waitingCount } = this.#services.budget
     if (hasRoom && waitingCount === 0) return 0
@@ -81,7 +85,7 @@ export class WatchResponses {
       if (budget.spend()) yield
     }
     if (!admit(bytes)) return false
-    // A message that had to grow would be copied in one go.
+    // The capacity is reserved up front, because growing the message would copy it in one step.
     yield* this.#encode(batch, revision, recipient, {
       budget,
       bytes: recipient.fragment ? 0 : bytes,
@@ -96,7 +100,7 @@ export class WatchResponses {
       atOnce(this.#encode(batch, revision, recipient))
     const { messages, headBytes } = encoded
     const hasSameHead = encoded.id === recipient.id && encoded.revision === revision
-    // Fragments leave together, so the budget has to take them for one answer.
+    // Fragments are sent together, so the budget must count them as one response.
     const reservedBytes = messages.length === 1 ? 0 : JSON_GROWTH * messages.reduce(addLength, 0)
     if (reservedBytes > 0) this.#call.account?.reserve(reservedBytes)
     let keepsUp = true
@@ -111,7 +115,7 @@ export class WatchResponses {
 
   #sendWithHead(events: Uint8Array, revision: number, id: bigint): boolean {
     const call = this.#call
-    // The gateway, which sets `pieceBytes`, takes pieces only of a call's single answer.
+    // The gateway, which sets `pieceBytes`, accepts pieces only for a call's single response.
     const takesPieces = call.sendPiece !== undefined && call.pieceBytes === undefined
     if (takesPieces && events.length > COPIED_BYTES_MAX) {
       const head = this.newResponse(revision, id).finish()

@@ -1,5 +1,6 @@
-// The method Alarm of etcd's Maintenance service: lists, raises and ends the alarms of the cluster. A member whose own quota or
-// disk is full lists that too; such an alarm ends with its cause.
+// The Alarm method of etcd's Maintenance service lists, raises and disarms the cluster's alarms. A
+// member whose own quota or disk is full also lists that as an alarm, which ends when its cause
+// does.
 
 import { invariant } from '../../../../lib/assert.ts'
 import { ALARM_LEVEL } from '../../apply/request.ts'
@@ -58,7 +59,7 @@ export const alarm = unary<AlarmRequest>({
   },
 })
 
-/** Those of the cluster, and those of this member that they do not cover. */
+/** Returns the cluster's alarms, plus this member's local alarms of other types. */
 export function alarmsOf(member: ServingMember): readonly RaisedAlarm[] {
   const { alarms } = member.stateMachine
   const own = member.status().alarms.filter((name) => !alarms.has(name))

@@ -1,5 +1,6 @@
-// etcd's Auth service: logins, users and roles. Changes go through the log, passwords as hashes only; lists are linearizable
-// reads. These calls take no place of other requests while they wait for bcrypt.
+// etcd's Auth service: logins, users and roles. Changes go through the log, which holds only the
+// hashes of passwords. Lists are linearizable reads. These calls hold no admission slot while they
+// wait for bcrypt.
 
 import { Buffer } from 'node:buffer'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
@@ -16,7 +17,7 @@ import { status } from '../../grpc/status.ts'
 
 const PASSWORD_BYTES_MAX = 72
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
-/** Of base64. A hash of bcrypt has 80. */
+/** The limit in base64 characters. A bcrypt hash has 80. */
 const HASH_LENGTH_MAX = 1024
 const EVERY_KEY = { type: 'readWrite', key: EMPTY_BYTES, rangeEnd: new Uint8Array(1) } as const
 
@@ -99,7 +100,7 @@ const roleRevokePermission = changeMethod(
   },
 )
 
-/** By the name of the method. */
+/** The methods, by name. */
 export const AUTH_METHODS: Readonly<Record<string, Method>> = {
   AuthEnable: changeMethod(wire.decodeAuthEnableRequest, () => ({ action: 'enable' })),
   AuthDisable: changeMethod(wire.decodeAuthDisableRequest, () => ({ action: 'disable' })),
@@ -130,7 +131,7 @@ export const AUTH_METHODS: Readonly<Record<string, Method>> = {
   RoleRevokePermission: roleRevokePermission,
 }
 
-/** `write` puts the answer behind its header, from a state that has everything acknowledged before the call. */
+/** Creates a linearizable read. `write` encodes the response after its header. */
 function readMethod<Request>(
   decode: (bytes: Uint8Array) => Request,
   write: (w: Writer, auth: JudgedState['auth'], call: LongRequest<Request>) => void,
@@ -179,7 +180,7 @@ function hashed(
   return member.access.hashPassword(password, { timeoutMs })
 }
 
-/** An empty one matches no password. */
+/** Decodes a hash that the client supplied. An empty hash matches no password. */
 function givenHash(text: string): Uint8Array {
   if (text.length > HASH_LENGTH_MAX || !BASE64.test(text)) throw new Ended(NO_HASH)
   return Buffer.from(text, 'base64')

@@ -1,5 +1,5 @@
-// etcd's Cluster service: who the members are, and changes of that. The rules are those of node/cluster/change-rules.ts; here
-// they get etcd's words.
+// etcd's Cluster service lists and changes the members. The rules are in
+// node/cluster/change-rules.ts, and this file translates their refusals into etcd's statuses.
 
 import { parsePeerUrl } from '../../config/address.ts'
 import { CLUSTER_MEMBERS_MAX } from '../../config/limits.ts'
@@ -18,9 +18,9 @@ import { type UnaryCall, unary } from '../unary.ts'
 
 type MemberId = ServingMember['memberId']
 
-/** The answers of this service have no revision. */
+/** The responses of this service have no revision. */
 const NO_REVISION = 0
-/** As many as a member can tell its peers. */
+/** A member can announce at most this many URLs to its peers. */
 const PEER_URLS_MAX = 8
 
 const BAD_URLS: Status = {
@@ -96,7 +96,7 @@ export const memberRemove = changeMethod({
   write: wire.writeMemberRemoveResponse,
 })
 
-/** The id of a member as clients know it. */
+/** Returns a member ID as the number that clients use. */
 export function idNumber(id: string): bigint {
   return BigInt(`0x${id}`)
 }
@@ -114,9 +114,9 @@ function respondWithList(call: UnaryCall<wire.MemberListRequest>, member: Servin
 
 interface ChangeMethod<Request> {
   readonly decode: (bytes: Uint8Array) => Request
-  /** Undefined: its URLs cannot be used. */
+  /** Returns undefined if the request's URLs are invalid. */
   readonly read: (request: Request) => ClusterRequest | undefined
-  /** The answers of the other methods are parts of this one. */
+  /** The responses of the other methods have a subset of MemberAddResponse's fields. */
   readonly write: (w: Writer, response: wire.MemberAddResponse) => void
 }
 
@@ -152,7 +152,7 @@ function changeMethod<Request>({ decode, read, write }: ChangeMethod<Request>): 
   })
 }
 
-/** Canonical and sorted; undefined unless all of them can be used. */
+/** Returns the URLs in canonical form and sorted, or undefined unless all of them are valid. */
 function readPeerUrls(texts: readonly string[]): readonly string[] | undefined {
   if (texts.length === 0 || texts.length > PEER_URLS_MAX) return undefined
   const urls = new Set<string>()
@@ -164,7 +164,7 @@ function readPeerUrls(texts: readonly string[]): readonly string[] | undefined {
   return [...urls].toSorted()
 }
 
-/** Clients take a member without a name for one that has never started, and do not ask it. */
+/** Clients assume that a member without a name has never started, and send it no requests. */
 function toMember(member: ShownMember): wire.Member {
   return {
     ID: idNumber(member.id),

@@ -1,5 +1,6 @@
-// etcd's Downgrade. A target is judged by etcd's rule, for tools that ask. None can be enabled: the way back to an earlier
-// raftbase is open until the upgrade is finalized, and needs no call.
+// etcd's Downgrade method. It validates a target version by etcd's rule, for tools that check one.
+// A downgrade cannot be enabled: a rollback to an earlier raftbase needs no call, and is possible
+// until the upgrade is finalized.
 
 import { ETCD_VERSION } from '../../config/etcd-version.ts'
 import {

@@ -87,7 +87,7 @@ export const observe = long<LeaderRequest>({
         continue
       }
       await call.sendWithRoom(kv.value.length, () => told(call, kv, revision))
-      // Not from its own revision on: that may be compacted.
+      // The watch does not start at the key's own revision, which may be compacted.
       let from = revision + 1
       for (;;) {
         const change = await queue.next({ key: kv.key }, from, () => true)

@@ -1,4 +1,5 @@
-// The hashes of etcd's Maintenance service: members that answer differently for one revision hold different data.
+// The hash methods of etcd's Maintenance service. Members that return different hashes for one
+// revision hold different data.
 
 import { toSafe } from '../../apply/request.ts'
 import type { HashResult } from '../../mvcc/store.ts'
@@ -27,7 +28,7 @@ export const hashKv = unary<HashKVRequest>({
   },
 })
 
-/** In etcd this is the hash of its database file, which has no counterpart here: the key space is hashed instead. */
+/** etcd hashes its database file. raftbase has no such file, so it hashes the key space. */
 export const hash = unary<HashRequest>({
   decode: decodeHashRequest,
   begin(call, member) {

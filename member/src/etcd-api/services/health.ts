@@ -1,4 +1,4 @@
-// gRPC's own health service: a member that answers at all serves.
+// gRPC's standard health service. Any member that responds reports SERVING.
 
 import { decodeHealthCheckRequest, type HealthCheckRequest } from '../../wire/health.gen.ts'
 import type { Call, CallHandler } from '../../grpc/connection.ts'
@@ -14,7 +14,7 @@ const SERVICE_UNKNOWN = 3
 export const check = unary<HealthCheckRequest>({
   decode: decodeHealthCheckRequest,
   begin(call) {
-    // The member as a whole; its services have no health of their own.
+    // Only the member as a whole has a health status. Its individual services have none.
     if (call.request.service !== '') {
       call.end(status('notFound', 'unknown service'))
       return
@@ -30,7 +30,7 @@ export function watchHealth(call: Call, services: Services): CallHandler {
   return new HealthWatch(call, services)
 }
 
-/** Says once how it is, which does not change before the call ends with the member. */
+/** Sends the status once, because it does not change until the member stops and ends the call. */
 class HealthWatch implements CallHandler, LongLivedCall {
   readonly #call: Call
   readonly #services: Services

@@ -1,5 +1,5 @@
-// etcd's LeaseKeepAlive: one call renews any number of leases, each request with one answer, in order. A lease that does not
-// exist is answered with no time left, which clients take as its loss.
+// etcd's LeaseKeepAlive. One call renews any number of leases, and each request gets one response,
+// in order. A lease that does not exist gets a TTL of 0, which clients treat as its loss.
 
 import { SMALL_REQUEST_BYTES } from '../../budget/byte-budget.ts'
 import type { Remaining } from '../../lease/lessor.ts'
@@ -17,9 +17,9 @@ import { newMessage } from '../unary.ts'
 const ID = 2 << 3
 const TTL = 3 << 3
 
-/** Renewals of one call without an answer. */
+/** The limit on pending renewals per call. */
 const RENEWALS_MAX = 100_000
-/** This estimates the memory of one of them. */
+/** The estimated memory of a pending renewal. */
 const RENEWAL_BYTES = 256
 
 export function keepAlive(call: Call, services: Services): CallHandler {
@@ -32,9 +32,12 @@ class KeepAliveCall implements CallHandler, LongLivedCall {
   readonly #member: ServingMember | undefined
   readonly needsLeader: boolean
   readonly needsMessage = false
-  /** In the order of their requests; answered from the front. */
+  /** The renewals in the order of their requests. Responses are sent from the front. */
   #renewals: Renewal[] = []
-  /** So many at the front have left: taking out each by itself would cost as much as there are behind it. */
+  /**
+   * The number of renewals at the front whose responses were sent. They are removed in batches,
+   * because removing each one would shift the rest of the array.
+   */
   #sent = 0
   #heldBytes = 0
   #isHalfClosed = false
@@ -95,7 +98,10 @@ class KeepAliveCall implements CallHandler, LongLivedCall {
 
   notifyProgress(): void {}
 
-  /** If not, the call has ended. Each renewal shows the token anew, and so keeps it from expiring. */
+  /**
+   * Ends the call if it returns false. Each renewal presents the token again, which keeps the token
+   * from expiring.
+   */
   #mayRenew(id: bigint): boolean {
     const need = { type: 'leases', use: 'write', ids: [requestedLease(id)] } as const
     const refusal = new CallPermissions(this.#call, this.#member!).refusalOf(need)
@@ -103,7 +109,7 @@ class KeepAliveCall implements CallHandler, LongLivedCall {
     return refusal === undefined
   }
 
-  /** Sends what is answered, up to the first that is not. */
+  /** Sends the responses of completed renewals, up to the first pending one. */
   #flush(): void {
     if (this.#isOver) return
     const { revision } = this.#member!.stateMachine.store
@@ -133,7 +139,7 @@ class KeepAliveCall implements CallHandler, LongLivedCall {
     return !isAllowed || (this.#heldBytes > SMALL_REQUEST_BYTES && budget.isOverShare(user))
   }
 
-  /** Returns whether the memory budget has room for this many renewals. */
+  /** Charges the memory budget for this many renewals, and returns whether they fit. */
   #hold(count: number): boolean {
     const before = this.#heldBytes
     this.#heldBytes = count * RENEWAL_BYTES
@@ -169,7 +175,7 @@ class Renewal implements WaitingLease {
   number = 0
   deadlineMs = 0
   askedAtMs: number | undefined
-  /** Undefined until it is answered. */
+  /** Undefined until the leader has responded. */
   ttlSeconds: number | undefined
   readonly #onDone: (error: unknown) => void
 

@@ -60,7 +60,7 @@ interface RangeCall {
   readonly isSerializable: boolean
 }
 
-/** As UnaryMethod says; these are the ones of a key space that is asked. */
+/** The Range method. UnaryMethod describes the steps of this and the following methods. */
 export const range = unary<RangeCall>({
   decode(bytes) {
     const message = decodeRangeRequest(bytes)
@@ -136,7 +136,7 @@ export const deleteRange = unary<DeleteRangeRequest>({
 
 interface TxnCall {
   readonly txn: TxnBody
-  /** Nothing in it must be newer than what this member has. */
+  /** True if this member's local state is recent enough for all of the transaction's operations. */
   readonly isSerializable: boolean
 }
 
@@ -191,7 +191,7 @@ function mayReadTxn(call: UnaryCall<TxnCall>, { access }: ServingMember): boolea
   return !access.isEnabled || call.authorize({ type: 'txn', txn: call.request.txn })
 }
 
-/** It has waited in line, and so is judged again. */
+/** The read has waited in a queue, so its permissions are checked again. */
 function* costlyRange(call: UnaryCall<RangeCall>, member: ServingMember): Slices<void> {
   if (!mayRead(call, member)) return
   const result = yield* member.stateMachine.store.rangeInSlices(call.request.query)
@@ -214,7 +214,7 @@ function refuseLease(
   return levelOf(request) > stateMachine.level ? 'leaseNotFound' : undefined
 }
 
-/** Whether it has nothing but reads that may all be old: a member answers them alone. */
+/** True if all operations are serializable reads, which a member serves without its peers. */
 function isSerializable({ success, failure }: TxnMessage): boolean {
   return success.every(isSerializableRange) && failure.every(isSerializableRange)
 }
@@ -246,7 +246,10 @@ function* respondLong<Request>(
   call.respondLong(revision, yield* parts)
 }
 
-/** Rows are not looked at if their number alone makes the answer a long one. */
+/**
+ * Estimates the size of a response. The rows are not measured if their number alone makes it a long
+ * response.
+ */
 function estimatedBytes(kvs: Records): number {
   const overheadBytes = RECORD_OVERHEAD_BYTES * (kvs.length + 1)
   return overheadBytes > PIECE_BYTES ? overheadBytes : overheadBytes + kvs.bytes
@@ -277,7 +280,7 @@ function* txnParts(result: TxnResult): Slices<Part[]> {
   return parts.flat()
 }
 
-/** What `writeResponse` writes. */
+/** Returns the same bytes as `writeResponse`, in parts. */
 function* responseParts(response: TxnOpResult): Slices<Part[]> {
   const tag = field(RESPONSE_FIELDS[response.type])
   switch (response.type) {
@@ -342,7 +345,10 @@ function writeTxn(w: Writer, { succeeded, responses }: TxnResult): void {
   }
 }
 
-/** One operation of a transaction: the field of its kind in the oneof, with a header that has the revision alone. */
+/**
+ * Writes the result of one operation of a transaction as its field of the oneof, with a header that
+ * has only the revision.
+ */
 function writeResponse(w: Writer, response: TxnOpResult): void {
   w.byte(field(RESPONSE_FIELDS[response.type]))
   const mark = w.begin()
@@ -360,7 +366,7 @@ function writeResponse(w: Writer, response: TxnOpResult): void {
       writeDelete(w, response.delete)
       break
     case 'txn':
-      // An empty header, as etcd's is.
+      // etcd sends an empty header here too.
       w.byte(field(1))
       w.byte(0)
       writeTxn(w, response.txn)

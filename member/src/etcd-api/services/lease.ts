@@ -1,5 +1,5 @@
-// etcd's Lease service. Granting and revoking go through the log; how long a lease still lasts is known to the leader alone,
-// who is asked from here whichever member that is.
+// etcd's Lease service. Grants and revocations go through the log. Only the leader knows the
+// remaining TTL of a lease, so this member requests it from the leader.
 
 import { invariant } from '../../../../lib/assert.ts'
 import { randomId } from '../../../../lib/prng.ts'
@@ -130,7 +130,7 @@ function* inParts<Item>(
   return [...parts, w.finish()]
 }
 
-/** Waits for the leader's answer. */
+/** A LeaseTimeToLive call that waits for the leader's response. */
 class TimeToLive implements WaitingLease {
   readonly lease: string
   readonly renews = false
@@ -194,7 +194,9 @@ function writeKeys(w: Writer, keys: readonly Uint8Array[]): void {
   }
 }
 
-/** As the leader is asked about it. No lease has the id 0, which clients may ask about all the same. */
+/**
+ * Returns the ID to request from the leader. Clients may request ID 0, although no lease has it.
+ */
 export function requestedLease(id: bigint): string {
   return id === 0n ? '0'.repeat(16) : toLease(id)
 }
@@ -204,13 +206,13 @@ function wholeSeconds({ remainingMs, grantedSeconds }: Remaining): number {
   return Math.min(Math.floor(remainingMs / 1000), grantedSeconds)
 }
 
-/** Positive, as etcd's are, and never one that is in use. */
+/** Returns a random, unused lease ID. It is positive, as etcd's are. */
 export function freshId(): string {
   const id = BigInt.asUintN(63, BigInt(`0x${randomId()}`)) | 1n
   return toLease(id)
 }
 
-/** A field that is 0 is left out. */
+/** Writes an int64 field, unless it is 0. */
 export function writeNumber(w: Writer, tag: number, value: bigint): void {
   if (value === 0n) return
   w.byte(tag)

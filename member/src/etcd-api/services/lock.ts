@@ -30,7 +30,7 @@ export const lock = long<LockRequest>({
   },
 })
 
-/** A lock that nobody holds is no mistake. */
+/** Unlocking a lock that is not held succeeds. */
 export const unlock = unary<UnlockRequest>({
   decode: decodeUnlockRequest,
   begin(call) {

@@ -1,4 +1,4 @@
-// etcd's Maintenance service: what a member says of itself, and what an administrator asks of it alone.
+// etcd's Maintenance service: a member's status, and administrative requests to that one member.
 
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../config/etcd-version.ts'
@@ -32,7 +32,7 @@ const SILENT_TRANSFEREE = status(
   `${BAD_TRANSFEREE.message}: that member does not answer`,
 )
 
-/** Why leadership has stayed, or gone elsewhere. */
+/** The statuses for a leadership transfer that did not happen or elected another member. */
 const TRANSFER_FAILURES: Partial<Record<ErrorCode, Status>> = {
   NOT_LEADER,
   NO_LEADER: NOT_LEADER,
@@ -40,7 +40,7 @@ const TRANSFER_FAILURES: Partial<Record<ErrorCode, Status>> = {
   INVALID_ARGUMENT: BAD_TRANSFEREE,
 }
 
-/** Answered by every member, whatever the others do. */
+/** Every member responds from its own state, without contacting its peers. */
 export const memberStatus = unary<StatusRequest>({
   decode: decodeStatusRequest,
   begin(call, member) {
@@ -50,7 +50,7 @@ export const memberStatus = unary<StatusRequest>({
   },
 })
 
-/** What etcd calls the size of its database. Clients compare it with the quota. */
+/** Returns the figure that etcd calls its database size. Clients compare it with the quota. */
 export function databaseBytes(status: NodeStatus): number {
   return Math.max(status.stateBytes, databaseBytesInUse(status))
 }
@@ -85,7 +85,7 @@ function statusOf(member: ServingMember): StatusResponse {
   }
 }
 
-/** Answered once the target leads. */
+/** Responds once the target has become the leader. */
 export const moveLeader = unary<MoveLeaderRequest>({
   decode: decodeMoveLeaderRequest,
   begin(call, member) {
@@ -112,7 +112,7 @@ async function transfer(call: UnaryCall<MoveLeaderRequest>, member: ServingMembe
   }
 }
 
-/** A compaction gives memory back by itself: this waits until it has. */
+/** Compaction frees memory by itself, so this method only waits until it has done so. */
 export const defragment = unary<DefragmentRequest>({
   decode: decodeDefragmentRequest,
   begin(call, member) {

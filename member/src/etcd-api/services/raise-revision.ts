@@ -1,5 +1,5 @@
-// The one method that etcd lacks: it raises the revision of the store without changing a key. `raftbase migrate` uses it, so that
-// revisions go on above those of the cluster that was copied.
+// A method that etcd lacks: it raises the store's revision without changing a key. `raftbase
+// migrate` uses it so that revisions continue above those of the source cluster.
 
 import { invariant } from '../../../../lib/assert.ts'
 import { RAISE_LEVEL, RAISED_REVISION_MAX } from '../../apply/request.ts'

@@ -1,5 +1,5 @@
-// A range in pieces, for clients that read more than fits one answer well. All of them are of one revision, and the last says how
-// many keys there are.
+// Streams a range in pieces, for clients that read more than one response should hold. All pieces
+// are read at one revision, and the last message has the number of keys.
 
 import { toRange } from '../../apply/request.ts'
 import { checkRange, type RangeQuery, type RangeResult, type Records } from '../../mvcc/store.ts'
@@ -13,7 +13,7 @@ import { RECORD_OVERHEAD_BYTES } from '../records.ts'
 import { status, type Status } from '../../grpc/status.ts'
 import { newMessage } from '../unary.ts'
 
-/** What a piece should have about, in bytes; and the rows of the first, whose size nobody knows. */
+/** The target size of a piece. The first piece has FIRST_ROWS rows, whose size is not known yet. */
 const PIECE_BYTES = 1024 * 1024
 const FIRST_ROWS = 256
 const ROWS_MAX = 10_000
@@ -107,7 +107,7 @@ function refusalOf(query: RangeQuery): Status | undefined {
   return status('unimplemented', 'RangeStream does not support revision filters')
 }
 
-/** What was compacted away between two pieces ends the call. */
+/** Reads one piece. The call ends if its revision was compacted since the previous piece. */
 async function read(call: LongRequest<unknown>, query: RangeQuery): Promise<RangeResult> {
   const { store } = call.member.stateMachine
   const need = { type: 'read', key: query.key, rangeEnd: query.rangeEnd } as const
@@ -115,7 +115,7 @@ async function read(call: LongRequest<unknown>, query: RangeQuery): Promise<Rang
   const result = store.isCostlyRange(query)
     ? await call.inSlices(store.rangeInSlices(query))
     : store.range(query)
-  // A costly read has waited in line.
+  // The permissions may have changed while a costly read was queued.
   call.mustHave(need)
   if (!result.ok) throw new Ended(refusalStatus(result.reason))
   return result
@@ -130,7 +130,7 @@ function messageOf(bytes: number, write: (w: Writer) => void): Writer {
   return w
 }
 
-/** The first key behind this one. */
+/** Returns the smallest key that is greater than `key`. */
 function after(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1)
   next.set(key)

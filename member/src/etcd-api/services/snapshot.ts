@@ -1,5 +1,6 @@
-// The whole state as a stream, for `etcdctl snapshot save`: the same file as `raftbase snapshot save` makes. It holds what
-// this member has applied, so that it can be had without a majority and from a learner.
+// Streams the whole state for `etcdctl snapshot save`, as the same file that `raftbase snapshot
+// save` writes. The snapshot holds what this member has applied, so it needs no quorum and can come
+// from a learner.
 
 import { ETCD_CLUSTER_VERSION } from '../../config/etcd-version.ts'
 import { invariant } from '../../../../lib/assert.ts'
@@ -20,7 +21,7 @@ const AROUND_BLOB_BYTES = 32
 export const snapshot = long<SnapshotRequest>({
   decode: decodeSnapshotRequest,
   isForLearners: true,
-  // The state stays in memory as it was until the call is over.
+  // The snapshot keeps its state in memory until the call is over.
   timeouts: { stallMs: SNAPSHOT_EXPORT_STALL_MS, totalMs: SNAPSHOT_EXPORT_MS_MAX },
   async respond(call) {
     const state = call.member.exporter.open()

@@ -1,6 +1,7 @@
-// The method by which a state machine lets the cluster drop its old history. It needs only the right
-// to write the machine's prefix. A program also learns from it whether a new machine may begin in
-// format 2: it is refused while members of version 0.2.0, and their programs, may still come back.
+// The method with which a state machine lets the cluster drop its old history. It needs only
+// permission to write the machine's prefix. A program also learns from it whether a new machine may
+// start in format 2: the call is refused while members of version 0.2.0, and their programs, may
+// still come back.
 
 import { Buffer } from 'node:buffer'
 import { invariant } from '../../../../lib/assert.ts'

@@ -1,6 +1,7 @@
-// etcd's Watch service. One call carries any number of watchers; the events of all of them, and the notices of progress, leave
-// in the order in which they came about. A client that reads slowly is sent nothing more until it has read: its watchers go
-// on from history then. A watcher whose user may no longer read its range is canceled before it hears of another write.
+// etcd's Watch service. One call carries any number of watchers, whose events and progress
+// notifications are sent in the order in which they occurred. A slow client is sent nothing more
+// until it has read, and its watchers then catch up from history. A watcher whose user may no
+// longer read its range is canceled before it receives another write.
 
 import { EMPTY_BYTES, equalBytes } from '../../../../lib/bytes.ts'
 import { toSafe } from '../../apply/request.ts'
@@ -32,7 +33,7 @@ const CANCEL_REASON = (6 << 3) | 2
 
 const NO_PUTS = 0
 const NO_DELETES = 1
-/** Of an answer that concerns no watcher, or one that was not made. */
+/** The watch ID of a response that concerns no watcher, or a watcher that was refused. */
 const NO_WATCH = -1n
 const FIRST_KEY = new Uint8Array(1)
 
@@ -41,9 +42,9 @@ const EMPTY_RANGE = 'mvcc: watcher range is empty'
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted'
 const TOO_MANY = 'etcdserver: too many requests'
 
-/** Watchers of one call. */
+/** The limit on watchers per call. */
 const WATCHERS_MAX = 100_000
-/** Requests of a client that does not read what it is answered. */
+/** The limit on requests from a client that does not read its responses. */
 const UNREAD_MAX = 100_000
 /** These estimate the memory of a call, and of a watcher without its keys. */
 const CALL_BYTES = 1024
@@ -63,11 +64,11 @@ class WatchCall implements CallHandler, LongLivedCall {
   readonly #watches = new Map<bigint, ClientWatch>()
   #responses: WatchResponses | undefined
   #nextId = 0n
-  /** Whether the client keeps up. */
+  /** True while the client keeps up with the responses. */
   isReady = true
-  /** Requests since it does not. */
+  /** The number of requests since the client stopped keeping up. */
   #unread = 0
-  /** Whether it has asked for its progress meanwhile. */
+  /** True if one of those requests was a progress request. */
   #owesProgress = false
   #isOver = false
   readonly #unsubscribe: (() => void) | undefined
@@ -112,14 +113,14 @@ class WatchCall implements CallHandler, LongLivedCall {
     }
   }
 
-  /** Its watchers stay: the client still reads. */
+  /** The watchers stay, because the client still reads. */
   halfClosed(): void {}
 
   ready(): void {
     this.isReady = true
     this.#unread = 0
     for (const { watcher } of this.#watches.values()) {
-      // A client may fall behind again in the midst of this.
+      // The client may fall behind again during this loop.
       if (this.isReady) this.#member!.watching.resume(watcher)
     }
     if (!this.#owesProgress) return
@@ -131,12 +132,12 @@ class WatchCall implements CallHandler, LongLivedCall {
     this.#leave()
   }
 
-  /** Ends the call from this side; its client goes on elsewhere. */
+  /** Ends the call from the member's side, so that the client continues on another member. */
   stop(ending: Status): void {
     this.#end(ending)
   }
 
-  /** Tells each watcher that asks for it, and that has heard nothing since the last time, how far it is. */
+  /** Notifies each watcher that requested progress and has had no events since the last time. */
   notifyProgress(): void {
     for (const one of this.#watches.values()) one.maybeNotifyProgress()
   }
@@ -145,7 +146,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     if (!this.#call.send(message.finish())) this.isReady = false
   }
 
-  /** Without room in the memory budget, the watchers pause as they do for a slow client. */
+  /** If the memory budget is exhausted, the watchers pause as they do for a slow client. */
   admit(bytes: number): boolean {
     const { account } = this.#call
     if (account === undefined || account.admit(bytes)) return true
@@ -236,7 +237,10 @@ class WatchCall implements CallHandler, LongLivedCall {
     this.send(w)
   }
 
-  /** Silent while anybody is behind: the client asks again. Once for all that is asked before the client reads on. */
+  /**
+   * Sends nothing while any watcher is behind, since the client repeats its request. All requests
+   * that arrive while the client is not reading get one response.
+   */
   #sendProgress(): void {
     if (!this.isReady) {
       this.#owesProgress = true
@@ -303,7 +307,7 @@ class ClientWatch implements WatchOwner {
     return this.#watcher!
   }
 
-  /** Not before the revision that it waits for is there. */
+  /** This is false until the store has reached the watcher's start revision. */
   get isInStep(): boolean {
     const { watching, stateMachine } = this.#member
     const hasBegun = this.#startRevision <= stateMachine.store.revision
@@ -343,7 +347,10 @@ class ClientWatch implements WatchOwner {
     if (!this.#call.answers.sendEvents(batch, revision, this)) this.#call.isReady = false
   }
 
-  /** With the past a client learns how far the store is. */
+  /**
+   * Events from history carry the store's current revision, so the client sees how far behind it
+   * is.
+   */
   #headerRevision({ revision }: Told): number {
     return this.watcher.state === 'behind' ? this.#member.stateMachine.store.revision : revision
   }
@@ -366,7 +373,10 @@ class ClientWatch implements WatchOwner {
   }
 }
 
-/** As Go prints a status: etcd's client compares the whole text, and logs in again after some. */
+/**
+ * Formats a refusal as Go prints a status. etcd's client compares the whole text, and logs in again
+ * after some refusals.
+ */
 function denialReason(
   permissions: CallPermissions,
   { key, rangeEnd }: WatchedRange,
@@ -378,7 +388,10 @@ function denialReason(
   return `rpc error: code = ${name.charAt(0).toUpperCase()}${name.slice(1)} desc = ${message}`
 }
 
-/** No key means from the first one on. The keys are copied: a view would keep its whole buffer. */
+/**
+ * An empty key means the first key. The keys are copied, because a view would keep its whole buffer
+ * alive.
+ */
 function intervalOf({ key, rangeEnd }: WatchCreateRequest): WatchedRange {
   return {
     key: key.length === 0 ? FIRST_KEY : new Uint8Array(key),
