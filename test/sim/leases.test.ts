@@ -8,7 +8,7 @@ class Question implements WaitingLease {
   readonly renews = true
   number = 0
   deadlineMs = 0
-  askedAtMs: number | undefined
+  sentAtMs: number | undefined
   isAnswered = false
   readonly lease: string
 

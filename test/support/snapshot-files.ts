@@ -4,7 +4,7 @@ import { StateMachine } from '../../member/src/apply/state-machine.ts'
 import { encodeRequest } from '../../member/src/apply/request.ts'
 import { sealSnapshot } from '../../member/src/wal/portable-snapshot.ts'
 import { encodeSnapshotStream } from '../../member/src/wal/snapshot-file.ts'
-import { foundersOf } from '../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../member/src/node/start/recovery.ts'
 import type { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 
 export const SOURCE_CLUSTER = '00000000000000c1'
@@ -12,7 +12,7 @@ export const SOURCE_CLUSTER = '00000000000000c1'
 /** A state of two members after these puts, and as many deletions of keys that are there. */
 export function stateOf(puts: readonly (readonly [string, string])[]): StateMachine {
   const members = ['n1', 'n2'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
-  const machine = new StateMachine(foundersOf('old', members))
+  const machine = new StateMachine(initialMembershipOf('old', members))
   const encoder = new TextEncoder()
   let index = 0
   for (const [key, value] of puts) {

@@ -5,7 +5,7 @@ import type { BackupRestored, RestoreSkipped } from '../../../lib/contracts/back
 import { systemClock } from '../../../lib/clock.ts'
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { withLayout } from '../boot/data-layout.ts'
-import { roomOf } from '../boot/disk-space.ts'
+import { diskCapacityOf } from '../boot/disk-space.ts'
 import { findStore } from '../boot/etcd-data.ts'
 import { isMembersOwn, restoreDirectory } from '../node/snapshots/restore.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
@@ -51,7 +51,7 @@ export async function restoreInto(
     ...target,
     fs: new DiskFileSystem(),
     file: '',
-    freeBytes: async () => (await roomOf(directory))?.freeBytes,
+    freeBytes: async () => (await diskCapacityOf(directory))?.freeBytes,
     load: async () => {
       const { snapshot, contents } = await loading.load()
       source = contents

@@ -4,7 +4,7 @@
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { MemberView } from '../node/facade.ts'
 
-const MAKE_ROOM =
+const NO_SPACE_REMEDY =
   'compact the history (raftbase compaction), delete keys that are not needed, raise -quota-backend-bytes, or free disk space if the disk is full'
 
 /** Lasts as long as the member. */
@@ -19,7 +19,10 @@ export function logAlarms(
     if (isFull === wasFull) return
     wasFull = isFull
     if (isFull)
-      log.warn({ quotaBytes, quotaUsedBytes, cure: MAKE_ROOM }, 'NOSPACE raised, rejecting writes')
+      log.warn(
+        { quotaBytes, quotaUsedBytes, cure: NO_SPACE_REMEDY },
+        'NOSPACE raised, rejecting writes',
+      )
     else log.info({ quotaBytes, quotaUsedBytes }, 'NOSPACE cleared, accepting writes again')
   })
 }

@@ -22,7 +22,7 @@ const MACHINE_SHARE = 3 / 4
 /** The store needs this multiple of its size: two states during a snapshot, and their indexes. */
 const STORE_FACTOR = 3
 /** Connections keep this share of the memory however large the store is. */
-const ROOM_SHARE_MIN = 1 / 12
+const MEMORY_SHARE_MIN = 1 / 12
 /** A session of node:http2 takes 16 KiB, and the rest is for unfinished headers, which it hides. */
 const NODE_HTTP2_BYTES = 64 * 1024
 
@@ -69,13 +69,13 @@ export function planConnections(config: MemberConfig, resources: Resources): Con
 }
 
 /** Returns the memory that connections may take beside a store of this size. */
-export function connectionRoomBytes(config: MemberConfig, storeBytes: number): number {
+export function connectionMemoryBytes(config: MemberConfig, storeBytes: number): number {
   const { memoryLimitBytes, clientMemoryBytes, clientConnectionsMax = 0, tls } = config
   const limitBytes = Math.min(memoryLimitBytes, MACHINE_SHARE * totalmem())
   const freeBytes = limitBytes - RUNTIME_BYTES - clientMemoryBytes - STORE_FACTOR * storeBytes
   const idleBytes = SOCKET_BYTES + (tls.client === undefined ? 0 : TLS_BYTES) + http2Bytes(config)
   const wantedBytes = (clientConnectionsMax * idleBytes) / IDLE_SHARE
-  return Math.ceil(Math.max(freeBytes, ROOM_SHARE_MIN * limitBytes, wantedBytes))
+  return Math.ceil(Math.max(freeBytes, MEMORY_SHARE_MIN * limitBytes, wantedBytes))
 }
 
 /** Returns what HTTP/2 adds to the memory of an idle connection. */

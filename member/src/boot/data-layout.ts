@@ -207,7 +207,7 @@ export class DataLayout {
     }
     for (const name of [...flat, MARKER]) {
       await rm(this.#path(name), { recursive: true })
-      await this.#flushEntry(name)
+      await this.#fsyncParent(name)
     }
   }
 
@@ -269,8 +269,8 @@ export class DataLayout {
 
   async #move(names: readonly string[]): Promise<void> {
     if (await this.#holds(MEMBER)) {
-      const cure = 'raftbase does not serve what etcd has stored there; move it elsewhere'
-      throw this.#unusable(`${this.#path(MEMBER)} has files of another program: ${cure}`)
+      const remedy = 'raftbase does not serve what etcd has stored there; move it elsewhere'
+      throw this.#unusable(`${this.#path(MEMBER)} has files of another program: ${remedy}`)
     }
     await this.#makeStore(MOVING)
     for (const name of names) {
@@ -392,13 +392,13 @@ export class DataLayout {
     if (kind === 'absent') return
     if (kind === 'empty' || kind === 'directory') await rmdir(this.#path(path))
     else await this.#options.fs.unlink(this.#path(path))
-    await this.#flushEntry(path)
+    await this.#fsyncParent(path)
   }
 
   async #rename(from: string, to: string): Promise<void> {
     await this.#options.fs.rename(this.#path(from), this.#path(to))
-    await this.#flushEntry(to)
-    await this.#flushEntry(from)
+    await this.#fsyncParent(to)
+    await this.#fsyncParent(from)
   }
 
   async #link(name: string): Promise<void> {
@@ -406,17 +406,17 @@ export class DataLayout {
     // would rename only the link, and the next upgrade would find the recovery still pending.
     if (name === STAGING_DIRECTORY || (await this.#kindOf(name)) === 'ownLink') return
     await symlink(targetOf(name), this.#path(name))
-    await this.#flushEntry(name)
+    await this.#fsyncParent(name)
   }
 
   /** Only the name has to be durable. The text is for people. */
   async #writeGuard(path: string): Promise<void> {
     if ((await this.#kindOf(path)) !== 'absent') return
     await writeFile(this.#path(path), GUARD_TEXT, { mode: 0o600 })
-    await this.#flushEntry(path)
+    await this.#fsyncParent(path)
   }
 
-  #flushEntry(path: string): Promise<void> {
+  #fsyncParent(path: string): Promise<void> {
     return this.#options.fs.fsyncDirectory(dirname(this.#path(path)))
   }
 }

@@ -5,7 +5,7 @@ import { statfs } from 'node:fs'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
-import type { DiskRoom } from '../node/types.ts'
+import type { DiskCapacity } from '../node/types.ts'
 
 /** Volumes fill up in minutes, and a look costs a thread for a moment. */
 const PERIOD_MS = 15_000
@@ -14,28 +14,28 @@ interface DiskSpaceOptions {
   readonly directory: string
   readonly timers: Timers
   /** Never rejects. */
-  readonly look?: (directory: string) => Promise<DiskRoom | undefined>
+  readonly look?: (directory: string) => Promise<DiskCapacity | undefined>
 }
 
 export class DiskSpace {
   readonly #options: DiskSpaceOptions
   #timer: TimerHandle | undefined
-  #room: DiskRoom | undefined
-  #looking: Promise<void> | undefined
+  #capacity: DiskCapacity | undefined
+  #measuring: Promise<void> | undefined
 
   constructor(options: DiskSpaceOptions) {
     this.#options = options
   }
 
   /** As it was last seen; undefined until then, while the disk does not answer, and where it cannot be told. */
-  get room(): DiskRoom | undefined {
-    return this.#room
+  get capacity(): DiskCapacity | undefined {
+    return this.#capacity
   }
 
   /** Does not wait for the first look: a disk may hang. */
   start(): void {
-    this.#again()
-    this.#timer = this.#options.timers.every(PERIOD_MS, () => this.#again())
+    this.#refresh()
+    this.#timer = this.#options.timers.every(PERIOD_MS, () => this.#refresh())
   }
 
   stop(): void {
@@ -43,26 +43,26 @@ export class DiskSpace {
   }
 
   /** One look at a time: where one hangs, no more threads are given to it, and what was seen before is old. */
-  #again(): void {
-    if (this.#looking !== undefined) {
-      this.#room = undefined
+  #refresh(): void {
+    if (this.#measuring !== undefined) {
+      this.#capacity = undefined
       return
     }
-    this.#looking = this.#look()
+    this.#measuring = this.#measure()
   }
 
-  async #look(): Promise<void> {
-    const { directory, look = roomOf } = this.#options
-    this.#room = await look(directory)
-    this.#looking = undefined
+  async #measure(): Promise<void> {
+    const { directory, look: measure = diskCapacityOf } = this.#options
+    this.#capacity = await measure(directory)
+    this.#measuring = undefined
   }
 }
 
 /** Of the file system that the directory is on, or will be on once it is made. Undefined where it cannot be told; never rejects. */
-export async function roomOf(directory: string): Promise<DiskRoom | undefined> {
+export async function diskCapacityOf(directory: string): Promise<DiskCapacity | undefined> {
   for (let path = directory; ; path = dirname(path)) {
     try {
-      return roomIn(await promisify(statfs)(path))
+      return capacityFromBlocks(await promisify(statfs)(path))
     } catch (error) {
       const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT'
       if (!isMissing || path === dirname(path)) return undefined
@@ -80,6 +80,11 @@ interface Blocks {
 }
 
 /** The two sizes of a block differ on file systems of other machines and processes: virtiofs, FUSE, NFS. */
-export function roomIn({ blocks, bavail, bsize, frsize = bsize }: Blocks): DiskRoom {
+export function capacityFromBlocks({
+  blocks,
+  bavail,
+  bsize,
+  frsize = bsize,
+}: Blocks): DiskCapacity {
   return { sizeBytes: blocks * frsize, freeBytes: bavail * frsize }
 }

@@ -45,8 +45,8 @@ export function refuseEtcdData(directory: string): void {
     ? FILE_OF_ETCD
     : FOLDERS_OF_ETCD.find((path) => hasEntries(join(directory, path)))
   if (found === undefined) return
-  const cure =
+  const remedy =
     'restore a backup of etcd or raftbase into an empty -data-dir with "raftbase etcdutl snapshot restore FILE", or copy the keys of a running etcd with "raftbase migrate"'
-  const message = `data directory was written by etcd or its etcdutl, and raftbase cannot start on it: ${cure}`
+  const message = `data directory was written by etcd or its etcdutl, and raftbase cannot start on it: ${remedy}`
   throw new RaftbaseError('DATA_DIR_FOREIGN', message, { details: { directory, found } })
 }

@@ -23,7 +23,7 @@ export class LastContact {
   }
 
   /** To be called at each change of the leader. */
-  saw({ hasLeader }: { readonly hasLeader: boolean }): void {
+  update({ hasLeader }: { readonly hasLeader: boolean }): void {
     if (this.#hasLeader) this.#atMs = this.#clock.monotonicMs()
     this.#hasLeader = hasLeader
   }

@@ -13,7 +13,7 @@ import type { PeerNetwork } from '../transport/peer-transport.ts'
 import type { FileSystem } from '../wal/file-system.ts'
 import type { DataLayout } from './data-layout.ts'
 import { hasMemberData } from './etcd-data.ts'
-import { refuseLateFounder } from './rejoin-advice.ts'
+import { refuseLateBootstrap } from './rejoin-advice.ts'
 
 export async function openDirectory(options: {
   readonly config: MemberConfig
@@ -27,9 +27,9 @@ export async function openDirectory(options: {
   const { name, dataDir, initialCluster: members, initialClusterToken: token } = config
   const isNew = config.membershipFile === undefined && config.initialClusterState === 'new'
   if (isNew && !hasMemberData(dataDir)) {
-    const founder = identityOf({ token, name, members })
-    await refuseMisplaced(fs, dataDir, founder)
-    if (config.isEtcd) await refuseLateFounder(options, founder)
+    const identity = identityOf({ token, name, members })
+    await refuseMisplaced(fs, dataDir, identity)
+    if (config.isEtcd) await refuseLateBootstrap(options, identity)
   }
   await layout.open()
   if (!config.isEtcd) return

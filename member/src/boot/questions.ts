@@ -15,7 +15,7 @@ interface Peer {
 }
 
 /** How long a member with a blank disk waits for its peers. */
-const QUESTION_TIMEOUT_MS = 1500
+const QUERY_TIMEOUT_MS = 1500
 
 /** Whether they know the member of this identity. */
 export function askPeers(
@@ -35,7 +35,7 @@ export function askForCluster(
 }
 
 function options(url: string, network: PeerNetwork) {
-  return { url, network, timers: systemTimers, timeoutMs: QUESTION_TIMEOUT_MS }
+  return { url, network, timers: systemTimers, timeoutMs: QUERY_TIMEOUT_MS }
 }
 
 async function askAll<Answer>(

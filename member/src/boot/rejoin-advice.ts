@@ -22,7 +22,7 @@ const EXISTING = 'start it with --initial-cluster-state=existing'
  * Rejects if a blank member is told to found a cluster with a peer whose cluster has changed and has
  * no such founder. Two such members of three would otherwise found an empty cluster beside it.
  */
-export async function refuseLateFounder(
+export async function refuseLateBootstrap(
   options: AdviceOptions,
   { clusterId, memberId }: { readonly clusterId: string; readonly memberId: string },
 ): Promise<void> {

@@ -17,16 +17,16 @@ import { logAlarms } from './alarm-log.ts'
 import { registerProbeMetrics } from '../client-url/probe-metrics.ts'
 import type { MemberConfig } from '../config/config.ts'
 import { ClusterView } from '../console/cluster-view.ts'
-import { founderCheck } from './absent-founders.ts'
+import { absentInitialMemberCheck } from './absent-founders.ts'
 import { DataLayout } from './data-layout.ts'
-import { DiskSpace, roomOf } from './disk-space.ts'
+import { DiskSpace, diskCapacityOf } from './disk-space.ts'
 import { refuseEtcdData } from './etcd-data.ts'
 import { createBudget, openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from '../grpc/connection.ts'
 import { LastContact } from './last-contact.ts'
-import { checkLimits, HAND_OVER_TIMEOUT_MS } from '../config/limits.ts'
+import { checkLimits, SHUTDOWN_TRANSFER_TIMEOUT_MS } from '../config/limits.ts'
 import type { ConnectionLimit } from '../listener/connection-limit.ts'
-import { connectionRoomBytes, planConnections, systemResources } from './connection-plan.ts'
+import { connectionMemoryBytes, planConnections, systemResources } from './connection-plan.ts'
 import { limitConnections, removeAbandoned, reportingDrops } from './listening.ts'
 import { warnOfOpenWrites } from './open-writes.ts'
 import type { DynamicSettings, LiveConfig } from './live-config.ts'
@@ -193,7 +193,7 @@ async function openAll(
     },
     close: async () => {
       host.stopping()
-      await host.member?.handOver(HAND_OVER_TIMEOUT_MS)
+      await host.member?.handOver(SHUTDOWN_TRANSFER_TIMEOUT_MS)
     },
   })
   return { node: host, accept: (call) => grpc.accept(call), clientPorts }
@@ -226,7 +226,7 @@ function followConfig(live: LiveConfig, host: MemberHost, lifecycle: Lifecycle):
 function followAge({ dataDir }: MemberConfig, host: MemberHost): Promise<void> {
   const contact = new LastContact(systemClock)
   host.reportAge(() => contact.ageSeconds)
-  host.onChange(() => contact.saw({ hasLeader: host.member?.leader !== undefined }))
+  host.onChange(() => contact.update({ hasLeader: host.member?.leader !== undefined }))
   return contact.readLog(dataDir)
 }
 
@@ -236,7 +236,7 @@ function followDisk(
   lifecycle: Lifecycle,
 ): Promise<DiskSpace> {
   const disk = new DiskSpace({ directory: dataDir, timers: systemTimers })
-  host.reportDisk(() => disk.room)
+  host.reportDisk(() => disk.capacity)
   return lifecycle.start({
     name: 'disk space',
     open: async () => {
@@ -253,16 +253,16 @@ async function followMemory(
   { memory }: ConnectionLimit,
 ): Promise<void> {
   const check = memoryCheck(config.memoryLimitBytes, log)
-  const checkFounders = founderCheck(log)
+  const checkInitialMembers = absentInitialMemberCheck(log)
   const checkStall = stallCheck(systemClock, log)
   const follow = (): void => {
     checkStall()
     const status = host.status()
     check(status)
-    checkFounders(status)
-    memory.resize(connectionRoomBytes(config, status.quotaUsedBytes))
+    checkInitialMembers(status)
+    memory.resize(connectionMemoryBytes(config, status.quotaUsedBytes))
   }
-  memory.resize(connectionRoomBytes(config, 0))
+  memory.resize(connectionMemoryBytes(config, 0))
   await lifecycle.start({
     name: 'memory check',
     open: async () => systemTimers.every(MEMORY_CHECK_MS, follow),
@@ -366,7 +366,7 @@ async function openMember(
     readonly view: ClusterView
   },
 ): Promise<Member> {
-  const { config, metrics, network, live, directory, plan, view, ...told } = options
+  const { config, metrics, network, live, directory, plan, view, ...passedOn } = options
   const { identity } = directory
   const log = options.log.child({ memberId: identity.memberId, cluster: identity.clusterId })
   const [clock, timers, prng] = [systemClock, systemTimers, systemPrng()]
@@ -377,7 +377,7 @@ async function openMember(
       ...PEER_VERSIONS,
       peerUrls: config.advertisePeerUrls,
       get life() {
-        return member?.contacts.life
+        return member?.contacts.directoryId
       },
     },
     listen: config.listenPeer,
@@ -392,7 +392,7 @@ async function openMember(
     hasTakenPart: (id) => member?.hasTakenPart(id) ?? false,
     evidenceOf: (id) => member?.contacts.evidenceOf(id),
     onContact: (peer) => member?.contacts.admits(peer) ?? true,
-    onOtherOrigin: (peer) => member?.contacts.meetOtherOrigin(peer),
+    onOtherOrigin: (peer) => member?.contacts.onOtherOrigin(peer),
     isBlank: () => member?.isBlank ?? false,
     describeCluster: () => member && describeCluster(member.stateMachine, identity.token),
     isOneOfOurs: (peer) => isIdOf(identity.token, peer),
@@ -410,14 +410,14 @@ async function openMember(
     attributes: attributesOf(config),
     settings: nodeSettings(userSettings(config, live)),
     fs: new DiskFileSystem(),
-    diskRoom: () => roomOf(directory.logPath),
+    diskRoom: () => diskCapacityOf(directory.logPath),
     transport,
     clock,
     timers,
     prng,
     metrics,
     origin: randomId(),
-    ...told,
+    ...passedOn,
     log,
   })
   return member

@@ -376,7 +376,7 @@ function checkPeerPort(config: MemberConfig, reader: SettingsReader): void {
 /** Only a member that listens on a Unix socket for its peers dials any. */
 function checkPeerSockets(config: MemberConfig, reader: SettingsReader): void {
   const url = config.initialCluster.flatMap(({ peerUrls }) => peerUrls).find(isSocketUrl)
-  if (url === undefined || !reader.areSound('peer-url') || hasSocket(config.listenPeer)) return
+  if (url === undefined || !reader.areValid('peer-url') || hasSocket(config.listenPeer)) return
   const source = reader.field(
     reader.isGiven('initial-cluster') ? 'initial-cluster' : 'advertise-peer-url',
   )
@@ -386,14 +386,14 @@ function checkPeerSockets(config: MemberConfig, reader: SettingsReader): void {
 /** This member must be in the initial cluster under exactly the peer URLs it advertises. */
 function checkCluster(config: MemberConfig, reader: SettingsReader): void {
   const { name, advertisePeerUrls } = config
-  if (!reader.isGiven('initial-cluster') || !reader.areSound('name', 'initial-cluster')) return
+  if (!reader.isGiven('initial-cluster') || !reader.areValid('name', 'initial-cluster')) return
   const own = config.initialCluster.find((member) => member.name === name)
   if (own === undefined) {
     const names = config.initialCluster.map((member) => member.name).join(', ')
     const reason = `couldn't find local name "${name}" in the initial cluster configuration, which has ${names}: -name has to be one of them`
     return reader.refuse('initial-cluster', reason)
   }
-  if (!reader.areSound('peer-url', 'advertise-peer-url')) return
+  if (!reader.areValid('peer-url', 'advertise-peer-url')) return
   if (own.peerUrls.toSorted().join(',') === advertisePeerUrls.toSorted().join(',')) return
   const isDerived = !reader.isGiven('advertise-peer-url')
   const advertised = `--initial-advertise-peer-urls=${advertisePeerUrls.join(',')}`
@@ -440,7 +440,7 @@ function checkListeners(config: MemberConfig, reader: SettingsReader): void {
       .find(
         (earlier) =>
           isOverlapping(earlier.address, later.address) &&
-          reader.areSound(earlier.setting, later.setting),
+          reader.areValid(earlier.setting, later.setting),
       )
     if (clash === undefined) continue
     const taken = later.address.path ?? `port ${later.address.port}`
@@ -450,12 +450,12 @@ function checkListeners(config: MemberConfig, reader: SettingsReader): void {
 
 function checkTiming(config: MemberConfig, reader: SettingsReader): void {
   const { electionMs, heartbeatMs } = config
-  if (!reader.areSound('election-timeout')) return
+  if (!reader.areValid('election-timeout')) return
   if (electionMs > ELECTION_MS_MAX) {
     const reason = `--election-timeout[${electionMs}ms] is too long, and should be set less than ${ELECTION_MS_MAX}ms`
     return reader.refuse('election-timeout', reason)
   }
-  if (!reader.areSound('heartbeat-interval')) return
+  if (!reader.areValid('heartbeat-interval')) return
   if (electionMs >= ELECTION_HEARTBEATS_MIN * heartbeatMs) return
   const reason = `--election-timeout[${electionMs}ms] should be at least as ${ELECTION_HEARTBEATS_MIN} times as --heartbeat-interval[${heartbeatMs}ms]`
   reader.refuse('election-timeout', reason)
@@ -463,7 +463,7 @@ function checkTiming(config: MemberConfig, reader: SettingsReader): void {
 
 /** Only that it is no file: whether it can be used shows when it is opened. */
 function checkDataDir(config: MemberConfig, reader: SettingsReader): void {
-  if (!reader.areSound('data-dir')) return
+  if (!reader.areValid('data-dir')) return
   try {
     if (!statSync(config.dataDir).isDirectory()) reader.refuse('data-dir', 'is not a directory')
   } catch {

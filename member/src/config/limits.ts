@@ -90,7 +90,7 @@ export const SLOW_REQUEST_MS_DEFAULT = 300
 export const SLOW_REQUEST_MS_MAX = 86_400_000
 
 /** How long leadership may take to be handed over at a stop, in milliseconds. */
-export const HAND_OVER_TIMEOUT_MS = 5000
+export const SHUTDOWN_TRANSFER_TIMEOUT_MS = 5000
 
 /** Each port may always hold this many, so a full client URL shuts out no probe or operator. */
 export const PORT_CONNECTIONS_MIN = 16

@@ -69,7 +69,7 @@ export class SettingsReader {
   }
 
   /** Whether each of these is the user's intention or a default, so that comparing them makes sense. */
-  areSound(...names: readonly MemberSettingName[]): boolean {
+  areValid(...names: readonly MemberSettingName[]): boolean {
     return names.every((name) => !this.#unread.has(name))
   }
 

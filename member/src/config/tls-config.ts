@@ -84,7 +84,7 @@ export function readTls(
   const minVersion = reader.read('tls-min-version', 'TLS1.2', parseTlsVersion)
   const maxVersion = reader.read('tls-max-version', 'TLS1.3', parseTlsVersion)
   const ciphers = reader.read('cipher-suites', undefined, parseCipherSuites)
-  if (minVersion > maxVersion && reader.areSound('tls-min-version', 'tls-max-version')) {
+  if (minVersion > maxVersion && reader.areValid('tls-min-version', 'tls-max-version')) {
     const reason = `min version (${minVersion}) is greater than max version (${maxVersion})`
     reader.refuse('tls-min-version', reason)
   }
@@ -152,7 +152,7 @@ function checkUse(
 ): void {
   const names = NAMES[kind]
   const needs = (name: TlsSettingName, needed: TlsSettingName): void => {
-    if (!reader.areSound(name, needed)) return
+    if (!reader.areValid(name, needed)) return
     if (reader.isGiven(name) && !reader.isGiven(needed)) {
       reader.refuse(name, `needs -${needed} as well`)
     }
@@ -197,8 +197,8 @@ export function checkTlsUrls(
   ] as const) {
     const { certificate, key, auto } = NAMES[kind]
     const secure = listen.find(({ isSecure }) => isSecure)
-    const isSound = reader.areSound(setting, certificate, key, auto)
-    if (secure === undefined || tls[kind] !== undefined || !isSound) continue
+    const isValid = reader.areValid(setting, certificate, key, auto)
+    if (secure === undefined || tls[kind] !== undefined || !isValid) continue
     const reason = `TLS key/cert (--${certificate}, --${key}) must be provided for ${kind} url ${secure.url} with HTTPS scheme`
     reader.refuse(setting, reason)
   }
@@ -207,7 +207,7 @@ export function checkTlsUrls(
     const reason = `client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url ${metrics.url}`
     reader.refuse('listen-metrics-urls', reason)
   }
-  if (!reader.areSound('peer-url', 'advertise-peer-url', 'initial-cluster')) return
+  if (!reader.areValid('peer-url', 'advertise-peer-url', 'initial-cluster')) return
   const isListening = (url: string) => listenPeer.some((own) => own.isSecure === isSecureUrl(url))
   const unheard = config.advertisePeerUrls.find((url) => !isListening(url))
   if (unheard !== undefined) {
@@ -217,7 +217,7 @@ export function checkTlsUrls(
   }
   const secure = config.initialCluster.flatMap(({ peerUrls }) => peerUrls).find(isSecureUrl)
   if (secure === undefined || tls.peer !== undefined || !reader.isGiven('initial-cluster')) return
-  if (!reader.areSound('peer-cert-file', 'peer-key-file', 'peer-trusted-ca-file')) return
+  if (!reader.areValid('peer-cert-file', 'peer-key-file', 'peer-trusted-ca-file')) return
   const reason = `has ${secure}, and no --peer-cert-file to connect to it with`
   reader.refuse('initial-cluster', reason)
 }
@@ -244,7 +244,7 @@ export function checkTlsFiles(tls: MemberTls, reader: SettingsReader): void {
     if (read.ok) continue
     for (const { role, reason } of read.problems) {
       const name = NAMES[kind][role]
-      if (name !== undefined && reader.areSound(name)) reader.refuse(name, reason)
+      if (name !== undefined && reader.areValid(name)) reader.refuse(name, reason)
     }
   }
 }

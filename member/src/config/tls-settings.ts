@@ -23,7 +23,7 @@ export const CIPHER_SUITES: ReadonlyMap<string, string> = new Map(
 
 const PEM_CERTIFICATE = 'a PEM file with a certificate, followed by any intermediate certificates'
 const PEM_KEY = 'a PEM file with the private key of the certificate'
-const PEM_AUTHORITIES = 'a PEM file with one certificate or several'
+const PEM_CA_CERTIFICATES = 'a PEM file with one certificate or several'
 const REVOCATIONS = 'a file with revocation lists, PEM or DER'
 const BOOLEAN = 'true or false'
 const COMMON_NAMES = 'common names, several separated by commas'
@@ -55,7 +55,7 @@ export const TLS_SETTINGS = [
     aliases: [],
     help: 'CA certificates for verifying clients; if set, every client must present a certificate',
     fallback: 'none',
-    accepted: PEM_AUTHORITIES,
+    accepted: PEM_CA_CERTIFICATES,
   },
   {
     name: 'client-cert-auth',
@@ -127,7 +127,7 @@ export const TLS_SETTINGS = [
     aliases: [],
     help: 'CA certificates for verifying other members; required with -peer-cert-file',
     fallback: 'none',
-    accepted: PEM_AUTHORITIES,
+    accepted: PEM_CA_CERTIFICATES,
   },
   {
     name: 'peer-client-cert-auth',

@@ -16,14 +16,14 @@ import type { PasswordJob } from './password-thread.ts'
 export const WAITING_MAX = 128
 const REMEMBERED_MAX = 10_000
 /** The thread ends after so long without work, or with one job: a stored hash may name any cost. */
-export const PATIENCE_MS = 30_000
+export const THREAD_TIMEOUT_MS = 30_000
 /** bcrypt reads 72 bytes, and no character is shorter than one. */
 const CHARACTERS_MAX = 128
 const BCRYPT_HASH = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/
 
 interface Waiting {
   readonly job: PasswordJob
-  resolve(answer: string | boolean): void
+  resolve(result: string | boolean): void
   reject(error: Error): void
 }
 
@@ -33,10 +33,10 @@ export class BcryptPasswords implements Passwords {
   readonly #secret = randomId() + randomId()
   /** Checks under way and those that were right, by digest of hash and password; the oldest comes first. */
   readonly #checks = new Map<string, Promise<boolean>>()
-  readonly #lines = { hashes: new Set<Waiting>(), checks: new Set<Waiting>() }
+  readonly #queues = { hashes: new Set<Waiting>(), checks: new Set<Waiting>() }
   #running: Waiting | undefined
   #worker: Worker | undefined
-  #patience: TimerHandle | undefined
+  #threadTimer: TimerHandle | undefined
   #isClosed = false
 
   constructor({ cost, timers }: { readonly cost: number; readonly timers: Timers }) {
@@ -46,7 +46,7 @@ export class BcryptPasswords implements Passwords {
 
   async hash(password: string, timeoutMs: number): Promise<Uint8Array> {
     const job = { password, cost: this.#cost }
-    return Buffer.from(String(await this.#enter(this.#lines.hashes, job, timeoutMs)))
+    return Buffer.from(String(await this.#enter(this.#queues.hashes, job, timeoutMs)))
   }
 
   matches(typed: string, stored: Uint8Array | undefined, timeoutMs: number): Promise<boolean> {
@@ -65,7 +65,7 @@ export class BcryptPasswords implements Passwords {
   /** Whoever waits is told that the member stops. */
   async close(): Promise<void> {
     this.#isClosed = true
-    const { hashes, checks } = this.#lines
+    const { hashes, checks } = this.#queues
     for (const waiting of [...hashes, ...checks]) waiting.reject(stopping())
     await this.#endThread(stopping())
   }
@@ -73,7 +73,7 @@ export class BcryptPasswords implements Passwords {
   async #check(key: string, job: PasswordJob, timeoutMs: number): Promise<boolean> {
     let isRight = false
     try {
-      isRight = (await this.#enter(this.#lines.checks, job, timeoutMs)) === true
+      isRight = (await this.#enter(this.#queues.checks, job, timeoutMs)) === true
       return isRight
     } finally {
       if (!isRight) this.#checks.delete(key)
@@ -83,46 +83,50 @@ export class BcryptPasswords implements Passwords {
     }
   }
 
-  async #enter(line: Set<Waiting>, job: PasswordJob, timeoutMs: number): Promise<string | boolean> {
+  async #enter(
+    queue: Set<Waiting>,
+    job: PasswordJob,
+    timeoutMs: number,
+  ): Promise<string | boolean> {
     if (this.#isClosed) throw stopping()
-    if (line.size >= WAITING_MAX) {
+    if (queue.size >= WAITING_MAX) {
       throw new RaftbaseError('OVERLOADED', 'too many passwords wait to be checked')
     }
     const { promise, resolve, reject } = Promise.withResolvers<string | boolean>()
     const waiting = { job, resolve, reject }
     const deadline = this.#timers.after(timeoutMs, () => reject(tooSlow()))
-    line.add(waiting)
+    queue.add(waiting)
     try {
       if (this.#running === undefined) this.#next()
       return await promise
     } finally {
       deadline.cancel()
-      line.delete(waiting)
+      queue.delete(waiting)
     }
   }
 
   #next(): void {
-    const { hashes, checks } = this.#lines
-    const line = hashes.size > 0 ? hashes : checks
-    const [waiting] = line
-    this.#patience?.cancel()
+    const { hashes, checks } = this.#queues
+    const queue = hashes.size > 0 ? hashes : checks
+    const [waiting] = queue
+    this.#threadTimer?.cancel()
     if (waiting !== undefined) {
-      line.delete(waiting)
+      queue.delete(waiting)
       this.#worker ??= this.#startThread()
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread has no origin
       this.#worker.postMessage(waiting.job)
     }
     this.#running = waiting
     if (this.#worker === undefined) return
-    this.#patience = this.#timers.after(PATIENCE_MS, () => void this.#endThread(tooSlow()))
+    this.#threadTimer = this.#timers.after(THREAD_TIMEOUT_MS, () => void this.#endThread(tooSlow()))
   }
 
   #startThread(): Worker {
     const worker = startThread('raftbase-passwords', { name: 'raftbase passwords' })
-    worker.on('message', (answer: string | boolean | object) => {
+    worker.on('message', (result: string | boolean | object) => {
       // An object comes from `node --watch`. Taking it would give each job its predecessor's answer.
-      if (this.#worker !== worker || typeof answer === 'object') return
-      this.#running?.resolve(answer)
+      if (this.#worker !== worker || typeof result === 'object') return
+      this.#running?.resolve(result)
       this.#next()
     })
     worker.on('error', (error: Error) => {
@@ -135,7 +139,7 @@ export class BcryptPasswords implements Passwords {
   async #endThread(error: Error): Promise<void> {
     const worker = this.#worker
     this.#worker = undefined
-    this.#patience?.cancel()
+    this.#threadTimer?.cancel()
     this.#running?.reject(error)
     this.#running = undefined
     if (!this.#isClosed) this.#next()

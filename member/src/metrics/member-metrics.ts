@@ -71,7 +71,7 @@ export class NodeMetrics implements NodeObserver {
     this.transport = { ...all, ofPeer: (id) => this.#etcd.ofPeer(id, all) }
   }
 
-  flushed(durationMs: number, bytes: number): void {
+  fsynced(durationMs: number, bytes: number): void {
     this.#flushSeconds.observe(durationMs / 1000)
     this.#etcd.flushSeconds.observe(durationMs / 1000)
     this.#writtenBytes.increment(bytes)

@@ -32,7 +32,11 @@ import type {
 import type { Requests } from './requests/requests.ts'
 import type { Watching } from './requests/watching.ts'
 
-export type { ChangeRefusal, ClusterRequest, ShownMember } from './cluster/change-rules.ts'
+export type {
+  ChangeRefusal,
+  ClusterRequest,
+  EtcdMemberView as ShownMember,
+} from './cluster/change-rules.ts'
 export type { SizedExport } from './snapshots/exporter.ts'
 
 /** What is known of a member, whether it takes part or not. */

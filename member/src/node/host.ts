@@ -15,7 +15,7 @@ import type { Member } from './member.ts'
 import type {
   ConfigFileStatus,
   DataDirectoryStatus,
-  DiskRoom,
+  DiskCapacity,
   MembershipFileStatus,
   MemberPhase,
   NodeInfo,
@@ -56,7 +56,7 @@ export class MemberHost implements MemberNode {
   #membershipFile: (() => MembershipFileStatus) | undefined
   #configFile: (() => ConfigFileStatus | undefined) | undefined
   #tls: (() => TlsReport) | undefined
-  #disk: (() => DiskRoom | undefined) | undefined
+  #disk: (() => DiskCapacity | undefined) | undefined
   #age: (() => number | undefined) | undefined
   #isStopping = false
   readonly #keys = new Keys(() => this.mustServe())
@@ -108,8 +108,8 @@ export class MemberHost implements MemberNode {
     return this.#member?.pendingCount ?? 0
   }
 
-  reportDisk(room: () => DiskRoom | undefined): void {
-    this.#disk = room
+  reportDisk(capacity: () => DiskCapacity | undefined): void {
+    this.#disk = capacity
   }
 
   reportAge(seconds: () => number | undefined): void {

@@ -8,8 +8,8 @@ import type { PeerAddress, Transport } from '../transport/transport.ts'
 import type { FileSystem } from '../wal/file-system.ts'
 import type { LoginOptions } from './auth-node.ts'
 import type { DataDirectory } from './start/data-directory.ts'
-import type { Founder, KnownBy } from './start/founding.ts'
-import type { DiskRoom, NodeObserver } from './types.ts'
+import type { InitialPeer, PeerKnowledge } from './start/founding.ts'
+import type { DiskCapacity, NodeObserver } from './types.ts'
 import type { NodeSettings } from './settings.ts'
 
 export interface MemberOptions {
@@ -23,7 +23,7 @@ export interface MemberOptions {
    * Asks another founder what it knows about this one, as a founder with a blank disk must before it takes part (founding.ts).
    * Absent where nobody ever loses a disk, as in a benchmark: then nobody is asked.
    */
-  readonly askFounder?: (founder: Founder) => Promise<KnownBy | undefined>
+  readonly askInitialPeer?: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
   /** `initialMembers` comes from SRV records, so other founders may have had a shorter list. */
   readonly isListFromDns?: boolean
   /** Whether the founders of a new cluster campaign as soon as they meet, and not after an election timeout. */
@@ -42,7 +42,7 @@ export interface MemberOptions {
   readonly logins?: LoginOptions
   readonly fs: FileSystem
   /** Measures the disk of the log and never rejects. Without it, only ENOSPC shows a full disk. */
-  readonly diskRoom?: () => Promise<DiskRoom | undefined>
+  readonly diskRoom?: () => Promise<DiskCapacity | undefined>
   readonly transport: Transport
   readonly clock: Clock
   readonly timers: Timers
@@ -56,5 +56,5 @@ export interface MemberOptions {
   /** The member was removed from the cluster and takes no further part. Called at most once. */
   readonly onRemoved?: () => void
   /** That member knows this one from another disk: it must take no further part. Called at most once. */
-  readonly onForgotten?: (knownBy: string) => void
+  readonly onDiskLost?: (knownBy: string) => void
 }

@@ -10,9 +10,9 @@ import { Yielder } from './yielder.ts'
 import { Contacts } from './start/contacts.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
 import { FirstLevel } from './cluster/first-level.ts'
-import { FounderGate, mustAskFounders } from './start/founder-gate.ts'
+import { FounderGate, mustAskInitialPeers } from './start/founder-gate.ts'
 import type { MemberOptions } from './member-options.ts'
-import { record, recover, type Recovered, restoreState } from './start/recovery.ts'
+import { recordIdentity, recover, type Recovered, restoreState } from './start/recovery.ts'
 import { finalizedLevel } from './requests/outcomes.ts'
 import { Proposals } from './requests/proposals.ts'
 import { Publisher } from './cluster/publisher.ts'
@@ -37,10 +37,10 @@ export async function withRecovered<T>(
   try {
     const recovered = await recover({
       ...options,
-      isUnrecorded: mustAskFounders(options),
-      onFlush: (durationMs, bytes) => options.metrics?.flushed(durationMs, bytes),
+      isUnrecorded: mustAskInitialPeers(options),
+      onFsync: (durationMs, bytes) => options.metrics?.fsynced(durationMs, bytes),
     })
-    return build({ ...options, directory: makingRoomIn(options, recovered) }, recovered)
+    return build({ ...options, directory: withSpaceReclaim(options, recovered) }, recovered)
   } catch (error) {
     await options.directory.release()
     throw error
@@ -48,16 +48,16 @@ export async function withRecovered<T>(
 }
 
 /** The marks in the data directory also go before the log that is held for an archiver. */
-function makingRoomIn(
+function withSpaceReclaim(
   { directory }: MemberOptions,
   { wal }: Recovered,
 ): MemberOptions['directory'] {
-  const makeRoom = () => wal.dropHeld()
+  const reclaimSpace = () => wal.dropHeld()
   return {
     ...directory,
-    bury: () => retryIfFreed(makeRoom, () => directory.bury()),
-    markCopy: () => retryIfFreed(makeRoom, () => directory.markCopy()),
-    markDiverged: (evidence) => retryIfFreed(makeRoom, () => directory.markDiverged(evidence)),
+    bury: () => retryIfFreed(reclaimSpace, () => directory.bury()),
+    markCopy: () => retryIfFreed(reclaimSpace, () => directory.markCopy()),
+    markDiverged: (evidence) => retryIfFreed(reclaimSpace, () => directory.markDiverged(evidence)),
   }
 }
 
@@ -88,7 +88,7 @@ export function createTicker({ clock, settings, metrics }: MemberOptions): Ticke
   return new Ticker({ clock, tickMs, followerTicksMax: raft.heartbeatTicks, onLeaderTicks })
 }
 
-type DriverSurroundings =
+type DriverDependencies =
   | 'id'
   | 'origin'
   | 'beatsAtOnce'
@@ -110,11 +110,11 @@ type DriverSurroundings =
 export function createDriver(
   options: MemberOptions,
   initial: InitialState,
-  member: Omit<DriverOptions, DriverSurroundings>,
+  member: Omit<DriverOptions, DriverDependencies>,
 ): Driver {
   const { directory, origin, settings, transport, clock, timers, log, prng } = options
   const id = directory.identity.memberId
-  const { batchBytesMax, flushSlowMs, flushHungMs } = settings
+  const { batchBytesMax, fsyncSlowMs, fsyncHungMs } = settings
   return new Driver({
     ...member,
     id,
@@ -137,8 +137,8 @@ export function createDriver(
     heartbeatMs: settings.raft.heartbeatTicks * settings.tickMs,
     batchBytesMax,
     unappliedBytesMax: settings.unappliedBytesMax,
-    flushSlowMs,
-    flushHungMs,
+    fsyncSlowMs,
+    fsyncHungMs,
     restore: (chunks) => restoreState(chunks, new Yielder(clock, timers), settings.knownLevel),
   })
 }
@@ -170,7 +170,7 @@ export function createAccess(
 /** What stands between the transport and the core. */
 export function createGate(
   options: MemberOptions,
-  { lives }: Recovered,
+  { lives: directoryIds }: Recovered,
   member: {
     readonly driver: Driver
     readonly ticker: Ticker
@@ -180,8 +180,8 @@ export function createGate(
 ): { readonly contacts: Contacts; readonly gate: FounderGate } {
   const { driver, ticker, stateMachine, onFailure } = member
   const { transport, timers, log, directory } = options
-  const contacts: Contacts = new Contacts({
-    lives,
+  const lostDiskDetector: Contacts = new Contacts({
+    directoryIds,
     raft: driver.raft,
     transport,
     timers,
@@ -189,18 +189,18 @@ export function createGate(
     directory,
     // A store begins at 1.
     hasKeys: () => stateMachine().store.revision > 1,
-    onForgotten: (knownBy) => gate.forget(knownBy),
+    onDiskLost: (knownBy) => gate.onDiskLost(knownBy),
     onFailure: (error) => gate.fail(error),
   })
   const gate = new FounderGate({
     member: options,
     core: driver,
     ticker,
-    hear: (peer) => contacts.hear(peer),
-    record: () => record(directory, lives),
+    recordContact: (peer) => lostDiskDetector.recordContact(peer),
+    record: () => recordIdentity(directory, directoryIds),
     onFailure,
   })
-  return { contacts, gate }
+  return { contacts: lostDiskDetector, gate }
 }
 
 export function createSnapshotter(

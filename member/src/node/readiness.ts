@@ -18,7 +18,7 @@ interface ReadinessOptions {
 export class Readiness {
   readonly #options: ReadinessOptions
   #timer: TimerHandle | undefined
-  #isAsking = false
+  #isProbing = false
   #confirmedAtMs: number | undefined
   #wasFresh = false
 
@@ -51,26 +51,26 @@ export class Readiness {
 
   /** Asks now, unless an answer is awaited. */
   wake(): void {
-    this.#tell()
-    if (this.#isAsking || this.#timer === undefined) return
-    this.#isAsking = true
-    void this.#ask()
+    this.#notifyIfChanged()
+    if (this.#isProbing || this.#timer === undefined) return
+    this.#isProbing = true
+    void this.#probe()
   }
 
-  async #ask(): Promise<void> {
+  async #probe(): Promise<void> {
     const { clock, read, freshMs } = this.#options
-    const askedAtMs = clock.monotonicMs()
+    const startedAtMs = clock.monotonicMs()
     try {
       await read(freshMs)
-      this.#confirmedAtMs = askedAtMs
+      this.#confirmedAtMs = startedAtMs
     } catch {
       // No leader, overload or a stop: what was confirmed before grows old, and the probe says so.
     }
-    this.#isAsking = false
-    this.#tell()
+    this.#isProbing = false
+    this.#notifyIfChanged()
   }
 
-  #tell(): void {
+  #notifyIfChanged(): void {
     const { isFresh } = this
     if (isFresh === this.#wasFresh) return
     this.#wasFresh = isFresh

@@ -54,8 +54,8 @@ export interface NodeSettings {
   readonly knownLevel: number
   /** Whether a new cluster is raised to that level by itself; tests of upgrades do it themselves. */
   readonly raisesNewCluster: boolean
-  readonly flushSlowMs: number
-  readonly flushHungMs: number
+  readonly fsyncSlowMs: number
+  readonly fsyncHungMs: number
   /** Bytes of applied entries kept in memory for followers that lag, given the size of the state. */
   readonly tailBytesMax: (stateBytes: number) => number
 }
@@ -134,8 +134,8 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,
     hasStickyAlarms: user.hasStickyAlarms === true,
-    flushSlowMs: electionMs,
-    flushHungMs: 30 * electionMs,
+    fsyncSlowMs: electionMs,
+    fsyncHungMs: 30 * electionMs,
     tailBytesMax: (stateBytes) => Math.max(8 * MIB, Math.floor(stateBytes / 8)),
   }
 }

@@ -179,7 +179,7 @@ export interface ConfiguredMember {
   readonly featureLevel: number
 }
 
-export interface DiskRoom {
+export interface DiskCapacity {
   readonly sizeBytes: number
   /** The space that is available to this process. */
   readonly freeBytes: number
@@ -206,7 +206,7 @@ export interface NodeStatus {
   readonly tls: TlsReport | undefined
   readonly alarms: readonly Alarm[]
   /** The size and free space of the data disk, if they are known. */
-  readonly disk: DiskRoom | undefined
+  readonly disk: DiskCapacity | undefined
   /** Set only without a leader: the time since the member last had one or last wrote its log. */
   readonly ageSeconds?: number | undefined
   /** The fields below are meaningful only once this is true. */
@@ -292,7 +292,7 @@ export interface PeerInfo {
 /** What a node tells its metrics. Called on hot paths: implementations only add numbers up. */
 export interface NodeObserver {
   /** A write to the log with its flush. */
-  flushed(durationMs: number, bytes: number): void
+  fsynced(durationMs: number, bytes: number): void
   applied(entries: number): void
   /** This member sees another leader than before. */
   leaderChanged(): void

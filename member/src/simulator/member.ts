@@ -10,7 +10,7 @@ import { Member } from '../node/member.ts'
 import type { DataDirectoryStatus } from '../node/types.ts'
 import { MembershipSource } from '../node/start/membership-source.ts'
 import type { Contacts } from '../node/start/contacts.ts'
-import type { KnownBy } from '../node/start/founding.ts'
+import type { PeerKnowledge } from '../node/start/founding.ts'
 import { type OpenMemberOptions, type StartObserver, Starter } from '../node/start/starter.ts'
 import type { NodeSettings } from '../node/settings.ts'
 import type { MemberId } from '../raft/types.ts'
@@ -51,7 +51,7 @@ export interface SimMemberOptions {
   readonly askPeers: (
     asking: SimMember,
     asked: readonly InitialMember[],
-  ) => Promise<readonly KnownBy[]>
+  ) => Promise<readonly PeerKnowledge[]>
   /** Asks them who belongs to the cluster, as one does that joins by its settings. */
   readonly askForCluster: (
     asking: SimMember,
@@ -183,7 +183,7 @@ export class SimMember {
         protocolVersion: PEER_PROTOCOL_VERSION,
         peerUrls: [this.listensAt],
         get life() {
-          return contacts()?.life
+          return contacts()?.directoryId
         },
       },
       evidenceOf: (peer) => contacts()?.evidenceOf(peer),

@@ -59,7 +59,7 @@ export async function readStored(options: {
       timers: systemTimers,
       prng: systemPrng(),
       log: createLogger({ level: 'silent' }),
-      onFlush: () => undefined,
+      onFsync: () => undefined,
       origin: '0000000000000001',
       onFailure: (error) => {
         throw error

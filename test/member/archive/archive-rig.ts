@@ -21,7 +21,7 @@ import {
   type LogPage,
   type LogRequest,
 } from '../../../member/src/node/log-page.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import type { Entry } from '../../../member/src/raft/types.ts'
 import { simLogger } from '../../../member/src/simulator/environment/log.ts'
 import { EPOCH_MS, SimProcess } from '../../../member/src/simulator/environment/process.ts'
@@ -198,6 +198,6 @@ export class ArchiveRig {
 
 /** It knows one more feature level than this version, so that it can play a newer cluster. */
 function blankState(): StateMachine {
-  const founders = foundersOf('rig', [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
+  const founders = initialMembershipOf('rig', [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
   return new StateMachine({ ...founders, knownLevel: FEATURE_LEVEL + 1 })
 }

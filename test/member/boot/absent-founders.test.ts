@@ -1,7 +1,7 @@
 // When the log warns of a founder that has never joined.
 
 import { expect, test, vi } from 'vitest'
-import { founderCheck } from '../../../member/src/boot/absent-founders.ts'
+import { absentInitialMemberCheck } from '../../../member/src/boot/absent-founders.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 
 test.each([
@@ -13,7 +13,7 @@ test.each([
 ] as const)('a %s that sees a %s of version "%s" for %i s warns %i times', (...row) => {
   const [ownRole, role, version, seconds, count] = row
   const warn = vi.fn<() => void>()
-  const check = founderCheck({ warn })
+  const check = absentInitialMemberCheck({ warn })
   const urls = { peerUrls: [], clientUrls: [], apiUrls: [] }
   const member = { id: '1' as MemberId, name: 'c', role, version, featureLevel: 0, ...urls }
   for (let i = 0; i < seconds; i++) check({ role: ownRole, members: [member] })

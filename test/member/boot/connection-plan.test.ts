@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { descriptorsMax, parseDescriptorsMax } from '../../../member/src/metrics/descriptors.ts'
-import { connectionRoomBytes, planConnections } from '../../../member/src/boot/connection-plan.ts'
+import { connectionMemoryBytes, planConnections } from '../../../member/src/boot/connection-plan.ts'
 import { configOf } from '../listener/support.ts'
 
 const LIMITS = `Limit                     Soft Limit           Hard Limit           Units
@@ -45,6 +45,6 @@ test.each([
   [1024, 216, [], 152],
 ])('%i MiB with a store of %i and %j leave connections %i', (limit, store, flags, room) => {
   const memory = { memoryLimitBytes: limit * 2 ** 20, clientMemoryBytes: limit * 2 ** 16 }
-  const bytes = connectionRoomBytes({ ...configOf(...flags), ...memory }, store * 2 ** 20)
+  const bytes = connectionMemoryBytes({ ...configOf(...flags), ...memory }, store * 2 ** 20)
   expect(Math.round(bytes / 2 ** 20)).toBe(room)
 })

@@ -4,19 +4,23 @@ import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { DiskSpace, roomIn, roomOf } from '../../../member/src/boot/disk-space.ts'
-import type { DiskRoom } from '../../../member/src/node/types.ts'
+import {
+  DiskSpace,
+  capacityFromBlocks,
+  diskCapacityOf,
+} from '../../../member/src/boot/disk-space.ts'
+import type { DiskCapacity } from '../../../member/src/node/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-const ROOM: DiskRoom = { sizeBytes: 1000, freeBytes: 400 }
+const ROOM: DiskCapacity = { sizeBytes: 1000, freeBytes: 400 }
 
 test('a directory that does not exist yet has the room of the file system that it will be on', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-room-'))
   try {
     // Early versions of Node.js 24 report no frsize.
-    const stats: Parameters<typeof roomIn>[0] = await statfs(directory)
+    const stats: Parameters<typeof capacityFromBlocks>[0] = await statfs(directory)
     const { blocks, bsize, frsize = bsize } = stats
-    const room = await roomOf(join(directory, 'not', 'yet'))
+    const room = await diskCapacityOf(join(directory, 'not', 'yet'))
     expect(room?.sizeBytes).toBe(blocks * frsize)
     expect(room?.freeBytes).toBeGreaterThan(0)
     expect(room!.freeBytes).toBeLessThanOrEqual(room!.sizeBytes)
@@ -27,8 +31,8 @@ test('a directory that does not exist yet has the room of the file system that i
 
 test('blocks have the size that they are counted in, not the one that is best for transfers', () => {
   const stats = { blocks: 1000, bavail: 400, frsize: 4096, bsize: 1_048_576 }
-  expect(roomIn(stats)).toEqual({ sizeBytes: 4_096_000, freeBytes: 1_638_400 })
-  expect(roomIn({ blocks: 10, bavail: 4, bsize: 512 })).toEqual({
+  expect(capacityFromBlocks(stats)).toEqual({ sizeBytes: 4_096_000, freeBytes: 1_638_400 })
+  expect(capacityFromBlocks({ blocks: 10, bavail: 4, bsize: 512 })).toEqual({
     sizeBytes: 5120,
     freeBytes: 2048,
   })
@@ -36,7 +40,7 @@ test('blocks have the size that they are counted in, not the one that is best fo
 
 test('where it cannot be told, nothing is', async () => {
   // A file is no directory: ENOTDIR.
-  expect(await roomOf(join(import.meta.filename, 'data'))).toBeUndefined()
+  expect(await diskCapacityOf(join(import.meta.filename, 'data'))).toBeUndefined()
 })
 
 test('it is looked at again while the member runs, and not after', async () => {
@@ -44,13 +48,13 @@ test('it is looked at again while the member runs, and not after', async () => {
   let looks = 0
   const look = () => Promise.resolve({ ...ROOM, freeBytes: 400 - looks++ })
   const disk = new DiskSpace({ directory: 'data', timers, look })
-  expect(disk.room).toBeUndefined()
+  expect(disk.capacity).toBeUndefined()
   disk.start()
   await Promise.resolve()
-  expect(disk.room).toEqual(ROOM)
+  expect(disk.capacity).toEqual(ROOM)
   timers.advance(15_000)
   await Promise.resolve()
-  expect(disk.room?.freeBytes).toBe(399)
+  expect(disk.capacity?.freeBytes).toBe(399)
   disk.stop()
   timers.advance(60_000)
   expect(looks).toBe(2)
@@ -58,21 +62,21 @@ test('it is looked at again while the member runs, and not after', async () => {
 
 test('a disk that hangs is asked once, and what was seen before is not told for ever', async () => {
   const timers = new ManualTimers()
-  const hanging = Promise.withResolvers<DiskRoom>()
+  const hanging = Promise.withResolvers<DiskCapacity>()
   const answers = [Promise.resolve(ROOM), hanging.promise, Promise.resolve(ROOM)]
   const left = [...answers]
   const disk = new DiskSpace({ directory: 'data', timers, look: () => left.shift()! })
   disk.start()
   await Promise.resolve()
   timers.advance(15_000)
-  expect(disk.room).toEqual(ROOM)
+  expect(disk.capacity).toEqual(ROOM)
   timers.advance(15_000)
   timers.advance(15_000)
-  expect(disk.room).toBeUndefined()
+  expect(disk.capacity).toBeUndefined()
   expect(left).toHaveLength(1)
   hanging.resolve({ ...ROOM, freeBytes: 1 })
   await hanging.promise
   await Promise.resolve()
-  expect(disk.room?.freeBytes).toBe(1)
+  expect(disk.capacity?.freeBytes).toBe(1)
   disk.stop()
 })

@@ -22,14 +22,14 @@ test('the age counts from the last write of the log, and later from the last lea
     await utimes(file, at, at)
   }
   await contact.readLog(directory)
-  contact.saw({ hasLeader: false })
+  contact.update({ hasLeader: false })
   expect(contact.ageSeconds).toBe(60)
 
-  contact.saw({ hasLeader: true })
+  contact.update({ hasLeader: true })
   clock.advance(5000)
   expect(contact.ageSeconds).toBeUndefined()
   for (const expected of [2, 4]) {
-    contact.saw({ hasLeader: false })
+    contact.update({ hasLeader: false })
     clock.advance(2000)
     expect(contact.ageSeconds).toBe(expected)
   }

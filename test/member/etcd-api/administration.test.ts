@@ -10,7 +10,7 @@ import { Services } from '../../../member/src/etcd-api/service-context.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
-import { shownMembers } from '../../../member/src/node/cluster/change-rules.ts'
+import { etcdMemberViews } from '../../../member/src/node/cluster/change-rules.ts'
 import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { decodeMemberListResponse } from '../../../member/src/wire/cluster.gen.ts'
 import {
@@ -39,7 +39,7 @@ function ask(
   const members = new Map(whole.members.map((one) => [one.id, { ...one, level: 1 }]))
   const learners = whole.members.filter(({ role }) => role === 'learner').map(({ id }) => id)
   const confState = { voters: [], votersOutgoing: [], learners, learnersNext: [], autoLeave: false }
-  const clusterChanges = { members: () => shownMembers({ members, confState }, 'token') }
+  const clusterChanges = { members: () => etcdMemberViews({ members, confState }, 'token') }
   Object.assign(member, { clusterChanges, isLearner: whole.role === 'learner' })
   Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({

@@ -1,10 +1,14 @@
 // bcrypt in its thread: what matches, who goes first, and the bounds of line and time (X11).
 
 import { expect, onTestFinished, test } from 'vitest'
-import { BcryptPasswords, PATIENCE_MS, WAITING_MAX } from '../../../member/src/login/passwords.ts'
+import {
+  BcryptPasswords,
+  THREAD_TIMEOUT_MS,
+  WAITING_MAX,
+} from '../../../member/src/login/passwords.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-const TIMEOUT_MS = 2 * PATIENCE_MS
+const TIMEOUT_MS = 2 * THREAD_TIMEOUT_MS
 /** Takes days. */
 const ENDLESS = Buffer.from(`$2a$31$${'.'.repeat(53)}`)
 
@@ -46,7 +50,7 @@ test('behind a check without end the line is bounded, a known password passes, a
   const hashed = passwords.hash('new', TIMEOUT_MS).then(() => order.push('hashed'))
   expect(await codeOf(passwords.matches('one more', hash, TIMEOUT_MS))).toBe('OVERLOADED')
   expect(await passwords.matches('right', hash, TIMEOUT_MS)).toBe(true)
-  timers.advance(PATIENCE_MS)
+  timers.advance(THREAD_TIMEOUT_MS)
   await Promise.all([...flood, hashed])
   expect(await endless).toBe('TIMEOUT')
   expect(order.slice(-3)).toEqual(['TIMEOUT', 'hashed', false])
@@ -55,7 +59,7 @@ test('behind a check without end the line is bounded, a known password passes, a
 test('the thread ends when there is no work and comes back with some; a stop ends all waiting', async () => {
   const { timers, passwords } = scene()
   const hash = await passwords.hash('right', TIMEOUT_MS)
-  timers.advance(PATIENCE_MS)
+  timers.advance(THREAD_TIMEOUT_MS)
   expect(timers.count).toBe(0)
   expect(await passwords.matches('right', hash, TIMEOUT_MS)).toBe(true)
   const waiting = ['a', 'b'].map((one) => codeOf(passwords.matches(one, ENDLESS, TIMEOUT_MS)))

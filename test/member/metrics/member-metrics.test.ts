@@ -73,8 +73,8 @@ test('what is not known, or has no limit, is left out, and not 0', async () => {
 
 test('what happens is counted, and times are in seconds', async () => {
   const { metrics, shown } = scene({})
-  metrics.flushed(50, 1000)
-  metrics.flushed(150, 2000)
+  metrics.fsynced(50, 1000)
+  metrics.fsynced(150, 2000)
   metrics.applied(3)
   metrics.leaderChanged()
   const { transport } = metrics

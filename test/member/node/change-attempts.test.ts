@@ -138,33 +138,33 @@ describe("the leader's coordinator", () => {
     async (verdict, error) => {
       const { coordinator, world } = scene({ leader: SELF })
       world.make = () => Promise.reject(error)
-      for (let i = 0; i < 70; i++) expect(await coordinator.answer(ASK)).toBe(verdict)
+      for (let i = 0; i < 70; i++) expect(await coordinator.handle(ASK)).toBe(verdict)
       world.make = () => Promise.resolve()
-      expect(await coordinator.answer(ASK)).toBe('done')
+      expect(await coordinator.handle(ASK)).toBe('done')
     },
   )
 
   test('works on 64 questions at a time, also after it has sent more away', async () => {
     const { coordinator } = scene({ leader: SELF })
     for (let round = 0; round < 2; round++) {
-      const verdicts = await Promise.all(Array.from({ length: 100 }, () => coordinator.answer(ASK)))
+      const verdicts = await Promise.all(Array.from({ length: 100 }, () => coordinator.handle(ASK)))
       expect(verdicts.filter((verdict) => verdict === 'done')).toHaveLength(64)
     }
   })
 
   test('makes nothing for a peer where an operator manages the cluster', async () => {
-    expect(await scene({ leader: SELF, isManaged: true }).coordinator.answer(ASK)).toBe('managed')
+    expect(await scene({ leader: SELF, isManaged: true }).coordinator.handle(ASK)).toBe('managed')
   })
 
   test('hands over before its own removal from two voters, but not for a question of an earlier epoch', async () => {
     const { coordinator, state, world } = scene({ leader: SELF })
     const own = { ...ASK, id: SELF }
-    expect(await coordinator.answer(own)).toBe('done')
+    expect(await coordinator.handle(own)).toBe('done')
     state.confState.voters.pop()
-    expect(await coordinator.answer(own)).toBe('again')
+    expect(await coordinator.handle(own)).toBe('again')
     world.transfer = () => Promise.reject(failure('TIMEOUT'))
     world.make = () => Promise.reject(failure('MEMBERSHIP_CONFLICT'))
-    expect([await coordinator.answer(own), await coordinator.answer({ ...own, epoch: 4 })]).toEqual(
+    expect([await coordinator.handle(own), await coordinator.handle({ ...own, epoch: 4 })]).toEqual(
       ['unhealthy', 'again'],
     )
   })

@@ -6,8 +6,8 @@ import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import {
   type ChangeView,
   type ClusterRequest,
-  judgeChange,
-  type ShownMember,
+  validateChange,
+  type EtcdMemberView,
 } from '../../../member/src/node/cluster/change-rules.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
@@ -152,7 +152,7 @@ test('an id tells the role that its member was added in, to its own cluster alon
 
 /** A letter for each member: a voter that is `s`teady, `y`oung, `d`own or `u`nstarted, or a `l`earner. Ids are positions. */
 function viewOf(letters: string, isStrict = true): ChangeView {
-  const members = letters.split('').map((letter, i): ShownMember => {
+  const members = letters.split('').map((letter, i): EtcdMemberView => {
     const record = { name: '', clientUrls: [], apiUrls: [], version: '', level: 1 }
     const shown = { isLearner: letter === 'l', hasStarted: letter !== 'u' }
     return { ...record, ...shown, id: String(i) as MemberId, peerUrls: [`http://n${i}:1`] }
@@ -190,11 +190,11 @@ test.each<[keyof typeof REQUESTS, string, string | undefined]>([
 ])(
   'the strict check judges %s in %s as %s, and lets it pass when it is off',
   (name, letters, refusal) => {
-    expect(judgeChange(REQUESTS[name], viewOf(letters))).toBe(refusal)
-    expect(judgeChange(REQUESTS[name], viewOf(letters, false))).toBeUndefined()
+    expect(validateChange(REQUESTS[name], viewOf(letters))).toBe(refusal)
+    expect(validateChange(REQUESTS[name], viewOf(letters, false))).toBeUndefined()
   },
 )
 
 test('a full cluster takes no more members', () => {
-  expect(judgeChange(VOTER, viewOf('s'.repeat(32)))).toBe('tooManyMembers')
+  expect(validateChange(VOTER, viewOf('s'.repeat(32)))).toBe('tooManyMembers')
 })

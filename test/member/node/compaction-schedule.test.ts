@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { AutoCompaction } from '../../../member/src/config/compaction-config.ts'
 import {
   CompactionSchedule,
-  lookAgainMs,
+  checkIntervalMs,
 } from '../../../member/src/node/cluster/compaction-schedule.ts'
 
 const MINUTE_MS = 60_000
@@ -36,7 +36,7 @@ class Scene {
     const endMs = this.nowMs + durationMs
     while (this.nowMs <= endMs) {
       this.#look()
-      this.nowMs += lookAgainMs(this.setting)
+      this.nowMs += checkIntervalMs(this.setting)
     }
   }
 

@@ -7,7 +7,7 @@ import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { Contacts } from '../../../member/src/node/start/contacts.ts'
 import type { DataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
-import { Lives } from '../../../member/src/node/start/lives.ts'
+import { DirectoryIds } from '../../../member/src/node/start/lives.ts'
 import type { Transport } from '../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
@@ -33,7 +33,8 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
     level: 'info',
     destination: { write: (line) => void lines.push(line) },
   })
-  const open = (): Promise<Lives> => Lives.open({ fs, directory: '/data', fresh: OWN, log })
+  const open = (): Promise<DirectoryIds> =>
+    DirectoryIds.open({ fs, directory: '/data', fresh: OWN, log })
   const lives = await open()
   await lives.store()
   const world = { life: THEIRS as string | undefined, hasKeys: false }
@@ -41,14 +42,14 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
   const failures: RaftbaseError[] = []
   const { node } = lone({ terms })
   const contacts = new Contacts({
-    lives,
+    directoryIds: lives,
     raft: node,
     transport: { peerStatus: () => ({ life: world.life }) } as unknown as Transport,
     timers,
     log,
     directory: { path: '/data', identity } as DataDirectory,
     hasKeys: () => world.hasKeys,
-    onForgotten: (knownBy) => forgotten.push(knownBy),
+    onDiskLost: (knownBy) => forgotten.push(knownBy),
     onFailure: (error) => failures.push(error),
   })
   const admits = (life: string | undefined, evidence?: object): boolean =>
@@ -65,7 +66,7 @@ beforeEach(async () => {
 test('a peer that was heard with one disk is let in with no other, which is said once', () => {
   const { contacts, admits, lines } = scene
   expect([admits(THEIRS), admits(OTHER)]).toEqual([true, true])
-  contacts.hear(PEER)
+  contacts.recordContact(PEER)
   expect([admits(THEIRS), admits(OTHER), admits(OTHER), admits(undefined)]).toEqual([
     true,
     false,
@@ -78,12 +79,12 @@ test('a peer that was heard with one disk is let in with no other, which is said
 test('a peer of 0.1.0 is known by its disk as soon as it tells of one', () => {
   const { contacts, admits, world } = scene
   world.life = undefined
-  contacts.hear(PEER)
+  contacts.recordContact(PEER)
   expect([contacts.hasHeard(PEER), admits(undefined)]).toEqual([true, true])
   // It has been upgraded.
   world.life = THEIRS
   expect(admits(THEIRS)).toBe(true)
-  contacts.hear(PEER)
+  contacts.recordContact(PEER)
   expect([admits(OTHER), admits(THEIRS)]).toEqual([false, true])
 })
 
@@ -114,26 +115,26 @@ test('a peer is told the most that was ever seen of its disk, also by an earlier
   const { timers, contacts, lives, open, node } = scene
   expect(contacts.evidenceOf(PEER)).toBe(undefined)
   contacts.start()
-  contacts.hear(PEER)
+  contacts.recordContact(PEER)
   const entries = append({ from: 2, term: 5, prev: [2, 3], terms: [5] })
   node.step({ ...entries, from: PEER })
   expect(contacts.evidenceOf(PEER)).toEqual({ life: THEIRS, term: 5, index: 0 })
   timers.advance(RECALL_MS)
   await lives.settled()
-  expect((await open()).seenOf(PEER)).toEqual({ term: 5, index: 0 })
+  expect((await open()).watermarkOf(PEER)).toEqual({ term: 5, index: 0 })
   contacts.stop()
   expect(timers.count).toBe(0)
 })
 
 test('of two members only one of which was restored, the one without anything ends', async () => {
   const peer = { memberId: PEER, name: 'b' } as never
-  scene.contacts.meetOtherOrigin(peer)
+  scene.contacts.onOtherOrigin(peer)
   expect(scene.failures).toMatchObject([{ code: 'CLUSTER_MISMATCH' }])
   const withKeys = await setUp()
   withKeys.world.hasKeys = true
   const restored = await setUp([3], { ...IDENTITY, clusterId: 'f'.repeat(16) })
   for (const { contacts, failures, lines } of [withKeys, restored]) {
-    contacts.meetOtherOrigin(peer)
+    contacts.onOtherOrigin(peer)
     expect([failures, lines.length]).toEqual([[], 1])
   }
 })

@@ -62,8 +62,8 @@ function watchOf(situation: Situation): DiskWatch {
   return new DiskWatch({
     persister,
     raft,
-    flushSlowMs: SLOW_MS,
-    flushHungMs: HUNG_MS,
+    fsyncSlowMs: SLOW_MS,
+    fsyncHungMs: HUNG_MS,
     unstoredBytesMax: Infinity,
   })
 }
@@ -98,7 +98,7 @@ test.each<readonly [string, Situation, string]>([
   ['that may still return', { stalledMs: HUNG_MS }, 'fine'],
   ['that hangs, of a follower', { stalledMs: HUNG_MS + 1, role: 'follower' }, 'hung'],
 ])('a disk %s', (_, situation, expected) => {
-  const verdict = watchOf(situation).judge(0)
+  const verdict = watchOf(situation).check(0)
   const told = verdict.kind === 'handOver' ? `${verdict.target} ${verdict.reason}` : verdict.kind
   expect(told).toBe(expected)
 })
@@ -115,10 +115,10 @@ test.each<readonly [string, Situation, string]>([
 test('a leader whose writes are quick but fall far behind transfers its leadership', () => {
   const watch = watchOf({ matches: BOTH })
   watch.enqueued({ number: 1, entries: [{ data: new Uint8Array(1) }] } as unknown as Ready, 0)
-  expect(watch.judge(3 * SLOW_MS).kind).toBe('fine')
-  expect(watch.judge(4 * SLOW_MS)).toEqual({ kind: 'handOver', target: A, reason: 'slow' })
+  expect(watch.check(3 * SLOW_MS).kind).toBe('fine')
+  expect(watch.check(4 * SLOW_MS)).toEqual({ kind: 'handOver', target: A, reason: 'slow' })
   watch.persisted(1)
-  expect(watch.judge(4 * SLOW_MS).kind).toBe('fine')
+  expect(watch.check(4 * SLOW_MS).kind).toBe('fine')
 })
 
 test('leadership goes to the voter that has most of the log, among those that answer', () => {

@@ -26,7 +26,7 @@ test('a long queue is applied to its end, a slice after the other, though nothin
 
 test('a flush that does not return ends the member, and one that is slow does not', async () => {
   const flushHungMs = 500
-  const cluster = await MemberCluster.started({ count: 1, settings: { flushHungMs } })
+  const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs: flushHungMs } })
   const [host] = cluster.hosts as [Host]
   const isHung: unknown = expect.objectContaining({ code: 'DISK_FAILED' })
   for (const [heldMs, failure] of [
@@ -45,7 +45,7 @@ test('a flush that does not return ends the member, and one that is slow does no
 
 test('a pause of the process during a flush does not count as a hung disk', async () => {
   const flushHungMs = 500
-  const cluster = await MemberCluster.started({ count: 1, settings: { flushHungMs } })
+  const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs: flushHungMs } })
   const [host] = cluster.hosts as [Host]
   const gate = Promise.withResolvers<void>()
   host.fs.delay = ({ kind }) => (kind === 'writeAndFlush' ? gate.promise : Promise.resolve())

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import type { FinalizeRequest, FinalizeResult } from '../../../member/src/node/types.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
 
@@ -137,7 +137,7 @@ test.each([
   [63, 0],
   [64, 2],
 ])('a restore under a name of %i characters is at level %i', (length, level) => {
-  const founders = foundersOf('token', [{ name: 'n'.repeat(length), peerUrls: [] }])
-  const old = new StateMachine(foundersOf('token', [{ name: 'n1', peerUrls: [] }]))
+  const founders = initialMembershipOf('token', [{ name: 'n'.repeat(length), peerUrls: [] }])
+  const old = new StateMachine(initialMembershipOf('token', [{ name: 'n1', peerUrls: [] }]))
   expect(old.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false }).level).toBe(level)
 })

@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { FounderGate } from '../../../member/src/node/start/founder-gate.ts'
-import type { Founder, KnownBy } from '../../../member/src/node/start/founding.ts'
+import type { InitialPeer, PeerKnowledge } from '../../../member/src/node/start/founding.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
 import type { MemberOptions } from '../../../member/src/node/member-options.ts'
 import { Ticker } from '../../../member/src/node/loop/ticker.ts'
@@ -23,8 +23,10 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
   const timers = new ManualTimers()
   /** What happened, in order. */
   const events: string[] = []
-  const asked: { readonly founder: Founder; answer(answer?: Partial<KnownBy>): Promise<void> }[] =
-    []
+  const asked: {
+    readonly founder: InitialPeer
+    answer(answer?: Partial<PeerKnowledge>): Promise<void>
+  }[] = []
   const record = Promise.withResolvers<void>()
   const failures: unknown[] = []
   const ticker = new Ticker({ clock: timers, tickMs: 10, followerTicksMax: 5 })
@@ -40,9 +42,9 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
         send: (messages: readonly PeerMessage[]) =>
           void events.push(`greets ${messages.map(({ to }) => nameOf(to)).join()}`),
       },
-      askFounder: (founder: Founder) =>
-        new Promise<KnownBy | undefined>((resolve) => {
-          const answer = async (changes?: Partial<KnownBy>): Promise<void> => {
+      askFounder: (founder: InitialPeer) =>
+        new Promise<PeerKnowledge | undefined>((resolve) => {
+          const answer = async (changes?: Partial<PeerKnowledge>): Promise<void> => {
             const { clusterId } = IDENTITY
             const { id: memberId, name } = founder
             const full = { clusterId, memberId, name, takenPart: false, isBlank: true, ...changes }
@@ -60,7 +62,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
       onPeerDown: () => undefined,
     } as unknown as TransportHandler,
     ticker,
-    hear: () => undefined,
+    recordContact: () => undefined,
     record: () => {
       events.push('records')
       return record.promise
@@ -135,7 +137,7 @@ test('a founder that somebody knows from another disk says nothing more, and has
   gate.start()
   await asked[1]!.answer({ takenPart: true })
   await asked[0]!.answer({})
-  gate.forget('b')
+  gate.onDiskLost('b')
   gate.onMessage(vote('b', 1))
   expect([events, gate.isUnused, timers.count]).toEqual([['known by c'], true, 0])
 })
@@ -145,7 +147,7 @@ test('a founder that is known from another disk while it stores its identity sta
   gate.start()
   gate.onMessage(vote('b', 1))
   await asked[0]!.answer({})
-  gate.forget('b')
+  gate.onDiskLost('b')
   record.resolve()
   await setImmediate()
   expect([events, gate.isUnused]).toEqual([['records', 'known by b'], false])

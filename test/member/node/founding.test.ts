@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { judgeFounding, type KnownBy } from '../../../member/src/node/start/founding.ts'
+import { decideBootstrap, type PeerKnowledge } from '../../../member/src/node/start/founding.ts'
 import { eventually } from '../../support/eventually.ts'
 import { idOf, MemberGroup, type Running } from './member-group.ts'
 
@@ -13,7 +13,7 @@ const VALUE = new TextEncoder().encode('acknowledged')
 /** `blank`: with an empty log; `used`: with a log, and without a word of the one that asks; `knows`: it has heard of that one. */
 type Said = 'blank' | 'used' | 'knows'
 
-function answers(said: readonly Said[]): readonly KnownBy[] {
+function answers(said: readonly Said[]): readonly PeerKnowledge[] {
   return said.map((what, i) => ({
     clusterId: 'c',
     memberId: idOf(`n${i}`),
@@ -44,7 +44,7 @@ test.each<[number, readonly Said[], string]>([
   [3, ['knows'], 'forgot'],
   [5, ['blank', 'blank', 'used', 'knows'], 'forgot'],
 ])('of %i founders, told %j, a blank one %s', (count, said, expected) => {
-  expect(judgeFounding(count, answers(said)).type).toBe(expected)
+  expect(decideBootstrap(count, answers(said)).type).toBe(expected)
 })
 
 async function everyone(group: MemberGroup): Promise<void> {

@@ -67,15 +67,15 @@ test('it does not wait where there is nobody', async () => {
 test('whoever waits for a target hears who took over, or that nobody did, and leaves no timer', async () => {
   const timers = new ManualTimers()
   const watch = new LeaderWatch(timers)
-  const taken = watch.becomes(TARGET, { timeoutMs: 100 })
-  const missed = watch.becomes(OTHER, { timeoutMs: 100 })
+  const taken = watch.waitForLeader(TARGET, { timeoutMs: 100 })
+  const missed = watch.waitForLeader(OTHER, { timeoutMs: 100 })
   watch.saw({ leader: undefined, role: 'follower' })
   expect(timers.count).toBe(2)
   watch.saw({ leader: TARGET, role: 'follower' })
   await taken
   await expect(missed).rejects.toMatchObject({ code: 'NOT_LEADER', details: { leader: TARGET } })
   expect(timers.count).toBe(0)
-  const late = watch.becomes(TARGET, { timeoutMs: 100 })
+  const late = watch.waitForLeader(TARGET, { timeoutMs: 100 })
   timers.advance(100)
   await expect(late).rejects.toMatchObject({ code: 'TIMEOUT' })
 })

@@ -8,7 +8,7 @@ import { memberIdOf } from '../../../member/src/node/identity.ts'
 import type { MembershipRequest } from '../../../member/src/node/types.ts'
 import { restoreDirectory } from '../../../member/src/node/snapshots/restore.ts'
 import { LockedDirectory } from '../../../member/src/node/start/data-directory.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import { Survivor } from '../../../member/src/node/start/survivor.ts'
 import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'
 import { fileOf, place, stateOf } from '../../support/snapshot-files.ts'
@@ -78,10 +78,10 @@ test.each([false, true])(
     const directory = locked.use(locked.found.identity!)
     const { term, lastIndex, lastLogTerm } = before
     expect(await survivor.readLogEnd(directory)).toMatchObject({ term, lastIndex, lastLogTerm })
-    const founders = new StateMachine(foundersOf('story', FOUNDERS))
+    const founders = new StateMachine(initialMembershipOf('story', FOUNDERS))
     await survivor.makeCluster({
       directory,
-      founders,
+      initialState: founders,
       clusterId: 'f'.repeat(16),
       peerUrl: 'http://new:1',
       isWanted: () => true,

@@ -6,7 +6,7 @@ import { encodeRequest, type RequestBody } from '../../../member/src/apply/reque
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
 import { REQUEST_BYTES_MAX } from '../../../member/src/config/limits.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import { FRAME_HEADER_BYTES } from '../../../member/src/transport/frame.ts'
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../member/src/transport/options.ts'
 import { RecordEncoder } from '../../../member/src/wal/record.ts'
@@ -42,7 +42,7 @@ test('the largest entry fits a peer frame and a log record', () => {
 })
 
 test('a state at every limit is restored from its snapshot', () => {
-  const { members, confState } = foundersOf('token', [{ name: 'n1', peerUrls: [] }])
+  const { members, confState } = initialMembershipOf('token', [{ name: 'n1', peerUrls: [] }])
   const machine = new StateMachine({ members: [{ ...members[0]!, level: 1 }], confState })
   const apply = (request: RequestBody): string => {
     const data = encodeRequest({ origin: ORIGIN, sequence: 1, request })

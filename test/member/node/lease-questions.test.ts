@@ -68,7 +68,7 @@ function scene() {
       renews,
       number: 0,
       deadlineMs: 0,
-      askedAtMs: undefined,
+      sentAtMs: undefined,
       told: (remaining) => heard.push(remaining),
       failed: (error) => heard.push((error as RaftbaseError).code),
     }

@@ -100,7 +100,7 @@ function renewal(heard: unknown[], renews = true): WaitingLease {
     renews,
     number: 0,
     deadlineMs: 0,
-    askedAtMs: undefined,
+    sentAtMs: undefined,
     told: (remaining) => void heard.push(remaining),
     failed: (error) => void heard.push((error as RaftbaseError).code),
   }

@@ -4,8 +4,8 @@
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
 import type { DataDirectory } from '../../../member/src/node/start/data-directory.ts'
-import { Lives } from '../../../member/src/node/start/lives.ts'
-import { record } from '../../../member/src/node/start/recovery.ts'
+import { DirectoryIds } from '../../../member/src/node/start/lives.ts'
+import { recordIdentity } from '../../../member/src/node/start/recovery.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
@@ -19,8 +19,8 @@ async function blankDisk(): Promise<MemoryFileSystem> {
   return fs
 }
 
-function open(fs: MemoryFileSystem, fresh = '0000000000000001'): Promise<Lives> {
-  return Lives.open({ fs, directory: ROOT, fresh, log: createLogger({ level: 'silent' }) })
+function open(fs: MemoryFileSystem, fresh = '0000000000000001'): Promise<DirectoryIds> {
+  return DirectoryIds.open({ fs, directory: ROOT, fresh, log: createLogger({ level: 'silent' }) })
 }
 
 /** Of which only the identity matters here. */
@@ -37,19 +37,19 @@ test('what was seen of the disks of others outlives the power, and never becomes
   const fs = await blankDisk()
   const lives = await open(fs)
   await lives.store()
-  lives.meet(PEER, '0000000000000002')
-  lives.recall([
+  lives.recordPeer(PEER, '0000000000000002')
+  lives.raiseWatermarks([
     [PEER, { term: 3, index: 40 }],
     [STRANGER, { term: 9, index: 9 }],
   ])
-  lives.recall([[PEER, { term: 4, index: 7 }]])
+  lives.raiseWatermarks([[PEER, { term: 4, index: 7 }]])
   await lives.settled()
   fs.losePower('none')
   const again = await open(fs, '0000000000000003')
   expect([again.own, again.of(PEER)]).toEqual(['0000000000000001', '0000000000000002'])
-  expect(again.seenOf(PEER)).toEqual({ term: 4, index: 40 })
+  expect(again.watermarkOf(PEER)).toEqual({ term: 4, index: 40 })
   // Whose disk it has not dealt with it says nothing about.
-  expect(again.seenOf(STRANGER)).toEqual({ term: 0, index: 0 })
+  expect(again.watermarkOf(STRANGER)).toEqual({ term: 0, index: 0 })
 })
 
 test('what could not be stored is with what comes next', async () => {
@@ -57,21 +57,23 @@ test('what could not be stored is with what comes next', async () => {
   const lives = await open(fs)
   await lives.store()
   fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
-  lives.meet(PEER, '0000000000000002')
+  lives.recordPeer(PEER, '0000000000000002')
   await lives.settled()
   expect((await open(fs)).of(PEER)).toBeUndefined()
   fs.fault = undefined
-  lives.recall([[PEER, { term: 1, index: 0 }]])
+  lives.raiseWatermarks([[PEER, { term: 1, index: 0 }]])
   await lives.settled()
   const again = await open(fs)
-  expect([again.of(PEER), again.seenOf(PEER).term]).toEqual(['0000000000000002', 1])
+  expect([again.of(PEER), again.watermarkOf(PEER).term]).toEqual(['0000000000000002', 1])
 })
 
 test('a blank directory without room for its life gets no identity', async () => {
   const fs = await blankDisk()
   fs.capacityBytes = 0
   const { directory, written } = directoryOf(false)
-  await expect(record(directory, await open(fs))).rejects.toMatchObject({ code: 'NO_SPACE' })
+  await expect(recordIdentity(directory, await open(fs))).rejects.toMatchObject({
+    code: 'NO_SPACE',
+  })
   expect(written).toEqual([])
 })
 
@@ -80,19 +82,19 @@ test('a member of 0.1.0 starts on a full disk, and tells no life until it has st
   fs.capacityBytes = 0
   const { directory } = directoryOf(true)
   const lives = await open(fs)
-  await record(directory, lives)
+  await recordIdentity(directory, lives)
   expect(lives.own).toBeUndefined()
   fs.capacityBytes = Number.POSITIVE_INFINITY
   const next = await open(fs, '0000000000000003')
-  await record(directory, next)
+  await recordIdentity(directory, next)
   expect([next.own, (await open(fs)).own]).toEqual(['0000000000000003', '0000000000000003'])
 })
 
 test('a member that comes with another disk does not make the first one forgotten', async () => {
   const lives = await open(await blankDisk())
-  lives.meet(PEER)
-  lives.meet(PEER, '0000000000000002')
-  for (const life of ['0000000000000003', undefined]) lives.meet(PEER, life)
+  lives.recordPeer(PEER)
+  lives.recordPeer(PEER, '0000000000000002')
+  for (const life of ['0000000000000003', undefined]) lives.recordPeer(PEER, life)
   expect(lives.of(PEER)).toBe('0000000000000002')
 })
 
@@ -107,10 +109,10 @@ test('the disks of a thousand members are kept, and further ones push none of th
   const fs = await blankDisk()
   const lives = await open(fs)
   const ids = Array.from({ length: 3000 }, (_, i) => String(i + 1).padStart(16, '0') as MemberId)
-  for (const id of ids) lives.meet(id, id)
-  lives.recall(ids.map((id) => [id, { term: 2 ** 50, index: 2 ** 50 }]))
+  for (const id of ids) lives.recordPeer(id, id)
+  lives.raiseWatermarks(ids.map((id) => [id, { term: 2 ** 50, index: 2 ** 50 }]))
   await lives.store()
   const again = await open(fs)
   expect(ids.filter((id) => again.of(id) === id)).toEqual(ids.slice(0, 1000))
-  expect(ids.filter((id) => again.seenOf(id).term > 0)).toEqual(ids.slice(0, 1000))
+  expect(ids.filter((id) => again.watermarkOf(id).term > 0)).toEqual(ids.slice(0, 1000))
 })

@@ -17,7 +17,7 @@ import { type Identity, memberIdOf } from '../../../member/src/node/identity.ts'
 import { Member } from '../../../member/src/node/member.ts'
 import { MembershipSource } from '../../../member/src/node/start/membership-source.ts'
 import { nodeSettings } from '../../../member/src/node/settings.ts'
-import type { KnownBy } from '../../../member/src/node/start/founding.ts'
+import type { PeerKnowledge } from '../../../member/src/node/start/founding.ts'
 import { Starter } from '../../../member/src/node/start/starter.ts'
 import type { ConfChangeSingle, MemberId } from '../../../member/src/raft/types.ts'
 import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
@@ -51,7 +51,7 @@ export class MemberGroup {
   /** What the members read; undefined: no file. */
   document: Record<string, unknown>
   /** What the peers of a blank member answer; undefined: those who run say what they know. */
-  knownBy: readonly KnownBy[] | undefined
+  knownBy: readonly PeerKnowledge[] | undefined
 
   /** Questions of blank members that somebody has answered. */
   answeredCount = 0
@@ -151,7 +151,7 @@ export class MemberGroup {
     this.running.delete(name)
   }
 
-  #answers({ memberId }: Identity, asked: readonly InitialMember[]): readonly KnownBy[] {
+  #answers({ memberId }: Identity, asked: readonly InitialMember[]): readonly PeerKnowledge[] {
     return asked.flatMap(({ name }) => {
       const member = this.running.get(name)?.host.member
       if (member === undefined) return []

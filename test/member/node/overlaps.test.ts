@@ -6,11 +6,11 @@ import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { Keys } from '../../../member/src/node/requests/keys.ts'
-import { RequestCarrier } from '../../../member/src/node/requests/request-carrier.ts'
+import { RequestForwarder } from '../../../member/src/node/requests/request-carrier.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
 import { Snapshotter } from '../../../member/src/node/snapshots/snapshotter.ts'
-import { Lives } from '../../../member/src/node/start/lives.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { DirectoryIds } from '../../../member/src/node/start/lives.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { ForwardRefused } from '../../../member/src/transport/transport.ts'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
@@ -26,7 +26,7 @@ const log = createLogger({ level: 'silent' })
 test('of carried requests that come again with new ones, only the new ones are proposed or refused (promise 4)', () => {
   const world = { disk: 'yes', term: 1 }
   const events: string[] = []
-  const carrier = new RequestCarrier({
+  const carrier = new RequestForwarder({
     id: SELF,
     raft: {
       status: () => ({ term: world.term, role: 'leader' }),
@@ -70,9 +70,10 @@ test('of carried requests that come again with new ones, only the new ones are p
 test('what is seen of a disk while that is being stored is stored next, and nothing in a directory that is not used yet', async () => {
   const fs = new MemoryFileSystem()
   await fs.makeDirectory('/data')
-  const open = (): Promise<Lives> => Lives.open({ fs, directory: '/data', fresh: SELF, log })
+  const open = (): Promise<DirectoryIds> =>
+    DirectoryIds.open({ fs, directory: '/data', fresh: SELF, log })
   const lives = await open()
-  lives.meet(PEER, PEER)
+  lives.recordPeer(PEER, PEER)
   await lives.settled()
   expect(fs.names('/data')).toEqual([])
   await lives.store()
@@ -80,18 +81,18 @@ test('what is seen of a disk while that is being stored is stored next, and noth
   const gate = Promise.withResolvers<void>()
   fs.delay = ({ kind }) => (kind === 'rename' ? gate.promise : Promise.resolve())
   for (const index of [1, 2, 3]) {
-    lives.recall([[PEER, { term: 1, index }]])
+    lives.raiseWatermarks([[PEER, { term: 1, index }]])
     await setImmediate()
   }
   gate.resolve()
   await lives.settled()
-  expect((await open()).seenOf(PEER)).toEqual({ term: 1, index: 3 })
+  expect((await open()).watermarkOf(PEER)).toEqual({ term: 1, index: 3 })
 })
 
 test("an own snapshot that is finished after a leader's later one does not take its place", async () => {
   const [fs, timers, clusterId] = [new MemoryFileSystem(), new ManualTimers(), 'c'.repeat(16)]
   const [own, later] = [2, 9].map((index) => {
-    const machine = new StateMachine(foundersOf('t', [{ name: 'a', peerUrls: [] }]))
+    const machine = new StateMachine(initialMembershipOf('t', [{ name: 'a', peerUrls: [] }]))
     while (machine.appliedIndex < index)
       machine.applyNormal(machine.appliedIndex + 1, 1, new Uint8Array(0))
     return machine

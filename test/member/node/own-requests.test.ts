@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
 import { Proposals } from '../../../member/src/node/requests/proposals.ts'
-import { RequestCarrier } from '../../../member/src/node/requests/request-carrier.ts'
+import { RequestForwarder } from '../../../member/src/node/requests/request-carrier.ts'
 import type { ProposeResult } from '../../../member/src/raft/ready.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { Forward } from '../../../member/src/transport/transport.ts'
@@ -29,7 +29,7 @@ function scene() {
   const clock = new ManualTimers()
   const limits = { proposalsMax: 10, proposalBytesMax: 1000 }
   const proposals = new Proposals<ApplyResult>({ clock, limits })
-  const carrier = new RequestCarrier({
+  const carrier = new RequestForwarder({
     id: SELF,
     origin: ORIGIN,
     raft: {

@@ -7,7 +7,7 @@ import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
 import type { DataDirectoryStatus } from '../../../member/src/node/types.ts'
-import type { KnownBy } from '../../../member/src/node/start/founding.ts'
+import type { PeerKnowledge } from '../../../member/src/node/start/founding.ts'
 import { MembershipSource } from '../../../member/src/node/start/membership-source.ts'
 import { type OpenMemberOptions, Starter } from '../../../member/src/node/start/starter.ts'
 import type { Survivor } from '../../../member/src/node/start/survivor.ts'
@@ -23,7 +23,7 @@ const MEMBERS = FOUNDERS.map(({ name, peerUrls }, ordinal) => ({
   state: 'Voter',
   peerUrl: peerUrls[0],
 }))
-const answerOf = (name: string, changed = {}): KnownBy => ({
+const answerOf = (name: string, changed = {}): PeerKnowledge => ({
   ...of(name),
   takenPart: false,
   ...changed,
@@ -34,7 +34,7 @@ const OTHER_CLUSTER = 'f'.repeat(16)
 function worldOf() {
   return {
     shown: '',
-    answers: [] as readonly KnownBy[],
+    answers: [] as readonly PeerKnowledge[],
     /** What each member that was opened can tell its starter. */
     opened: [] as OpenMemberOptions[],
     running: 0,
@@ -211,7 +211,7 @@ test.each(['runs', 'opens its listeners'])(
   'one that is known from another disk while it %s is parked, and tries again with the next file',
   async (moment) => {
     const { starter, world, after, publish } = scene()
-    const forget = (): void => world.opened[0]!.onForgotten('b')
+    const forget = (): void => world.opened[0]!.onDiskLost('b')
     if (moment !== 'runs') world.onStart = forget
     await starter.start()
     if (moment === 'runs') forget()
@@ -229,7 +229,7 @@ test('a removed member stays away, and a stop waits until it has let go of its d
 
   const leaving = scene()
   await leaving.starter.start()
-  leaving.world.opened[0]!.onForgotten('b')
+  leaving.world.opened[0]!.onDiskLost('b')
   await leaving.starter.stop()
   expect(leaving.world.running).toBe(0)
 })

@@ -39,10 +39,10 @@ test('a refused round is not asked again before a tick has passed', () => {
   const { reads } = setUp()
   wait(reads)
   reads.refused(reads.startRound()!)
-  expect(reads.hasUnasked).toBe(false)
+  expect(reads.hasUnsent).toBe(false)
   expect(reads.startRound()).toBe(undefined)
   reads.retryRefused()
-  expect(reads.hasUnasked).toBe(true)
+  expect(reads.hasUnsent).toBe(true)
 })
 
 test('a refused read still ends at its deadline', async () => {
@@ -101,7 +101,7 @@ test.each([
     reads.sweep(1000)
     reads.retryRefused()
     // Its place is free, and nothing of it is asked again.
-    expect([reads.count, reads.hasUnasked]).toEqual([0, false])
+    expect([reads.count, reads.hasUnsent]).toEqual([0, false])
     const next = wait(reads)
     reads.confirmed(reads.startRound()!, 9, 9)
     await next.ended
@@ -132,7 +132,7 @@ test('closing ends reads wherever they wait', async () => {
   waiting.push(wait(reads))
   await Promise.all(waiting.map((read) => read.ended))
   expect(new Set(waiting.map((read) => read.outcome))).toEqual(new Set(['SHUTTING_DOWN']))
-  expect([reads.count, reads.hasUnasked]).toEqual([0, false])
+  expect([reads.count, reads.hasUnsent]).toEqual([0, false])
 })
 
 test('whatever became of a read, nobody holds on to it (promise 8)', async () => {
@@ -156,6 +156,6 @@ test('whatever became of a read, nobody holds on to it (promise 8)', async () =>
   reads.startRound()
   reads.sweep(1000)
   reads.retryRefused()
-  expect([reads.hasUnasked, await countHeld(refs)]).toEqual([false, 0])
+  expect([reads.hasUnsent, await countHeld(refs)]).toEqual([false, 0])
   expect(reads.count).toBe(0)
 })

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
 import { Proposals } from '../../../member/src/node/requests/proposals.ts'
-import { RequestCarrier } from '../../../member/src/node/requests/request-carrier.ts'
+import { RequestForwarder } from '../../../member/src/node/requests/request-carrier.ts'
 import type { RawNode } from '../../../member/src/raft/raw-node.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { Forward, NodeMessage } from '../../../member/src/transport/transport.ts'
@@ -33,7 +33,7 @@ function scene() {
       return { accepted: true, term: 1, firstIndex: state.proposedCount }
     },
   }
-  const carrier = new RequestCarrier({
+  const carrier = new RequestForwarder({
     id: LEADER,
     origin: '00000000000000bb',
     raft: raft as unknown as RawNode,

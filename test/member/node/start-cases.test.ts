@@ -12,7 +12,7 @@ import {
   planJoin,
 } from '../../../member/src/node/start/join-plan.ts'
 import { refuseMisplaced } from '../../../member/src/node/start/misplaced.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import { ReplayedTail } from '../../../member/src/node/start/replayed-tail.ts'
 import {
   type ConfiguredStart,
@@ -247,7 +247,8 @@ describe('a member that was added without a name', () => {
 
   test('is told the token, and nobody is once it has a name', () => {
     const tokenBeside = (name: string) =>
-      describeCluster(new StateMachine(foundersOf(TOKEN, [at('a'), at(name)])), TOKEN)!.token
+      describeCluster(new StateMachine(initialMembershipOf(TOKEN, [at('a'), at(name)])), TOKEN)!
+        .token
     expect([tokenBeside(''), tokenBeside('n')]).toEqual([TOKEN, undefined])
   })
 })
@@ -298,7 +299,7 @@ test.each([
   ['its term', 3, { term: 3, vote: OWN.memberId }],
   ['a later term', 4, { term: 4, vote: OWN.memberId }],
 ])('behind a snapshot, a vote of %s is kept for that term alone (§5.2)', (_, term, expected) => {
-  const stateMachine = new StateMachine(foundersOf(TOKEN, FOUNDERS))
+  const stateMachine = new StateMachine(initialMembershipOf(TOKEN, FOUNDERS))
   stateMachine.applyNormal(1, 3, new Uint8Array(0))
   const after = { index: 1, term: 3, confState: stateMachine.confState }
   const tail = new ReplayedTail({

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { KnownBy } from '../../../member/src/node/start/founding.ts'
+import type { PeerKnowledge } from '../../../member/src/node/start/founding.ts'
 import type { FoundCluster } from '../../../member/src/node/start/join-plan.ts'
 import { MemberHost } from '../../../member/src/node/host.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
@@ -31,7 +31,7 @@ const CONFIGURED: ConfiguredStart = {
 
 async function setUp(options: {
   readonly configured?: Partial<ConfiguredStart>
-  readonly answers?: readonly KnownBy[]
+  readonly answers?: readonly PeerKnowledge[]
   readonly cluster?: FoundCluster
 }) {
   const fs = new MemoryFileSystem()
@@ -81,7 +81,7 @@ async function setUp(options: {
   return { fs, timers, starter, failures, isFree }
 }
 
-const KNOWS: KnownBy = {
+const KNOWS: PeerKnowledge = {
   clusterId: of('a').clusterId,
   memberId: of('b').memberId,
   name: 'b',

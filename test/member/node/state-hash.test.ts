@@ -8,7 +8,7 @@ import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
 import { State } from '../../../member/src/mvcc/state.ts'
 import { type Slices, Store } from '../../../member/src/mvcc/store.ts'
-import { foundersOf } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import { HashJob } from '../../../member/src/node/state-check/hash-job.ts'
 import { hashState, STATE_HASH_VERSION } from '../../../member/src/node/state-check/state-hash.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
@@ -23,7 +23,7 @@ function apply(machine: StateMachine, request: RequestBody): void {
 }
 
 function filled(peerUrl = 'http://a:1'): StateMachine {
-  const founders = foundersOf('token', [{ name: 'a', peerUrls: [peerUrl] }])
+  const founders = initialMembershipOf('token', [{ name: 'a', peerUrls: [peerUrl] }])
   const machine = new StateMachine(founders)
   const permission = { type: 'read', key: KEY, rangeEnd: new Uint8Array(0) } as const
   const requests: readonly RequestBody[] = [

@@ -91,7 +91,7 @@ test.each([
     // Whoever loses its leader waits at most half as long again.
     expect(raft.electionJitterTicks * tickMs).toBeLessThanOrEqual(electionMs / 2 + tickMs)
     // A slow disk costs the leadership sooner than the process, and a lost question is asked again before its time is over.
-    expect(settings.flushSlowMs).toBeLessThan(settings.flushHungMs)
+    expect(settings.fsyncSlowMs).toBeLessThan(settings.fsyncHungMs)
     expect(settings.readRetryMs).toBeLessThan(electionMs)
     // What may change while a member runs is as it is now.
     Object.assign(user, { requestBytesMax: 10, snapshotLogBytes: 20, quotaBytes: 30 })

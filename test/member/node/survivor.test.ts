@@ -13,7 +13,7 @@ import { MemberHost } from '../../../member/src/node/host.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
 import { LockedDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { MembershipSource } from '../../../member/src/node/start/membership-source.ts'
-import { foundersOf, recover } from '../../../member/src/node/start/recovery.ts'
+import { initialMembershipOf, recover } from '../../../member/src/node/start/recovery.ts'
 import { Starter } from '../../../member/src/node/start/starter.ts'
 import { RECOVERY_REVISION_RAISE, Survivor } from '../../../member/src/node/start/survivor.ts'
 import type { Entry } from '../../../member/src/raft/types.ts'
@@ -65,7 +65,7 @@ async function usedDisk({ hasSnapshot = true, isEmpty = false } = {}): Promise<M
   }
   await wal.close()
   if (hasSnapshot) {
-    const machine = new StateMachine(foundersOf(TOKEN, FOUNDERS))
+    const machine = new StateMachine(initialMembershipOf(TOKEN, FOUNDERS))
     for (const { index, term, data } of first.slice(0, 2)) machine.applyNormal(index, term, data)
     const snapshots = await SnapshotStore.open({ fs, directory: `${DIRECTORY}/snap`, clusterId })
     const capture = machine.capture()
@@ -153,7 +153,7 @@ async function stateOn(fs: MemoryFileSystem) {
     ...times(),
     log,
     origin: '2'.repeat(16),
-    onFlush: () => {},
+    onFsync: () => {},
     onFailure: () => {},
   })
   await wal.close()

@@ -2,7 +2,7 @@
 
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
 import { printError } from '../../../../lib/process/terminal.ts'
-import { ABSENT_FOUNDER_RISK, isAbsentFounder } from '../../boot/absent-founders.ts'
+import { ABSENT_INITIAL_MEMBER_RISK, isAbsentInitialMember } from '../../boot/absent-founders.ts'
 import type { Node, Status } from '../../rest/contract.ts'
 import { CommandError, runClientCommand } from '../client/command.ts'
 import type { ClusterClient } from '../../rest-client/cluster-client.ts'
@@ -43,7 +43,9 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
       const [rows, split] = await Promise.all([readRows(cluster), whyDifferentClusters(cluster)])
       if (split !== undefined) throw new CommandError(split, 'CLUSTER_MISMATCH')
       for (const { name } of rows.filter((row) => row.neverJoined)) {
-        printError(`warning: the initial member ${name} has never joined: ${ABSENT_FOUNDER_RISK}\n`)
+        printError(
+          `warning: the initial member ${name} has never joined: ${ABSENT_INITIAL_MEMBER_RISK}\n`,
+        )
       }
       return { json: { members: rows }, text: renderRows(rows) }
     },
@@ -126,7 +128,7 @@ export function describeMembers(
   const newest = Math.max(0, ...asked.map(({ status }) => status?.committed ?? 0))
   // A member that is not ready may not have applied what the others have published.
   const members = asked.find(({ status }) => status?.ready)?.status?.members ?? []
-  const absent = new Set(members.filter(isAbsentFounder).map(({ id }) => id))
+  const absent = new Set(members.filter(isAbsentInitialMember).map(({ id }) => id))
   return asked.map(({ node, status, reason }) => ({
     name: node.name,
     id: node.id,

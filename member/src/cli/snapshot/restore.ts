@@ -15,7 +15,7 @@ import { etcdVariables } from '../../config/etcd-variables.ts'
 import { parseLocalPath } from '../../backup/location.ts'
 import type { RestoreTarget } from '../../backup/restore.ts'
 import { withLayout } from '../../boot/data-layout.ts'
-import { roomOf } from '../../boot/disk-space.ts'
+import { diskCapacityOf } from '../../boot/disk-space.ts'
 import { findStore } from '../../boot/etcd-data.ts'
 import {
   integerIn,
@@ -157,7 +157,7 @@ export function restoreFile(
       beforeComplete,
       fs: new DiskFileSystem(),
       // Where it cannot be told, the disk will say: what does not fit leaves nothing behind.
-      freeBytes: async () => (await roomOf(request.directory))?.freeBytes,
+      freeBytes: async () => (await diskCapacityOf(request.directory))?.freeBytes,
       load: () => withLocalSnapshot(request.file, request, (loaded) => loaded),
     }),
   )

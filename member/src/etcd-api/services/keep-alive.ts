@@ -174,7 +174,7 @@ class Renewal implements WaitingLease {
   readonly renews = true
   number = 0
   deadlineMs = 0
-  askedAtMs: number | undefined
+  sentAtMs: number | undefined
   /** Undefined until the leader has responded. */
   ttlSeconds: number | undefined
   readonly #onDone: (error: unknown) => void

@@ -136,7 +136,7 @@ class TimeToLive implements WaitingLease {
   readonly renews = false
   number = 0
   deadlineMs = 0
-  askedAtMs: number | undefined
+  sentAtMs: number | undefined
   readonly #call: UnaryCall<LeaseTimeToLiveRequest>
   readonly #member: ServingMember
 

@@ -92,7 +92,9 @@ export class Access implements AuthNode {
 
   /** Checks the signature of a JWT. Other credentials have none, and give undefined. */
   verify({ token }: Credentials): Verification {
-    return token === undefined ? undefined : this.#options.logins?.signedTokens?.verify(bare(token))
+    return token === undefined
+      ? undefined
+      : this.#options.logins?.signedTokens?.verify(withoutBearerPrefix(token))
   }
 
   /** Returns the caller, or why there is none. `verified` is what `verify` gave for these credentials. */
@@ -103,7 +105,9 @@ export class Access implements AuthNode {
     if (verified !== undefined && this.#options.clock.wallMs() >= verified.expiresMs) {
       return 'invalidToken'
     }
-    const caller = this.hasSignedTokens ? verified?.caller : this.#tokens.use(bare(token))
+    const caller = this.hasSignedTokens
+      ? verified?.caller
+      : this.#tokens.use(withoutBearerPrefix(token))
     if (caller === undefined) return 'invalidToken'
     if (!this.#auth.isVoid(caller)) return caller
     return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
@@ -225,6 +229,6 @@ export class Access implements AuthNode {
   }
 }
 
-function bare(token: string): string {
+function withoutBearerPrefix(token: string): string {
   return token.startsWith(BEARER) ? token.slice(BEARER.length) : token
 }

@@ -15,7 +15,7 @@ const TOKEN = new RegExp(`^([A-Za-z]{${TOKEN_LETTERS}})\\.(\\d{1,16})$`)
  */
 export const TOKENS_MAX = 100_000
 
-interface Known {
+interface TokenRecord {
   readonly caller: Caller
   readonly digest: string
   readonly ttlMs: number
@@ -30,7 +30,7 @@ export class SimpleTokens {
   readonly #clock: Clock
   readonly #start: LogPosition
   /** By log index; the one that was used last comes last. */
-  readonly #known = new Map<number, Known>()
+  readonly #known = new Map<number, TokenRecord>()
   /** The indexes of each user's tokens, in the same order. */
   readonly #byUser = new Map<string, Set<number>>()
 
@@ -72,7 +72,7 @@ export class SimpleTokens {
     return known.caller
   }
 
-  #remember(index: number, known: Known): void {
+  #remember(index: number, known: TokenRecord): void {
     const { user } = known.caller
     this.#known.set(index, known)
     this.#byUser.set(user, (this.#byUser.get(user) ?? new Set<number>()).add(index))

@@ -7,7 +7,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { encodeRequest } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import type { AutoCompaction } from '../../config/compaction-config.ts'
-import { CompactionSchedule, lookAgainMs } from './compaction-schedule.ts'
+import { CompactionSchedule, checkIntervalMs } from './compaction-schedule.ts'
 import type { Driver } from '../loop/driver.ts'
 import { compactionResult } from '../requests/outcomes.ts'
 import type { Proposals } from '../requests/proposals.ts'
@@ -37,7 +37,7 @@ export class AutoCompactor {
   }
 
   start(): void {
-    this.#look()
+    this.#check()
   }
 
   stop(): void {
@@ -45,7 +45,7 @@ export class AutoCompactor {
     this.#timer?.cancel()
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#isStopped) return
     const { settings, driver, stateMachine, clock, timers } = this.#options
     const setting = settings.autoCompaction
@@ -57,7 +57,7 @@ export class AutoCompactor {
       const revision = this.#schedule.due({ nowMs, setting, store, isLeader })
       if (revision !== undefined) void this.#compact(revision)
     }
-    this.#timer = timers.after(lookAgainMs(setting), () => this.#look())
+    this.#timer = timers.after(checkIntervalMs(setting), () => this.#check())
   }
 
   async #compact(revision: number): Promise<void> {

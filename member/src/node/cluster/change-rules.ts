@@ -36,13 +36,13 @@ export interface ChangeSettings {
   readonly isManaged: boolean
 }
 
-export interface ShownMember extends MemberRecord {
+export interface EtcdMemberView extends MemberRecord {
   readonly isLearner: boolean
   readonly hasStarted: boolean
 }
 
 export interface ChangeView {
-  readonly members: readonly ShownMember[]
+  readonly members: readonly EtcdMemberView[]
   readonly settings: ChangeSettings
   /** For how long the member that judges has been connected to that one: for ever to itself, undefined when it is not. */
   readonly connectedMs: (id: MemberId) => number | undefined
@@ -52,10 +52,10 @@ export interface ChangeView {
 const STEADY_MS = 5000
 
 /** Sorted by id. */
-export function shownMembers(
+export function etcdMemberViews(
   { members, confState }: Pick<StateMachine, 'members' | 'confState'>,
   token: string,
-): readonly ShownMember[] {
+): readonly EtcdMemberView[] {
   return [...members.values()]
     .map((member) => ({
       ...member,
@@ -66,8 +66,11 @@ export function shownMembers(
 }
 
 /** Undefined: nothing speaks against it here. Only the leader knows whether a learner has caught up. */
-export function judgeChange(request: ClusterRequest, view: ChangeView): ChangeRefusal | undefined {
-  if (request.action === 'add') return judgeAdd(request, view)
+export function validateChange(
+  request: ClusterRequest,
+  view: ChangeView,
+): ChangeRefusal | undefined {
+  if (request.action === 'add') return validateAdd(request, view)
   const target = view.members.find(({ id }) => id === request.id)
   if (target === undefined) return 'notFound'
   const others = view.members.filter((member) => member !== target)
@@ -75,15 +78,15 @@ export function judgeChange(request: ClusterRequest, view: ChangeView): ChangeRe
     case 'update':
       return isTaken(request.peerUrls, others) ? 'peerUrlsExist' : undefined
     case 'promote':
-      return judgePromote(target, view)
+      return validatePromote(target, view)
     case 'remove':
-      return judgeRemove(target, view)
+      return validateRemove(target, view)
     default:
       return unreachable(request)
   }
 }
 
-function judgeAdd(
+function validateAdd(
   { peerUrls, isLearner }: Extract<ClusterRequest, { action: 'add' }>,
   view: ChangeView,
 ): ChangeRefusal | undefined {
@@ -100,14 +103,14 @@ function judgeAdd(
   return members.length >= CLUSTER_MEMBERS_MAX ? 'tooManyMembers' : undefined
 }
 
-function judgePromote(target: ShownMember, view: ChangeView): ChangeRefusal | undefined {
+function validatePromote(target: EtcdMemberView, view: ChangeView): ChangeRefusal | undefined {
   if (!target.isLearner) return 'notLearner'
   const voters = votersOf(view.members)
   const isEnough = startedCount(voters) + 1 >= majorityOf(voters.length + 1)
   return isEnough || !view.settings.isStrict ? undefined : 'notEnoughStarted'
 }
 
-function judgeRemove(target: ShownMember, view: ChangeView): ChangeRefusal | undefined {
+function validateRemove(target: EtcdMemberView, view: ChangeView): ChangeRefusal | undefined {
   if (target.isLearner) return undefined
   const voters = votersOf(view.members)
   const staying = voters.filter((voter) => voter !== target)
@@ -120,7 +123,7 @@ function judgeRemove(target: ShownMember, view: ChangeView): ChangeRefusal | und
   return steadyCount(voters, view) - 1 < needed ? 'unhealthy' : undefined
 }
 
-function votersOf(members: readonly ShownMember[]): readonly ShownMember[] {
+function votersOf(members: readonly EtcdMemberView[]): readonly EtcdMemberView[] {
   return members.filter(({ isLearner }) => !isLearner)
 }
 
@@ -128,14 +131,14 @@ function majorityOf(count: number): number {
   return Math.floor(count / 2) + 1
 }
 
-function startedCount(members: readonly ShownMember[]): number {
+function startedCount(members: readonly EtcdMemberView[]): number {
   return members.filter(({ hasStarted }) => hasStarted).length
 }
 
-function steadyCount(members: readonly ShownMember[], { connectedMs }: ChangeView): number {
+function steadyCount(members: readonly EtcdMemberView[], { connectedMs }: ChangeView): number {
   return members.filter(({ id }) => (connectedMs(id) ?? 0) >= STEADY_MS).length
 }
 
-function isTaken(peerUrls: readonly string[], members: readonly ShownMember[]): boolean {
+function isTaken(peerUrls: readonly string[], members: readonly EtcdMemberView[]): boolean {
   return members.some((member) => member.peerUrls.some((url) => peerUrls.includes(url)))
 }

@@ -19,12 +19,12 @@ import {
 import {
   type ChangeRefusal,
   type ClusterRequest,
-  judgeChange,
-  type ShownMember,
-  shownMembers,
+  validateChange,
+  type EtcdMemberView,
+  etcdMemberViews,
 } from './change-rules.ts'
 
-type Verdict = MemberTold['verdict']
+type ChangeResult = MemberTold['verdict']
 type Change = Pick<MemberAsk, 'action' | 'id' | 'peerUrls'>
 
 export type ChangeOutcome =
@@ -50,20 +50,20 @@ interface ClusterChangesOptions extends MembershipCoordinatorOptions {
 }
 
 /** One request of a client, over all its attempts. */
-interface Errand {
+interface PendingChange {
   readonly request: ClusterRequest
   readonly caller: Caller | undefined
   readonly change: Change
   readonly deadlineMs: number
   /** The epoch in which a leader may have made the change, or may still make it. */
-  doubtEpoch: number | undefined
+  uncertainEpoch: number | undefined
 }
 
 export class ClusterChanges {
   readonly #options: ClusterChangesOptions
   readonly #coordinator: MembershipCoordinator
   /** By the number of its question: the verdict, once it has come. */
-  readonly #verdicts = new Map<number, Verdict | undefined>()
+  readonly #results = new Map<number, ChangeResult | undefined>()
   readonly #wasAddedAsVoter: boolean
   #number = 0
 
@@ -83,9 +83,9 @@ export class ClusterChanges {
   }
 
   /** As clients see them, sorted by id. */
-  members(): readonly ShownMember[] {
+  members(): readonly EtcdMemberView[] {
     const { stateMachine, identity } = this.#options.member
-    return shownMembers(stateMachine, identity.token)
+    return etcdMemberViews(stateMachine, identity.token)
   }
 
   /** The leader or the membership may be another one. */
@@ -96,16 +96,16 @@ export class ClusterChanges {
   onMessage(from: MemberId, message: MemberAsk | MemberTold): void {
     const { origin, number } = message
     if (message.type === 'MemberAsk') {
-      void this.#coordinator.answer(message).then((verdict) => {
+      void this.#coordinator.handle(message).then((result) => {
         // An answer that is not sent is asked for again.
         return this.#options.transport.sendToNode(from, {
           type: 'MemberTold',
           origin,
           number,
-          verdict,
+          verdict: result,
         })
       })
-    } else if (origin === this.#options.origin) this.#note(number, message.verdict)
+    } else if (origin === this.#options.origin) this.#recordResult(number, message.verdict)
   }
 
   /** Rejects with OUTCOME_UNKNOWN if the change may be made; after any other error or a refusal it never is. */
@@ -116,42 +116,48 @@ export class ClusterChanges {
     const { settings, clock } = this.#options
     if (settings.changes.isManaged) return { refusal: 'managed' }
     // Without a majority no read is confirmed: the client is told why at once.
-    if (!this.#reachesMajority() && this.#judge(request) === 'unhealthy') {
+    if (!this.#reachesMajority() && this.#validate(request) === 'unhealthy') {
       return { refusal: 'unhealthy' }
     }
     const deadlineMs = clock.monotonicMs() + timeoutMs
     const change = this.#changeOf(request)
-    const errand: Errand = { request, caller, change, deadlineMs, doubtEpoch: undefined }
+    const pending: PendingChange = {
+      request,
+      caller,
+      change,
+      deadlineMs,
+      uncertainEpoch: undefined,
+    }
     try {
       for (;;) {
-        const outcome = await this.#attempt(errand)
+        const outcome = await this.#attempt(pending)
         if (outcome === 'done') return { id: change.id }
         if (outcome === 'again') await this.#pause(PAUSE_MS)
-        else if (errand.doubtEpoch === undefined) return { refusal: outcome }
+        else if (pending.uncertainEpoch === undefined) return { refusal: outcome }
         else throw unknownOutcome()
       }
     } catch (cause) {
-      if (errand.doubtEpoch === undefined || !(cause instanceof RaftbaseError)) throw cause
+      if (pending.uncertainEpoch === undefined || !(cause instanceof RaftbaseError)) throw cause
       throw unknownOutcome(cause)
     }
   }
 
-  async #attempt(errand: Errand): Promise<ChangeRefusal | 'done' | 'again'> {
+  async #attempt(pending: PendingChange): Promise<ChangeRefusal | 'done' | 'again'> {
     const { member } = this.#options
-    const { request, change } = errand
-    const isMade = (): boolean => errand.doubtEpoch !== undefined && this.#isSo(change)
-    await this.#catchUp(errand, isMade)
+    const { request, change } = pending
+    const isMade = (): boolean => pending.uncertainEpoch !== undefined && this.#isApplied(change)
+    await this.#catchUp(pending, isMade)
     if (isMade()) return 'done'
     // The front end has judged by a state that may have been behind.
-    member.access.mustHave(errand.caller, ROOT)
+    member.access.mustHave(pending.caller, ROOT)
     const { leader, stateMachine } = member
     const epoch = stateMachine.membershipEpoch
-    if (errand.doubtEpoch !== undefined && errand.doubtEpoch !== epoch) {
+    if (pending.uncertainEpoch !== undefined && pending.uncertainEpoch !== epoch) {
       // These leave no trace once a later change has undone them.
       if (change.action === 'update' || change.action === 'promote') throw unknownOutcome()
-      errand.doubtEpoch = undefined
+      pending.uncertainEpoch = undefined
     }
-    const refusal = errand.doubtEpoch === undefined ? this.#judge(request) : undefined
+    const refusal = pending.uncertainEpoch === undefined ? this.#validate(request) : undefined
     if (refusal !== undefined) return refusal
     if (change.action === 'add' && stateMachine.level < CHANGES_LEVEL) return 'needsLevel'
     if (leader === undefined) return 'again'
@@ -160,48 +166,48 @@ export class ClusterChanges {
       if (record === undefined || record.version === '') return 'again'
       if (record.level < CHANGES_LEVEL) return 'needsLevel'
     }
-    return this.#bring(errand, { leader, epoch })
+    return this.#sendToLeader(pending, { leader, epoch })
   }
 
-  async #bring(
-    errand: Errand,
+  async #sendToLeader(
+    pending: PendingChange,
     { leader, epoch }: { readonly leader: MemberId; readonly epoch: number },
   ): Promise<ChangeRefusal | 'done' | 'again'> {
     const { member, origin, transport, clock, settings } = this.#options
-    const { change, doubtEpoch } = errand
+    const { change, uncertainEpoch } = pending
     const number = ++this.#number
-    const ask: MemberAsk = { type: 'MemberAsk', origin, number, epoch, ...change }
+    const message: MemberAsk = { type: 'MemberAsk', origin, number, epoch, ...change }
     if (leader === member.identity.memberId) {
-      void this.#coordinator.answer(ask).then((verdict) => this.#note(number, verdict))
-    } else if (!transport.sendToNode(leader, ask)) return 'again'
-    errand.doubtEpoch = epoch
-    this.#verdicts.set(number, undefined)
+      void this.#coordinator.handle(message).then((result) => this.#recordResult(number, result))
+    } else if (!transport.sendToNode(leader, message)) return 'again'
+    pending.uncertainEpoch = epoch
+    this.#results.set(number, undefined)
     const lostAtMs = clock.monotonicMs() + 2 * settings.raft.electionTicks * settings.tickMs
     const isLost = (): boolean => member.leader !== leader || clock.monotonicMs() > lostAtMs
-    const isTold = (): boolean => this.#verdicts.get(number) !== undefined
-    let verdict: Verdict
+    const hasResult = (): boolean => this.#results.get(number) !== undefined
+    let result: ChangeResult
     try {
-      await this.#until(errand, () => isTold() || isLost() || this.#isSo(change))
-      verdict = this.#verdicts.get(number) ?? 'unknown'
+      await this.#waitUntil(pending, () => hasResult() || isLost() || this.#isApplied(change))
+      result = this.#results.get(number) ?? 'unknown'
     } finally {
-      this.#verdicts.delete(number)
+      this.#results.delete(number)
     }
-    if (this.#isSo(change)) return 'done'
-    if (verdict === 'unknown') return 'again'
-    if (verdict === 'done') {
+    if (this.#isApplied(change)) return 'done'
+    if (result === 'unknown') return 'again'
+    if (result === 'done') {
       const isOverwritten = (): boolean =>
         change.action === 'update' && member.stateMachine.membershipEpoch > epoch
-      await this.#until(errand, () => this.#isSo(change) || isOverwritten())
-    } else errand.doubtEpoch = doubtEpoch
-    return verdict
+      await this.#waitUntil(pending, () => this.#isApplied(change) || isOverwritten())
+    } else pending.uncertainEpoch = uncertainEpoch
+    return result
   }
 
-  #note(number: number, verdict: Verdict): void {
-    if (this.#verdicts.has(number)) this.#verdicts.set(number, verdict)
+  #recordResult(number: number, result: ChangeResult): void {
+    if (this.#results.has(number)) this.#results.set(number, result)
   }
 
-  #judge(request: ClusterRequest): ChangeRefusal | undefined {
-    return judgeChange(request, {
+  #validate(request: ClusterRequest): ChangeRefusal | undefined {
+    return validateChange(request, {
       members: this.members(),
       settings: this.#options.settings.changes,
       connectedMs: (id) => this.#connectedMs(id),
@@ -233,7 +239,7 @@ export class ClusterChanges {
     }
   }
 
-  #isSo({ action, id, peerUrls }: Change): boolean {
+  #isApplied({ action, id, peerUrls }: Change): boolean {
     const { member, isRemoved } = this.#options
     const { members, removed, confState } = member.stateMachine
     if (action === 'add') return members.has(id) || removed.has(id)
@@ -243,24 +249,24 @@ export class ClusterChanges {
   }
 
   /** Confirms a read. A member that has removed itself gets no confirmation any more: `isMade` ends the wait then. */
-  async #catchUp(errand: Errand, isMade: () => boolean): Promise<void> {
+  async #catchUp(pending: PendingChange, isMade: () => boolean): Promise<void> {
     const { confirm, clock } = this.#options
-    const confirmed = confirm({ timeoutMs: Math.max(1, errand.deadlineMs - clock.monotonicMs()) })
+    const confirmed = confirm({ timeoutMs: Math.max(1, pending.deadlineMs - clock.monotonicMs()) })
     let isOver = false
     const over = (): boolean => (isOver = true)
     confirmed.then(over, over)
-    await Promise.race([confirmed, this.#until(errand, () => isOver || isMade())])
-    if (!isMade()) this.#mustGoOn(errand)
+    await Promise.race([confirmed, this.#waitUntil(pending, () => isOver || isMade())])
+    if (!isMade()) this.#throwIfStoppedOrExpired(pending)
   }
 
-  async #until(errand: Errand, isThere: () => boolean): Promise<void> {
-    while (!isThere()) {
-      this.#mustGoOn(errand)
+  async #waitUntil(pending: PendingChange, condition: () => boolean): Promise<void> {
+    while (!condition()) {
+      this.#throwIfStoppedOrExpired(pending)
       await this.#pause(POLL_MS)
     }
   }
 
-  #mustGoOn({ deadlineMs }: Errand): void {
+  #throwIfStoppedOrExpired({ deadlineMs }: PendingChange): void {
     const { isRunning, clock } = this.#options
     if (!isRunning()) throw new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
     if (clock.monotonicMs() < deadlineMs) return

@@ -12,7 +12,7 @@ const RECORDS_PER_PERIOD = 10
 /** Of a retention of more than a hundred hours, no more than so many are kept in memory. */
 const RECORDS_MAX = 1000
 /** The longest between two looks: a changed setting is seen by then. */
-const LOOK_MS_MAX = 1000
+const CHECK_INTERVAL_MS_MAX = 1000
 
 interface Compactable {
   readonly revision: number
@@ -42,7 +42,7 @@ export class CompactionSchedule {
     readonly isLeader: boolean
   }): number | undefined {
     const { nowMs, setting, store, isLeader } = options
-    this.#take(setting, nowMs)
+    this.#applySetting(setting, nowMs)
     if (isOff(setting)) return undefined
     const isPeriodic = setting.mode === 'periodic'
     if (isPeriodic) this.#record(nowMs, setting.retentionMs, store.revision)
@@ -64,7 +64,7 @@ export class CompactionSchedule {
   }
 
   /** A changed setting takes effect at once. */
-  #take(setting: AutoCompaction, nowMs: number): void {
+  #applySetting(setting: AutoCompaction, nowMs: number): void {
     if (this.#compactedMs === undefined) {
       // The first revision that is old enough is that of now, when the period is over.
       this.#compactedMs = setting.mode === 'revision' ? nowMs : Number.NEGATIVE_INFINITY
@@ -95,9 +95,9 @@ export class CompactionSchedule {
 }
 
 /** How long nobody need look at the schedule. */
-export function lookAgainMs(setting: AutoCompaction): number {
-  if (isOff(setting) || setting.mode === 'revision') return LOOK_MS_MAX
-  return Math.min(LOOK_MS_MAX, recordPeriodMs(setting.retentionMs))
+export function checkIntervalMs(setting: AutoCompaction): number {
+  if (isOff(setting) || setting.mode === 'revision') return CHECK_INTERVAL_MS_MAX
+  return Math.min(CHECK_INTERVAL_MS_MAX, recordPeriodMs(setting.retentionMs))
 }
 
 function isOff(setting: AutoCompaction): boolean {

@@ -25,7 +25,7 @@ export class FirstLevel {
   #isStopped = false
   #retry: TimerHandle | undefined
   #waiting: (() => void)[] = []
-  #patience: TimerHandle | undefined
+  #waitTimer: TimerHandle | undefined
 
   constructor(options: FirstLevelOptions) {
     this.#options = options
@@ -33,8 +33,8 @@ export class FirstLevel {
 
   /** A member told its level, the cluster's was raised, or another leads. */
   changed(): void {
-    if (!this.#isComing) {
-      this.#letGo()
+    if (!this.#isRaiseExpected) {
+      this.#releaseWaiters()
       return
     }
     const { isLeader, stateMachine } = this.#options
@@ -44,29 +44,29 @@ export class FirstLevel {
 
   /** Calls back once the level has come, or will not come soon. */
   wait(callback: () => void): void {
-    if (!this.#isComing) {
+    if (!this.#isRaiseExpected) {
       callback()
       return
     }
     this.#waiting.push(callback)
-    this.#patience ??= this.#options.timers.after(WAIT_MS, () => this.#letGo())
+    this.#waitTimer ??= this.#options.timers.after(WAIT_MS, () => this.#releaseWaiters())
   }
 
   stop(): void {
     this.#isStopped = true
     this.#retry?.cancel()
-    this.#letGo()
+    this.#releaseWaiters()
   }
 
-  get #isComing(): boolean {
+  get #isRaiseExpected(): boolean {
     const { settings, stateMachine } = this.#options
     const { isNew, level, knownLevel } = stateMachine()
     return settings.raisesNewCluster && isNew && level < knownLevel && !this.#isStopped
   }
 
-  #letGo(): void {
-    this.#patience?.cancel()
-    this.#patience = undefined
+  #releaseWaiters(): void {
+    this.#waitTimer?.cancel()
+    this.#waitTimer = undefined
     const waiting = this.#waiting
     this.#waiting = []
     for (const callback of waiting) callback()
@@ -83,7 +83,7 @@ export class FirstLevel {
         { err, featureLevel: level },
         'the new cluster is not at the newest feature level yet',
       )
-      if (this.#isComing) this.#retry = timers.after(RETRY_MS, () => this.changed())
+      if (this.#isRaiseExpected) this.#retry = timers.after(RETRY_MS, () => this.changed())
     }
     this.#isRaising = false
   }

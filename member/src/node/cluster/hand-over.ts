@@ -8,7 +8,7 @@ import type { NodeSettings } from '../settings.ts'
 /** Between attempts. */
 const PAUSE_MS = 50
 
-interface HandOverOptions {
+interface ShutdownTransferOptions {
   readonly timeoutMs: number
   readonly isLeader: () => boolean
   /** Whether there are other voters. */
@@ -21,7 +21,7 @@ interface HandOverOptions {
 }
 
 /** Resolves at the latest after `timeoutMs`. */
-export async function handOver(options: HandOverOptions): Promise<void> {
+export async function handOver(options: ShutdownTransferOptions): Promise<void> {
   const { timeoutMs, isLeader, hasOthers, transfer, clock, timers, log, settings } = options
   // One attempt lasts an election timeout in the core; another voter may have caught up by then.
   const attemptMs = 2 * settings.raft.electionTicks * settings.tickMs

@@ -18,7 +18,7 @@ export class LeaderWatch {
   }
 
   /** Resolves once `target` leads; rejects with NOT_LEADER when another does, or with TIMEOUT. */
-  becomes(target: MemberId, { timeoutMs }: { readonly timeoutMs: number }): Promise<void> {
+  waitForLeader(target: MemberId, { timeoutMs }: { readonly timeoutMs: number }): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#timers.after(timeoutMs, () => {
         this.#listeners.delete(listener)

@@ -15,12 +15,12 @@ import type { NodeSettings } from '../settings.ts'
 import type { FirstLevel } from './first-level.ts'
 import type { Membership, MembershipChange } from './membership.ts'
 
-type Verdict = MemberTold['verdict']
+type ChangeResult = MemberTold['verdict']
 
 /** Questions that are worked on at a time. One change is made at a time in any case. */
-const QUESTIONS_MAX = 64
+const REQUESTS_MAX = 64
 /** Between two looks at a member that waits for its vote. */
-const LOOK_MS = 100
+const PROMOTION_CHECK_MS = 100
 
 export interface MembershipCoordinatorOptions {
   readonly member: {
@@ -40,52 +40,52 @@ export interface MembershipCoordinatorOptions {
 
 export class MembershipCoordinator {
   readonly #options: MembershipCoordinatorOptions
-  #questionCount = 0
-  #isLooking = false
+  #requestCount = 0
+  #isCheckScheduled = false
 
   constructor(options: MembershipCoordinatorOptions) {
     this.#options = options
   }
 
   /** Never rejects. */
-  async answer(ask: MemberAsk): Promise<Verdict> {
+  async handle(request: MemberAsk): Promise<ChangeResult> {
     const { member, settings, log } = this.#options
     if (settings.changes.isManaged) return 'managed'
-    if (this.#questionCount >= QUESTIONS_MAX) return 'again'
-    const call = { timeoutMs: settings.publishTimeoutMs, expectedEpoch: ask.epoch }
-    this.#questionCount++
+    if (this.#requestCount >= REQUESTS_MAX) return 'again'
+    const call = { timeoutMs: settings.publishTimeoutMs, expectedEpoch: request.epoch }
+    this.#requestCount++
     try {
-      if (this.#mustHandOver(ask)) return await this.#handOver()
-      await member.membership.change(changeOf(ask), call)
+      if (this.#needsLeadershipTransfer(request)) return await this.#transferLeadership()
+      await member.membership.change(changeOf(request), call)
       // A founder that never started has kept the new cluster below its first level.
-      if (ask.action === 'remove') member.firstLevel.changed()
+      if (request.action === 'remove') member.firstLevel.changed()
       return 'done'
     } catch (err) {
-      const fields = { err, action: ask.action, member: ask.id }
+      const fields = { err, action: request.action, member: request.id }
       if (!(err instanceof RaftbaseError)) log.error(fields, 'membership change failed')
       else log.debug(fields, 'membership change not applied')
-      return verdictOf(err)
+      return resultOf(err)
     } finally {
-      this.#questionCount--
+      this.#requestCount--
     }
   }
 
   /** The leader or the membership may be another one. */
   wake(): void {
-    if (this.#isLooking || this.#waiting().length === 0) return
-    this.#isLooking = true
-    this.#options.timers.after(LOOK_MS, () => void this.#promoteWaiting())
+    if (this.#isCheckScheduled || this.#pendingVoters().length === 0) return
+    this.#isCheckScheduled = true
+    this.#options.timers.after(PROMOTION_CHECK_MS, () => void this.#promoteWaiting())
   }
 
   /** Of two voters the leader cannot remove itself (raft/membership.ts). */
-  #mustHandOver({ action, id, epoch }: MemberAsk): boolean {
+  #needsLeadershipTransfer({ action, id, epoch }: MemberAsk): boolean {
     const { identity, leader, stateMachine } = this.#options.member
     const isOwnRemoval = action === 'remove' && id === identity.memberId && id === leader
     const isCurrent = epoch === stateMachine.membershipEpoch
     return isOwnRemoval && isCurrent && stateMachine.confState.voters.length <= 2
   }
 
-  async #handOver(): Promise<Verdict> {
+  async #transferLeadership(): Promise<ChangeResult> {
     const { member, settings, log } = this.#options
     try {
       await member.transferLeader(undefined, { timeoutMs: settings.publishTimeoutMs })
@@ -97,7 +97,7 @@ export class MembershipCoordinator {
   }
 
   /** The learners that were added as voters; none unless this member leads. */
-  #waiting(): readonly MemberId[] {
+  #pendingVoters(): readonly MemberId[] {
     const { member, isRunning } = this.#options
     const { memberId, token } = member.identity
     if (!isRunning() || member.leader !== memberId) return []
@@ -106,7 +106,7 @@ export class MembershipCoordinator {
 
   async #promoteWaiting(): Promise<void> {
     const { member, settings, log } = this.#options
-    for (const id of this.#waiting()) {
+    for (const id of this.#pendingVoters()) {
       if (member.stateMachine.members.get(id)?.version === '') continue
       try {
         const call = { timeoutMs: settings.publishTimeoutMs }
@@ -119,7 +119,7 @@ export class MembershipCoordinator {
         log.debug({ err, member: id }, 'member not promoted yet')
       }
     }
-    this.#isLooking = false
+    this.#isCheckScheduled = false
     this.wake()
   }
 }
@@ -131,9 +131,9 @@ function changeOf({ action, id, peerUrls }: MemberAsk): MembershipChange {
 }
 
 /** Of the errors of Membership.change. After `again`, the member that asked judges the change anew. */
-function verdictOf(error: unknown): Verdict {
+function resultOf(error: unknown): ChangeResult {
   if (!(error instanceof RaftbaseError) || error.code === 'OUTCOME_UNKNOWN') return 'unknown'
   if (error.code === 'MEMBERSHIP_UNSAFE') return 'unhealthy'
-  const isOfLearner = error.code === 'NOT_READY' && error.details['member'] !== undefined
-  return isOfLearner ? 'learnerBehind' : 'again'
+  const isLearnerBehind = error.code === 'NOT_READY' && error.details['member'] !== undefined
+  return isLearnerBehind ? 'learnerBehind' : 'again'
 }

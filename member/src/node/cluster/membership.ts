@@ -73,8 +73,8 @@ export class Membership {
   async request(request: MembershipRequest, call: MembershipCall): Promise<MembershipOutcome> {
     if (request.type !== 'add') {
       await this.change(request, call)
-      await this.#jointLeft()
-      return { epoch: this.#now().epoch, id: undefined }
+      await this.#waitForJointExit()
+      return { epoch: this.#currentResult().epoch, id: undefined }
     }
     const { name, incarnation, peerUrls } = request
     const id = memberIdOf(this.#options.token, name, incarnation)
@@ -88,7 +88,7 @@ export class Membership {
   }
 
   /** So that the epoch of the answer is the one a next change may expect. What was asked for is in force in any case. */
-  async #jointLeft(): Promise<void> {
+  async #waitForJointExit(): Promise<void> {
     const { timers, stateMachine } = this.#options
     const over = Promise.withResolvers<'over'>()
     const timer = timers.after(JOINT_MS_MAX, () => over.resolve('over'))
@@ -107,19 +107,19 @@ export class Membership {
   async change(change: MembershipChange, call: MembershipCall): Promise<MembershipResult> {
     const { driver, origin, proposals, confirm } = this.#options
     mustLead(this.#options)
-    if (this.#needsNews(change)) {
+    if (this.#needsReadIndex(change)) {
       await confirm(call)
       call.mustBeAllowed?.()
       mustLead(this.#options)
     }
-    if (this.#isSo(change)) return this.#now()
+    if (this.#isApplied(change)) return this.#currentResult()
     this.#mustBeCurrent(call.expectedEpoch)
     const changes = this.#changesOf(change)
     this.#mustKeepMajority(changes)
     const members = change.type === 'addLearner' ? [recordOf(change)] : []
     const moved = change.type === 'update' ? [{ id: change.id, peerUrls: change.peerUrls }] : []
     const { timeoutMs } = call
-    const done = proposals.addOnce({ timeoutMs, read: () => this.#now() }, (sequence) => {
+    const done = proposals.addOnce({ timeoutMs, read: () => this.#currentResult() }, (sequence) => {
       const context = encodeConfChangeContext({ origin, sequence, members, moved })
       return driver.proposeConfChange({ changes, transition: 'auto', context })
     })
@@ -132,20 +132,21 @@ export class Membership {
    * come or gone stays so, and an old memory of it is as good as a new one. Of whom it has never heard it knows nothing, and peer
    * URLs change to and fro.
    */
-  #needsNews(change: MembershipChange): boolean {
+  #needsReadIndex(change: MembershipChange): boolean {
     const { members, removed } = this.#options.stateMachine()
-    if (change.type === 'addLearner') return this.#holderOf(change, change.name) !== undefined
+    if (change.type === 'addLearner')
+      return this.#memberUsingUrls(change, change.name) !== undefined
     if (idsOf(change).some((id) => !members.has(id) && !removed.has(id))) return true
     return change.type === 'update'
   }
 
-  #now(): MembershipResult {
+  #currentResult(): MembershipResult {
     const { membershipEpoch: epoch, confState } = this.#options.stateMachine()
     return { epoch, confState }
   }
 
   /** Whether the change has happened already: a caller whose answer was lost repeats it. */
-  #isSo(change: MembershipChange): boolean {
+  #isApplied(change: MembershipChange): boolean {
     const { confState, members } = this.#options.stateMachine()
     const { voters, votersOutgoing } = confState
     // A joint change was answered as it came into force: a member on its way out then counts as gone.
@@ -218,8 +219,8 @@ export class Membership {
             },
           )
         }
-        this.#mustTakeName(change.name)
-        this.#mustBeFree(change, change.name)
+        this.#validateName(change.name)
+        this.#validatePeerUrls(change, change.name)
         return [{ type: 'addLearner', memberId: change.id }]
       case 'promote':
         for (const id of change.ids) this.#mustBeCaughtUp(id)
@@ -237,7 +238,7 @@ export class Membership {
       case 'update': {
         const known = members.get(change.id)
         if (known === undefined) throw invalid('id', 'a member of this cluster')
-        this.#mustBeFree(change, known.name)
+        this.#validatePeerUrls(change, known.name)
         // Of the part it has already: what changes is where it is reached, with an epoch of its own.
         const isLearner = confState.learners.includes(change.id)
         return [{ type: isLearner ? 'addLearner' : 'addVoter', memberId: change.id }]
@@ -247,23 +248,23 @@ export class Membership {
     }
   }
 
-  #mustTakeName(name: string): void {
+  #validateName(name: string): void {
     const { level, members } = this.#options.stateMachine()
     const error = whyNameTooLong(name, { level, members: [...members.values()] })
     if (error !== undefined) throw error
   }
 
   /** Only the two lives of one name may share an address: those of a disk that was lost and of the one that replaces it. */
-  #mustBeFree(
+  #validatePeerUrls(
     { id, peerUrls }: { readonly id: MemberId; readonly peerUrls: readonly string[] },
     name: string,
   ): void {
-    const other = this.#holderOf({ id, peerUrls }, name)
+    const other = this.#memberUsingUrls({ id, peerUrls }, name)
     if (other === undefined) return
     throw invalid('peerUrls', `URLs that are not those of ${other.name || other.id}`)
   }
 
-  #holderOf(
+  #memberUsingUrls(
     { id, peerUrls }: { readonly id: MemberId; readonly peerUrls: readonly string[] },
     name: string,
   ): MemberRecord | undefined {
@@ -316,7 +317,7 @@ export class Membership {
       voters: voters.length,
       answering,
       silent,
-      instead: safeOrder(silent.map(nameOf)),
+      instead: safeOrderAdvice(silent.map(nameOf)),
     }
     throw new RaftbaseError(
       'MEMBERSHIP_UNSAFE',
@@ -339,7 +340,7 @@ const ANOTHER_LEADER_FIRST =
   'transfer leadership to another voter first, then ask that one to remove this member'
 
 /** In which order the same can be had safely: a fragment for a person. `silent` are voters that would stay. */
-function safeOrder(silent: readonly string[]): string {
+function safeOrderAdvice(silent: readonly string[]): string {
   if (silent.length === 0) return 'add another member and promote it first'
   const names = silent.join(', ')
   return `bring ${names} back first, or replace or remove a failed member, then retry`

@@ -35,6 +35,6 @@ export async function transferLeader(
       details: { field: 'target', target: chosen, reason: result.reason },
     })
   }
-  await leaderWatch.becomes(chosen, options)
+  await leaderWatch.waitForLeader(chosen, options)
   return chosen
 }

@@ -23,9 +23,9 @@ export interface LogHoldOptions
 export class LogHold {
   readonly #options: LogHoldOptions
   #timer: TimerHandle | undefined
-  #namedAtMs = 0
+  #requestedAtMs = 0
   #period = { startMs: 0, lowest: Infinity, previous: Infinity }
-  #roomBytes = Infinity
+  #capacityBytes = Infinity
   #isChecking = false
   #isFailing = false
   #isStopped = false
@@ -49,7 +49,7 @@ export class LogHold {
     const { clock, timers, log } = this.#options
     const nowMs = clock.monotonicMs()
     const isLower = index < this.#index
-    this.#namedAtMs = nowMs
+    this.#requestedAtMs = nowMs
     if (nowMs - this.#period.startMs >= PERIOD_MS) {
       this.#period = { startMs: nowMs, lowest: index, previous: this.#period.lowest }
     }
@@ -69,8 +69,8 @@ export class LogHold {
     if (this.#isChecking) return
     this.#isChecking = true
     const { clock, settings, log } = this.#options
-    this.#roomBytes = await this.#measureRoom()
-    if (clock.monotonicMs() - this.#namedAtMs >= settings.archiveHoldMs) {
+    this.#capacityBytes = await this.#measureCapacity()
+    if (clock.monotonicMs() - this.#requestedAtMs >= settings.archiveHoldMs) {
       log.warn('no archiver has asked for a long time, releasing the held log')
       this.#period = { startMs: 0, lowest: Infinity, previous: Infinity }
       this.#timer?.cancel()
@@ -81,24 +81,24 @@ export class LogHold {
   }
 
   /** Returns what may be held while the next snapshot and two more segments still fit. */
-  async #measureRoom(): Promise<number> {
+  async #measureCapacity(): Promise<number> {
     const { diskRoom, wal, settings, stateMachine, snapshotter } = this.#options
     const wasSaving = snapshotter.isSaving
-    const room = await diskRoom?.()
-    if (room === undefined) return Infinity
+    const disk = await diskRoom?.()
+    if (disk === undefined) return Infinity
     // A snapshot that is being written is using the space that was reserved for it.
     const stateBytes = wasSaving || snapshotter.isSaving ? 0 : stateMachine().store.bytes
     const neededBytes = stateBytes + 2 * settings.segmentBytes
-    const reserveBytes = neededBytes + Math.min(room.sizeBytes / 5, FREE_BYTES_MAX)
+    const reserveBytes = neededBytes + Math.min(disk.sizeBytes / 5, FREE_BYTES_MAX)
     // The next snapshot turns more segments into held ones, which takes no further space.
-    if (room.freeBytes >= reserveBytes) return Infinity
-    return wal.heldBytes + room.freeBytes - reserveBytes
+    if (disk.freeBytes >= reserveBytes) return Infinity
+    return wal.heldBytes + disk.freeBytes - reserveBytes
   }
 
   /** Never rejects. */
   async #apply(): Promise<void> {
     const { wal, settings, log } = this.#options
-    const bytesMax = Math.min(settings.archiveHoldBytes, this.#roomBytes)
+    const bytesMax = Math.min(settings.archiveHoldBytes, this.#capacityBytes)
     try {
       await wal.hold(this.#index === Infinity ? undefined : { keepAfter: this.#index, bytesMax })
       this.#isFailing = false

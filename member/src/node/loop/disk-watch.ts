@@ -9,7 +9,7 @@ import type { Persister } from './persister.ts'
 import { fasterSuccessor, storingSuccessor } from '../cluster/successor.ts'
 
 /** So long requests wait for another member to take over from a leader without space, before they are refused. */
-const HAND_OVER_GRACE_MS = 100
+const TRANSFER_GRACE_MS = 100
 /** Writes are bounded in size, so a disk can fall far behind without any slow write. This many times `flushSlowMs` is too far. */
 const BACKLOG_SLOW_FACTOR = 3
 
@@ -23,14 +23,14 @@ interface DiskWatchOptions {
   readonly persister: Persister
   readonly raft: RawNode
   /** A flush that takes longer costs the leadership. */
-  readonly flushSlowMs: number
+  readonly fsyncSlowMs: number
   /** A flush that takes longer costs the life of the process. */
-  readonly flushHungMs: number
+  readonly fsyncHungMs: number
   /** Followers can commit without the leader's disk, so nothing else bounds what waits for it. */
   readonly unstoredBytesMax: number
 }
 
-type DiskVerdict =
+type DiskHealth =
   | { readonly kind: 'fine' }
   | { readonly kind: 'handOver'; readonly target: MemberId; readonly reason: 'slow' | 'full' }
   | { readonly kind: 'hung'; readonly stalledMs: number }
@@ -61,13 +61,13 @@ export class DiskWatch {
     }
   }
 
-  judge(nowMs: number): DiskVerdict {
-    const { persister, raft, flushSlowMs, flushHungMs } = this.#options
+  check(nowMs: number): DiskHealth {
+    const { persister, raft, fsyncSlowMs, fsyncHungMs } = this.#options
     const stalledMs = persister.stalledMs(nowMs)
-    if (stalledMs > flushHungMs) return { kind: 'hung', stalledMs }
+    if (stalledMs > fsyncHungMs) return { kind: 'hung', stalledMs }
     const isFull = persister.fullMs(nowMs) !== undefined
     const backlogMs = nowMs - (this.#unstored[0]?.sinceMs ?? nowMs)
-    const isSlow = stalledMs > flushSlowMs || backlogMs > BACKLOG_SLOW_FACTOR * flushSlowMs
+    const isSlow = stalledMs > fsyncSlowMs || backlogMs > BACKLOG_SLOW_FACTOR * fsyncSlowMs
     if (!isSlow && !isFull) return FINE
     const { role, transferTarget } = raft.status()
     if (role !== 'leader' || transferTarget !== undefined) return FINE
@@ -81,6 +81,6 @@ export class DiskWatch {
     const { persister, raft, unstoredBytesMax } = this.#options
     const fullMs = persister.fullMs(nowMs)
     if (fullMs === undefined) return this.#unstoredBytes > unstoredBytesMax ? 'later' : 'yes'
-    return fullMs < HAND_OVER_GRACE_MS && raft.confState.voters.length > 1 ? 'later' : 'no'
+    return fullMs < TRANSFER_GRACE_MS && raft.confState.voters.length > 1 ? 'later' : 'no'
   }
 }

@@ -35,7 +35,7 @@ import { type LogWriter, Persister } from './persister.ts'
 import { RunningClock } from './running-clock.ts'
 import type { Proposals } from '../requests/proposals.ts'
 import type { Reads } from '../requests/reads.ts'
-import { RequestCarrier } from '../requests/request-carrier.ts'
+import { RequestForwarder } from '../requests/request-carrier.ts'
 import type { Snapshotter } from '../snapshots/snapshotter.ts'
 import type { ClusterClock } from '../time/cluster-clock.ts'
 import { Stamper } from '../time/stamper.ts'
@@ -72,16 +72,16 @@ export interface DriverOptions {
   /** As in NodeSettings. */
   readonly unappliedBytesMax: number
   /** A flush that takes longer costs the leadership. */
-  readonly flushSlowMs: number
+  readonly fsyncSlowMs: number
   /** A flush that takes longer costs the life of the process. */
-  readonly flushHungMs: number
+  readonly fsyncHungMs: number
   readonly restore: (chunks: AsyncIterable<Uint8Array>) => Promise<Applier['stateMachine']>
   readonly onSoftState: (state: SoftState) => void
   readonly onHardState: (state: HardState) => void
   readonly onConfChanged: () => void
   readonly leases: () => {
-    onAsk(from: MemberId, message: LeaseAsk): void
-    onTold(message: LeaseTold): void
+    onRequest(from: MemberId, message: LeaseAsk): void
+    onResponse(message: LeaseTold): void
   }
   readonly onHashMessage: (from: MemberId, message: HashReport | HashWanted) => void
   readonly onMemberMessage: (from: MemberId, message: MemberAsk | MemberTold) => void
@@ -96,7 +96,7 @@ export class Driver implements TransportHandler {
   readonly #persister: Persister
   readonly #disk: DiskWatch
   readonly #diskClock: Clock
-  readonly #requests: RequestCarrier
+  readonly #requests: RequestForwarder
   readonly #stamper: Stamper
   readonly clusterClock: ClusterClock
   #scheduled = false
@@ -121,12 +121,12 @@ export class Driver implements TransportHandler {
       onSpace: (isFull) => this.#guard(() => this.#onSpace(isFull)),
       onFailure: (error) => this.#fail(error),
     })
-    const { flushSlowMs, flushHungMs, unappliedBytesMax: unstoredBytesMax } = options
+    const { fsyncSlowMs, fsyncHungMs, unappliedBytesMax: unstoredBytesMax } = options
     const [persister, raft] = [this.#persister, this.#raft]
-    this.#disk = new DiskWatch({ persister, raft, flushSlowMs, flushHungMs, unstoredBytesMax })
+    this.#disk = new DiskWatch({ persister, raft, fsyncSlowMs, fsyncHungMs, unstoredBytesMax })
     this.clusterClock = options.clusterClock
     this.#stamper = new Stamper(options)
-    this.#requests = new RequestCarrier({
+    this.#requests = new RequestForwarder({
       ...options,
       clock: this.#diskClock,
       disk: this.#disk,
@@ -180,16 +180,16 @@ export class Driver implements TransportHandler {
   }
 
   transferLeader(target: MemberId): { accepted: true } | { accepted: false; reason: string } {
-    return this.#ask(() => this.#raft.transferLeader(target))
+    return this.#callCore(() => this.#raft.transferLeader(target))
   }
 
   proposeConfChange(change: ConfChange): ProposeResult {
-    return this.#ask(() => this.#raft.proposeConfChange(change))
+    return this.#callCore(() => this.#raft.proposeConfChange(change))
   }
 
   /** Into this leader's own log, in its own term, or not at all: what leadership does by itself. */
   proposeHere(data: Uint8Array): ProposeResult {
-    return this.#ask(() => this.#stamper.propose([data]))
+    return this.#callCore(() => this.#stamper.propose([data]))
   }
 
   /** Resolves once the own log is durable up to `index`. */
@@ -236,8 +236,8 @@ export class Driver implements TransportHandler {
       if (message.type === 'Forward') this.#requests.onForward(from, message)
       else if (message.type === 'ForwardRefused') this.#requests.onRefused(message)
       else if (message.type === 'ClockReading') this.clusterClock.onReading(from, message)
-      else if (message.type === 'LeaseAsk') this.#options.leases().onAsk(from, message)
-      else if (message.type === 'LeaseTold') this.#options.leases().onTold(message)
+      else if (message.type === 'LeaseAsk') this.#options.leases().onRequest(from, message)
+      else if (message.type === 'LeaseTold') this.#options.leases().onResponse(message)
       else if (message.type === 'HashReport' || message.type === 'HashWanted')
         this.#options.onHashMessage(from, message)
       else this.#options.onMemberMessage(from, message)
@@ -307,11 +307,11 @@ export class Driver implements TransportHandler {
     if (ticks > 0) this.#raft.tick(ticks)
   }
 
-  #ask<Answer>(question: () => Answer): Answer {
+  #callCore<Result>(call: () => Result): Result {
     this.#beforeInput()
-    const answer = question()
+    const result = call()
     this.#schedule()
-    return answer
+    return result
   }
 
   #onTick(): void {
@@ -329,7 +329,7 @@ export class Driver implements TransportHandler {
       this.#saveSnapshotIfDue()
     }
     this.#checkDisk()
-    if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnasked) this.#schedule()
+    if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnsent) this.#schedule()
   }
 
   #turn(): void {
@@ -459,13 +459,13 @@ export class Driver implements TransportHandler {
   }
 
   #checkDisk(): void {
-    const verdict = this.#disk.judge(this.#diskClock.monotonicMs())
-    if (verdict.kind === 'fine') return
-    if (verdict.kind === 'hung') {
-      const details = { stalledMs: verdict.stalledMs }
+    const health = this.#disk.check(this.#diskClock.monotonicMs())
+    if (health.kind === 'fine') return
+    if (health.kind === 'hung') {
+      const details = { stalledMs: health.stalledMs }
       return this.#fail(new RaftbaseError('DISK_FAILED', 'an fsync did not return', { details }))
     }
-    const { target, reason } = verdict
+    const { target, reason } = health
     this.#options.log.warn({ target, reason }, 'disk is too slow or full, transferring leadership')
     this.#raft.transferLeader(target)
     this.#schedule()

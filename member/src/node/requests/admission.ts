@@ -18,7 +18,7 @@ const MEASURE_TIMEOUT_MS = 10_000
 /** Of the time, what refusing may take, however many have waited too long: it serves nobody. */
 const REFUSING_SHARE = 0.05
 /** Of the line, what is used in overload: enough to fill all places at once. */
-const OVERLOADED_LINE_SHARE = 1 / 8
+const OVERLOADED_QUEUE_SHARE = 1 / 8
 /** How long there has to be little to do before it counts as quiet: an overload has its lulls. */
 const QUIET_MS = 1000
 /** What one measurement may make of the number carried out. */
@@ -52,13 +52,13 @@ export interface Waiter {
   refuse(reason: NotBegun): void
 }
 
-interface Place {
+interface QueuedRequest {
   readonly waiter: Waiter
   readonly sinceMs: number
 }
 
-interface Line {
-  places: Place[]
+interface Queue {
+  requests: QueuedRequest[]
   /** Nobody before this place waits any more. */
   next: number
   /** There has always been somebody in this line since then. */
@@ -74,7 +74,7 @@ export class Admission {
   /** Somebody found no place since the last measurement: more would be carried out if they were let. */
   #wasFull = false
   /** By confined user, in the order of their turns. All other clients share one. None is empty. */
-  readonly #lines = new Map<string | undefined, Line>()
+  readonly #queues = new Map<string | undefined, Queue>()
   #waiting = 0
   #refused = 0
   #timer: TimerHandle | undefined
@@ -114,7 +114,7 @@ export class Admission {
 
   /** Takes a place, which `leave` gives back; false when there is none and the request has to `wait`. */
   maybeEnter(): boolean {
-    if (!this.#hasPlace) return false
+    if (!this.#hasFreeSlot) return false
     this.#enter()
     return true
   }
@@ -124,27 +124,27 @@ export class Admission {
    * requests away is kept short until it has gone: those that wait outlive the young generation, and are dear to collect.
    */
   maybeRefuse(waiter: Waiter): boolean {
-    if (this.#hasPlace) return false
-    const line = this.#lines.get(waiter.confinedUser)
-    const shortLength = OVERLOADED_LINE_SHARE * this.#options.limits.waitingMax
-    const isKeptShort = line?.hasRefused === true && lengthOf(line) >= shortLength
-    if (!isKeptShort && this.#hasRoomFor(waiter)) return false
+    if (this.#hasFreeSlot) return false
+    const queue = this.#queues.get(waiter.confinedUser)
+    const shortLength = OVERLOADED_QUEUE_SHARE * this.#options.limits.waitingMax
+    const isKeptShort = queue?.hasRefused === true && lengthOf(queue) >= shortLength
+    if (!isKeptShort && this.#canQueue(waiter)) return false
     this.#refuseAtOnce(waiter)
     return true
   }
 
   /** Waits for a place, when there was none. May refuse at once. */
   wait(waiter: Waiter): void {
-    if (!this.#hasRoomFor(waiter)) return this.#refuseAtOnce(waiter)
+    if (!this.#canQueue(waiter)) return this.#refuseAtOnce(waiter)
     this.#wasFull = true
-    this.#watch()
+    this.#startSweeping()
     const sinceMs = this.nowMs()
-    let line = this.#lines.get(waiter.confinedUser)
-    if (line === undefined) {
-      line = { places: [], next: 0, standingSinceMs: sinceMs, hasRefused: false }
-      this.#lines.set(waiter.confinedUser, line)
+    let queue = this.#queues.get(waiter.confinedUser)
+    if (queue === undefined) {
+      queue = { requests: [], next: 0, standingSinceMs: sinceMs, hasRefused: false }
+      this.#queues.set(waiter.confinedUser, queue)
     }
-    line.places.push({ waiter, sinceMs })
+    queue.requests.push({ waiter, sinceMs })
     this.#waiting++
   }
 
@@ -153,21 +153,21 @@ export class Admission {
     this.#admit()
   }
 
-  get #hasPlace(): boolean {
+  get #hasFreeSlot(): boolean {
     return this.#running < this.#runningMax && this.waiting === 0
   }
 
   /** A confined user's line grows no longer than the room that it leaves. */
-  #hasRoomFor({ confinedUser }: Waiter): boolean {
-    const line = confinedUser === undefined ? undefined : this.#lines.get(confinedUser)
+  #canQueue({ confinedUser }: Waiter): boolean {
+    const queue = confinedUser === undefined ? undefined : this.#queues.get(confinedUser)
     return (
-      this.#waiting + (line === undefined ? 0 : lengthOf(line)) < this.#options.limits.waitingMax
+      this.#waiting + (queue === undefined ? 0 : lengthOf(queue)) < this.#options.limits.waitingMax
     )
   }
 
   #refuseAtOnce(waiter: Waiter): void {
-    const line = this.#lines.get(waiter.confinedUser)
-    if (line !== undefined) line.hasRefused = true
+    const queue = this.#queues.get(waiter.confinedUser)
+    if (queue !== undefined) queue.hasRefused = true
     this.#wasFull = true
     this.#refused++
     waiter.refuse('overloaded')
@@ -175,7 +175,7 @@ export class Admission {
 
   #enter(): void {
     this.#running++
-    if (this.#running >= this.#options.limits.runningMin) this.#watch()
+    if (this.#running >= this.#options.limits.runningMin) this.#startSweeping()
   }
 
   /** Those at the front of the line take what places there are. */
@@ -190,20 +190,20 @@ export class Admission {
     }
   }
 
-  #takeNext(): Place {
-    const line = this.#lines.values().next().value!
-    const place = line.places[line.next++]!
-    const user = place.waiter.confinedUser
+  #takeNext(): QueuedRequest {
+    const queue = this.#queues.values().next().value!
+    const queued = queue.requests[queue.next++]!
+    const user = queued.waiter.confinedUser
     this.#waiting--
-    if (lengthOf(line) === 0) this.#lines.delete(user)
-    else if (this.#lines.size > 1) {
-      this.#lines.delete(user)
-      this.#lines.set(user, line)
+    if (lengthOf(queue) === 0) this.#queues.delete(user)
+    else if (this.#queues.size > 1) {
+      this.#queues.delete(user)
+      this.#queues.set(user, queue)
     }
-    return place
+    return queued
   }
 
-  #watch(): void {
+  #startSweeping(): void {
     this.#timer ??= this.#options.timers.every(SWEEP_MS, () => this.#sweep())
   }
 
@@ -217,10 +217,10 @@ export class Admission {
       void this.#measure(nowMs)
     }
     if (isBusy || this.waiting > 0) this.#quietSinceMs = undefined
-    else this.#maybeRest(nowMs)
+    else this.#maybeStopSweeping(nowMs)
   }
 
-  #maybeRest(nowMs: number): void {
+  #maybeStopSweeping(nowMs: number): void {
     this.#quietSinceMs ??= nowMs
     if (nowMs - this.#quietSinceMs < QUIET_MS) return
     this.#quietSinceMs = undefined
@@ -233,24 +233,24 @@ export class Admission {
   #refuseLate(nowMs: number, holdMs: number): void {
     const { waitMsMax, waitMsStanding } = this.#options.limits
     let hasTime = true
-    for (const [user, line] of this.#lines) {
-      const waitMs = nowMs - line.standingSinceMs > waitMsMax ? waitMsStanding : waitMsMax
-      const kept: Place[] = []
-      for (const place of line.places.slice(line.next)) {
-        const { waiter, sinceMs } = place
+    for (const [user, queue] of this.#queues) {
+      const waitMs = nowMs - queue.standingSinceMs > waitMsMax ? waitMsStanding : waitMsMax
+      const kept: QueuedRequest[] = []
+      for (const queued of queue.requests.slice(queue.next)) {
+        const { waiter, sinceMs } = queued
         if (waiter.isAborted) continue
         if (!hasTime || nowMs - sinceMs < Math.min(waiter.timeoutMs, waitMs)) {
-          kept.push(place)
+          kept.push(queued)
           continue
         }
         this.#refused++
         waiter.refuse(waiter.timeoutMs < waitMs ? 'timeout' : 'overloaded')
         hasTime = this.nowMs() - nowMs < holdMs
       }
-      this.#waiting -= lengthOf(line) - kept.length
-      line.places = kept
-      line.next = 0
-      if (kept.length === 0) this.#lines.delete(user)
+      this.#waiting -= lengthOf(queue) - kept.length
+      queue.requests = kept
+      queue.next = 0
+      if (kept.length === 0) this.#queues.delete(user)
     }
   }
 
@@ -260,14 +260,14 @@ export class Admission {
     this.#measuredAtMs = nowMs
     try {
       await read(MEASURE_TIMEOUT_MS)
-      this.#judge(this.nowMs() - nowMs)
+      this.#adjustLimit(this.nowMs() - nowMs)
     } catch {
       // No leader, or a stop: says nothing about how much work there is.
     }
     this.#isMeasuring = false
   }
 
-  #judge(readMs: number): void {
+  #adjustLimit(readMs: number): void {
     // It has become quiet meanwhile.
     if (this.#timer === undefined) return
     const { runningMin, runningMax, readMsMax } = this.#options.limits
@@ -284,6 +284,6 @@ export class Admission {
   }
 }
 
-function lengthOf({ places, next }: Line): number {
-  return places.length - next
+function lengthOf({ requests, next }: Queue): number {
+  return requests.length - next
 }

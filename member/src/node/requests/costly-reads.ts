@@ -40,7 +40,7 @@ export class CostlyReads {
   readonly #running: Read[] = []
   readonly #runningShares = new UserShares()
   /** By confined user, in the order of their turns. No line is empty. */
-  readonly #lines = new Map<string | undefined, Read[]>()
+  readonly #queues = new Map<string | undefined, Read[]>()
   readonly #waitingShares = new UserShares()
   #waitingCount = 0
   #isScheduled = false
@@ -57,9 +57,9 @@ export class CostlyReads {
       reader.failed(new RaftbaseError('OVERLOADED', 'too many expensive reads are queued'))
       return
     }
-    const line = this.#lines.get(user) ?? []
-    line.push({ work, reader, sinceMs: this.#options.clock.monotonicMs() })
-    this.#lines.set(user, line)
+    const queue = this.#queues.get(user) ?? []
+    queue.push({ work, reader, sinceMs: this.#options.clock.monotonicMs() })
+    this.#queues.set(user, queue)
     this.#waitingShares.add(user, 1)
     this.#waitingCount++
     this.#schedule()
@@ -96,7 +96,7 @@ export class CostlyReads {
     const startMs = clock.monotonicMs()
     this.#isScheduled = false
     for (let i = 0; i < TURN_SLICES && clock.monotonicMs() - startMs < TURN_MS; i++) {
-      this.#advanceOneLine(startMs)
+      this.#advanceOneQueue(startMs)
       const read = this.#running.shift()
       if (read === undefined) return
       if (step(read)) this.#running.push(read)
@@ -106,14 +106,14 @@ export class CostlyReads {
   }
 
   /** Begins the first read that may run, or gives up one that has waited too long. */
-  #advanceOneLine(nowMs: number): void {
+  #advanceOneQueue(nowMs: number): void {
     const free = RUNNING_MAX - this.#running.length
-    for (const [user, line] of this.#lines) {
+    for (const [user, queue] of this.#queues) {
       const mayRun = free > 0 && this.#runningShares.allows(user, 1, free)
-      if (!mayRun && nowMs - line[0]!.sinceMs < this.#options.requestTimeoutMs) continue
-      const read = line.shift()!
-      this.#lines.delete(user)
-      if (line.length > 0) this.#lines.set(user, line)
+      if (!mayRun && nowMs - queue[0]!.sinceMs < this.#options.requestTimeoutMs) continue
+      const read = queue.shift()!
+      this.#queues.delete(user)
+      if (queue.length > 0) this.#queues.set(user, queue)
       this.#waitingShares.add(user, -1)
       this.#waitingCount--
       if (!mayRun) return giveUp(read)

@@ -6,11 +6,11 @@ import type { MemberId, Term } from '../../raft/types.ts'
 /** How far back a request may be sent again. Older ones are not proposed and not answered. */
 const WINDOW = 65_536
 /** Lives of a peer whose requests are told apart; those of earlier lives are not proposed any more. */
-const LIVES_MAX = 2
+const ORIGINS_MAX = 2
 /** Ended lives of a peer that are remembered within a term: far more than a process can start in one. */
 const ENDED_MAX = 10_000
 
-type FilterVerdict = 'new' | 'seen' | 'tooOld'
+type FilterResult = 'new' | 'seen' | 'tooOld'
 
 interface OriginWindow {
   readonly origin: string
@@ -19,7 +19,7 @@ interface OriginWindow {
   readonly accepted: Uint8Array
 }
 
-interface PeerLives {
+interface PeerOrigins {
   /** Newest first. Invariant: at most LIVES_MAX. */
   readonly windows: OriginWindow[]
   /** A message of one of these was under way all the time: nobody waits for it. */
@@ -29,10 +29,10 @@ interface PeerLives {
 /** A window for each life of a peer that may still have requests under way. */
 export class ForwardFilter {
   #term: Term = 0
-  readonly #peers = new Map<MemberId, PeerLives>()
+  readonly #peers = new Map<MemberId, PeerOrigins>()
 
   /** Whether this request may be proposed in `term`; it is remembered only by `accept`. */
-  check(term: Term, from: MemberId, origin: string, sequence: number): FilterVerdict {
+  check(term: Term, from: MemberId, origin: string, sequence: number): FilterResult {
     const window = this.#windowOf(term, from, origin)
     if (window === undefined) return 'tooOld'
     if (sequence > window.highest) return 'new'
@@ -68,7 +68,7 @@ export class ForwardFilter {
     if (known !== undefined || ended.has(origin)) return known
     const window = { origin, highest: 0, accepted: new Uint8Array(WINDOW) }
     windows.unshift(window)
-    if (windows.length > LIVES_MAX) {
+    if (windows.length > ORIGINS_MAX) {
       ended.add(windows.pop()!.origin)
       if (ended.size > ENDED_MAX) ended.delete(ended.values().next().value!)
     }

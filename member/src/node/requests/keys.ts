@@ -27,7 +27,7 @@ const FIRST_KEY = new Uint8Array(1)
 
 export class Keys implements KeyNode {
   readonly #member: () => ServingMember
-  readonly #watches = new Set<OneWatch>()
+  readonly #watches = new Set<PrefixWatch>()
 
   /** `member` throws NOT_READY while there is none. */
   constructor(member: () => ServingMember) {
@@ -41,7 +41,7 @@ export class Keys implements KeyNode {
     const { store } = member.stateMachine
     const first = firstOf(prefix)
     member.access.mustHave(options.caller, needOf(prefix))
-    const key = after === undefined || compareBytes(after, first) < 0 ? first : behind(after)
+    const key = after === undefined || compareBytes(after, first) < 0 ? first : keyAfter(after)
     const at = revision === undefined ? {} : { revision }
     const query = { key, rangeEnd: prefixEnd(prefix), limit, countMax: limit + 1, ...at }
     // A page of the past may have to pass any number of keys that did not exist then.
@@ -113,7 +113,7 @@ export class Keys implements KeyNode {
       unsubscribe()
       this.#watches.delete(watch)
     }
-    const watch = new OneWatch({ member, listener, since: since ?? revision, onOver })
+    const watch = new PrefixWatch({ member, listener, since: since ?? revision, onOver })
     this.#watches.add(watch)
     watch.begin(prefix)
     return watch
@@ -147,7 +147,7 @@ function guardOf(condition: KeyCondition): Omit<Extract<Compare, { number?: numb
   }
 }
 
-class OneWatch implements WatchOwner, KeyWatch {
+class PrefixWatch implements WatchOwner, KeyWatch {
   readonly #member: ServingMember
   readonly #listener: KeyListener
   readonly #onOver: () => void
@@ -221,7 +221,7 @@ function firstOf(prefix: Uint8Array): Uint8Array {
   return prefix.length === 0 ? FIRST_KEY : prefix
 }
 
-function behind(key: Uint8Array): Uint8Array {
+function keyAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1)
   next.set(key)
   return next

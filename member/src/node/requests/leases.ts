@@ -25,16 +25,16 @@ import type { NodeSettings } from '../settings.ts'
 import type { NodeObserver } from '../types.ts'
 
 /** How often the leader looks for leases that have run out, and everybody for questions without an answer. */
-const LOOK_MS = 100
+const CHECK_MS = 100
 /** At most this many revocations are in flight, so that writes of clients get their turn. */
 const REVOKED_MAX = 500
 const LISTED_PER_SLICE = 1000
 /** Questions that wait, and those in one message. */
-const QUESTIONS_MAX = 200_000
-const MESSAGE_QUESTIONS_MAX = 10_000
+const REQUESTS_MAX = 200_000
+const MESSAGE_REQUESTS_MAX = 10_000
 
 /** Each life of a member begins to count at a random multiple of this, so that hardly ever two use the same numbers. */
-const QUESTIONS_OF_LIFE = 2 ** 20
+const REQUESTS_PER_PROCESS = 2 ** 20
 
 /** One object a question: a front end brings its own, and this table fills in the fields. */
 export interface WaitingLease {
@@ -44,7 +44,7 @@ export interface WaitingLease {
   number: number
   deadlineMs: number
   /** When it was sent to a leader last; undefined while it waits to be. */
-  askedAtMs: number | undefined
+  sentAtMs: number | undefined
   /** What is left of it; undefined for one that does not exist. Must not throw. This or `failed` is called, once. */
   told(remaining: Remaining | undefined): void
   failed(error: unknown): void
@@ -68,13 +68,13 @@ interface LeasesOptions {
 export class Leases {
   readonly #options: LeasesOptions
   readonly #waiting = new Map<number, WaitingLease>()
-  #unasked: WaitingLease[] = []
-  #askedLeader: MemberId | undefined
+  #unsent: WaitingLease[] = []
+  #sentToLeader: MemberId | undefined
   /** These leases were revoked since the last look, so questions about them have an answer now. */
   readonly #revoked = new Set<string>()
   /** Of the last question. An answer to an earlier life of this member has a number that this one never gave. */
   #number: number
-  #isAsking = false
+  #isSendScheduled = false
   #lessor: Lessor | undefined
   #lessorTerm: Term = 0
   #timer: TimerHandle | undefined
@@ -83,7 +83,7 @@ export class Leases {
 
   constructor(options: LeasesOptions) {
     this.#options = options
-    this.#number = Number.parseInt(options.origin.slice(0, 8), 16) * QUESTIONS_OF_LIFE
+    this.#number = Number.parseInt(options.origin.slice(0, 8), 16) * REQUESTS_PER_PROCESS
   }
 
   /** The shortest time, in whole seconds, that a lease is granted for: clients must be able to outlive an election. */
@@ -93,13 +93,13 @@ export class Leases {
 
   /** How many more questions may wait. */
   get freeQuestions(): number {
-    return QUESTIONS_MAX - this.#waiting.size
+    return REQUESTS_MAX - this.#waiting.size
   }
 
   /** Every lease here, the one that ends first in front as far as this member can tell. */
   list(): string[] {
     const { leases } = this.#options.stateMachine()
-    const lessor = this.#current()
+    const lessor = this.#currentLessor()
     const nowMs = this.#options.clock.monotonicMs()
     const rank = (id: string, ttlSeconds: number): number =>
       lessor?.remaining(id, nowMs)?.remainingMs ?? ttlSeconds * 1000
@@ -116,7 +116,11 @@ export class Leases {
     const bySecond = new Map<number, string[]>()
     for (let start = 0; start < ids.length; start += LISTED_PER_SLICE) {
       yield
-      const [{ leases }, lessor, nowMs] = [stateMachine(), this.#current(), clock.monotonicMs()]
+      const [{ leases }, lessor, nowMs] = [
+        stateMachine(),
+        this.#currentLessor(),
+        clock.monotonicMs(),
+      ]
       for (const id of ids.slice(start, start + LISTED_PER_SLICE)) {
         const left = lessor?.remaining(id, nowMs)
         const second =
@@ -132,39 +136,39 @@ export class Leases {
   }
 
   /** Asks the leader, wherever it is. */
-  enter(question: WaitingLease, timeoutMs: number): void {
+  enter(request: WaitingLease, timeoutMs: number): void {
     if (this.#closed !== undefined) {
-      question.failed(this.#closed)
+      request.failed(this.#closed)
       return
     }
-    if (this.#waiting.size >= QUESTIONS_MAX) {
+    if (this.#waiting.size >= REQUESTS_MAX) {
       const details = { waiting: this.#waiting.size }
-      question.failed(
+      request.failed(
         new RaftbaseError('OVERLOADED', 'too many lease requests are queued', { details }),
       )
       return
     }
-    question.number = ++this.#number
-    question.deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
-    question.askedAtMs = undefined
-    this.#waiting.set(question.number, question)
-    this.#unasked.push(question)
-    this.#askSoon()
+    request.number = ++this.#number
+    request.deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
+    request.sentAtMs = undefined
+    this.#waiting.set(request.number, request)
+    this.#unsent.push(request)
+    this.#scheduleSend()
     this.wake()
   }
 
   /** The client has gone. */
-  abandon(question: WaitingLease): void {
-    this.#waiting.delete(question.number)
+  abandon(request: WaitingLease): void {
+    this.#waiting.delete(request.number)
   }
 
   /** There may be leases to look after from now on. */
   wake(): void {
     if (this.#timer !== undefined || this.#closed !== undefined) return
     if (this.#waiting.size === 0 && this.#options.stateMachine().leases.size === 0) return
-    this.#timer = this.#options.timers.after(LOOK_MS, () => {
+    this.#timer = this.#options.timers.after(CHECK_MS, () => {
       this.#timer = undefined
-      this.#look()
+      this.#check()
       this.wake()
     })
   }
@@ -173,7 +177,7 @@ export class Leases {
   applied(outcome: ApplyOutcome): void {
     if (outcome.type === 'leaseGrant') {
       this.#options.metrics?.count('leaseGranted')
-      this.#current()?.granted(outcome, this.#options.clock.monotonicMs())
+      this.#currentLessor()?.granted(outcome, this.#options.clock.monotonicMs())
     } else if (outcome.type === 'leaseRevoke') {
       this.#options.metrics?.count('leaseRevoked')
       this.#lessor?.revoked(outcome.id)
@@ -186,24 +190,24 @@ export class Leases {
     this.#closed = error
     this.#timer?.cancel()
     this.#timer = undefined
-    this.#unasked = []
-    for (const question of this.#waiting.values()) question.failed(error)
+    this.#unsent = []
+    for (const request of this.#waiting.values()) request.failed(error)
     this.#waiting.clear()
   }
 
   /** A member asks this one, which may lead. */
   onAsk(from: MemberId, { questions }: LeaseAsk): void {
-    this.#answer(questions, (answers) => {
+    this.#respond(questions, (answers) => {
       this.#options.transport.sendToNode(from, { type: 'LeaseTold', answers })
     })
   }
 
   onTold({ answers }: LeaseTold): void {
     for (const { number, remainingMs, grantedSeconds } of answers) {
-      const question = this.#waiting.get(number)
-      if (question === undefined) continue
+      const request = this.#waiting.get(number)
+      if (request === undefined) continue
       this.#waiting.delete(number)
-      question.told(grantedSeconds === 0 ? undefined : { remainingMs, grantedSeconds })
+      request.told(grantedSeconds === 0 ? undefined : { remainingMs, grantedSeconds })
     }
   }
 
@@ -212,47 +216,52 @@ export class Leases {
     return raft.electionTicks * tickMs
   }
 
-  #askSoon(): void {
-    if (this.#isAsking) return
-    this.#isAsking = true
+  #scheduleSend(): void {
+    if (this.#isSendScheduled) return
+    this.#isSendScheduled = true
     this.#options.timers.endOfTurn(() => {
-      this.#isAsking = false
-      this.#ask()
+      this.#isSendScheduled = false
+      this.#send()
     })
   }
 
-  #ask(): void {
+  #send(): void {
     const { id, driver, transport, clock } = this.#options
     const { leader } = driver
-    if (leader !== this.#askedLeader) {
+    if (leader !== this.#sentToLeader) {
       // The previous leader will not answer, and a renewal cannot afford to wait for it.
-      this.#askedLeader = leader
-      this.#unasked = [...this.#waiting.values()]
+      this.#sentToLeader = leader
+      this.#unsent = [...this.#waiting.values()]
     }
     if (leader === undefined || this.#closed !== undefined) return
-    while (this.#unasked.length > 0) {
-      const questions = this.#unasked.slice(0, MESSAGE_QUESTIONS_MAX)
+    while (this.#unsent.length > 0) {
+      const questions = this.#unsent.slice(0, MESSAGE_REQUESTS_MAX)
       if (leader === id)
-        this.#answer(questions, (answers) => this.onTold({ type: 'LeaseTold', answers }))
-      else if (!transport.sendToNode(leader, { type: 'LeaseAsk', questions: questions.map(plain) }))
+        this.#respond(questions, (answers) => this.onTold({ type: 'LeaseTold', answers }))
+      else if (
+        !transport.sendToNode(leader, { type: 'LeaseAsk', questions: questions.map(toWireRequest) })
+      )
         return
-      const askedAtMs = clock.monotonicMs()
-      for (const question of questions) question.askedAtMs = askedAtMs
-      this.#unasked = this.#unasked.slice(questions.length)
+      const sentAtMs = clock.monotonicMs()
+      for (const request of questions) request.sentAtMs = sentAtMs
+      this.#unsent = this.#unsent.slice(questions.length)
     }
   }
 
   /** Only while this member certainly leads; else, and for a lease whose end is under way, nobody is told anything. */
-  #answer(questions: LeaseAsk['questions'], tell: (answers: LeaseTold['answers']) => void): void {
+  #respond(
+    questions: LeaseAsk['questions'],
+    sendResponses: (answers: LeaseTold['answers']) => void,
+  ): void {
     const { reads, driver, clock, settings } = this.#options
     // The confirmation waits for entries to be applied, and one that deletes many keys can outlast
     // a lease. Renewing on arrival too keeps the lease alive, and promises the client nothing yet.
     if (driver.raft.status().committed > this.#options.stateMachine().appliedIndex) {
-      const [lessor, nowMs] = [this.#current(), clock.monotonicMs()]
+      const [lessor, nowMs] = [this.#currentLessor(), clock.monotonicMs()]
       for (const { lease, renews } of questions) if (renews) lessor?.renew(lease, nowMs)
     }
     const confirmed = (): void => {
-      const lessor = this.#current()
+      const lessor = this.#currentLessor()
       if (lessor === undefined || this.#closed !== undefined) return
       const nowMs = clock.monotonicMs()
       const answers: LeaseTold['answers'][number][] = []
@@ -263,7 +272,7 @@ export class Leases {
         if (remaining === undefined) answers.push({ number, remainingMs: 0, grantedSeconds: 0 })
         else if (remaining.remainingMs > 0) answers.push({ number, ...remaining })
       }
-      if (answers.length > 0) tell(answers)
+      if (answers.length > 0) sendResponses(answers)
     }
     const failed = (error: unknown): void => {
       this.#options.log.debug(
@@ -275,31 +284,31 @@ export class Leases {
     driver.wake()
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    const unasked: WaitingLease[] = []
-    for (const question of this.#waiting.values()) {
-      if (question.deadlineMs <= nowMs) {
-        this.#waiting.delete(question.number)
-        question.failed(
+    const unsent: WaitingLease[] = []
+    for (const request of this.#waiting.values()) {
+      if (request.deadlineMs <= nowMs) {
+        this.#waiting.delete(request.number)
+        request.failed(
           new RaftbaseError('TIMEOUT', 'the lease request timed out waiting for the leader'),
         )
       } else if (
-        question.askedAtMs === undefined ||
-        this.#revoked.has(question.lease) ||
-        nowMs - question.askedAtMs > this.#electionMs
+        request.sentAtMs === undefined ||
+        this.#revoked.has(request.lease) ||
+        nowMs - request.sentAtMs > this.#electionMs
       ) {
-        unasked.push(question)
+        unsent.push(request)
       }
     }
     this.#revoked.clear()
-    this.#unasked = unasked
-    this.#ask()
+    this.#unsent = unsent
+    this.#send()
     if (!this.#isRevoking) void this.#revokeExpired()
   }
 
   /** The leases as the leader of this term counts them; undefined elsewhere, and before it has applied an entry of its own. */
-  #current(): Lessor | undefined {
+  #currentLessor(): Lessor | undefined {
     const { driver, stateMachine, clock } = this.#options
     const { term, role } = driver.raft.status()
     const { appliedTerm, leases } = stateMachine()
@@ -317,7 +326,7 @@ export class Leases {
 
   async #revokeExpired(): Promise<void> {
     const { reads, driver, clock, settings, log } = this.#options
-    const lessor = this.#current()
+    const lessor = this.#currentLessor()
     const expired = lessor?.takeExpired(clock.monotonicMs(), REVOKED_MAX) ?? []
     if (lessor === undefined || expired.length === 0) return
     this.#isRevoking = true
@@ -326,7 +335,8 @@ export class Leases {
       const confirmed = reads.wait(settings.publishTimeoutMs)
       driver.wake()
       await confirmed
-      if (this.#current() === lessor) ended = await this.#revoke(this.#stillDue(expired, lessor))
+      if (this.#currentLessor() === lessor)
+        ended = await this.#revoke(this.#stillDue(expired, lessor))
     } catch (err) {
       log.debug({ err }, 'leadership not confirmed, no lease is revoked')
     }
@@ -382,7 +392,7 @@ function isKept(outcome: ApplyOutcome): boolean {
   return outcome.type === 'refused' && outcome.reason !== 'leaseNotFound'
 }
 
-function plain({ number, lease, renews }: WaitingLease): LeaseAsk['questions'][number] {
+function toWireRequest({ number, lease, renews }: WaitingLease): LeaseAsk['questions'][number] {
   return { number, lease, renews }
 }
 

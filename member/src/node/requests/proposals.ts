@@ -109,7 +109,7 @@ export class Proposals<Result> {
       return
     }
     const user = proposal.confinedUser
-    if (!this.#hasRoom(data.length, user)) {
+    if (!this.#hasCapacity(data.length, user)) {
       const details = { waiting: this.#pending.size, waitingBytes: this.#bytes }
       proposal.settled = true
       proposal.failed(new RaftbaseError('OVERLOADED', 'too many requests are waiting', { details }))
@@ -302,7 +302,7 @@ export class Proposals<Result> {
     this.#giveUp(proposal).failed(new RaftbaseError('TIMEOUT', 'the client went away'))
   }
 
-  #hasRoom(bytes: number, user: string | undefined): boolean {
+  #hasCapacity(bytes: number, user: string | undefined): boolean {
     const freeCount = this.#limits.proposalsMax - this.#pending.size
     const freeBytes = this.#limits.proposalBytesMax - this.#bytes
     if (freeCount <= 0 || bytes > freeBytes) return false

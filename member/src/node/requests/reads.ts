@@ -18,7 +18,7 @@ export interface WaitingRead {
 
 interface Round {
   readonly reads: WaitingRead[]
-  readonly askedAtMs: number
+  readonly sentAtMs: number
 }
 
 export class Reads {
@@ -29,7 +29,7 @@ export class Reads {
   readonly #metrics: Pick<NodeObserver, 'count'> | undefined
   #round = 0
   #count = 0
-  #unasked: WaitingRead[] = []
+  #unsent: WaitingRead[] = []
   /** Refused: asked again at the next tick, lest a member without a leader asks itself in every turn. */
   #refused: WaitingRead[] = []
   readonly #rounds = new Map<string, Round>()
@@ -56,8 +56,8 @@ export class Reads {
     return this.#count
   }
 
-  get hasUnasked(): boolean {
-    return this.#unasked.length > 0
+  get hasUnsent(): boolean {
+    return this.#unsent.length > 0
   }
 
   /** Resolves when a local read is linearizable; rejects with TIMEOUT, OVERLOADED or SHUTTING_DOWN. */
@@ -83,15 +83,15 @@ export class Reads {
     this.#count++
     read.deadlineMs = this.#clock.monotonicMs() + timeoutMs
     read.settled = false
-    this.#unasked.push(read)
+    this.#unsent.push(read)
   }
 
   /** Starts a round for everything that waits and returns its context; undefined when nothing waits. */
   startRound(): string | undefined {
-    if (this.#unasked.length === 0) return undefined
+    if (this.#unsent.length === 0) return undefined
     const context = `${this.#origin}.${++this.#round}`
-    this.#rounds.set(context, { reads: this.#unasked, askedAtMs: this.#clock.monotonicMs() })
-    this.#unasked = []
+    this.#rounds.set(context, { reads: this.#unsent, sentAtMs: this.#clock.monotonicMs() })
+    this.#unsent = []
     return context
   }
 
@@ -114,8 +114,7 @@ export class Reads {
   /** A tick has passed: what was refused may be asked again. */
   retryRefused(): void {
     if (this.#refused.length === 0) return
-    this.#unasked =
-      this.#unasked.length === 0 ? this.#refused : [...this.#refused, ...this.#unasked]
+    this.#unsent = this.#unsent.length === 0 ? this.#refused : [...this.#refused, ...this.#unsent]
     this.#refused = []
   }
 
@@ -132,13 +131,13 @@ export class Reads {
     if (this.#count === 0) return
     for (const [context, round] of this.#rounds) {
       this.#expire(round.reads, nowMs)
-      if (nowMs - round.askedAtMs < this.#retryMs) continue
+      if (nowMs - round.sentAtMs < this.#retryMs) continue
       this.#metrics?.count('slowReadIndex')
       this.refused(context)
     }
     for (const { reads } of this.#confirmed) this.#expire(reads, nowMs)
-    this.#expire(this.#unasked, nowMs)
-    this.#unasked = this.#unasked.filter((read) => !read.settled)
+    this.#expire(this.#unsent, nowMs)
+    this.#unsent = this.#unsent.filter((read) => !read.settled)
     this.#expire(this.#refused, nowMs)
     this.#refused = this.#refused.filter((read) => !read.settled)
   }
@@ -146,13 +145,13 @@ export class Reads {
   close(error: RaftbaseError): void {
     this.#closed = error
     const all = [
-      ...this.#unasked,
+      ...this.#unsent,
       ...this.#refused,
       ...[...this.#rounds.values()].flatMap((round) => round.reads),
       ...this.#confirmed.flatMap((entry) => entry.reads),
     ]
     for (const read of all) this.#fail(read, error)
-    this.#unasked = []
+    this.#unsent = []
     this.#refused = []
     this.#rounds.clear()
     this.#confirmed = []

@@ -18,7 +18,7 @@ import type { PendingProposal, Proposals } from './proposals.ts'
  */
 const FORWARD_BACKLOG_BYTES = 1024 * 1024
 
-interface RequestCarrierOptions {
+interface RequestForwarderOptions {
   readonly id: MemberId
   /** This process, in every message that it sends. */
   readonly origin: string
@@ -34,12 +34,12 @@ interface RequestCarrierOptions {
   readonly batchBytesMax: number
 }
 
-export class RequestCarrier {
-  readonly #options: RequestCarrierOptions
+export class RequestForwarder {
+  readonly #options: RequestForwarderOptions
   readonly #filter = new ForwardFilter()
   #keptAliveMs = -Infinity
 
-  constructor(options: RequestCarrierOptions) {
+  constructor(options: RequestForwarderOptions) {
     this.#options = options
   }
 
@@ -55,7 +55,7 @@ export class RequestCarrier {
       if (backlogBytes >= FORWARD_BACKLOG_BYTES) return
       const batch = proposals.takeUnsent(term, batchBytesMax)
       if (batch.length === 0) return
-      const took = leader === id ? this.#proposeHere(batch) : this.#carry(leader, term, batch)
+      const took = leader === id ? this.#proposeHere(batch) : this.#forward(leader, term, batch)
       if (!took) return
     }
   }
@@ -70,7 +70,7 @@ export class RequestCarrier {
     if (nowMs - this.#keptAliveMs < heartbeatMs) return
     this.#keptAliveMs = nowMs
     const { term, leader: current } = raft.status()
-    if (current === leader) this.#carry(leader, term, [])
+    if (current === leader) this.#forward(leader, term, [])
   }
 
   /** Returns whether the core took the batch or it was refused for good. */
@@ -99,7 +99,7 @@ export class RequestCarrier {
     return true
   }
 
-  #carry(leader: MemberId, term: Term, batch: readonly PendingProposal<ApplyResult>[]): boolean {
+  #forward(leader: MemberId, term: Term, batch: readonly PendingProposal<ApplyResult>[]): boolean {
     const { transport, proposals, origin } = this.#options
     const requests = batch.map(({ sequence, data }) => ({ sequence, data }))
     const sent = transport.sendToNode(leader, { type: 'Forward', term, origin, requests })
@@ -120,7 +120,7 @@ export class RequestCarrier {
       (request) => this.#filter.check(term, from, forward.origin, request.sequence) === 'new',
     )
     if (fresh.length === 0) return
-    const reason = this.#proposeCarried(fresh)
+    const reason = this.#proposeForwarded(fresh)
     // A request that was refused for good must not be taken from a copy that arrives later.
     if (reason === undefined || reason === 'overloaded' || reason === 'noSpace') {
       for (const request of fresh) this.#filter.accept(term, from, forward.origin, request.sequence)
@@ -131,7 +131,7 @@ export class RequestCarrier {
   }
 
   /** Returns why the requests were not proposed; undefined when they were. */
-  #proposeCarried(requests: Forward['requests']): ForwardRefused['reason'] | undefined {
+  #proposeForwarded(requests: Forward['requests']): ForwardRefused['reason'] | undefined {
     const mayPropose = this.#options.disk.mayPropose(this.#options.clock.monotonicMs())
     if (mayPropose !== 'yes') return mayPropose === 'no' ? 'noSpace' : 'transferring'
     const result = this.#options.propose(requests.map((request) => request.data))

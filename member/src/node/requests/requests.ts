@@ -123,12 +123,12 @@ export class Requests {
   ): Promise<Result> {
     const { clock } = this.#options
     const deadlineMs = clock.monotonicMs() + timeoutMs
-    const patience = {
+    const abortSignal = {
       get aborted() {
         return signal?.aborted === true || clock.monotonicMs() >= deadlineMs
       },
     }
-    return this.#costlyReads.resultOf(work, patience, this.#confinedUser(caller))
+    return this.#costlyReads.resultOf(work, abortSignal, this.#confinedUser(caller))
   }
 
   /** The client has gone: what was not sent yet is dropped. */

@@ -64,13 +64,13 @@ export class StoredShares {
     const { prefixes, bytes } = store.trimmed
     const ownBytes = prefixes.filter(isWritable).reduce((sum, { length }) => sum + length, 0)
     // Every member may admit this much at the same time.
-    const roomBytes = (PREFIXES_BYTES_MAX - bytes - ownBytes) / (2 * members.size)
-    if (prefix.length > roomBytes) {
+    const capacityBytes = (PREFIXES_BYTES_MAX - bytes - ownBytes) / (2 * members.size)
+    if (prefix.length > capacityBytes) {
       const message =
         "the names of the user's machines take its share of the room for such names: reuse a name, or open the machine once as root"
       return new RaftbaseError('NO_SPACE', message)
     }
-    if (this.#pendingPrefixes.maybeAdd(prefix.length, roomBytes, user)) return undefined
+    if (this.#pendingPrefixes.maybeAdd(prefix.length, capacityBytes, user)) return undefined
     return new RaftbaseError('OVERLOADED', 'too many new machines are being opened')
   }
 

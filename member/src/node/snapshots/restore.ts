@@ -26,13 +26,13 @@ import {
 import { type PortableSnapshot, readPortableSnapshot } from '../../wal/portable-snapshot.ts'
 import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
 import { type Identity, identityOf } from '../identity.ts'
-import { foundersOf } from '../start/recovery.ts'
+import { initialMembershipOf } from '../start/recovery.ts'
 
 /** The space that must be free, in sizes of the file: the snapshot, and the log and next snapshot that a member adds. */
 const SPACE_FACTOR = 2
 const SNAPSHOT_DIRECTORY = 'snap'
 /** What may lie in a directory that is blank all the same. */
-const NOTHING: readonly string[] = [
+const IGNORED_FILES: readonly string[] = [
   LOCK_FILE,
   // Of the lock, while it is held or since its holder was killed.
   `${LOCK_FILE}-journal`,
@@ -167,7 +167,7 @@ export async function restoreDirectory(options: RestoreOptions): Promise<Restore
   await refuseUsed(fs, directory)
   const { stateMachine, description: source, importedBytes } = await load()
   await refuseWithoutSpace(options, importedBytes ?? source.bytes)
-  const { machine, identity } = refound(options, stateMachine, source)
+  const { machine, identity } = rebootstrap(options, stateMachine, source)
   await fs.makeDirectory(directory)
   const lock = await fs.lock(directory)
   try {
@@ -192,21 +192,21 @@ export async function isMembersOwn(
   if (names.includes(TOMBSTONE_FILE)) return false
   // A restored member may have taken another name at its first start.
   for (const file of [METADATA_FILE, RESTORED_FILE].filter((one) => names.includes(one))) {
-    const there = await readMetadata(fs, directory, file)
+    const stored = await readMetadata(fs, directory, file)
     // The member looks at its founders when it starts.
-    if (there?.name === name && there.token === token) return true
+    if (stored?.name === name && stored.token === token) return true
   }
   return false
 }
 
-function refound(
+function rebootstrap(
   options: RestoreOptions,
   stateMachine: StateMachine,
   source: SnapshotDescription,
 ): { readonly machine: StateMachine; readonly identity: Identity } {
   const { name, token, members, raiseRevisionBy, compacts } = options
-  const founders = foundersOf(token, members)
-  const machine = stateMachine.forNewCluster({ ...founders, raiseRevisionBy, compacts })
+  const membership = initialMembershipOf(token, members)
+  const machine = stateMachine.forNewCluster({ ...membership, raiseRevisionBy, compacts })
   const made = identityOf({ token, name, members })
   const { initialCluster } = made
   const { digest } = source
@@ -248,7 +248,7 @@ async function refuseUsed(fs: FileSystem, directory: string): Promise<void> {
   const names = await namesIn(fs, directory)
   const isUnfinished = names.includes(RESTORING_FILE)
   const snapshots = await namesIn(fs, join(directory, SNAPSHOT_DIRECTORY))
-  const known = [...NOTHING, RESTORING_FILE, SNAPSHOT_DIRECTORY]
+  const known = [...IGNORED_FILES, RESTORING_FILE, SNAPSHOT_DIRECTORY]
   const foreign = names.filter((name) => !known.includes(name))
   if (foreign.length === 0 && (isUnfinished || snapshots.length === 0)) return
   throw new RaftbaseError('DATA_DIR_UNUSABLE', 'data directory is not empty', {

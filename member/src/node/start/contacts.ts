@@ -11,13 +11,13 @@ import type { MemberId } from '../../raft/types.ts'
 import type { Evidence, PeerIdentity, Transport } from '../../transport/transport.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { olderThanAcknowledged } from './forgotten.ts'
-import { type Lives, seenInAll } from './lives.ts'
+import { type DirectoryIds, maxWatermark } from './lives.ts'
 
 /** Between two looks at whether the disks of others have shown more: as much of it may be forgotten in a crash. */
-const RECALL_MS = 2000
+const SAVE_WATERMARKS_MS = 2000
 
-interface ContactsOptions {
-  readonly lives: Lives
+interface LostDiskDetectorOptions {
+  readonly directoryIds: DirectoryIds
   readonly raft: RawNode
   readonly transport: Transport
   readonly timers: Timers
@@ -26,26 +26,28 @@ interface ContactsOptions {
   /** Whether anybody ever wrote a key here. */
   readonly hasKeys: () => boolean
   /** That member knows this one from another disk. */
-  readonly onForgotten: (knownBy: string) => void
+  readonly onDiskLost: (knownBy: string) => void
   /** The own disk holds less than it once did, or than it should. */
   readonly onFailure: (error: RaftbaseError) => void
 }
 
 export class Contacts {
-  readonly #options: ContactsOptions
+  readonly #options: LostDiskDetectorOptions
   readonly #heard = new Set<MemberId>()
   /** Whose other disk the log has told of. */
   readonly #refused = new Set<MemberId>()
   #timer: TimerHandle | undefined
 
-  constructor(options: ContactsOptions) {
+  constructor(options: LostDiskDetectorOptions) {
     this.#options = options
   }
 
   start(): void {
-    const { lives, timers } = this.#options
-    this.#timer = timers.every(RECALL_MS, () => {
-      lives.recall([...this.#heard].map((member) => [member, this.#seenOf(member)]))
+    const { directoryIds, timers } = this.#options
+    this.#timer = timers.every(SAVE_WATERMARKS_MS, () => {
+      directoryIds.raiseWatermarks(
+        [...this.#heard].map((member) => [member, this.#watermarkOf(member)]),
+      )
     })
   }
 
@@ -54,43 +56,44 @@ export class Contacts {
   }
 
   /** Of the own data directory. */
-  get life(): string | undefined {
-    return this.#options.lives.own
+  get directoryId(): string | undefined {
+    return this.#options.directoryIds.own
   }
 
   /** That member's core says something: it has its identity on its disk, and its life. */
-  hear(member: MemberId): void {
+  recordContact(member: MemberId): void {
     if (this.#heard.has(member)) return
-    const { lives, transport } = this.#options
+    const { directoryIds, transport } = this.#options
     this.#heard.add(member)
-    lives.meet(member, transport.peerStatus(member).life)
+    directoryIds.recordPeer(member, transport.peerStatus(member).life)
   }
 
   hasHeard(member: MemberId): boolean {
-    return this.#options.lives.of(member) !== undefined
+    return this.#options.directoryIds.of(member) !== undefined
   }
 
   /** What that member is told; undefined: nothing is known of its disk. */
   evidenceOf(member: MemberId): Evidence | undefined {
-    const life = this.#options.lives.of(member) ?? ''
-    const seen = this.#seenOf(member)
-    if (life !== '') return { life, ...seen }
-    return seen.term > 0 ? seen : undefined
+    const directoryId = this.#options.directoryIds.of(member) ?? ''
+    const watermark = this.#watermarkOf(member)
+    if (directoryId !== '') return { life: directoryId, ...watermark }
+    return watermark.term > 0 ? watermark : undefined
   }
 
-  #seenOf(member: MemberId): Seen {
-    const { lives, raft } = this.#options
-    return seenInAll(lives.seenOf(member), raft.watermarkOf(member))
+  #watermarkOf(member: MemberId): Seen {
+    const { directoryIds, raft } = this.#options
+    return maxWatermark(directoryIds.watermarkOf(member), raft.watermarkOf(member))
   }
 
   /** Whether anything may pass on a new connection to this member. */
-  admits({ memberId, name, life, evidence }: PeerIdentity): boolean {
-    const { lives, log } = this.#options
-    if (evidence !== undefined && !this.#stands(evidence, name)) return false
-    const known = lives.of(memberId)
+  admits({ memberId, name, life: directoryId, evidence }: PeerIdentity): boolean {
+    const { directoryIds, log } = this.#options
+    if (evidence !== undefined && !this.#matchesEvidence(evidence, name)) return false
+    const known = directoryIds.of(memberId)
     // One of 0.1.0 tells its life once it has been upgraded.
     if (known === '') this.#heard.delete(memberId)
-    if (known === undefined || known === '' || life === undefined || known === life) return true
+    if (known === undefined || known === '' || directoryId === undefined || known === directoryId)
+      return true
     if (!this.#refused.has(memberId)) {
       const fields = { peer: memberId, peerName: name }
       log.warn(
@@ -106,7 +109,7 @@ export class Contacts {
    * One of the two was restored from a snapshot. If it is not this member, and it has nothing yet, it must not serve an empty store
    * in the place of what was restored.
    */
-  meetOtherOrigin({ memberId, name }: PeerIdentity): void {
+  onOtherOrigin({ memberId, name }: PeerIdentity): void {
     const { directory, hasKeys, log, onFailure } = this.#options
     const { clusterId, token, initialCluster } = directory.identity
     const isRestored = clusterId !== clusterIdOf(token, initialCluster)
@@ -121,13 +124,16 @@ export class Contacts {
   }
 
   /** Whether the own disk is the one that was seen, and holds what was seen on it. */
-  #stands(evidence: Evidence, knownBy: string): boolean {
-    const { lives, raft, onForgotten, onFailure } = this.#options
-    const { life, term, index } = evidence
+  #matchesEvidence(evidence: Evidence, knownBy: string): boolean {
+    const { directoryIds, raft, onDiskLost, onFailure } = this.#options
+    const { life: directoryId, term, index } = evidence
     const own = raft.status()
-    const isAnother = life !== undefined && lives.own !== undefined && life !== lives.own
+    const isAnother =
+      directoryId !== undefined &&
+      directoryIds.own !== undefined &&
+      directoryId !== directoryIds.own
     if (isAnother || (own.term === 0 && term > 0)) {
-      onForgotten(knownBy)
+      onDiskLost(knownBy)
       return false
     }
     if (raft.holds(evidence)) return true

@@ -129,7 +129,7 @@ export async function openDataDirectory(options: OpenDataDirectoryOptions): Prom
   const locked = await LockedDirectory.open(fs, path)
   const recorded = locked.found.identity ?? locked.found.restored
   const error =
-    recorded && foreignDirectory({ there: recorded, here: identity, path, isNewCluster })
+    recorded && foreignDirectory({ stored: recorded, configured: identity, path, isNewCluster })
   if (error === undefined) return locked.use(recorded ?? identity)
   await locked.release()
   throw error

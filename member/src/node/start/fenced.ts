@@ -8,8 +8,8 @@ import { StateMachine } from '../../apply/state-machine.ts'
 import type { Identity } from '../identity.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 import type { DataDirectory } from './data-directory.ts'
-import { foundersOf } from './recovery.ts'
-import { judgeOrder } from './recovery-order.ts'
+import { initialMembershipOf } from './recovery.ts'
+import { evaluateOrder } from './recovery-order.ts'
 import { FENCED, membersOf, RECOVERED } from './start-plan.ts'
 import type { Survivor } from './survivor.ts'
 
@@ -32,22 +32,28 @@ export async function stayFenced(options: {
   try {
     const logEnd = await survivor.readLogEnd(directory)
     status = { ...FENCED, logEnd }
-    const verdict = judgeOrder(document(), identity, logEnd)
-    if (verdict.type === 'waits') return { status, identity }
-    if (verdict.type === 'refuses') {
-      return { status: { ...status, code: 'INVALID_ARGUMENT', detail: verdict.detail }, identity }
+    const decision = evaluateOrder(document(), identity, logEnd)
+    if (decision.type === 'waits') return { status, identity }
+    if (decision.type === 'refuses') {
+      return { status: { ...status, code: 'INVALID_ARGUMENT', detail: decision.detail }, identity }
     }
-    const { clusterId, peerUrl } = verdict
+    const { clusterId, peerUrl } = decision
     const fields = { requestId: document().recovery?.requestId, ...logEnd, newCluster: clusterId }
     log.warn(fields, 'creating a new cluster from this member: writes that it lacks are lost')
-    const founders = new StateMachine(
-      foundersOf(identity.token, membersOf(identity.initialCluster)),
+    const initialState = new StateMachine(
+      initialMembershipOf(identity.token, membersOf(identity.initialCluster)),
     )
     const isWanted = (): boolean => {
-      const now = judgeOrder(document(), identity, logEnd)
+      const now = evaluateOrder(document(), identity, logEnd)
       return now.type === 'survives' && now.clusterId === clusterId
     }
-    const made = await survivor.makeCluster({ directory, founders, clusterId, peerUrl, isWanted })
+    const made = await survivor.makeCluster({
+      directory,
+      initialState,
+      clusterId,
+      peerUrl,
+      isWanted,
+    })
     if (made !== undefined) return { status: RECOVERED, identity: made }
     log.warn(fields, 'the recovery was canceled, and nothing has changed')
     return { status, identity }

@@ -5,7 +5,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { splitInitialCluster } from '../../../../lib/contracts/membership-file.ts'
 import type { Identity } from '../identity.ts'
 
-export type Fact = 'name' | 'token' | 'initialCluster' | 'clusterId'
+export type IdentityField = 'name' | 'token' | 'initialCluster' | 'clusterId'
 
 export const RESTORED_ALONE = 'the snapshot was restored for a cluster of one'
 
@@ -18,59 +18,71 @@ function memberCountOf(initialCluster: string): number {
   return new Set(splitInitialCluster(initialCluster).map(({ name }) => name)).size
 }
 
-export function differencesOf(there: Identity, here: Identity, facts: readonly Fact[]): string[] {
-  return facts
-    .filter((fact) => there[fact] !== here[fact])
-    .map((fact) => `${fact}: ${there[fact]} there, ${here[fact]} here`)
+export function differencesOf(
+  stored: Identity,
+  configured: Identity,
+  fields: readonly IdentityField[],
+): string[] {
+  return fields
+    .filter((field) => stored[field] !== configured[field])
+    .map((field) => `${field}: ${stored[field]} there, ${configured[field]} here`)
 }
 
 /** DATA_DIR_FOREIGN with every fact that differs, as a user would recognize it; undefined when none does. */
 export function foreignDirectory(options: {
-  readonly there: Identity
-  readonly here: Identity
+  readonly stored: Identity
+  readonly configured: Identity
   readonly path: string
   readonly isNewCluster: boolean
   /** Whether the directory holds a restored snapshot on which no member has started yet. */
   readonly isRestored?: boolean
 }): RaftbaseError | undefined {
-  const { there, here, path, isNewCluster, isRestored = false } = options
-  if (isRestored && isAloneAmongPeers(there.initialCluster, here.initialCluster)) {
+  const { stored, configured, path, isNewCluster, isRestored = false } = options
+  if (isRestored && isAloneAmongPeers(stored.initialCluster, configured.initialCluster)) {
     const message = `${RESTORED_ALONE}, but -initial-cluster lists several members: restore each of them into an empty directory with the settings that it starts with; or start only this member, without -initial-cluster, and add the others with "raftbase member add"`
-    const details = { directory: path, differences: differencesOf(there, here, ['initialCluster']) }
+    const details = {
+      directory: path,
+      differences: differencesOf(stored, configured, ['initialCluster']),
+    }
     return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
   }
   // A member that joined has not recorded who the founders were.
-  const facts: readonly Fact[] =
-    isNewCluster && there.initialCluster !== ''
+  const fields: readonly IdentityField[] =
+    isNewCluster && stored.initialCluster !== ''
       ? ['name', 'token', 'initialCluster']
       : ['name', 'token']
-  const differences = differencesOf(there, here, facts)
+  const differences = differencesOf(stored, configured, fields)
   if (differences.length === 0) return undefined
-  const message = `data directory belongs to another ${whose(differences)}: ${cureOf(there, here, { isRestored })}`
+  const message = `data directory belongs to another ${foreignOwnerKind(differences)}: ${remedyOf(stored, configured, { isRestored })}`
   const details = { directory: path, differences }
   return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
 }
 
 /** By another name it is of another member: where no list of members is given, the list differs with the name. */
-export function whose(differences: readonly string[]): 'member' | 'cluster' {
-  const differs = (fact: Fact): boolean => differences.some((one) => one.startsWith(`${fact}:`))
+export function foreignOwnerKind(differences: readonly string[]): 'member' | 'cluster' {
+  const differs = (field: IdentityField): boolean =>
+    differences.some((one) => one.startsWith(`${field}:`))
   return differs('name') && !differs('token') && !differs('clusterId') ? 'member' : 'cluster'
 }
 
 /** What to type, of the first thing that differs: with it the others may be right. */
-function cureOf(there: Identity, here: Identity, { isRestored }: { isRestored: boolean }): string {
-  if (there.name !== here.name) {
-    return `it belongs to ${there.name}: start it with -name ${there.name}, or give ${here.name} a -data-dir of its own`
+function remedyOf(
+  stored: Identity,
+  configured: Identity,
+  { isRestored }: { isRestored: boolean },
+): string {
+  if (stored.name !== configured.name) {
+    return `it belongs to ${stored.name}: start it with -name ${stored.name}, or give ${configured.name} a -data-dir of its own`
   }
-  if (there.token !== here.token) {
-    return `start it with -initial-cluster-token ${there.token}, or give this member a -data-dir of its own`
+  if (stored.token !== configured.token) {
+    return `start it with -initial-cluster-token ${stored.token}, or give this member a -data-dir of its own`
   }
   if (isRestored) {
-    return `the snapshot was restored with -initial-cluster ${there.initialCluster}: start it with that list, or restore every member into an empty directory with the new one`
+    return `the snapshot was restored with -initial-cluster ${stored.initialCluster}: start it with that list, or restore every member into an empty directory with the new one`
   }
   // The stored membership would make each of the listed members a cluster of its own.
-  if (isAloneAmongPeers(there.initialCluster, here.initialCluster)) {
-    return `${there.name} founded it alone, and clusters never merge: start only this member, without -initial-cluster, and add the missing members with "raftbase member add"`
+  if (isAloneAmongPeers(stored.initialCluster, configured.initialCluster)) {
+    return `${stored.name} founded it alone, and clusters never merge: start only this member, without -initial-cluster, and add the missing members with "raftbase member add"`
   }
   return 'if it is the right one, start it with -initial-cluster-state existing to use the stored membership'
 }
@@ -79,11 +91,11 @@ function cureOf(there: Identity, here: Identity, { isRestored }: { isRestored: b
  * Whether the data is of this member beyond doubt although -initial-cluster is not what its cluster was made of: somebody is reached
  * where he was (the list is that of today's members), or nobody but the member itself is named (it has moved).
  */
-export function isOwnData(there: Identity, here: Identity): boolean {
-  if (there.name !== here.name || there.token !== here.token) return false
-  const before = splitInitialCluster(there.initialCluster)
-  const today = splitInitialCluster(here.initialCluster)
-  const isAlone = [...before, ...today].every(({ name }) => name === here.name)
+export function isOwnData(stored: Identity, configured: Identity): boolean {
+  if (stored.name !== configured.name || stored.token !== configured.token) return false
+  const before = splitInitialCluster(stored.initialCluster)
+  const today = splitInitialCluster(configured.initialCluster)
+  const isAlone = [...before, ...today].every(({ name }) => name === configured.name)
   return (
     isAlone || today.some((one) => before.some((o) => o.name === one.name && o.url === one.url))
   )

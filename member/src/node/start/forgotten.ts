@@ -5,9 +5,9 @@ import type { Identity } from '../identity.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 
 /** The data directory under a member that its peers know from another one. */
-export type ForgetfulDirectory = 'blank' | 'restored' | 'another'
+export type LostDiskKind = 'blank' | 'restored' | 'another'
 
-const WHAT: Readonly<Record<ForgetfulDirectory, string>> = {
+const DESCRIPTIONS: Readonly<Record<LostDiskKind, string>> = {
   blank: 'is blank',
   restored: 'begins with a restored snapshot',
   another: 'is not the one it had',
@@ -17,13 +17,13 @@ const WHAT: Readonly<Record<ForgetfulDirectory, string>> = {
 export function awaitingReplacement(
   { name, memberId }: Pick<Identity, 'name' | 'memberId'>,
   peer?: string,
-  directory: ForgetfulDirectory = 'blank',
+  directory: LostDiskKind = 'blank',
 ): DataDirectoryStatus {
   const who = peer === undefined ? 'the cluster knows' : `${peer} knows`
   return {
     state: 'AwaitingReplacement',
     code: 'AWAITING_REPLACEMENT',
-    detail: `member ${memberId} has already been bootstrapped: the data directory ${WHAT[directory]}, but ${who} ${name} as a member; it has to be replaced under a new id, unless its data is elsewhere: check -data-dir`,
+    detail: `member ${memberId} has already been bootstrapped: the data directory ${DESCRIPTIONS[directory]}, but ${who} ${name} as a member; it has to be replaced under a new id, unless its data is elsewhere: check -data-dir`,
   }
 }
 

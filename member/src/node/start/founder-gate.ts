@@ -10,55 +10,61 @@ import type { TimerHandle } from '../../../../lib/clock.ts'
 import type { MsgVote, PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { NodeMessage, TransportHandler } from '../../transport/transport.ts'
-import { type Founder, judgeFounding, type KnownBy, othersOf, type Verdict } from './founding.ts'
+import {
+  type InitialPeer,
+  decideBootstrap,
+  type PeerKnowledge,
+  initialPeersOf,
+  type BootstrapDecision,
+} from './founding.ts'
 import type { MemberOptions } from '../member-options.ts'
 import type { Ticker } from '../loop/ticker.ts'
 
 /** Between two questions to one that has not answered, or whose answer was not enough. */
 const ASK_AGAIN_MS = 500
 /** A new cluster is made faster: only who waits longer says so. */
-const TELL_AFTER_MS = 3000
+const WARN_AFTER_MS = 3000
 
-interface FounderGateOptions {
+interface BootstrapGateOptions {
   readonly member: MemberOptions
   /** Which is behind the gate. */
   readonly core: TransportHandler
   readonly ticker: Ticker
   /** Whose core says anything is heard here first. */
-  readonly hear: (member: MemberId) => void
+  readonly recordContact: (member: MemberId) => void
   /** Puts the identity on the disk. */
   readonly record: () => Promise<void>
   readonly onFailure: (error: unknown) => void
 }
 
 /** Not if it has its identity on its disk, joins a cluster, or makes one alone. */
-export function mustAskFounders(options: MemberOptions): boolean {
-  const { directory, initialMembers, askFounder } = options
-  return askFounder !== undefined && !directory.isInitialized && initialMembers.length > 1
+export function mustAskInitialPeers(options: MemberOptions): boolean {
+  const { directory, initialMembers, askInitialPeer } = options
+  return askInitialPeer !== undefined && !directory.isInitialized && initialMembers.length > 1
 }
 
 export class FounderGate implements TransportHandler {
-  readonly #options: FounderGateOptions
-  readonly #others: readonly Founder[]
+  readonly #options: BootstrapGateOptions
+  readonly #others: readonly InitialPeer[]
   /** Closed for good: when the member stops, or when it turns out to be known from another disk. */
   #state: 'asking' | 'recording' | 'open' | 'closed'
   #isUnused = false
-  readonly #answers = new Map<MemberId, KnownBy>()
+  readonly #responses = new Map<MemberId, PeerKnowledge>()
   /** Who is being asked, and whether to ask again right after that. */
   readonly #asked = new Map<MemberId, boolean>()
   #timers: readonly TimerHandle[] = []
   #recording: Promise<void> | undefined
   /** The last question for a vote of each founder that this one may not answer yet. */
-  readonly #early = new Map<MemberId, MsgVote>()
+  readonly #earlyVoteRequests = new Map<MemberId, MsgVote>()
   /** Until somebody campaigns, or turns out to have a log: there is no leader whose silence is worth an election timeout. */
   #mayElectAtOnce: boolean
   readonly #reached = new Set<MemberId>()
 
-  constructor(options: FounderGateOptions) {
+  constructor(options: BootstrapGateOptions) {
     this.#options = options
     const { member, ticker } = options
-    const asks = mustAskFounders(member)
-    this.#others = asks ? othersOf(member.directory.identity, member.initialMembers) : []
+    const asks = mustAskInitialPeers(member)
+    this.#others = asks ? initialPeersOf(member.directory.identity, member.initialMembers) : []
     this.#state = asks ? 'asking' : 'open'
     this.#mayElectAtOnce = asks && member.electsAtOnce === true
     if (asks) ticker.hold(member.settings.raft.electionTicks)
@@ -70,7 +76,7 @@ export class FounderGate implements TransportHandler {
     this.#askAll()
     this.#timers = [
       timers.every(ASK_AGAIN_MS, () => this.#askAll()),
-      timers.after(TELL_AFTER_MS, () => this.#tell()),
+      timers.after(WARN_AFTER_MS, () => this.#warnWaiting()),
     ]
   }
 
@@ -89,11 +95,11 @@ export class FounderGate implements TransportHandler {
   }
 
   /** That member knows this one from another disk: its core says nothing more. */
-  forget(knownBy: string): void {
+  onDiskLost(knownBy: string): void {
     if (this.#state === 'closed') return
     this.#isUnused = this.#state === 'asking'
     this.#close()
-    this.#options.member.onForgotten?.(knownBy)
+    this.#options.member.onDiskLost?.(knownBy)
   }
 
   /** The own disk holds less than it once did: its core says nothing more. */
@@ -112,15 +118,16 @@ export class FounderGate implements TransportHandler {
   // TransportHandler
 
   onMessage(message: PeerMessage): void {
-    this.#options.hear(message.from)
+    this.#options.recordContact(message.from)
     if (message.type !== 'MsgTermNotice') this.#mayElectAtOnce = false
     if (this.#state === 'open') this.#options.core.onMessage(message)
-    else this.#keep(message)
+    else this.#bufferVoteRequest(message)
   }
 
-  #keep(message: PeerMessage): void {
+  #bufferVoteRequest(message: PeerMessage): void {
     if (message.type !== 'MsgVote' && message.type !== 'MsgPreVote') return
-    if (this.#others.some(({ id }) => id === message.from)) this.#early.set(message.from, message)
+    if (this.#others.some(({ id }) => id === message.from))
+      this.#earlyVoteRequests.set(message.from, message)
   }
 
   onNodeMessage(from: MemberId, message: NodeMessage): void {
@@ -132,7 +139,7 @@ export class FounderGate implements TransportHandler {
   }
 
   onPeerUp(peer: MemberId): void {
-    if (this.#state === 'asking') this.#met(peer)
+    if (this.#state === 'asking') this.#onReachable(peer)
     if (this.#state === 'open') this.#greet([peer])
     this.#options.core.onPeerUp(peer)
     if (this.#mayElectAtOnce) this.#reached.add(peer)
@@ -171,41 +178,45 @@ export class FounderGate implements TransportHandler {
   // Questions
 
   /** It can be reached now: two that wait for each other find out at once. */
-  #met(id: MemberId): void {
-    const founder = this.#others.find((other) => other.id === id)
-    if (founder === undefined) return
+  #onReachable(id: MemberId): void {
+    const peer = this.#others.find((other) => other.id === id)
+    if (peer === undefined) return
     if (this.#asked.has(id)) this.#asked.set(id, true)
-    else void this.#ask(founder)
+    else void this.#ask(peer)
   }
 
   #askAll(): void {
-    for (const founder of this.#others) if (!this.#asked.has(founder.id)) void this.#ask(founder)
+    for (const peer of this.#others) if (!this.#asked.has(peer.id)) void this.#ask(peer)
   }
 
-  async #ask(founder: Founder): Promise<void> {
-    const { askFounder, directory } = this.#options.member
-    const { id } = founder
+  async #ask(peer: InitialPeer): Promise<void> {
+    const { askInitialPeer, directory } = this.#options.member
+    const { id } = peer
     this.#asked.set(id, false)
-    const answer = await askFounder!(founder)
+    const response = await askInitialPeer!(peer)
     const asksAgain = this.#asked.get(id) === true
     this.#asked.delete(id)
     if (this.#state !== 'asking') return
     // At the address of one founder another may answer: nobody counts twice.
-    if (answer?.memberId === id && answer.clusterId === directory.identity.clusterId) {
-      this.#answers.set(id, answer)
-      if (answer.isBlank !== true) this.#mayElectAtOnce = false
-      this.#judge()
-    } else if (asksAgain) await this.#ask(founder)
+    if (response?.memberId === id && response.clusterId === directory.identity.clusterId) {
+      this.#responses.set(id, response)
+      if (response.isBlank !== true) this.#mayElectAtOnce = false
+      this.#decide()
+    } else if (asksAgain) await this.#ask(peer)
   }
 
-  get #verdict(): Verdict {
-    return judgeFounding(this.#others.length + 1, [...this.#answers.values()], this.#options.member)
+  get #decision(): BootstrapDecision {
+    return decideBootstrap(
+      this.#others.length + 1,
+      [...this.#responses.values()],
+      this.#options.member,
+    )
   }
 
-  #judge(): void {
-    const verdict = this.#verdict
-    if (verdict.type === 'forgot') return this.forget(verdict.knownBy)
-    if (verdict.type === 'waits') return
+  #decide(): void {
+    const decision = this.#decision
+    if (decision.type === 'forgot') return this.onDiskLost(decision.knownBy)
+    if (decision.type === 'waits') return
     for (const timer of this.#timers) timer.cancel()
     this.#state = 'recording'
     this.#recording = this.#open().catch(this.#options.onFailure)
@@ -218,20 +229,20 @@ export class FounderGate implements TransportHandler {
     this.#state = 'open'
     this.#greet(this.#others.map(({ id }) => id))
     ticker.release()
-    for (const message of this.#early.values()) core.onMessage(message)
-    this.#early.clear()
+    for (const message of this.#earlyVoteRequests.values()) core.onMessage(message)
+    this.#earlyVoteRequests.clear()
     this.#maybeElect()
   }
 
-  #tell(): void {
+  #warnWaiting(): void {
     const { log, directory } = this.#options.member
     const state = directory.isRestored ? 'begins with a restored snapshot' : 'is blank'
-    const answers = [...this.#answers.values()]
-    const verdict = this.#verdict
-    const needed = verdict.type === 'waits' ? verdict.needed : 0
-    const missing = this.#others.filter(({ id }) => !this.#answers.has(id))
+    const responses = [...this.#responses.values()]
+    const decision = this.#decision
+    const needed = decision.type === 'waits' ? decision.needed : 0
+    const missing = this.#others.filter(({ id }) => !this.#responses.has(id))
     log.warn(
-      { answered: namesOf(answers), missing: namesOf(missing), needed },
+      { answered: namesOf(responses), missing: namesOf(missing), needed },
       `the data directory ${state}: waiting for the other initial members to say whether they know this member`,
     )
   }

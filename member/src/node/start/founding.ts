@@ -5,12 +5,12 @@ import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
 
-export interface Founder extends InitialMember {
+export interface InitialPeer extends InitialMember {
   readonly id: MemberId
 }
 
 /** What a peer says about this member, and who says it. */
-export interface KnownBy {
+export interface PeerKnowledge {
   readonly clusterId: string
   readonly memberId: MemberId
   readonly name: string
@@ -19,7 +19,7 @@ export interface KnownBy {
   readonly isBlank?: boolean
 }
 
-export type Verdict =
+export type BootstrapDecision =
   | { readonly type: 'takesPart' }
   | { readonly type: 'waits'; readonly needed: number }
   /** Somebody has heard of this member when it had another disk. */
@@ -36,27 +36,27 @@ export type Verdict =
  * A list from DNS needs the answers of all founders to begin a cluster. A silent one may have seen
  * fewer records, and may have begun a cluster with those.
  */
-export function judgeFounding(
-  founderCount: number,
-  answers: readonly KnownBy[],
+export function decideBootstrap(
+  initialMemberCount: number,
+  responses: readonly PeerKnowledge[],
   { isListFromDns = false }: { readonly isListFromDns?: boolean } = {},
-): Verdict {
-  const known = answers.find(({ takenPart }) => takenPart)
+): BootstrapDecision {
+  const known = responses.find(({ takenPart }) => takenPart)
   if (known !== undefined) return { type: 'forgot', knownBy: known.name }
-  const majority = Math.floor(founderCount / 2) + 1
-  const used = answers.filter(({ isBlank }) => isBlank !== true)
+  const majority = Math.floor(initialMemberCount / 2) + 1
+  const used = responses.filter(({ isBlank }) => isBlank !== true)
   const isNew = used.length === 0
-  const neededToBegin = isListFromDns ? founderCount : majority
-  const needed = isNew ? neededToBegin - 1 : founderCount - majority + 1
-  const { length } = isNew ? answers : used
+  const neededToBegin = isListFromDns ? initialMemberCount : majority
+  const needed = isNew ? neededToBegin - 1 : initialMemberCount - majority + 1
+  const { length } = isNew ? responses : used
   return length >= needed ? { type: 'takesPart' } : { type: 'waits', needed }
 }
 
-export function othersOf(
+export function initialPeersOf(
   { name: own, token, memberId }: Pick<Identity, 'name' | 'token' | 'memberId'>,
-  founders: readonly InitialMember[],
-): readonly Founder[] {
-  return founders
+  initialMembers: readonly InitialMember[],
+): readonly InitialPeer[] {
+  return initialMembers
     .filter(({ name }) => name !== own)
     .map((member) => ({ ...member, id: memberIdOf(token, member.name, 1) }))
     .filter(({ id }) => id !== memberId)

@@ -58,22 +58,22 @@ export function describeCluster(
 
 export function planJoin(
   configured: ConfiguredStart,
-  answers: readonly FoundCluster[],
+  responses: readonly FoundCluster[],
   path: string,
 ): JoinPlan {
   const { name, initialCluster } = configured
-  const newest = answers.toSorted((a, b) => b.epoch - a.epoch)[0]
+  const newest = responses.toSorted((a, b) => b.epoch - a.epoch)[0]
   if (newest === undefined) {
     const others = initialCluster.map((member) => member.name).filter((other) => other !== name)
-    const cure =
+    const remedy =
       others.length === 0
         ? `-initial-cluster names nobody but ${name}: give it as "raftbase member add" has shown it`
         : `start ${others.join(' or ')}, or correct -initial-cluster`
-    const message = `cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs; ${cure}`
+    const message = `cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs; ${remedy}`
     const details = { reason: 'noPeerAnswers', initialCluster: describeList(initialCluster) }
     return refuse('PEER_UNREACHABLE', message, details)
   }
-  const others = answers.filter(({ clusterId }) => clusterId !== newest.clusterId)
+  const others = responses.filter(({ clusterId }) => clusterId !== newest.clusterId)
   if (others.length > 0) {
     const clusterIds = [newest, ...others].map(({ clusterId }) => clusterId)
     return refuse(
@@ -112,8 +112,8 @@ function planNamed(configured: ConfiguredStart, cluster: FoundCluster, path: str
   if (own === undefined) {
     const why = listDifferenceOf(cluster, configured) ?? UNEQUAL
     // Users of etcd's command line are told the commands of etcdctl (boot/rejoin-advice.ts).
-    const cure = configured.trustsDataDir === true ? '' : `: raftbase member add ${name}`
-    const reason = `${why}; ${name} has not been added${cure}`
+    const remedy = configured.trustsDataDir === true ? '' : `: raftbase member add ${name}`
+    const reason = `${why}; ${name} has not been added${remedy}`
     return refuseList(configured, cluster, reason)
   }
   const difference = differenceOf(cluster, configured)

@@ -12,15 +12,15 @@ import type { FileSystem } from '../../wal/file-system.ts'
 import { readDirectoryIds, type StoredDirectoryIds, writeDirectoryIds } from '../../wal/metadata.ts'
 
 /** Far more than a cluster has members, those that were replaced included. */
-const LIVES_MAX = 1000
+const PEERS_MAX = 1000
 
-const NOTHING_SEEN: Seen = { term: 0, index: 0 }
+const NO_WATERMARK: Seen = { term: 0, index: 0 }
 
-export class Lives {
+export class DirectoryIds {
   readonly #fs: FileSystem
   readonly #directory: string
-  readonly #met: Map<MemberId, string>
-  readonly #seen: Map<MemberId, Seen>
+  readonly #peerIds: Map<MemberId, string>
+  readonly #watermarks: Map<MemberId, Seen>
   readonly #log: Logger
   /** The log has been told that nothing can be written at present. */
   #hasWarned = false
@@ -39,10 +39,10 @@ export class Lives {
     readonly directory: string
     readonly fresh: string
     readonly log: Logger
-  }): Promise<Lives> {
+  }): Promise<DirectoryIds> {
     const { fs, directory, fresh } = options
     const stored = await readDirectoryIds(fs, directory)
-    return new Lives(
+    return new DirectoryIds(
       { ...options, isStored: stored !== undefined },
       stored ?? { life: fresh, met: {}, seen: {} },
     )
@@ -55,15 +55,15 @@ export class Lives {
       readonly isStored: boolean
       readonly log: Logger
     },
-    { life, met, seen }: StoredDirectoryIds,
+    { life: directoryId, met, seen }: StoredDirectoryIds,
   ) {
     this.#fs = options.fs
     this.#directory = options.directory
     this.#log = options.log
-    this.#own = life
+    this.#own = directoryId
     this.#isStored = options.isStored
-    this.#met = new Map(Object.entries(met) as [MemberId, string][])
-    this.#seen = new Map(Object.entries(seen) as [MemberId, Seen][])
+    this.#peerIds = new Map(Object.entries(met) as [MemberId, string][])
+    this.#watermarks = new Map(Object.entries(seen) as [MemberId, Seen][])
   }
 
   get isStored(): boolean {
@@ -77,29 +77,29 @@ export class Lives {
 
   /** With which life that member was first heard; empty: with none, as those of 0.1.0; undefined: not heard. */
   of(member: MemberId): string | undefined {
-    return this.#met.get(member)
+    return this.#peerIds.get(member)
   }
 
   /** That member's core was heard. Durable a moment later; in a blank directory, once it is used. */
-  meet(member: MemberId, life = ''): void {
-    const known = this.#met.get(member)
-    if (known === life || (known ?? '') !== '' || this.#met.size >= LIVES_MAX) return
-    this.#met.set(member, life)
+  recordPeer(member: MemberId, directoryId = ''): void {
+    const known = this.#peerIds.get(member)
+    if (known === directoryId || (known ?? '') !== '' || this.#peerIds.size >= PEERS_MAX) return
+    this.#peerIds.set(member, directoryId)
     this.#storeSoon()
   }
 
   /** What this directory recalls of that member's disk. */
-  seenOf(member: MemberId): Seen {
-    return this.#seen.get(member) ?? NOTHING_SEEN
+  watermarkOf(member: MemberId): Seen {
+    return this.#watermarks.get(member) ?? NO_WATERMARK
   }
 
   /** Takes down what is more than before of those whose life it has. Durable a moment later. */
-  recall(all: Iterable<readonly [MemberId, Seen]>): void {
+  raiseWatermarks(all: Iterable<readonly [MemberId, Seen]>): void {
     let hasChanged = false
     for (const [member, { term, index }] of all) {
-      const before = this.seenOf(member)
-      if (!this.#met.has(member) || (term <= before.term && index <= before.index)) continue
-      this.#seen.set(member, seenInAll(before, { term, index }))
+      const before = this.watermarkOf(member)
+      if (!this.#peerIds.has(member) || (term <= before.term && index <= before.index)) continue
+      this.#watermarks.set(member, maxWatermark(before, { term, index }))
       hasChanged = true
     }
     if (hasChanged) this.#storeSoon()
@@ -144,7 +144,7 @@ export class Lives {
   }
 
   async #write(): Promise<void> {
-    const [met, seen] = [Object.fromEntries(this.#met), Object.fromEntries(this.#seen)]
+    const [met, seen] = [Object.fromEntries(this.#peerIds), Object.fromEntries(this.#watermarks)]
     await writeDirectoryIds(this.#fs, this.#directory, { life: this.#own, met, seen })
     this.#isStored = true
     this.#hasWarned = false
@@ -152,6 +152,6 @@ export class Lives {
 }
 
 /** Each part of what was seen stays true for as long as that disk is the same. */
-export function seenInAll(a: Seen, b: Seen): Seen {
+export function maxWatermark(a: Seen, b: Seen): Seen {
   return { term: Math.max(a.term, b.term), index: Math.max(a.index, b.index) }
 }

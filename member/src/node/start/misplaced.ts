@@ -23,8 +23,8 @@ export async function refuseMisplaced(
   if (names.includes(METADATA_FILE) || names.includes(RESTORED_FILE)) return
   const below = names.slice(0, ENTRIES_MAX).map((name) => join(path, name))
   for (const directory of [dirname(path), ...below]) {
-    const verdicts = STORE_PLACES.map((place) => isOf(fs, join(directory, place), identity))
-    if (!(await Promise.all(verdicts)).includes(true)) continue
+    const matches = STORE_PLACES.map((place) => holdsDataOf(fs, join(directory, place), identity))
+    if (!(await Promise.all(matches)).includes(true)) continue
     const { name } = identity
     const message = `data directory is blank, and the data of ${name} is in ${directory}: start it with -data-dir ${directory}, or move that elsewhere to start empty`
     throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: path } })
@@ -40,7 +40,7 @@ async function entriesOf(fs: FileSystem, path: string): Promise<readonly string[
   }
 }
 
-async function isOf(
+async function holdsDataOf(
   fs: FileSystem,
   directory: string,
   { clusterId, memberId, name }: Pick<Identity, 'clusterId' | 'memberId' | 'name'>,

@@ -6,22 +6,22 @@ import type { MembershipDocument } from '../../../../lib/contracts/membership-fi
 import type { Identity } from '../identity.ts'
 import type { LogEnd } from '../types.ts'
 
-type OrderVerdict =
+type OrderDecision =
   /** There is no order, or it is for another member. */
   | { readonly type: 'waits' }
   | { readonly type: 'refuses'; readonly detail: string }
   | { readonly type: 'survives'; readonly clusterId: string; readonly peerUrl: string }
 
-export function judgeOrder(
+export function evaluateOrder(
   document: MembershipDocument,
   { name, incarnation, clusterId }: Identity,
   end: LogEnd,
-): OrderVerdict {
+): OrderDecision {
   const { phase, recovery, members } = document
   if (phase !== 'Recovering' || document.clusterId !== clusterId) return { type: 'waits' }
   const own = members.find((entry) => entry.name === name)
   if (recovery?.survivor !== name || own === undefined) return { type: 'waits' }
-  const refuses = (why: string): OrderVerdict => {
+  const refuses = (why: string): OrderDecision => {
     return { type: 'refuses', detail: `recovery ${recovery.requestId} is refused: ${why}` }
   }
   if (own.incarnation !== incarnation) {

@@ -18,7 +18,7 @@ import { Wal } from '../../wal/wal.ts'
 import { Yielder } from '../yielder.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { memberIdOf } from '../identity.ts'
-import { Lives } from './lives.ts'
+import { DirectoryIds } from './lives.ts'
 import { ReplayedTail } from './replayed-tail.ts'
 import type { NodeSettings } from '../settings.ts'
 
@@ -35,7 +35,7 @@ export interface RecoverOptions {
   readonly log: Logger
   /** Of this process: names the life of a directory that has none. */
   readonly origin: string
-  readonly onFlush: (durationMs: number, bytes: number) => void
+  readonly onFsync: (durationMs: number, bytes: number) => void
   /** Whether the identity is recorded later, by the caller. */
   readonly isUnrecorded?: boolean
   /** The log failed beside a save. */
@@ -43,7 +43,7 @@ export interface RecoverOptions {
 }
 
 export interface Recovered {
-  readonly lives: Lives
+  readonly lives: DirectoryIds
   readonly wal: Wal
   readonly snapshots: SnapshotStore
   /** Index of the newest snapshot on disk, 0 if there is none. */
@@ -62,7 +62,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   const startMs = clock.monotonicMs()
   const yielder = new Yielder(clock, options.timers)
   const { clusterId, memberId } = directory.identity
-  const { fs, takeRoomFrom } = roomyFileSystem(options.fs)
+  const { fs, reclaimSpaceFrom } = spaceReclaimingFileSystem(options.fs)
   const snapshots = await SnapshotStore.open({ fs, directory: directory.snapshotPath, clusterId })
   const snapshot = await snapshots.newest()
   if (directory.isRestored && snapshot === undefined) {
@@ -92,18 +92,23 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
       const adding = tail.add(batch)
       return adding.next().done === true ? rest() : yielder.finish(adding).then(rest)
     },
-    onFsync: options.onFlush,
+    onFsync: options.onFsync,
     onFailure: options.onFailure,
   })
-  takeRoomFrom(opened.wal)
+  reclaimSpaceFrom(opened.wal)
   // failpoint: await logRecovered
   if (!directory.isInitialized) {
     const begins = directory.isRestored ? (snapshot?.meta.index ?? 0) : 0
     const isUsed = opened.hardState !== undefined || opened.lastIndex > begins
     refuseUsed(directory, isUsed || (snapshot !== undefined && !directory.isRestored))
   }
-  const lives = await Lives.open({ fs, directory: directory.path, fresh: options.origin, log })
-  if (options.isUnrecorded !== true) await record(directory, lives)
+  const directoryIds = await DirectoryIds.open({
+    fs,
+    directory: directory.path,
+    fresh: options.origin,
+    log,
+  })
+  if (options.isUnrecorded !== true) await recordIdentity(directory, directoryIds)
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)
   // To unpack a long tail takes a turn, and so does building the member from it.
@@ -117,7 +122,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     'data directory read',
   )
   return {
-    lives,
+    lives: directoryIds,
     wal: opened.wal,
     snapshots,
     snapshotIndex,
@@ -129,11 +134,14 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
 }
 
 /** Inside `recover`, these closures would keep the first state and the replayed tail alive. */
-function roomyFileSystem(fs: FileSystem): { fs: FileSystem; takeRoomFrom: (wal: Wal) => void } {
+function spaceReclaimingFileSystem(fs: FileSystem): {
+  fs: FileSystem
+  reclaimSpaceFrom: (wal: Wal) => void
+} {
   let opened: Wal | undefined
   return {
     fs: reclaimingSpace(fs, async () => (await opened?.dropHeld()) === true),
-    takeRoomFrom(wal) {
+    reclaimSpaceFrom(wal) {
       opened = wal
     },
   }
@@ -175,9 +183,13 @@ export async function restoreState(
 }
 
 /** Puts on the disk who the member is, before it says a word: the life first, since a directory with an identity is a used one. */
-export async function record(directory: DataDirectory, lives: Lives): Promise<void> {
-  if (directory.isInitialized) return lives.isStored ? undefined : lives.storeIfSpace()
-  if (!lives.isStored) await lives.store()
+export async function recordIdentity(
+  directory: DataDirectory,
+  directoryIds: DirectoryIds,
+): Promise<void> {
+  if (directory.isInitialized)
+    return directoryIds.isStored ? undefined : directoryIds.storeIfSpace()
+  if (!directoryIds.isStored) await directoryIds.store()
   await directory.initialize()
 }
 
@@ -194,12 +206,12 @@ export function refuseUsed(directory: DataDirectory, isUsed: boolean): void {
 }
 
 function freshState({ directory, initialMembers, settings }: RecoverOptions): StateMachine {
-  const founders = foundersOf(directory.identity.token, initialMembers)
-  return new StateMachine({ ...founders, knownLevel: settings.knownLevel })
+  const membership = initialMembershipOf(directory.identity.token, initialMembers)
+  return new StateMachine({ ...membership, knownLevel: settings.knownLevel })
 }
 
 /** What a cluster's state says about its members when it is made of these. */
-export function foundersOf(
+export function initialMembershipOf(
   token: string,
   initialMembers: readonly InitialMember[],
 ): { readonly members: readonly MemberRecord[]; readonly confState: ConfState } {

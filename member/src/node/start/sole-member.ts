@@ -11,7 +11,7 @@ import type { FileSystem } from '../../wal/file-system.ts'
 import { FORCED_FILE } from '../../wal/metadata.ts'
 import { identityOf } from '../identity.ts'
 import { LockedDirectory } from './data-directory.ts'
-import { foundersOf } from './recovery.ts'
+import { initialMembershipOf } from './recovery.ts'
 import { membersOf } from './start-plan.ts'
 import type { Survivor } from './survivor.ts'
 
@@ -36,7 +36,7 @@ export async function prepareSoleMember(options: SoleMemberOptions): Promise<voi
     if (locked.found.isTombstoned) return
     const file = join(path, FORCED_FILE)
     const wasForced = (await fs.readDirectory(path)).includes(FORCED_FILE)
-    if (locked.found.restored !== undefined) await refoundRestored(locked, options)
+    if (locked.found.restored !== undefined) await rebootstrapRestored(locked, options)
     else if (isForced && !wasForced) await force(locked, options)
     else if (isForced) {
       log.warn(
@@ -61,28 +61,33 @@ async function force(locked: LockedDirectory, options: SoleMemberOptions): Promi
     return
   }
   const clusterId = recoveredClusterIdOf(identity.clusterId, { requestId, survivor: identity.name })
-  const founders = new StateMachine(foundersOf(identity.token, membersOf(identity.initialCluster)))
+  const initialState = new StateMachine(
+    initialMembershipOf(identity.token, membersOf(identity.initialCluster)),
+  )
   const directory = locked.use(identity)
-  await survivor.makeCluster({ directory, founders, clusterId, isWanted: () => true })
+  await survivor.makeCluster({ directory, initialState, clusterId, isWanted: () => true })
   log.warn(
     { oldCluster: identity.clusterId, newCluster: clusterId },
     'forced a new cluster of this member alone: remove --force-new-cluster, then wipe the other members and add them again',
   )
 }
 
-async function refoundRestored(locked: LockedDirectory, options: SoleMemberOptions): Promise<void> {
+async function rebootstrapRestored(
+  locked: LockedDirectory,
+  options: SoleMemberOptions,
+): Promise<void> {
   const { survivor, log, requestId, name, isForced, whyNotAlone } = options
   const restored = locked.found.restored!
-  const founders = membersOf(restored.initialCluster)
-  if (founders.length === 1 && !isForced && whyNotAlone !== undefined) {
+  const initialMembers = membersOf(restored.initialCluster)
+  if (initialMembers.length === 1 && !isForced && whyNotAlone !== undefined) {
     const details = { directory: options.path }
     throw new RaftbaseError('DATA_DIR_FOREIGN', whyNotAlone, { details })
   }
-  if (founders.length === 1 ? restored.name === name : !isForced) return
-  const { peerUrls } = founders.find((founder) => founder.name === restored.name)!
+  if (initialMembers.length === 1 ? restored.name === name : !isForced) return
+  const { peerUrls } = initialMembers.find((member) => member.name === restored.name)!
   const clusterId = recoveredClusterIdOf(restored.clusterId, { requestId, survivor: name })
   const made = identityOf({ token: restored.token, name, members: [{ name, peerUrls }] })
-  await survivor.refound(locked.use(restored), { ...made, clusterId })
+  await survivor.rebootstrap(locked.use(restored), { ...made, clusterId })
   log.warn(
     { restoredAs: restored.initialCluster, startsAs: made.initialCluster },
     'the restored member starts alone, under the name that it was given now',

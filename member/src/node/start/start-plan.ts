@@ -16,12 +16,12 @@ import {
 import type { PeerAddress } from '../../transport/transport.ts'
 import {
   differencesOf,
-  type Fact,
+  type IdentityField,
   foreignDirectory,
   isAloneAmongPeers,
   isOwnData,
   RESTORED_ALONE,
-  whose,
+  foreignOwnerKind,
 } from './foreign.ts'
 import { awaitingReplacement } from './forgotten.ts'
 import { isOrderDone } from './recovery-order.ts'
@@ -136,31 +136,31 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
     return refuse('MEMBER_REMOVED', REMOVED_TEXT, { directory: path })
   }
   const isNew = initialClusterState === 'new'
-  const there = recorded ?? directory.restored
+  const stored = recorded ?? directory.restored
   // Members that were each restored alone would become separate clusters, so they are refused below.
   const isSplit =
     recorded === undefined &&
-    there !== undefined &&
-    isAloneAmongPeers(there.initialCluster, describeInitialCluster(initialCluster))
-  if (there !== undefined && configured.trustsDataDir === true && !isSplit) {
-    return recorded === undefined ? beginRestored(there, 'whoeverAnswers') : resume(there)
+    stored !== undefined &&
+    isAloneAmongPeers(stored.initialCluster, describeInitialCluster(initialCluster))
+  if (stored !== undefined && configured.trustsDataDir === true && !isSplit) {
+    return recorded === undefined ? beginRestored(stored, 'whoeverAnswers') : resume(stored)
   }
   const token = tokenOf(configured, recorded)
   const listed = configured.discoveredAs ?? name
   const identity = { ...identityOf({ token, name: listed, members: initialCluster }), name }
-  if (there !== undefined) {
-    const isOwn = recorded !== undefined && isOwnData(there, identity)
+  if (stored !== undefined) {
+    const isOwn = recorded !== undefined && isOwnData(stored, identity)
     const [isNewCluster, isRestored] = [isNew && !isOwn, recorded === undefined]
-    const error = foreignDirectory({ there, here: identity, path, isNewCluster, isRestored })
+    const error = foreignDirectory({ stored, configured: identity, path, isNewCluster, isRestored })
     if (error !== undefined) return { type: 'refuse', error }
-    if (recorded === undefined) return beginRestored(there, 'whoeverAnswers')
-    const isOther = isNew && there.initialCluster !== identity.initialCluster
-    return isOther ? { ...resume(there), recorded: there.initialCluster } : resume(there)
+    if (recorded === undefined) return beginRestored(stored, 'whoeverAnswers')
+    const isOther = isNew && stored.initialCluster !== identity.initialCluster
+    return isOther ? { ...resume(stored), recorded: stored.initialCluster } : resume(stored)
   }
   if (!isNew) {
     return { type: 'join', peers: initialCluster.filter((member) => member.name !== name) }
   }
-  return found(identity, initialCluster, 'whoeverAnswers')
+  return bootstrap(identity, initialCluster, 'whoeverAnswers')
 }
 
 /** A member that was added without a name has learned the token from its cluster, and needs none in its settings. */
@@ -182,11 +182,15 @@ function planBlank(configured: ConfiguredStart, document: MembershipDocument): S
       `this member advertises ${advertised}, the membership file has ${own.peerUrl}`,
     )
   }
-  const founders = membersOf(document.initialCluster)
-  const made = identityOf({ token, name, members: founders, incarnation: own.incarnation })
+  const initialMembers = membersOf(document.initialCluster)
+  const made = identityOf({ token, name, members: initialMembers, incarnation: own.incarnation })
   const identity = { ...made, clusterId: document.clusterId ?? made.clusterId }
   if (phase === 'Bootstrapping') {
-    return found(identity, founders, document.formed === true ? 'aMajority' : 'whoeverAnswers')
+    return bootstrap(
+      identity,
+      initialMembers,
+      document.formed === true ? 'aMajority' : 'whoeverAnswers',
+    )
   }
   if (own.state === 'Voter') return parkAwaiting(identity)
   return {
@@ -202,12 +206,19 @@ function planBlank(configured: ConfiguredStart, document: MembershipDocument): S
 }
 
 /** Makes the cluster with the other founders. */
-function found(
+function bootstrap(
   identity: Identity,
-  founders: readonly InitialMember[],
+  initialMembers: readonly InitialMember[],
   asks: 'whoeverAnswers' | 'aMajority',
 ): StartPlan {
-  return { type: 'start', identity, members: founders, peers: [], asks, voters: founders }
+  return {
+    type: 'start',
+    identity,
+    members: initialMembers,
+    peers: [],
+    asks,
+    voters: initialMembers,
+  }
 }
 
 /** Where a blank one would start as a founder, one that begins with a restored snapshot may as well. */
@@ -216,9 +227,9 @@ function planRestored(
   document: MembershipDocument,
   restored: Identity,
 ): StartPlan {
-  const here = { ...restored, name: configured.name, token: document.token }
+  const expected = { ...restored, name: configured.name, token: document.token }
   const clusterId = document.clusterId ?? restored.clusterId
-  const differences = differencesOf(restored, { ...here, clusterId }, FILE_FACTS)
+  const differences = differencesOf(restored, { ...expected, clusterId }, FILE_FIELDS)
   if (differences.length > 0) return parkForeign(differences)
   if (document.phase === 'Bootstrapping') {
     if (isAloneAmongPeers(restored.initialCluster, document.initialCluster)) {
@@ -240,9 +251,9 @@ function planUsed(options: {
   if (identity.name === configured.name && isOrderDone(document, identity)) {
     return { type: 'park', directory: RECOVERED }
   }
-  const here = { ...identity, name: configured.name, token: document.token }
+  const expected = { ...identity, name: configured.name, token: document.token }
   const clusterId = document.clusterId ?? identity.clusterId
-  const differences = differencesOf(identity, { ...here, clusterId }, FILE_FACTS)
+  const differences = differencesOf(identity, { ...expected, clusterId }, FILE_FIELDS)
   if (differences.length > 0) return parkForeign(differences)
   if (document.phase === 'Recovering') {
     return { type: 'park', directory: FENCED, fencedBy: document }
@@ -264,7 +275,7 @@ export function unanswered(answers: number, needed: number): DataDirectoryStatus
   return { state: 'Fresh', detail }
 }
 
-const FILE_FACTS: readonly Fact[] = ['name', 'token', 'clusterId']
+const FILE_FIELDS: readonly IdentityField[] = ['name', 'token', 'clusterId']
 
 const RECOVERING_TEXT = 'the cluster is being recovered; all members are fenced until then'
 
@@ -294,7 +305,7 @@ function resume(
  * after the first. So it asks, like a blank one.
  */
 function beginRestored(identity: Identity, asks: 'whoeverAnswers' | 'aMajority'): StartPlan {
-  return found(identity, membersOf(identity.initialCluster), asks)
+  return bootstrap(identity, membersOf(identity.initialCluster), asks)
 }
 
 export function membersOf(initialCluster: string): readonly InitialMember[] {
@@ -328,7 +339,7 @@ function park(state: DataDirectoryStatus['state'], detail: string, code?: ErrorC
 }
 
 function parkForeign(differences: readonly string[]): StartPlan {
-  const detail = `the data directory belongs to another ${whose(differences)}: ${differences.join('; ')}`
+  const detail = `the data directory belongs to another ${foreignOwnerKind(differences)}: ${differences.join('; ')}`
   return park('ForeignCluster', detail, 'DATA_DIR_FOREIGN')
 }
 

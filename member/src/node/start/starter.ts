@@ -10,14 +10,14 @@ import type { MembershipDocument } from '../../../../lib/contracts/membership-fi
 import type { FileSystem } from '../../wal/file-system.ts'
 import { type DataDirectory, LockedDirectory } from './data-directory.ts'
 import { stayFenced } from './fenced.ts'
-import { type Founder, type KnownBy, othersOf } from './founding.ts'
+import { type InitialPeer, type PeerKnowledge, initialPeersOf } from './founding.ts'
 import type { MemberHost } from '../host.ts'
 import { type FoundCluster, planJoin } from './join-plan.ts'
 import type { Identity } from '../identity.ts'
 import type { Member } from '../member.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 import type { MembershipSource } from './membership-source.ts'
-import { awaitingReplacement, type ForgetfulDirectory } from './forgotten.ts'
+import { awaitingReplacement, type LostDiskKind } from './forgotten.ts'
 import {
   type ConfiguredStart,
   FENCED,
@@ -49,7 +49,7 @@ interface StarterOptions {
   readonly askPeers: (
     identity: Identity,
     members: readonly InitialMember[],
-  ) => Promise<readonly KnownBy[]>
+  ) => Promise<readonly PeerKnowledge[]>
   /** Asks each of these members that answers in time who belongs to its cluster. */
   readonly askForCluster: (members: readonly InitialMember[]) => Promise<readonly FoundCluster[]>
   readonly openMember: (options: OpenMemberOptions) => Promise<Member>
@@ -67,9 +67,9 @@ const ASK_AGAIN_MS = 2000
 export interface OpenMemberOptions {
   readonly directory: DataDirectory
   readonly plan: Startable
-  readonly askFounder: (founder: Founder) => Promise<KnownBy | undefined>
+  readonly askInitialPeer: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
   /** That member knows this one from another disk. */
-  readonly onForgotten: (knownBy: string) => void
+  readonly onDiskLost: (knownBy: string) => void
   readonly onRemoved: () => void
   /** The member must end: its disk failed, what is on it turned out to be damaged, or an invariant broke. */
   readonly onFailure: (error: unknown) => void
@@ -80,13 +80,13 @@ export class Starter {
   #member: Member | undefined
   #isStopped = false
   /** It takes part, as far as the last look at the membership file went. */
-  #isIn = false
+  #isParticipating = false
   /** It was removed: nothing can bring it back. */
-  #isBuried = false
+  #isRemoved = false
   /** A member that is being taken out. */
   #leaving: Promise<void> | undefined
   /** Parked only until more peers answer or the disk has room: worth another try without a change of the file. */
-  #asksAgain = false
+  #retriesOnTimer = false
   /** What the log said last about why this member is parked. */
   #parkedFor: string | undefined
 
@@ -103,7 +103,7 @@ export class Starter {
     const { membership } = this.#options
     await membership?.start()
     const changed = membership?.changed()
-    this.#isIn = await this.#attempt()
+    this.#isParticipating = await this.#attempt()
     if (changed === undefined) return
     void this.#follow(changed).catch((error: unknown) => this.#options.onFailure(error))
   }
@@ -124,20 +124,20 @@ export class Starter {
   async #follow(changed: Promise<void>): Promise<void> {
     let next = changed
     for (;;) {
-      await this.#reasonToTry(next)
-      if (this.#isStopped || this.#isBuried) return
+      await this.#waitForRetry(next)
+      if (this.#isStopped || this.#isRemoved) return
       // Before it looks: a change while it does is another reason.
       next = this.#options.membership!.changed()
-      if (this.#isIn && !(await this.#maybeStayAway())) continue
-      if (this.#isStopped || this.#isBuried) return
-      this.#isIn = await this.#attempt()
+      if (this.#isParticipating && !(await this.#maybeFence())) continue
+      if (this.#isStopped || this.#isRemoved) return
+      this.#isParticipating = await this.#attempt()
     }
   }
 
-  async #reasonToTry(changed: Promise<void>): Promise<void> {
+  async #waitForRetry(changed: Promise<void>): Promise<void> {
     const { timers } = this.#options
     const again = Promise.withResolvers<void>()
-    const timer = this.#asksAgain ? timers.after(ASK_AGAIN_MS, again.resolve) : undefined
+    const timer = this.#retriesOnTimer ? timers.after(ASK_AGAIN_MS, again.resolve) : undefined
     await Promise.race([changed, again.promise])
     timer?.cancel()
   }
@@ -146,7 +146,7 @@ export class Starter {
    * Takes the member out when its cluster is being recovered, or has been: a file may change twice before it is read once. Of
    * everything else that the file says the log is the authority. Returns whether the member is parked now.
    */
-  async #maybeStayAway(): Promise<boolean> {
+  async #maybeFence(): Promise<boolean> {
     const { configured, membership, dataDir } = this.#options
     const member = this.#member
     const document = membership?.found.document
@@ -158,11 +158,11 @@ export class Starter {
     const found = { path: dataDir, identity: member.identity, isTombstoned: false }
     const plan = planStart(configured, found, membership?.found)
     if (plan.type !== 'park') return false
-    await this.#takeOut(member, plan.directory)
+    await this.#stopAndPark(member, plan.directory)
     return true
   }
 
-  async #takeOut(member: Member, directory: DataDirectoryStatus): Promise<void> {
+  async #stopAndPark(member: Member, directory: DataDirectoryStatus): Promise<void> {
     this.#member = undefined
     this.#park(directory)
     this.#leaving = member.stop(this.#options.graceMs)
@@ -172,7 +172,7 @@ export class Starter {
   /** Returns whether the member takes part now; false: it is parked. */
   async #attempt(): Promise<boolean> {
     const { dataDir, fs, survivor } = this.#options
-    this.#asksAgain = false
+    this.#retriesOnTimer = false
     this.#enter('openingDirectory')
     let locked: LockedDirectory
     try {
@@ -192,7 +192,10 @@ export class Starter {
   async #decide(locked: LockedDirectory): Promise<Startable | undefined> {
     const { configured, membership } = this.#options
     const { found } = locked
-    const plan = await this.#joined(planStart(configured, found, membership?.found), found.path)
+    const plan = await this.#resolveJoin(
+      planStart(configured, found, membership?.found),
+      found.path,
+    )
     if (plan.type === 'refuse') {
       await locked.release()
       throw plan.error
@@ -207,7 +210,7 @@ export class Starter {
     if (obstacle === undefined) return plan
     if (membership === undefined) {
       await locked.release()
-      throw forgotten(obstacle, plan.identity, found.path)
+      throw startRefusedError(obstacle, plan.identity, found.path)
     }
     this.#park(obstacle, plan.identity)
     return undefined
@@ -222,7 +225,7 @@ export class Starter {
     if (survivor === undefined) return
     try {
       const fenced = await stayFenced({ survivor, directory: locked.use(identity), document, log })
-      this.#asksAgain = fenced.status.code === 'NO_SPACE'
+      this.#retriesOnTimer = fenced.status.code === 'NO_SPACE'
       if (!this.#isStopped) this.#park(fenced.status, fenced.identity)
     } catch (error) {
       if (damageOf(error) === undefined) await locked.release()
@@ -231,7 +234,7 @@ export class Starter {
   }
 
   /** What comes of a plan once the cluster that is to be joined was asked, if one is. */
-  async #joined(plan: StartPlan, path: string): Promise<Exclude<StartPlan, { type: 'join' }>> {
+  async #resolveJoin(plan: StartPlan, path: string): Promise<Exclude<StartPlan, { type: 'join' }>> {
     if (plan.type !== 'join') return plan
     const { configured, askForCluster } = this.#options
     this.#enter('askingPeers')
@@ -252,18 +255,18 @@ export class Starter {
     const others = voters.filter(({ name }) => name !== (configured.discoveredAs ?? identity.name))
     if (others.length === 0) return undefined
     this.#enter('askingPeers')
-    const answers = (await askPeers(identity, others)).filter(
-      (answer) => answer.clusterId === identity.clusterId,
+    const responses = (await askPeers(identity, others)).filter(
+      (response) => response.clusterId === identity.clusterId,
     )
     // A member answers at each of its URLs, and counts once.
-    const answered = new Set(answers.map(({ memberId }) => memberId)).size
-    const known = answers.find((answer) => answer.takenPart)
+    const answered = new Set(responses.map(({ memberId }) => memberId)).size
+    const known = responses.find((response) => response.takenPart)
     if (known !== undefined) {
       return awaitingReplacement(identity, known.name, isRestored ? 'restored' : 'blank')
     }
     const needed = Math.floor(voters.length / 2) + 1
     if (asks === 'whoeverAnswers' || answered >= needed) return undefined
-    this.#asksAgain = true
+    this.#retriesOnTimer = true
     return unanswered(answered, needed)
   }
 
@@ -279,8 +282,8 @@ export class Starter {
       member = await openMember({
         directory,
         plan,
-        askFounder: (founder) => this.#askFounder(plan, founder),
-        onForgotten: (knownBy) => this.#onForgotten(knownBy, kind),
+        askInitialPeer: (peer) => this.#askInitialPeer(plan, peer),
+        onDiskLost: (knownBy) => this.#onDiskLost(knownBy, kind),
         onRemoved: () => this.#onRemoved(),
         onFailure: (error) => this.#onFailure(error),
       })
@@ -291,7 +294,7 @@ export class Starter {
       await member.stop(0)
       return true
     }
-    if (plan.recorded !== undefined) this.#passOver(plan.recorded, member)
+    if (plan.recorded !== undefined) this.#logIgnoredInitialCluster(plan.recorded, member)
     if (kind !== 'blank') this.#warnIfAlone(member)
     if (recorded !== undefined && recorded.name !== configured.name) {
       const fields = { name: recorded.name, given: configured.name }
@@ -316,19 +319,19 @@ export class Starter {
    * DNS may give founders different lists, each with a majority of its own. So no answer counts
    * while any founder from DNS answers for another cluster.
    */
-  async #askFounder(
+  async #askInitialPeer(
     { identity, members }: Startable,
-    founder: Founder,
-  ): Promise<KnownBy | undefined> {
+    peer: InitialPeer,
+  ): Promise<PeerKnowledge | undefined> {
     const { askPeers, configured } = this.#options
-    if (configured.discoveredAs === undefined) return (await askPeers(identity, [founder]))[0]
-    const answers = await askPeers(identity, othersOf(identity, members))
-    if (answers.some(({ clusterId }) => clusterId !== identity.clusterId)) return undefined
-    return answers.find(({ memberId }) => memberId === founder.id)
+    if (configured.discoveredAs === undefined) return (await askPeers(identity, [peer]))[0]
+    const responses = await askPeers(identity, initialPeersOf(identity, members))
+    if (responses.some(({ clusterId }) => clusterId !== identity.clusterId)) return undefined
+    return responses.find(({ memberId }) => memberId === peer.id)
   }
 
   /** The settings name others than the cluster was made of: today's members, or some that nobody has added. */
-  #passOver(recorded: string, { stateMachine }: Member): void {
+  #logIgnoredInitialCluster(recorded: string, { stateMachine }: Member): void {
     const { log, configured } = this.#options
     const known = new Set([...stateMachine.members.values()].map(({ name }) => name))
     const unknown = configured.initialCluster.filter(({ name }) => !known.has(name))
@@ -378,43 +381,45 @@ export class Starter {
     void member.stop(graceMs).catch(onFailure)
   }
 
-  #onForgotten(knownBy: string, found: ForgetfulDirectory): void {
-    void this.#forget(knownBy, found).catch((error: unknown) => this.#options.onFailure(error))
+  #onDiskLost(knownBy: string, found: LostDiskKind): void {
+    void this.#handleLostDisk(knownBy, found).catch((error: unknown) =>
+      this.#options.onFailure(error),
+    )
   }
 
   /** It has lost its disk, and somebody who could not be asked before knows. Another change of the file may bring it back. */
-  async #forget(knownBy: string, found: ForgetfulDirectory): Promise<void> {
+  async #handleLostDisk(knownBy: string, found: LostDiskKind): Promise<void> {
     const { membership, onFailure, dataDir, graceMs } = this.#options
     const member = this.#member
     if (member === undefined || this.#isStopped) return
     const { identity } = member
     const status = awaitingReplacement(identity, knownBy, found)
-    this.#isIn = false
-    if (membership !== undefined) return this.#takeOut(member, status)
+    this.#isParticipating = false
+    if (membership !== undefined) return this.#stopAndPark(member, status)
     this.#member = undefined
     await member.stop(graceMs)
-    onFailure(forgotten(status, identity, dataDir))
+    onFailure(startRefusedError(status, identity, dataDir))
   }
 
   #onRemoved(): void {
-    void this.#bury().catch((error: unknown) => this.#options.onFailure(error))
+    void this.#markRemoved().catch((error: unknown) => this.#options.onFailure(error))
   }
 
-  async #bury(): Promise<void> {
+  async #markRemoved(): Promise<void> {
     const { membership, onFailure } = this.#options
     const member = this.#member
     if (member === undefined || this.#isStopped) return
-    this.#isBuried = true
+    this.#isRemoved = true
     await member.bury()
     const error = new RaftbaseError('MEMBER_REMOVED', REMOVED_TEXT)
     if (membership === undefined) return onFailure(error)
     const { code, message: detail } = error
-    await this.#takeOut(member, { state: 'Tombstoned', code, detail })
+    await this.#stopAndPark(member, { state: 'Tombstoned', code, detail })
   }
 }
 
 /** What ends a process that would wait if it had a membership file. */
-function forgotten(
+function startRefusedError(
   { state, detail }: DataDirectoryStatus,
   { clusterId }: Identity,
   directory: string,

@@ -27,7 +27,7 @@ import { Yielder } from '../yielder.ts'
 import type { Identity } from '../identity.ts'
 import type { LogEnd } from '../types.ts'
 import type { DataDirectory } from './data-directory.ts'
-import { foundersOf, refuseUsed, restoreState } from './recovery.ts'
+import { initialMembershipOf, refuseUsed, restoreState } from './recovery.ts'
 import { membersOf } from './start-plan.ts'
 import type { EntryLog } from '../loop/apply-entry.ts'
 import { ReplayedTail } from './replayed-tail.ts'
@@ -78,16 +78,16 @@ export class Survivor {
    */
   async makeCluster(options: {
     readonly directory: DataDirectory
-    readonly founders: StateMachine
+    readonly initialState: StateMachine
     readonly clusterId: string
     /** Without it the member keeps the URLs that its cluster has recorded. */
     readonly peerUrl?: string
     readonly isWanted: () => boolean
   }): Promise<Identity | undefined> {
-    const { directory, founders, clusterId, peerUrl } = options
+    const { directory, initialState, clusterId, peerUrl } = options
     // Like a member that joined, it begins with a snapshot and not with founders.
     const identity = { ...directory.identity, clusterId, initialCluster: '' }
-    const { machine, term } = await this.#applyAll(directory, founders)
+    const { machine, term } = await this.#applyAll(directory, initialState)
     const peerUrls =
       peerUrl === undefined ? machine.members.get(identity.memberId)?.peerUrls : [peerUrl]
     if (peerUrls === undefined || machine.appliedIndex === 0) {
@@ -96,12 +96,12 @@ export class Survivor {
       const details = { directory: directory.path }
       throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details })
     }
-    const alone = leaveAlone(machine, { identity, peerUrls, term })
+    const alone = withSoleMember(machine, { identity, peerUrls, term })
     return this.#replace(directory, { machine: alone, identity, isWanted: options.isWanted })
   }
 
   /** Gives a restored directory that no member has used another identity, and its founders. */
-  async refound(directory: DataDirectory, identity: Identity): Promise<void> {
+  async rebootstrap(directory: DataDirectory, identity: Identity): Promise<void> {
     const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
     const snapshot = await snapshots.newest()
     if (snapshot === undefined) {
@@ -113,8 +113,8 @@ export class Survivor {
     const { hardState, lastIndex } = await this.#readLog(directory, snapshot.meta, () => undefined)
     refuseUsed(directory, hardState !== undefined || lastIndex > snapshot.meta.index)
     const old = await restoreState(snapshots.read(snapshot.path), this.#yielder(), FEATURE_LEVEL)
-    const founders = foundersOf(identity.token, membersOf(identity.initialCluster))
-    const machine = old.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false })
+    const initialState = initialMembershipOf(identity.token, membersOf(identity.initialCluster))
+    const machine = old.forNewCluster({ ...initialState, raiseRevisionBy: 0, compacts: false })
     await this.#replace(directory, { machine, identity, isWanted: () => true })
   }
 
@@ -177,7 +177,7 @@ export class Survivor {
   /** The state after the last entry, and the newest term that this member knows. */
   async #applyAll(
     directory: DataDirectory,
-    founders: StateMachine,
+    initialState: StateMachine,
   ): Promise<{ readonly machine: StateMachine; readonly term: number }> {
     const yielder = this.#yielder()
     const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
@@ -185,7 +185,7 @@ export class Survivor {
     const after = snapshot?.meta
     const machine =
       snapshot === undefined
-        ? founders
+        ? initialState
         : await restoreState(snapshots.read(snapshot.path), yielder, FEATURE_LEVEL)
     const { log } = this.#options
     const tail = new ReplayedTail({ stateMachine: machine, after, tailBytesMax: () => 0, log })
@@ -239,7 +239,7 @@ async function verify(chunks: AsyncIterator<Uint8Array>, yielder: Yielder): Prom
  * The state with the revision raised, and after one more entry, which removes everybody else. So no id of the old cluster is
  * used again, and the membership's epoch grows.
  */
-function leaveAlone(
+function withSoleMember(
   old: StateMachine,
   options: {
     readonly identity: Identity
@@ -248,8 +248,8 @@ function leaveAlone(
   },
 ): StateMachine {
   const { memberId: id, name } = options.identity
-  const told = old.members.get(id) ?? { clientUrls: [], apiUrls: [], version: '', level: 0 }
-  const own: MemberRecord = { ...told, id, name, peerUrls: options.peerUrls }
+  const published = old.members.get(id) ?? { clientUrls: [], apiUrls: [], version: '', level: 0 }
+  const own: MemberRecord = { ...published, id, name, peerUrls: options.peerUrls }
   const machine = old.forNewCluster({
     members: [own],
     confState: votersAre([...new Set([id, ...old.members.keys(), ...old.removed])]),

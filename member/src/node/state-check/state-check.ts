@@ -14,7 +14,7 @@ import type { MemberOptions } from '../member-options.ts'
 import type { Requests } from '../requests/requests.ts'
 import { HashJob } from './hash-job.ts'
 import { hashState } from './state-hash.ts'
-import { verdictFor } from './verdict.ts'
+import { roundResultFor } from './verdict.ts'
 
 const TICK_MS = 1000
 /** A round ends without the missing hashes when no member has reported for this many ticks. */
@@ -27,9 +27,9 @@ const MARK_TIMEOUT_MS = 5000
 /** As in etcd, an alarm that no single member can be blamed for carries the id 0. */
 const WHOLE_CLUSTER = '0'.repeat(16) as MemberId
 
-type Surroundings = 'directory' | 'settings' | 'transport' | 'clock' | 'timers' | 'log' | 'metrics'
+type Dependencies = 'directory' | 'settings' | 'transport' | 'clock' | 'timers' | 'log' | 'metrics'
 
-interface StateCheckOptions extends Pick<MemberOptions, Surroundings | 'onFailure'> {
+interface StateCheckOptions extends Pick<MemberOptions, Dependencies | 'onFailure'> {
   readonly id: MemberId
   readonly driver: Driver
   readonly applier: Applier
@@ -198,14 +198,14 @@ export class StateCheck {
     const isComplete = [...applier.stateMachine.members.keys()].every((one) =>
       round.reports.has(one),
     )
-    if (isComplete || verdictFor(id, round) === 'diverged') this.#conclude(round)
+    if (isComplete || roundResultFor(id, round) === 'diverged') this.#conclude(round)
   }
 
   #conclude(round: Round): void {
     const { id, applier, log, metrics } = this.#options
     const { members, alarms } = applier.stateMachine
     this.#dropRound()
-    const result = verdictFor(id, round)
+    const result = roundResultFor(id, round)
     metrics?.stateChecked(result)
     const hashes = Object.fromEntries(
       [...round.reports].map(([one, { hash }]) => [members.get(one)?.name || one, hash]),

@@ -11,7 +11,7 @@ export interface Tally {
   readonly reports: ReadonlyMap<MemberId, Pick<HashReport, 'hash' | 'isCopy'>>
 }
 
-export function verdictFor(id: MemberId, { voters, reports }: Tally): StateCheckResult {
+export function roundResultFor(id: MemberId, { voters, reports }: Tally): StateCheckResult {
   const own = reports.get(id)?.hash
   if (own === undefined) return 'incomplete'
   const votes = voters.flatMap((voter) => reports.get(voter) ?? [])

@@ -3,7 +3,7 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import type { TlsStatus } from '../../tls/holder.ts'
-import type { DiskRoom, NodeStatus, TlsReport } from '../../node/types.ts'
+import type { DiskCapacity, NodeStatus, TlsReport } from '../../node/types.ts'
 import { applicationField } from '../application.ts'
 import type { Status } from '../contract.ts'
 import type { Services, TypedApp } from '../plugin.ts'
@@ -121,7 +121,7 @@ function figuresOf(status: NodeStatus) {
   }
 }
 
-function diskOf({ sizeBytes, freeBytes }: DiskRoom) {
+function diskOf({ sizeBytes, freeBytes }: DiskCapacity) {
   return { diskBytes: sizeBytes, diskFreeBytes: freeBytes }
 }
 
