@@ -1,8 +1,12 @@
-// Invariants: facts the author believes. They stay on in production: a violation stops the member, because a dead member
-// is a liveness problem that the cluster survives and a wrong one is data loss. Outside data (network, disk, users) never
-// trips one; it is validated and answered with an error.
+// Invariant checks, which stay enabled in production. A violation stops the member, because the
+// cluster survives a dead member, whereas an incorrect one can lose data. External input from the
+// network, disk or users must never violate an invariant. It is validated and rejected with an
+// error.
 
-/** A broken belief about our own code, with the numbers needed to debug it. Nobody catches it but the process's edge. */
+/**
+ * A bug in our own code, with the values needed to debug it. Only the process's top-level handler
+ * catches it.
+ */
 export class InvariantViolation extends Error {
   readonly details: Readonly<Record<string, unknown>>
 
@@ -13,7 +17,10 @@ export class InvariantViolation extends Error {
   }
 }
 
-/** Throws an {@link InvariantViolation} unless `condition` holds. One fact per call, stated by what is wrong without it. */
+/**
+ * Throws an {@link InvariantViolation} unless `condition` holds. Check one fact per call, and let
+ * `message` describe the violation.
+ */
 export function invariant(
   condition: boolean,
   message: string,
@@ -22,7 +29,7 @@ export function invariant(
   if (!condition) throw new InvariantViolation(message, details)
 }
 
-/** The `default` branch of every switch over a union: does not compile while a case is missing. */
+/** The `default` branch of a switch over a union. It fails to compile if a case is missing. */
 export function unreachable(value: never): never {
   throw new InvariantViolation('unreachable case', { value })
 }

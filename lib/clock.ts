@@ -1,14 +1,16 @@
-// Time arrives as a Clock and Timers, so that a simulation owns it. Nothing else in member/src reads a clock or sets a
-// timer (the architecture test says where).
+// Code gets the time through Clock and Timers, so that a simulation can control it. Nothing else in
+// member/src reads a clock or sets a timer, apart from the exceptions in the architecture test.
 
 export interface Clock {
-  /** Milliseconds since an arbitrary start; never goes back, unaffected by changes of the wall clock. */
+  /** Monotonic milliseconds since an arbitrary start, unaffected by changes of the wall clock. */
   monotonicMs(): number
-  /** Milliseconds since the Unix epoch. For people and certificates only: nothing that decides depends on it. */
+  /**
+   * Milliseconds since the Unix epoch, for display and certificates. No decision may depend on it.
+   */
   wallMs(): number
 }
 
-/** What a timer call returns; `cancel` after it has fired does nothing. */
+/** Cancels a timer. Calling `cancel` after the timer has fired does nothing. */
 export interface TimerHandle {
   cancel(): void
 }
@@ -16,7 +18,7 @@ export interface TimerHandle {
 export interface Timers {
   /** Calls `callback` once, at least `delayMs` from now. */
   after(delayMs: number, callback: () => void): TimerHandle
-  /** Calls `callback` every `periodMs` until cancelled; late calls are not made up for. */
+  /** Calls `callback` every `periodMs` until cancelled. Missed calls are skipped. */
   every(periodMs: number, callback: () => void): TimerHandle
   /** Calls `callback` once the input of this turn of the event loop has been read. */
   endOfTurn(callback: () => void): void

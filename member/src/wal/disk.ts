@@ -1,7 +1,10 @@
-// The real FileSystem: libuv's thread pool, so that the event loop never waits for the disk. (A worker with synchronous calls
-// flushes a third faster, but costs a message there and one back.) The only importer of node:fs below the front ends.
-// writeAndFlush goes through a second descriptor opened with O_DSYNC where the system has it: one trip for write and flush. The
-// directory lock is SQLite's: a kernel lock without a native addon.
+// The real FileSystem, and the only importer of node:fs below the front ends. It uses libuv's
+// thread pool, so that the event loop never waits for the disk. A worker with synchronous calls
+// would fsync a third faster, but costs a message in each direction.
+//
+// Where possible, `writeAndFsync` uses a second descriptor opened with O_DSYNC, which writes and
+// syncs in one call. The directory lock comes from SQLite, which provides a kernel lock without a
+// native addon.
 
 import { Buffer } from 'node:buffer'
 import * as fs from 'node:fs'
@@ -13,7 +16,7 @@ import { type DirectoryLock, type FileHandle, type FileSystem, LOCK_FILE } from 
 
 /** Vectors per system call; Linux allows 1024. */
 const VECTORS_MAX = 512
-/** Windows answers with these while another program, such as a virus scanner, has a file open. */
+/** Windows fails with these while another program, such as a virus scanner, has a file open. */
 const WINDOWS_IN_USE = ['EPERM', 'EACCES', 'EBUSY']
 const WINDOWS_RETRY_MS = 50
 const WINDOWS_RETRIES_MAX = 40
@@ -36,7 +39,7 @@ interface DiskOptions {
 }
 
 export class DiskFileSystem implements FileSystem {
-  /** With their directories. Held here, so that no lock is lost to garbage collection. */
+  /** Maps each lock to its directory. The reference keeps the lock from being garbage-collected. */
   readonly #locks = new Map<DatabaseSync, string>()
   readonly #isWindows: boolean
   readonly #writesThrough: boolean
@@ -74,10 +77,11 @@ export class DiskFileSystem implements FileSystem {
   async makeDirectory(path: string): Promise<void> {
     const created = await makeMissing(path)
     if (created === undefined && (await this.readDirectory(path)).length > 0) return
-    // Every directory made is an entry of its parent. One that is there, and empty, may have been made by a process that was
-    // killed before it could flush that, and so may its parents: whoever put something into it was behind that.
+    // A new directory is durable only once its parent is fsynced. An existing empty directory, and
+    // its parents, may come from a process that was killed before that fsync. A directory with
+    // content is safe, because its content was created after the fsync.
     const mustFsync = created?.length ?? Infinity
-    // A directory is made before it is locked.
+    // A locked directory is already durable, because it was created before it was locked.
     const durable = new Set(this.#locks.values())
     for (let child = path; child !== dirname(child); child = dirname(child)) {
       if (durable.has(child) && child.length < mustFsync) return
@@ -105,7 +109,7 @@ export class DiskFileSystem implements FileSystem {
   async fsyncDirectory(path: string): Promise<void> {
     if (!this.#isWindows) return fsyncPath(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY)
     try {
-      // Windows flushes only through a handle with write access.
+      // Windows fsyncs only through a handle with write access.
       await fsyncPath(path, fs.constants.O_RDWR)
     } catch (error) {
       // The directory's entries then depend on the file system's journal (docs/runtimes.md).
@@ -173,8 +177,9 @@ async function fsyncPath(path: string, flags: number): Promise<void> {
 }
 
 /**
- * With its parents; returns the first that had to be made. Not by `recursive`, which never ends below a directory in which nothing
- * can be made: /proc, or the place of an automounter whose disk is away.
+ * Creates a directory and its parents, and returns the topmost one that was missing. It avoids
+ * `recursive`, which never returns below a directory where nothing can be created, such as /proc or
+ * an automount point whose disk is absent.
  */
 async function makeMissing(path: string): Promise<string | undefined> {
   if (await isDirectory(path)) return undefined
@@ -183,7 +188,7 @@ async function makeMissing(path: string): Promise<string | undefined> {
   try {
     await call('mkdir', path, (done) => fs.mkdir(path, 0o700, (error) => done(error, undefined)))
   } catch (error) {
-    // Another process, which makes its own beside it, may have been faster.
+    // Another process may have just created it as the parent of its own directory.
     if (await isDirectory(path)) return created
     if (!hasCode(error, 'NOT_FOUND')) throw error
     const message = `cannot create files in ${parent}: is a disk supposed to be mounted there?`
@@ -201,7 +206,7 @@ async function isDirectory(path: string): Promise<boolean> {
 const NO_LOCKS =
   'the file system of the data directory does not support locks, so two members could use it at once: use a local disk, or NFS version 4'
 
-/** Throws what SQLite says; nothing is open then. */
+/** Throws SQLite's error on failure, and leaves nothing open in that case. */
 function lockFile(Database: typeof DatabaseSync, path: string): DatabaseSync {
   const database = new Database(path, { timeout: 0 })
   try {
@@ -221,8 +226,8 @@ function isBusy(error: unknown): boolean {
 }
 
 /**
- * Whether a file that nobody else knows can be locked there. SQLite calls a file busy also where the file system has no locks to
- * give (ENOLCK of NFS without its lock service).
+ * Checks whether the file system supports locks by locking a private file. SQLite also reports
+ * "busy" where locks are unavailable (ENOLCK on NFS without its lock service).
  */
 function supportsLocks(Database: typeof DatabaseSync, directory: string): boolean {
   let own: string | undefined
@@ -231,14 +236,17 @@ function supportsLocks(Database: typeof DatabaseSync, directory: string): boolea
     lockFile(Database, join(own, LOCK_FILE)).close()
     return true
   } catch (error) {
-    // Without room for another file it cannot be told, and the likelier reason is meant.
+    // Without space for another file the check is inconclusive, so assume that locks work.
     return !isBusy(error)
   } finally {
     if (own !== undefined) fs.rmSync(own, { recursive: true, force: true })
   }
 }
 
-/** SQLite says only that it cannot open the file; the system says why. */
+/**
+ * Builds the error for a failed lock. SQLite reports only that it cannot open the file, so this
+ * gets the reason from the operating system.
+ */
 function lockError(directory: string, path: string, cause: unknown): RaftbaseError {
   const details = { directory, file: path }
   const { R_OK, W_OK, X_OK } = fs.constants
@@ -267,7 +275,7 @@ function refusedAccess(path: string, mode: number): RaftbaseError | undefined {
 class DiskFile implements FileHandle {
   readonly path: string
   readonly #fd: number
-  /** Opened with O_DSYNC, or undefined where that does not flush. */
+  /** A descriptor opened with O_DSYNC, or undefined where that flag is not reliable. */
   readonly #through: number | undefined
 
   constructor(path: string, fd: number, through: number | undefined) {
@@ -335,7 +343,7 @@ interface WriteRequest {
   readonly position: number
 }
 
-/** Writes everything, however many calls the system makes of it. */
+/** Writes all buffers, and continues after short writes. */
 async function writeAll({ path, fd, buffers, position }: WriteRequest): Promise<void> {
   if (buffers.length === 1) {
     await writeOne({ path, fd, buffer: buffers[0]!, position })
@@ -394,7 +402,10 @@ function call<T>(operation: string, path: string, start: (done: Done<T>) => void
   })
 }
 
-/** A directory that this process may not open, or whose file system has nothing to flush: it has made nothing there. */
+/**
+ * True if this process may not open the directory, or its file system has nothing to fsync. In both
+ * cases the process has created nothing there.
+ */
 function isInaccessible(error: unknown): boolean {
   return hasSystemCode(error, ['EACCES', 'EPERM', 'EROFS', 'EINVAL', 'ENOTSUP'])
 }
@@ -418,7 +429,7 @@ function systemError(operation: string, path: string, cause: NodeJS.ErrnoExcepti
   }
 }
 
-/** Why the system refused something, and what helps. */
+/** Explains a system error, with a remedy where there is one. */
 function explainSystemError(path: string, code: string | undefined): string {
   switch (code) {
     case 'EACCES':
@@ -441,7 +452,7 @@ function explainSystemError(path: string, code: string | undefined): string {
   }
 }
 
-/** Of the file, or of the nearest directory above it that can be looked at. */
+/** Gives advice based on the owner of the file, or of its nearest accessible ancestor. */
 function ownershipAdvice(path: string): string {
   const own = process.getuid?.()
   // Windows has no user IDs.

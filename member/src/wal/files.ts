@@ -1,9 +1,9 @@
-// Small steps on files that several formats here share.
+// File helpers that the formats in this directory share.
 
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 
-/** Removes a file; one that is not there is as good as removed. */
+/** Removes a file, and succeeds if it does not exist. */
 export async function removeIfPresent(fs: FileSystem, path: string): Promise<void> {
   try {
     await fs.unlink(path)
@@ -12,7 +12,7 @@ export async function removeIfPresent(fs: FileSystem, path: string): Promise<voi
   }
 }
 
-/** Names in a directory that need not be there, sorted. */
+/** Returns the sorted names in a directory, or none if the directory does not exist. */
 export async function namesIn(fs: FileSystem, directory: string): Promise<readonly string[]> {
   try {
     return await fs.readDirectory(directory)
@@ -22,7 +22,7 @@ export async function namesIn(fs: FileSystem, directory: string): Promise<readon
   }
 }
 
-/** Runs `use` with the file and closes it, whatever happens. Rejects with what failed first. */
+/** Runs `use` and always closes the file. Rejects with the first failure. */
 export async function withFile<T>(
   file: FileHandle,
   use: (file: FileHandle) => Promise<T>,
@@ -31,7 +31,7 @@ export async function withFile<T>(
   try {
     result = await use(file)
   } catch (error) {
-    // A file that cannot be used often cannot be closed either: that says nothing new.
+    // A failing file often fails to close as well, which adds no information.
     await file.close().catch(() => undefined)
     throw error
   }
@@ -39,7 +39,10 @@ export async function withFile<T>(
   return result
 }
 
-/** A flush that fails is never harmless, for whatever reason it failed: NO_SPACE becomes DISK_FAILED. */
+/**
+ * Runs an fsync, and turns NO_SPACE into DISK_FAILED, because a failed fsync is fatal whatever its
+ * cause.
+ */
 export async function flushed(fsync: () => Promise<void>): Promise<void> {
   try {
     await fsync()

@@ -1,4 +1,4 @@
-// Writes a large file from small pieces, in few writes, and flushes what has been written as it goes.
+// Writes a large file from small chunks in few writes, and fsyncs it periodically.
 
 import { Buffer } from 'node:buffer'
 import type { FileHandle } from './file-system.ts'
@@ -6,12 +6,12 @@ import { flushed } from './files.ts'
 
 /** Writes begin at this size and grow with the file, because each takes a turn of a busy event loop. */
 const WRITE_BYTES = 1024 * 1024
-/** The write size doubles when the file has reached this multiple of it, up to FLUSH_BYTES. */
+/** The write size doubles when the file has reached this multiple of it, up to FSYNC_BYTES. */
 const GROWTH_RATIO = 32
-/** Flushed so often: one flush of everything at the end would keep the log's flushes waiting behind it. */
+/** The bytes between fsyncs. One large fsync at the end would stall the WAL's fsyncs. */
 const FSYNC_BYTES = 8 * 1024 * 1024
 
-/** Turns many small pieces into few large writes. */
+/** Coalesces many small chunks into few large writes. */
 export class BufferedWriter {
   readonly #file: FileHandle
   #position = 0

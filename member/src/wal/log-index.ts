@@ -15,7 +15,9 @@ export interface Extent {
   readonly end: number
 }
 
-/** Its records have consecutive entries from `first` on. Those after `last` are void. */
+/**
+ * An extent whose records have consecutive entries from `first`. Those after `last` are obsolete.
+ */
 export interface Span extends Extent {
   end: number
   readonly first: Index
@@ -24,11 +26,11 @@ export interface Span extends Extent {
 }
 
 export class LogIndex {
-  /** They ascend by index. An installed snapshot leaves a gap between two of them. */
+  /** The spans ascend by index. An installed snapshot leaves a gap between two of them. */
   #spans: Span[] = []
   #commit: Index
   #firstSequence: number
-  /** Entries above this index are void in the segments before the first indexed one. */
+  /** In the segments before the first indexed one, entries above this index are obsolete. */
   #floor: Index
 
   /** The index begins with the first record of this segment. */
@@ -39,7 +41,7 @@ export class LogIndex {
   }
 
   add({ snapshot, entries, hardState }: LogRecord, { segment, offset, end }: Extent): void {
-    // Of the log before a snapshot, only the part that was known to be committed is history.
+    // Only the entries that were known to be committed remain valid before a snapshot.
     if (snapshot !== undefined) this.#cutAfter(this.#commit)
     if (hardState !== undefined) this.#commit = hardState.commit
     if (entries.length === 0) return
@@ -60,7 +62,7 @@ export class LogIndex {
     return index <= this.#floor ? this.#firstSequence - 1 : undefined
   }
 
-  /** Takes over the index of the segment that precedes this index's first one. */
+  /** Merges in the index of the segment that precedes this index's first one. */
   prepend(older: LogIndex): void {
     older.#cutAfter(this.#floor)
     this.#spans = older.#spans.concat(this.#spans)

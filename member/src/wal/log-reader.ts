@@ -54,7 +54,7 @@ export class LogReader {
     this.#options = options
   }
 
-  /** Rejects as `read` does. */
+  /** Resolves with whether the log has this entry, and rejects as `read` does. */
   has(index: Index): Promise<boolean> {
     return this.#enqueue(async () => (await this.#find(index, 0)) !== undefined)
   }
@@ -103,7 +103,10 @@ export class LogReader {
     return result
   }
 
-  /** A start does not read the segments that a snapshot covers. They are indexed here, once. */
+  /**
+   * Finds the span of an entry. Startup skips the segments that a snapshot covers, so they are
+   * indexed here on first use.
+   */
   async #find(wanted: Index, bytesMax: number): Promise<Span | undefined> {
     const { index, segments } = this.#options
     while (!this.#isClosed) {

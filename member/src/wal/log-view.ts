@@ -1,6 +1,7 @@
-// What a log amounts to while its records are replayed: where it ends, its hard state, and whether it contains the
-// snapshot it is read from behind of. Hands the consumer what lies behind that snapshot and nothing else, so that cuts at
-// or below the snapshot, which its log cannot show, reach it as well.
+// Tracks the state of the log during replay: its end, its hard state, and whether it contains the
+// snapshot `after`. The consumer receives only the entries that follow that snapshot. Its log
+// cannot represent a truncation at or below the snapshot, so it receives a reset to the snapshot
+// instead.
 
 import type { Entry, HardState, Index, SnapshotMeta, Term } from '../raft/types.ts'
 import type { LogRecord } from './record.ts'
@@ -9,7 +10,7 @@ import { type SegmentHeader, walCorrupt } from './segment.ts'
 export type BatchConsumer = (batch: LogRecord) => void | Promise<void>
 
 interface LogViewOptions {
-  /** Of the oldest segment that is replayed. */
+  /** The header of the oldest segment that is replayed. */
   readonly start: SegmentHeader
   readonly after: SnapshotMeta | undefined
   readonly onBatch: BatchConsumer
@@ -22,9 +23,9 @@ export class LogView {
   #lastIndex: Index
   #lastTerm: Term
   #hardState: HardState | undefined
-  /** The log's term at `after`; undefined while it does not reach so far. */
+  /** The log's term at the index of `after`, or undefined while the log does not reach it. */
   #afterTerm: Term | undefined
-  /** Whether the consumer holds entries. */
+  /** True if the consumer holds entries. */
   #isFilled = false
 
   constructor({ start, after, onBatch }: LogViewOptions) {
@@ -71,7 +72,7 @@ export class LogView {
     return this.#onBatch({ snapshot: reset, entries: visible, hardState })
   }
 
-  /** Whether the log must start over behind the snapshot, which the consumer's has done by then. */
+  /** Returns true if the log must restart after the snapshot. The consumer has then been reset. */
   async finish(): Promise<boolean> {
     const after = this.#after
     if (after === undefined || this.#afterTerm === after.term) return false
@@ -94,7 +95,9 @@ export class LogView {
     return true
   }
 
-  /** Returns whether entries the consumer cannot see cut away entries it can. */
+  /**
+   * Returns true if the entries start at or below the snapshot, which truncates the consumer's log.
+   */
   #append(entries: readonly Entry[]): boolean {
     const last = entries.at(-1)
     if (last === undefined) return false

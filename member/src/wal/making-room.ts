@@ -1,12 +1,12 @@
-// Lets writes that meet a full disk take the space of the segments that are held for an archiver.
+// Lets writes that find the disk full reclaim the segments that are held for an archiver.
 
 import { hasCode } from '../../../lib/errors.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 
-/** Resolves with whether another attempt may find space. */
+/** Tries to free disk space, and resolves with whether a retry may succeed. */
 type FreeSpace = () => Promise<boolean>
 
-/** Repeats an idempotent write once if it failed with NO_SPACE and room was made. */
+/** Retries an idempotent write once if it failed with NO_SPACE and space was freed. */
 export function retryIfFreed<T>(freeSpace: FreeSpace, write: () => Promise<T>): Promise<T> {
   return write().catch(async (error: unknown) => {
     if (hasCode(error, 'NO_SPACE') && (await freeSpace())) return write()
@@ -15,7 +15,7 @@ export function retryIfFreed<T>(freeSpace: FreeSpace, write: () => Promise<T>): 
 }
 
 export function reclaimingSpace(fs: FileSystem, freeSpace: FreeSpace): FileSystem {
-  // A failed fsync is never repeated. The room is for the next write, or for the next start.
+  // A failed fsync is never retried. The freed space helps the next write or the next start.
   const withoutRetry = () => freeSpace().then(() => false)
   const wrap = (file: FileHandle): FileHandle => ({
     path: file.path,

@@ -1,6 +1,7 @@
-// member.json: who the member is that a data directory belongs to. Written once at the first start and again when the
-// identity changes; replaced as a whole, so that a crash leaves the old file or the new one. JSON, for people; a checksum
-// over the other fields, for damage.
+// Reads and writes the small files of a data directory. member.json identifies the member that owns
+// the directory. It is written at the first start and when the identity changes, and is replaced
+// atomically, so that a crash leaves either the old or the new file. It is JSON so that people can
+// read it, with a checksum to detect damage.
 
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
@@ -11,21 +12,24 @@ import { flushed, removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
 
 export const METADATA_FILE = 'member.json'
-/** Beside it from the day on which the member was removed from its cluster. */
+/** This file exists once the member has been removed from its cluster. */
 export const TOMBSTONE_FILE = 'removed.json'
-/** No member starts beside this file, whatever it contains. */
+/** This file prevents the member from starting, whatever it contains. */
 export const DIVERGED_FILE = 'diverged.json'
 /** This empty file exists from the installation of a peer's snapshot until a comparison agrees. */
 export const COPY_FILE = 'unconfirmed'
-/** Who the member will be whose snapshot is being restored here; becomes RESTORED_FILE when that is there whole. */
+/**
+ * Holds the member's identity during a restore. It is renamed to RESTORED_FILE once the snapshot is
+ * complete.
+ */
 export const RESTORING_FILE = 'restoring.json'
-/** Who the member will be that was restored here and may not have started yet; without meaning beside METADATA_FILE. */
+/** Holds the identity of a restored member. It is ignored once METADATA_FILE exists. */
 export const RESTORED_FILE = 'restored.json'
-/** Which life this directory is, and which ones of others its member has met. Passed over by members of 0.1.0. */
+/** Holds the data directory IDs of this member and its peers. Version 0.1.0 ignores it. */
 export const DIRECTORY_IDS_FILE = 'lives.json'
 /** The identity that the member has once a recovery is finished. */
 export const RECOVERING_FILE = 'recovering.json'
-/** Holds the snapshot of the new cluster until then. */
+/** Holds the new cluster's snapshot until the recovery is finished. */
 export const STAGING_DIRECTORY = 'recovering.staged'
 /**
  * This empty file says that the last start had --force-new-cluster. The flag is then taken as left
@@ -36,9 +40,9 @@ export const FORCED_FILE = 'forced'
 export const ETCD_GUARD_FILE = 'proxy'
 /** These are the places in a data directory where a member's files can be (boot/data-layout.ts). */
 export const STORE_PLACES = ['.', 'member/raftbase', 'member.moving/raftbase'] as const
-/** Of the files in a data directory, all of them together; the status tells it. */
+/** One version covers all files in a data directory. The member's status reports it. */
 export const STORAGE_FORMAT_VERSION = 1
-/** An identity is far smaller; what is larger is not ours. */
+/** A valid file is far smaller than this limit. */
 const METADATA_BYTES_MAX = 1024 * 1024
 
 export interface Metadata {
@@ -51,8 +55,8 @@ export interface Metadata {
 }
 
 /**
- * The identity in `directory`, or undefined when it has none yet. Rejects with METADATA_CORRUPT (details: file, reason) or
- * DATA_DIR_UNUSABLE for a format newer than this program.
+ * Returns the identity in `directory`, or undefined if it has none yet. Rejects with
+ * METADATA_CORRUPT (details: file, reason), or with DATA_DIR_UNUSABLE for a newer format.
  */
 export async function readMetadata(
   fs: FileSystem,
@@ -63,7 +67,7 @@ export async function readMetadata(
   const text = await readText(fs, path)
   if (text === undefined) return undefined
   const metadata = parseMetadata(text, path)
-  // A killed process may have named the file without making the name durable.
+  // A killed process may have renamed the file without fsyncing the directory.
   await fs.fsyncDirectory(directory)
   return metadata
 }
@@ -79,16 +83,19 @@ export async function writeMetadata(
 }
 
 export interface StoredDirectoryIds {
-  /** Undefined: this directory cannot be told from another one. */
+  /** The ID of this data directory. Without one, peers cannot distinguish it from another. */
   readonly life: string | undefined
   readonly met: Readonly<Record<MemberId, string>>
-  /** What those have shown of their disks. */
+  /** The watermark of each peer: what it is known to have on disk. */
   readonly seen: Readonly<Record<MemberId, { readonly term: number; readonly index: number }>>
 }
 
 const NO_DIRECTORY_IDS: StoredDirectoryIds = { life: undefined, met: {}, seen: {} }
 
-/** Undefined where there is no such file; empty where it is damaged. Rejects with DISK_FAILED. */
+/**
+ * Returns undefined if the file is missing, and an empty record if it is damaged. Rejects with
+ * DISK_FAILED.
+ */
 export async function readDirectoryIds(
   fs: FileSystem,
   directory: string,
@@ -106,7 +113,7 @@ export async function readDirectoryIds(
   return NO_DIRECTORY_IDS
 }
 
-/** Durable when it resolves. Rejects with NO_SPACE or DISK_FAILED. */
+/** The file is durable when this resolves. Rejects with NO_SPACE or DISK_FAILED. */
 export async function writeDirectoryIds(
   fs: FileSystem,
   directory: string,
@@ -117,24 +124,24 @@ export async function writeDirectoryIds(
   await replaceFile(fs, { directory, name: DIRECTORY_IDS_FILE, text })
 }
 
-/** The snapshot of the member that RESTORING_FILE names is there whole; durable when it resolves. */
+/** Durably records that the snapshot of the member in RESTORING_FILE is complete. */
 export async function completeRestore(fs: FileSystem, directory: string): Promise<void> {
   await fs.rename(join(directory, RESTORING_FILE), join(directory, RESTORED_FILE))
   await flushed(() => fs.fsyncDirectory(directory))
 }
 
-/** Nothing is restored here after all. */
+/** Durably removes the record of an unfinished restore. */
 export async function abandonRestore(fs: FileSystem, directory: string): Promise<void> {
   await removeIfPresent(fs, join(directory, RESTORING_FILE))
   await flushed(() => fs.fsyncDirectory(directory))
 }
 
-/** Whether the directory says that its member was removed from the cluster. */
+/** Returns true if the directory records that its member was removed from the cluster. */
 export async function readTombstone(fs: FileSystem, directory: string): Promise<boolean> {
   return (await readText(fs, join(directory, TOMBSTONE_FILE))) !== undefined
 }
 
-/** From now on this directory is of a member that was removed; durable when it resolves. */
+/** Durably records that this directory's member was removed from the cluster. */
 export async function writeTombstone(
   fs: FileSystem,
   directory: string,
@@ -144,7 +151,10 @@ export async function writeTombstone(
   await replaceFile(fs, { directory, name: TOMBSTONE_FILE, text })
 }
 
-/** Marks the directory for good. The name is made durable first: a full disk may take no more. */
+/**
+ * Permanently marks the directory as diverged. The file's name is made durable first, because a
+ * full disk may not accept its content.
+ */
 export async function markDiverged(
   fs: FileSystem,
   directory: string,
@@ -157,7 +167,10 @@ export async function markDiverged(
   })
 }
 
-/** Reads what comparisons of states have recorded. Rejects with STATE_DIVERGED if they said so. */
+/**
+ * Reads the markers that state checks have left. Rejects with STATE_DIVERGED if the member is
+ * marked as diverged.
+ */
 export async function readMarks(fs: FileSystem, directory: string): Promise<{ isCopy: boolean }> {
   const names = await fs.readDirectory(directory)
   if (names.includes(DIVERGED_FILE)) throw divergedError(directory)
@@ -183,7 +196,7 @@ export function divergedError(directory: string, evidence: object = {}): Raftbas
   return new RaftbaseError('STATE_DIVERGED', message, { details })
 }
 
-/** The file has its old content or the new one, whenever the process is killed. */
+/** Replaces a file atomically: after a crash, it has either the old or the new content. */
 async function replaceFile(
   fs: FileSystem,
   { directory, name, text }: { directory: string; name: string; text: string },
@@ -225,14 +238,15 @@ function formatMetadata(metadata: Metadata): string {
 function parseMetadata(text: string, file: string): Metadata {
   const value = parseObject(text, file)
   const { formatVersion, checksum, ...fields } = value
-  // Before the version: every format keeps this checksum, lest a damaged digit pass for a newer version.
+  // Every format keeps this checksum. It is checked first, so that a damaged digit is not mistaken
+  // for a newer version.
   if (checksum !== checksumOf({ formatVersion, ...fields })) throw corrupt(file, 'checksum differs')
   if (typeof formatVersion === 'number' && formatVersion > STORAGE_FORMAT_VERSION) {
     throw new RaftbaseError('DATA_DIR_UNUSABLE', 'data directory was written by a newer version', {
       details: { file, formatVersion, formatVersionMax: STORAGE_FORMAT_VERSION },
     })
   }
-  // Anything but a file this format writes differs from what its fields would be written as.
+  // A valid file is exactly what formatting its fields produces.
   const metadata = fields as unknown as Metadata
   if (formatMetadata(metadata) !== text) throw corrupt(file, 'not in canonical form')
   return metadata

@@ -1,6 +1,6 @@
-// A snapshot as it leaves a cluster, in a file that a user keeps: the stream of a snapshot (snapshot-stream.ts), zeros up to
-// a multiple of 512 bytes, and the SHA-256 of all of that in the last 32 bytes. etcd's clients expect this shape of the file
-// that they save. Such a file has its name only when it is whole, verified and flushed.
+// The snapshot file that users save. It consists of the snapshot stream (snapshot-stream.ts), zero
+// padding to a multiple of 512 bytes, and a 32-byte SHA-256 of both, which is the shape that etcd's
+// clients expect. The file gets its final name only when it is complete, verified and fsynced.
 
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
@@ -21,15 +21,15 @@ const BLOCK_BYTES = 512
 const DIGEST_BYTES = 32
 const READ_BYTES = 1024 * 1024
 
-/** What a whole, undamaged file is known by. */
+/** Describes a complete, undamaged file. */
 export interface PortableSnapshot {
   readonly header: SnapshotHeader
   readonly bytes: number
-  /** Of all bytes before the digest itself, 64 hex digits: what the file ends with. */
+  /** The file's trailing SHA-256 of all preceding bytes, as 64 hex digits. */
   readonly digest: string
 }
 
-/** Turns the stream of a snapshot into the file of one. Pieces are passed on, not copied. */
+/** Appends the padding and digest to a snapshot stream. The chunks are not copied. */
 export async function* sealSnapshot(stream: Chunks): AsyncGenerator<Uint8Array, void, undefined> {
   const hash = createHash('sha256')
   let bytes = 0
@@ -43,7 +43,7 @@ export async function* sealSnapshot(stream: Chunks): AsyncGenerator<Uint8Array, 
   yield Buffer.concat([padding, hash.digest()])
 }
 
-/** The size of the file with this data, its digest aside. */
+/** Returns the size of the file for this data, excluding the digest. */
 export async function bytesBeforeDigest(header: SnapshotHeader, data: Chunks): Promise<number> {
   const bytes = await snapshotStreamBytes(header, data)
   return bytes + paddingAfter(bytes)
@@ -54,15 +54,16 @@ function paddingAfter(bytes: number): number {
 }
 
 /**
- * Takes a file in pieces of any size and gives back the data of each frame once it is verified. Throws SNAPSHOT_CORRUPT
- * (details: offset, and what `context` adds), or SNAPSHOT_REFUSED for a newer format. Memory: two frames.
+ * Accepts a file in chunks of any size, and returns each frame's data once it is verified. It
+ * buffers two frames. Throws SNAPSHOT_CORRUPT (details: offset and `context`), or SNAPSHOT_REFUSED
+ * for a newer format.
  */
 export class PortableSnapshotDecoder {
   readonly #context: Readonly<Record<string, unknown>>
   readonly #stream: SnapshotDecoder
   readonly #hash = createHash('sha256')
   #streamBytes = 0
-  /** What was read behind the stream. */
+  /** The bytes that follow the stream: padding and digest. */
   #rest = Buffer.alloc(0)
 
   constructor(context: Readonly<Record<string, unknown>> = {}) {
@@ -70,7 +71,7 @@ export class PortableSnapshotDecoder {
     this.#stream = new SnapshotDecoder(context)
   }
 
-  /** Verified data, in order. It is valid until the next push, or until `chunk` is overwritten. */
+  /** Returns verified data, which is valid until the next push or until `chunk` is overwritten. */
   push(chunk: Uint8Array): Uint8Array[] {
     const { data, rest } = this.#stream.pushUntilEnd(chunk)
     const own = chunk.subarray(0, chunk.length - rest.length)
@@ -86,7 +87,7 @@ export class PortableSnapshotDecoder {
     return data
   }
 
-  /** Call when the file has ended: throws unless it was whole. */
+  /** Call this at the end of the file. It throws if the file is incomplete. */
   finish(): PortableSnapshot {
     const header = this.#stream.finish()
     const paddingBytes = paddingAfter(this.#streamBytes)
@@ -111,23 +112,30 @@ export class PortableSnapshotDecoder {
 
 interface SaveOptions {
   readonly fs: FileSystem
-  /** Absolute, as `temporary`, which is in the same directory, names no file yet, and is gone afterwards. */
+  /**
+   * Both paths are absolute and in the same directory. `temporary` must not exist yet, and is gone
+   * afterwards.
+   */
   readonly path: string
   readonly temporary: string
   readonly chunks: Chunks
-  /** Whether a file of this name may be replaced. */
+  /** True if an existing file at `path` may be replaced. */
   readonly replaces: boolean
-  /** Gets the verified data, piece by piece, before the file has its name; may throw. */
+  /** Receives each chunk of verified data before the file is renamed. It may throw. */
   readonly onData?: (data: Uint8Array) => void | Promise<void>
-  /** Something failed, and then the temporary file could not be removed either, for this reason. */
+  /** Called if the save failed and the temporary file could not be removed either. */
   readonly onLeftover: (error: unknown) => void
 }
 
 /**
- * Verifies a file that arrives while writing it; durable when it resolves. When it rejects, nothing is left but what was there
- * before: INVALID_ARGUMENT (there is such a file), the decoder's codes, what `chunks` threw, NO_SPACE or DISK_FAILED. With two
- * exceptions: DISK_FAILED with `file` in its details means that the whole file is there, under a name that is not durable; and
- * after `onLeftover` the temporary file is still there. It rejects with what failed first.
+ * Verifies a snapshot while writing it. The file is durable when this resolves.
+ *
+ * Rejects with the first failure: INVALID_ARGUMENT if the file exists, the decoder's errors, an
+ * error from `chunks`, NO_SPACE or DISK_FAILED. The directory is then unchanged, with two
+ * exceptions:
+ *
+ * - After DISK_FAILED with `file` in its details, the file is complete but its name is not durable.
+ * - After `onLeftover`, the temporary file still exists.
  */
 export async function savePortableSnapshot(options: SaveOptions): Promise<PortableSnapshot> {
   const { fs, path, temporary, chunks, onData } = options
@@ -145,7 +153,7 @@ export async function savePortableSnapshot(options: SaveOptions): Promise<Portab
       await writer.finish()
       return whole
     })
-    // Another one may have been saved meanwhile.
+    // Another process may have created the file in the meantime.
     await refuseToReplace(options)
     await fs.rename(temporary, path)
   } catch (error) {
@@ -156,7 +164,7 @@ export async function savePortableSnapshot(options: SaveOptions): Promise<Portab
   return saved
 }
 
-/** What it replaced is gone already: taking the new file away again would leave nothing of either. */
+/** Keeps the new file even on failure, because any file that it replaced is already gone. */
 async function makeNameDurable(fs: FileSystem, path: string): Promise<void> {
   try {
     await fs.fsyncDirectory(dirname(path))
@@ -178,8 +186,9 @@ async function refuseToReplace({ fs, path, replaces }: SaveOptions): Promise<voi
 }
 
 /**
- * Reads a file whole. Each verified piece is lent to `onData`; only a reader that got to the end knows that nothing is
- * missing. Rejects with NOT_FOUND, DISK_FAILED, the decoder's codes (details: file, offset) or what `onData` throws.
+ * Reads a whole file and lends each verified chunk to `onData`. The data is known to be complete
+ * only when this resolves. Rejects with NOT_FOUND, DISK_FAILED, the decoder's errors (details:
+ * file, offset) or an error from `onData`.
  */
 export async function readPortableSnapshot(
   fs: FileSystem,

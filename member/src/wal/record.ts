@@ -1,11 +1,16 @@
-// One record of the log: everything one save() stores, framed so that it validates only whole, only in its segment and
-// only at its offset. Layout (little-endian; a record starts at a multiple of 8):
+// Encodes and decodes WAL records. A record holds everything that one save() stores, and is valid
+// only if it is complete and at its original segment and offset. Records start at multiples of 8,
+// and numbers are little-endian:
 //
-//    0 u32 checksum of bytes 4-23       8 u32 payload bytes, a multiple of 8    16 u32 flushed through this offset
-//    4 u32 checksum of the payload     12 u16 magic, u16 flags                  20 u32 segment sequence, low half
-//   24 payload: [hard state] [snapshot] entry count, entries (each with its length), zeros up to a multiple of 8
+//     0 u32 checksum of bytes 4-23
+//     4 u32 checksum of the payload
+//     8 u32 payload bytes, a multiple of 8
+//    12 u16 magic, u16 flags
+//    16 u32 offset up to which the segment was fsynced
+//    20 u32 segment sequence, low half
+//    24 payload: [hard state] [snapshot] entry count, length-prefixed entries, zero padding
 //
-// Both checksums (CRC-32) start from the segment's salt and the record's offset.
+// Both checksums are CRC-32, seeded with the segment's salt and the record's offset.
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
@@ -26,7 +31,7 @@ import { Writer, varintSize } from '../wire/writer.ts'
 
 export const RECORD_HEADER_BYTES = 24
 export const RECORD_ALIGNMENT = 8
-/** A record is at most this long, header included; what a driver saves at once is far below. */
+/** The size limit of a record, including its header. The driver's batches are far smaller. */
 const RECORD_BYTES_MAX = 512 * 1024 * 1024
 
 export const RECORD_MAGIC = 0x4252
@@ -36,18 +41,18 @@ export const RECORD_MAGIC_AT = 12
 const HAS_HARD_STATE = 1
 const HAS_SNAPSHOT = 2
 
-/** What one save() stores and one replayed record gives back. */
+/** The content of one record, as save() stores it and replay returns it. */
 export interface LogRecord {
   readonly snapshot: SnapshotMeta | undefined
   readonly entries: readonly Entry[]
   readonly hardState: HardState | undefined
 }
 
-/** What ties a record to its place. */
+/** The values that bind a record to its position. */
 export interface RecordPlace {
   readonly salt: number
   readonly sequence: number
-  /** Of the record in its segment, below 2^32. */
+  /** The record's offset in its segment, below 2^32. */
   readonly offset: number
 }
 
@@ -55,11 +60,11 @@ interface RecordHeader {
   readonly payloadBytes: number
   readonly payloadChecksum: number
   readonly flags: number
-  /** The writer knew everything before this offset to be flushed when it wrote the record. */
+  /** Everything before this offset had been fsynced when the record was written. */
   readonly fsyncedThrough: number
 }
 
-/** Memory for records that is kept; a larger record has memory of its own. */
+/** The size range of the reused encoding buffer. A larger record gets its own buffer. */
 const KEPT_BYTES_MIN = 16 * 1024
 const KEPT_BYTES_MAX = 16 * 1024 * 1024
 
@@ -67,13 +72,16 @@ const EMPTY_HEADER = new Uint8Array(RECORD_HEADER_BYTES)
 const PADDING = new Uint8Array(RECORD_ALIGNMENT)
 
 /**
- * Encodes one record after the other into the same memory, so that a busy log does not ask the system for new pages, and the
- * garbage collector to give them back, with every flush. A record is valid until the next one is encoded.
+ * Encodes records into one reused buffer, so that a busy log does not allocate and collect memory
+ * for every fsync. A record is valid until the next one is encoded.
  */
 export class RecordEncoder {
   #memory = Buffer.alloc(0)
 
-  /** The record with its payload in place and its header still open: `sealRecord` closes it once its place is known. */
+  /**
+   * Returns the record with an incomplete header. `sealRecord` completes it once the record's
+   * position is known.
+   */
   encode(record: LogRecord): Buffer {
     const hardState = record.hardState && encodeHardState(record.hardState)
     const snapshot = record.snapshot && encodeSnapshotMeta(record.snapshot)
@@ -97,7 +105,7 @@ export class RecordEncoder {
     return bytes
   }
 
-  /** Lets go of the memory that large records needed. */
+  /** Releases the memory that large records needed. */
   shrink(): void {
     if (this.#memory.length > KEPT_BYTES_MIN) this.#memory = Buffer.alloc(0)
   }
@@ -127,7 +135,7 @@ function recordBytesBound(
   return size
 }
 
-/** Fills in everything that depends on where the record goes. */
+/** Fills in the header fields that depend on the record's position. */
 export function sealRecord(record: Buffer, place: RecordPlace, fsyncedThrough: number): void {
   const seed = seedOf(place)
   record.writeUInt32LE(fsyncedThrough, 16)
@@ -136,7 +144,7 @@ export function sealRecord(record: Buffer, place: RecordPlace, fsyncedThrough: n
   record.writeUInt32LE(crc32(record.subarray(4, RECORD_HEADER_BYTES), seed), 0)
 }
 
-/** The header at `at` of `bytes` if it validates at this place; undefined otherwise. */
+/** Returns the header at `at` in `bytes`, or undefined if it is not valid for this position. */
 export function readRecordHeader(
   bytes: Buffer,
   at: number,
@@ -159,7 +167,7 @@ export function readRecordHeader(
   }
 }
 
-/** Whether `payload` is what this header was written with. */
+/** True if `payload` matches the header's checksum. */
 export function isPayloadValid(
   payload: Uint8Array,
   header: RecordHeader,
@@ -168,7 +176,10 @@ export function isPayloadValid(
   return crc32(payload, seedOf(place)) === header.payloadChecksum
 }
 
-/** Throws WIRE_MALFORMED: a payload that validates and yet does not decode. Entry data are views into `payload`. */
+/**
+ * Decodes a payload with a valid checksum, or throws WIRE_MALFORMED. Entry data are views into
+ * `payload`.
+ */
 export function decodePayload(payload: Uint8Array, flags: number): LogRecord {
   const reader = new Reader(payload)
   const hardState = flags & HAS_HARD_STATE ? decodeHardState(reader.bytes()) : undefined
@@ -202,7 +213,7 @@ export function entriesOfPayload(payload: Uint8Array, flags: number): EncodedEnt
   return { count: reader.safeUint(), bytes: reader.rest() }
 }
 
-/** Differs between any two offsets of a segment; the header names the sequence besides. */
+/** The seed differs for any two offsets in a segment. The header also holds the sequence. */
 function seedOf({ salt, offset }: RecordPlace): number {
   return (salt ^ offset) >>> 0
 }

@@ -1,6 +1,6 @@
-// What opening a log does before the first save: finds the segments, checks that they belong together and to this member,
-// replays them, judges and repairs the end of the last one, and makes durable what a killed process may have left in the
-// system's memory only. Nothing is changed before everything that can be wrong has been looked at.
+// Recovers the log before the first save. It checks that the segments are consecutive and belong to
+// this member, replays them, and repairs a torn tail. It then fsyncs what a killed process may have
+// left only in the page cache. Nothing is modified until every check has passed.
 
 import { Buffer } from 'node:buffer'
 import { join } from 'node:path'
@@ -47,16 +47,16 @@ export interface Repair {
 export interface LogTail {
   readonly writer: SegmentWriter
   readonly segments: readonly SegmentHeader[]
-  /** It covers the segments that were replayed. */
+  /** The index covers the segments that were replayed. */
   readonly index: LogIndex
-  /** Whether the log was held for an archiver when it was last open. */
+  /** True if the log was held for an archiver when it was last open. */
   readonly isHeld: boolean
   readonly spares: readonly string[]
   readonly hardState: HardState | undefined
   readonly lastIndex: Index
   readonly lastTerm: Term
   readonly repaired: Repair | undefined
-  /** The log does not contain the snapshot: it must start over behind it. */
+  /** True if the log does not contain the snapshot, and must restart after it. */
   readonly mustRestart: boolean
 }
 
@@ -70,7 +70,7 @@ export async function recoverLog(
   const names = await fs.readDirectory(directory)
   const sequences = names.map(parseSegmentName).filter((sequence) => sequence !== undefined)
   const headers = await readHeaders(options, sequences)
-  // Spares are what is left of segments that others followed.
+  // Spares are released segments, so they prove that a log existed.
   const hasSpares = names.some((name) => name.endsWith('.spare'))
   if (headers.length === 0 && (options.mustExist === true || hasSpares)) {
     throw walCorrupt('log is missing', { file: join(directory, segmentName(1)), offset: 0 })
@@ -88,7 +88,7 @@ export async function recoverLog(
   }
 }
 
-/** The headers of all segments, oldest first. Throws unless they follow one another without a gap. */
+/** Returns the headers of all segments, oldest first. Throws if a segment is missing. */
 async function readHeaders(
   options: RecoverOptions,
   sequences: readonly number[],
@@ -172,7 +172,8 @@ async function readLog(
     const { tail, flushedThrough, size, mark, tornBytes } = last
     const mustRestart = await view.finish()
     await eraseTail(file, tail, tornBytes)
-    // What an earlier process wrote may be in the system's memory only; from here on it counts as stored.
+    // An earlier process's writes may exist only in the page cache, and are about to count as
+    // durable.
     if (flushedThrough < tail) await writeAgain(file, flushedThrough, tail)
     else await file.fsync()
     await fs.fsyncDirectory(directory)
@@ -192,7 +193,7 @@ async function readLog(
   }
 }
 
-/** The newest segment that was begun when the log ended at or before `index`: none before it is needed. */
+/** Finds the newest segment that began at or before log `index`. Earlier ones are not needed. */
 function firstNeeded(headers: readonly SegmentHeader[], index: Index): number {
   let first = 0
   while (first + 1 < headers.length && headers[first + 1]!.lastIndex <= index) first++
@@ -216,7 +217,10 @@ interface SegmentToRead {
   readonly index: LogIndex
 }
 
-/** A segment that others follow was flushed to its end before the next one began: whatever is wrong in it is damage. */
+/**
+ * Replays a segment that has a successor. It was fully fsynced before the successor began, so any
+ * invalid record is damage.
+ */
 async function readSealed(
   { fs, directory }: RecoverOptions,
   { header, end, ...consumers }: SegmentToRead & { readonly end: number },
@@ -263,7 +267,7 @@ function recordHandler({ view, index }: Omit<SegmentToRead, 'header'>, file: Fil
   }
 }
 
-/** Removes what an unfinished creation left, and spares beyond those that are kept. */
+/** Removes leftover temporary files and surplus spares, and returns the remaining spares. */
 async function cleanUp(options: {
   readonly fs: FileSystem
   readonly directory: string

@@ -1,6 +1,7 @@
-// The end of the last segment: a write that a crash cut short may be cut off, a damaged record may not. The record itself
-// cannot tell the two apart; what can is stored away from it. Bytes that were flushed and do not validate are damage, and
-// "flushed through" is said by the marks of the segment and by every later record that validates.
+// Distinguishes a torn write at the end of the last segment, which may be removed, from a damaged
+// record, which may not. The invalid record itself cannot show the difference, so the evidence is
+// stored elsewhere. The segment's marks and every later valid record state how much had been
+// fsynced. Invalid bytes within that range are damage.
 
 import { Buffer } from 'node:buffer'
 import type { FileHandle } from './file-system.ts'
@@ -21,14 +22,14 @@ interface TailOptions {
   readonly file: FileHandle
   readonly header: SegmentHeader
   readonly mark: Mark
-  /** Where the first record that does not validate would start. */
+  /** The offset of the first invalid record. */
   readonly offset: number
   readonly size: number
 }
 
 /**
- * How many bytes from `offset` on a torn write left behind; 0 when there is nothing that looks like one. Throws
- * WAL_CORRUPT, with the file and the offset, if those bytes had been flushed. Changes nothing.
+ * Returns the length of the torn write at `offset`, or 0 if there is none. Throws WAL_CORRUPT, with
+ * file and offset, if those bytes had been fsynced. It does not modify the file.
  */
 export async function inspectTail(options: TailOptions): Promise<number> {
   const { file, header, mark, offset, size } = options
@@ -55,7 +56,7 @@ export async function inspectTail(options: TailOptions): Promise<number> {
   return tornEnd - offset
 }
 
-/** Where the record at the tail would end if its header validates: then a write of ours was cut short here. */
+/** Returns the end of the torn record if its header is valid, or else the record's offset. */
 async function claimedEnd(options: TailOptions, place: RecordPlace): Promise<number> {
   const { file, offset, size } = options
   const bytes = await readUpTo(file, offset, RECORD_HEADER_BYTES)
@@ -65,7 +66,7 @@ async function claimedEnd(options: TailOptions, place: RecordPlace): Promise<num
   return Math.min(size, offset + RECORD_HEADER_BYTES + found.payloadBytes)
 }
 
-/** Throws if a record that starts in `chunk` validates and says that `offset` was flushed before it was written. */
+/** Throws if a valid record starts in `chunk` and proves that `offset` had been fsynced. */
 async function rejectLaterRecord(
   options: TailOptions,
   chunk: Buffer,
@@ -93,7 +94,7 @@ async function rejectLaterRecord(
   }
 }
 
-/** Makes the torn bytes zeros for good, so that they are nobody's again. */
+/** Durably zeroes the torn bytes, so that they can never become part of a record. */
 export async function eraseTail(file: FileHandle, offset: number, bytes: number): Promise<void> {
   for (let done = 0; done < bytes; done += SCAN_BYTES) {
     const piece = ZEROS.subarray(0, Math.min(SCAN_BYTES, bytes - done))
@@ -102,8 +103,8 @@ export async function eraseTail(file: FileHandle, offset: number, bytes: number)
 }
 
 /**
- * Writes bytes as they are read, and flushes them. A flush alone would not do: after one that failed the system may take
- * what it holds for written, and the next flush succeeds without them (F26).
+ * Reads a range, writes it back and fsyncs it. An fsync alone is not enough: after a failed fsync
+ * the kernel may mark the pages clean, and the next fsync succeeds without writing them (F26).
  */
 export async function writeAgain(file: FileHandle, from: number, to: number): Promise<void> {
   for (let at = from; at < to; at += SCAN_BYTES) {

@@ -1,6 +1,8 @@
-// Reads the records of one segment in order: large reads with one read ahead, checksums, decoding. Says where the last
-// record that validates ends; what lies behind it is repair.ts's to judge. Memory: three reads, or two and the longest record,
-// the same from the first record to the last: a start leaves no garbage behind that the process would keep.
+// Reads, verifies and decodes the records of one segment in order, with one large read ahead. It
+// reports where the last valid record ends, and leaves the rest to repair.ts.
+//
+// It uses the memory of three reads, or of two reads and the longest record. The buffers are
+// reused, so that startup leaves no garbage that the process would retain.
 
 import { Buffer } from 'node:buffer'
 import { isMalformed } from '../wire/reader.ts'
@@ -20,16 +22,16 @@ const READ_BYTES = 256 * 1024
 interface ReplayOptions {
   readonly file: FileHandle
   readonly header: SegmentHeader
-  /** Records end here at the latest: the end of the file, or where the next segment says. */
+  /** The upper limit for records: the file's size, or the end that the next segment records. */
   readonly end: number
-  /** Byte fields of the record are views that the next record overwrites: a caller that keeps one copies it. */
+  /** The record's byte fields are views that the next record overwrites. Copy them to keep them. */
   readonly onRecord: (record: LogRecord, extent: Extent) => void | Promise<void>
 }
 
 interface Replayed {
-  /** The offset behind the last record that validates. */
+  /** The offset after the last valid record. */
   readonly end: number
-  /** What that record knew to be flushed when it was written; nothing says so of the record itself. */
+  /** The offset that was fsynced before that record was written. It excludes the record itself. */
   readonly fsyncedThrough: number
 }
 
@@ -83,14 +85,14 @@ function decode(
   }
 }
 
-/** A stretch of the file in memory that moves on over it, the next read always under way. */
+/** A sliding window over the file, which always has the next read in flight. */
 class Window {
   readonly #file: FileHandle
   readonly #end: number
   /** Where the next read starts. */
   #position: number
   readonly #ahead: Buffer
-  /** How many bytes of `#ahead` the read under way fills. */
+  /** Resolves with the number of bytes that the read in flight puts into `#ahead`. */
   #next: Promise<number>
   #memory: Buffer
   #length = 0
@@ -104,7 +106,7 @@ class Window {
     this.#next = this.#read()
   }
 
-  /** What is in memory; changed by `refill`. */
+  /** The bytes in the window, which `refill` changes. */
   get bytes(): Buffer {
     return this.#memory.subarray(0, this.#length)
   }
@@ -121,12 +123,12 @@ class Window {
     return this.bytes
   }
 
-  /** Makes room for `size` bytes and one more read. */
+  /** Drops the consumed bytes, and ensures capacity for `size` bytes and one more read. */
   #drop(consumed: number, size: number): void {
     const rest = this.#memory.subarray(consumed, this.#length)
     const needed = size + this.#ahead.length
     if (needed > this.#memory.length) this.#memory = Buffer.allocUnsafeSlow(needed)
-    // Between two parts of one memory `set` copies as if through a third.
+    // `set` handles overlapping ranges correctly, like memmove.
     this.#memory.set(rest)
     this.#length = rest.length
   }
@@ -142,7 +144,7 @@ class Window {
     if (size <= 0) return Promise.resolve(0)
     this.#position += size
     const reading = this.#file.read(this.#ahead.subarray(0, size), position)
-    // The reader may stop before it asks for this one; the failure of a read nobody asked for means nothing.
+    // Replay may stop before it needs this read, whose failure is then irrelevant.
     reading.catch(() => undefined)
     return reading
   }

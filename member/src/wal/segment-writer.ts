@@ -22,10 +22,10 @@ import {
   ZEROS,
 } from './segment.ts'
 
-/** Room of a new segment before the first step: small, so that a fresh member starts at once. */
+/** The initial allocation of a new segment. It is small, so that a new member starts quickly. */
 const FIRST_ALLOCATION_BYTES = 64 * 1024
 const STEP_BYTES = ZEROS.length
-/** How far ahead of the tail there is room under a steady load. */
+/** The space that is preallocated ahead of the tail under a steady load. */
 const AHEAD_BYTES = 4 * STEP_BYTES
 /** From this mean size of records on, the zeros cost more than the cheaper fsync saves. */
 const LARGE_RECORD_BYTES = 64 * 1024
@@ -38,7 +38,7 @@ export interface SegmentWriterOptions {
   readonly fs: FileSystem
   readonly directory: string
   readonly segmentBytes: number
-  /** Making room ahead failed other than for want of space. */
+  /** Called if background preallocation fails for a reason other than a full disk. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -46,7 +46,7 @@ interface SegmentState {
   readonly file: FileHandle
   readonly header: SegmentHeader
   readonly tail: number
-  /** Everything before it is zeros or records, for which the file system has space. */
+  /** The allocated size. Everything before this offset is written, as zeros or records. */
   readonly room: number
   readonly mark: Mark
 }
@@ -55,19 +55,19 @@ export class SegmentWriter {
   readonly header: SegmentHeader
   readonly #options: SegmentWriterOptions
   readonly #file: FileHandle
-  /** Invariant: RECORDS_AT <= tail, everything before it flushed. */
+  /** Invariant: RECORDS_AT <= tail, and everything before the tail is fsynced. */
   #tail: number
   #allocated: number
   #meanRecordBytes = 0
   #mark: Mark
-  /** Never rejects. */
+  /** The background preallocation in progress. It never rejects. */
   #growing: Promise<void> | undefined
   #failure: { readonly cause: unknown } | undefined
   #closed = false
 
   /**
-   * Begins a segment: its file is complete and durable under its name when this resolves. `spare` names a released file to
-   * use again. NO_SPACE leaves everything as it was.
+   * Creates a segment, which is complete and durable under its final name when this resolves.
+   * `spare` names a released file to reuse. After NO_SPACE, nothing has changed.
    */
   static async create(
     options: SegmentWriterOptions,
@@ -110,12 +110,14 @@ export class SegmentWriter {
     return this.#mark.flushed === this.#tail
   }
 
-  /** Whether a record of this size belongs here; one larger than a segment gets a segment to itself. */
+  /**
+   * True if a record of this size belongs in this segment. An oversized one gets its own segment.
+   */
   fits(bytes: number): boolean {
     return this.#tail + bytes <= this.#options.segmentBytes || this.#tail === RECORDS_AT
   }
 
-  /** Makes room for a record. NO_SPACE leaves everything as it was. */
+  /** Allocates space for a record. After NO_SPACE, nothing has changed. */
   async reserve(bytes: number): Promise<void> {
     this.#meanRecordBytes += (bytes - this.#meanRecordBytes) / MEAN_RECORDS
     const end = this.#tail + bytes
@@ -130,7 +132,10 @@ export class SegmentWriter {
     this.#allocated = room
   }
 
-  /** Writes and flushes a record for which there is room. After a failure the segment takes no further ones. */
+  /**
+   * Writes and fsyncs a record whose space is reserved. After a failure, the segment must not be
+   * appended to again.
+   */
   async append(record: Buffer): Promise<void> {
     const { salt, sequence } = this.header
     invariant(this.#tail + record.length <= this.#allocated, 'record without room', {
@@ -145,7 +150,7 @@ export class SegmentWriter {
     this.#growAhead()
   }
 
-  /** Stores, away from the records, how far they are flushed. */
+  /** Writes a mark, which records on a separate page how much of the segment is fsynced. */
   async mark(options: { readonly sealed: boolean }): Promise<void> {
     const mark = { number: this.#mark.number + 1, flushed: this.#tail, sealed: options.sealed }
     await this.#file.writeAndFlush([encodeMark(mark, this.header)], markOffset(mark))
@@ -159,7 +164,10 @@ export class SegmentWriter {
     await this.#file.close()
   }
 
-  /** Starts a step ahead unless there is room enough or one is under way; the steps follow one another by themselves. */
+  /**
+   * Starts preallocating unless there is enough space or a step is in progress. Each step starts
+   * the next one.
+   */
   #growAhead(): void {
     if (this.#closed || this.#growing !== undefined) return
     const goal = Math.min(this.#options.segmentBytes, this.#tail + AHEAD_BYTES)
@@ -172,7 +180,7 @@ export class SegmentWriter {
       await this.#grow()
     } catch (error) {
       this.#growing = undefined
-      // Want of space is the next save's to find out: it may not need the room.
+      // The next save detects a full disk by itself, and may not need this space at all.
       if (hasCode(error, 'NO_SPACE')) return
       this.#failure = { cause: error }
       this.#options.onFailure(error)
@@ -197,7 +205,10 @@ function zeros(bytes: number): Buffer[] {
   return pieces
 }
 
-/** A complete segment under a name that means nothing yet; returns its room. A failure leaves no file behind. */
+/**
+ * Writes a complete segment under a temporary name, and returns its allocated size. A failure
+ * leaves no file behind.
+ */
 async function writeUnnamed(
   fs: FileSystem,
   request: { readonly path: string; readonly header: SegmentHeader; readonly firstRoom: number },

@@ -1,7 +1,7 @@
-// What a segment file holds besides records: three pages in front of them. Page 0 identifies the segment and says how the
-// log stood when it was begun; it is flushed before the file gets its name and never changes afterwards. Pages 1 and 2
-// hold one mark each, written in turn, on pages of their own so that a torn mark harms neither its twin nor page 0.
-// docs/storage.md has the byte tables.
+// Encodes and decodes the three pages that precede a segment's records. Page 0 identifies the
+// segment and records the log's state when the segment began. It is fsynced before the file gets
+// its name, and never changes. Pages 1 and 2 hold one mark each and are written alternately, so
+// that a torn mark damages neither the other mark nor page 0. docs/storage.md has the byte layouts.
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
@@ -13,7 +13,7 @@ export const PAGE_BYTES = 4096
 /** Offset of the first record. */
 export const RECORDS_AT = 3 * PAGE_BYTES
 
-/** What room is made of, and what an unused tail is compared with. Never written to. */
+/** Zeros for preallocating space and for comparing with an unused tail. Never write to it. */
 export const ZEROS: Buffer = Buffer.alloc(1024 * 1024)
 
 const SEGMENT_FORMAT_VERSION = 1
@@ -32,26 +32,28 @@ export interface LogIdentity {
 }
 
 export interface SegmentHeader extends LogIdentity {
-  /** 1, 2, 3, …; never used twice. */
+  /** Counts from 1 and is never reused. */
   readonly sequence: number
-  /** Random, so that nobody outside can make up bytes that validate as a record. */
+  /** The salt is random, so that a client cannot craft bytes that pass as a record. */
   readonly salt: number
-  /** Whether the file held another segment before: then what lies behind the last record means nothing. */
+  /** True if the file was reused, in which case the bytes after the last record are stale. */
   readonly recycled: boolean
-  /** How the log ended when the segment was begun. */
+  /** The end of the log when the segment began. */
   readonly lastIndex: Index
   readonly lastTerm: Term
   readonly hardState: HardState | undefined
-  /** Where the records of the segment before end, all of them flushed; 0 for the first. */
+  /**
+   * The end of the previous segment's records, which are all fsynced, or 0 in the first segment.
+   */
   readonly previousEnd: number
 }
 
-/** Everything before `flushed` was flushed. Kept apart from the records it speaks of. */
+/** Records that everything before `fsynced` is durable. It is stored apart from those records. */
 export interface Mark {
-  /** 1, 2, 3, …: the newer one counts; it goes to page 1 + number % 2. */
+  /** Counts from 1, and the highest one is current. It is written to page 1 + number % 2. */
   readonly number: number
   readonly flushed: number
-  /** The log went on in the next segment, whose file was durable by then. */
+  /** True if the log continues in the next segment, whose file was already durable. */
   readonly sealed: boolean
 }
 
@@ -146,7 +148,7 @@ function hexAt(page: Buffer, at: number): string {
   return page.readBigUInt64LE(at).toString(16).padStart(16, '0')
 }
 
-/** Where in its segment the mark goes. */
+/** Returns the mark's offset in its segment. */
 export function markOffset(mark: Mark): number {
   return (1 + (mark.number % 2)) * PAGE_BYTES
 }
@@ -162,7 +164,7 @@ export function encodeMark(mark: Mark, header: SegmentHeader): Buffer {
   return bytes
 }
 
-/** The newest mark that validates; number 0, nothing flushed, when there is none. */
+/** Returns the newest valid mark, or a mark with number 0 and offset 0 if there is none. */
 export async function readMark(file: FileHandle, header: SegmentHeader): Promise<Mark> {
   const pages = Buffer.alloc(2 * PAGE_BYTES)
   await file.read(pages, PAGE_BYTES)

@@ -1,6 +1,6 @@
-// Snapshots on disk: one complete, durable file each, named by index and term. A file has its name only once every byte
-// of it is flushed, so a crash leaves the old snapshots or the old and the new one, and leftovers nobody mistakes for
-// either. What a snapshot's data means is for others.
+// Stores each snapshot as one file, named by index and term, and treats its data as opaque. A file
+// gets its name only once it is fully fsynced. A crash therefore leaves the old snapshots, possibly
+// the new one, and temporary files that cannot be mistaken for either.
 
 import { Buffer } from 'node:buffer'
 import { join } from 'node:path'
@@ -36,7 +36,7 @@ const END_BYTES = FRAME_HEADER_BYTES + END_PAYLOAD_BYTES
 
 interface SnapshotStoreOptions {
   readonly fs: FileSystem
-  /** Absolute; made if it is not there. Nobody else puts files into it. */
+  /** An absolute path, which is created if necessary. Only this store may put files there. */
   readonly directory: string
   readonly clusterId: string
 }
@@ -46,10 +46,10 @@ interface StoredSnapshot {
   readonly path: string
 }
 
-/** A verified snapshot that is on disk without being one of this member's yet. */
+/** A verified snapshot in a temporary file, which the member has not adopted yet. */
 export interface StagedSnapshot {
   readonly meta: SnapshotMeta
-  /** Makes it a snapshot of this member; durable when it resolves. Returns its path. */
+  /** Durably adopts the snapshot, and returns its path. */
   commit(): Promise<string>
   discard(): Promise<void>
 }
@@ -68,12 +68,13 @@ export class SnapshotStore {
     for (const name of await fs.readDirectory(directory)) {
       if (name.endsWith('.tmp')) await removeIfPresent(fs, join(directory, name))
     }
-    // A killed process may have named a snapshot without making the name durable; from here on it counts.
+    // A killed process may have renamed a snapshot without fsyncing the directory, and that
+    // snapshot is about to count as durable.
     await fs.fsyncDirectory(directory)
     return new SnapshotStore(options)
   }
 
-  /** Removes every snapshot from a directory that need not be there, whichever cluster they are of. */
+  /** Removes all snapshots, of any cluster. The directory need not exist. */
   static async clear(fs: FileSystem, directory: string): Promise<void> {
     for (const name of await namesIn(fs, directory))
       await removeIfPresent(fs, join(directory, name))
@@ -91,8 +92,9 @@ export class SnapshotStore {
   }
 
   /**
-   * Stores a snapshot; durable when it resolves. Nothing of it is left when it rejects: with what `chunks` threw, NO_SPACE
-   * or DISK_FAILED. It is done with each chunk before it requests the next.
+   * Stores a snapshot, which is durable when this resolves. Rejects with an error from `chunks`,
+   * NO_SPACE or DISK_FAILED, and leaves nothing behind. It finishes with each chunk before it
+   * requests the next.
    */
   async save(header: SnapshotHeader, chunks: Chunks): Promise<StoredSnapshot> {
     invariant(header.clusterId === this.#clusterId, 'snapshot of another cluster', {
@@ -107,16 +109,17 @@ export class SnapshotStore {
     try {
       return { meta: header.meta, path: await this.#name(temporary, header.meta, bytes) }
     } catch (error) {
-      // After want of space the member goes on, and tries again under another name.
+      // The member survives a full disk, and retries under another temporary name.
       if (hasCode(error, 'NO_SPACE')) await removeIfPresent(this.#fs, temporary)
       throw error
     }
   }
 
   /**
-   * Verifies an encoded snapshot from elsewhere while writing it beside the others, in bounded memory. Rejects, leaving
-   * nothing behind, with SNAPSHOT_CORRUPT (damaged, cut short, bytes behind the end), SNAPSHOT_REFUSED (another cluster, a
-   * newer format), what `chunks` threw, NO_SPACE or DISK_FAILED.
+   * Verifies an incoming snapshot while writing it to a temporary file, in bounded memory. A
+   * rejection leaves nothing behind. It rejects with SNAPSHOT_CORRUPT (damage, truncation or
+   * trailing bytes), SNAPSHOT_REFUSED (another cluster or a newer format), an error from `chunks`,
+   * NO_SPACE or DISK_FAILED.
    */
   async stage(chunks: Chunks): Promise<StagedSnapshot> {
     const temporary = this.#temporaryPath()
@@ -140,9 +143,12 @@ export class SnapshotStore {
   }
 
   /**
-   * The newest snapshot, or undefined when there is none. Checks that the file is whole by its header, its end and its
-   * size; `read` checks every byte. Rejects with SNAPSHOT_CORRUPT (details: file, offset): an older one is no substitute,
-   * the log may begin behind the newest. DATA_DIR_FOREIGN: it belongs to another cluster.
+   * Returns the newest snapshot, or undefined if there is none. It checks only the file's header,
+   * end and size, whereas `read` checks every byte.
+   *
+   * Rejects with DATA_DIR_FOREIGN if the snapshot belongs to another cluster, or with
+   * SNAPSHOT_CORRUPT (details: file, offset). It does not fall back to an older snapshot, because
+   * the log may not reach back that far.
    */
   async newest(): Promise<StoredSnapshot | undefined> {
     const name = (await this.#names()).at(-1)
@@ -157,8 +163,9 @@ export class SnapshotStore {
   }
 
   /**
-   * The data of a snapshot, each piece verified before it is handed out. Only a reader that got to the end knows that
-   * nothing is missing. A piece is valid until the next one is requested. Throws SNAPSHOT_CORRUPT (details: file, offset).
+   * Yields a snapshot's data in verified chunks, each valid until the next one is requested. The
+   * data is known to be complete only when the generator ends. Throws SNAPSHOT_CORRUPT (details:
+   * file, offset).
    */
   async *read(path: string): AsyncGenerator<Uint8Array, void, undefined> {
     const decoder = new SnapshotDecoder({ file: path })
@@ -179,7 +186,7 @@ export class SnapshotStore {
     if (superfluous.length > 0) await this.#fs.fsyncDirectory(this.#directory)
   }
 
-  /** Oldest first: names sort as their index and term do. */
+  /** Returns the snapshots' names, oldest first. Names sort by index and term. */
   async #names(): Promise<string[]> {
     const names = await this.#fs.readDirectory(this.#directory)
     return names.filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/.test(name)).toSorted()
@@ -190,7 +197,10 @@ export class SnapshotStore {
     return join(this.#directory, `${this.#temporaryCount}.tmp`)
   }
 
-  /** Writes and flushes `chunks`, each seen by `inspect` before it is written, and undefined after the last. Returns the size. */
+  /**
+   * Writes and fsyncs `chunks`, and returns their size. It calls `inspect` before writing each
+   * chunk, and with undefined after the last.
+   */
   async #write(
     path: string,
     chunks: Chunks,

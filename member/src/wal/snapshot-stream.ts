@@ -1,12 +1,14 @@
-// A snapshot as bytes, the same in a file and on the network. Every byte is covered by a checksum, so that a piece can be
-// used as soon as it is complete, and the end proves that nothing is missing. Layout (little-endian):
+// The snapshot format, which is the same on disk and on the wire. Every byte is covered by a
+// checksum, so a frame can be used as soon as it is complete. The end frame proves that nothing is
+// missing. Numbers are little-endian:
 //
-//   preamble  "RbrftSNP", u32 format version, u32 0
-//   frame     u32 kind (1 header, 2 data, 3 end), u32 payload bytes, u32 checksum, payload
-//   header    cluster id (u64), then the snapshot's meta      data   bytes of the state, at most 1 MiB
-//   end       u64 data frames, u64 data bytes, SHA-256 of the data; nothing follows it
+//    preamble  "RbrftSNP", u32 format version, u32 0
+//    frame     u32 kind (1 header, 2 data, 3 end), u32 payload bytes, u32 checksum, payload
+//    header    u64 cluster ID, then the snapshot's metadata
+//    data      at most 1 MiB of state
+//    end       u64 data frames, u64 data bytes, SHA-256 of the data; nothing follows it
 //
-// The checksum (CRC-32) starts from the frame's number and covers kind, length and payload.
+// The checksum is a CRC-32 of kind, length and payload, seeded with the frame's number.
 
 import { Buffer } from 'node:buffer'
 import { createHash, type Hash } from 'node:crypto'
@@ -44,7 +46,10 @@ interface SnapshotEnd {
   readonly digest: Buffer
 }
 
-/** Pieces of at most 1 MiB and a frame's header. `chunks` are not copied: the caller leaves them alone until consumed. */
+/**
+ * Yields frame headers, and data in chunks of at most 1 MiB. `chunks` are not copied, so the caller
+ * must not modify them until they are consumed.
+ */
 export async function* encodeSnapshotStream(
   header: SnapshotHeader,
   chunks: Chunks,
@@ -76,7 +81,7 @@ export async function* encodeSnapshotStream(
   yield Buffer.concat([frameHeader(END, frameCount + 1, end), end])
 }
 
-/** How many bytes `encodeSnapshotStream` makes of the same arguments; computes no checksum of the data. */
+/** Returns the size of `encodeSnapshotStream`'s output, without checksumming the data. */
 export async function snapshotStreamBytes(header: SnapshotHeader, chunks: Chunks): Promise<number> {
   let bytes = 0
   for await (const around of encodeSnapshotStream(header, [])) bytes += around.length
@@ -98,7 +103,7 @@ function checksumOf(header: Buffer, number: number, payload: Uint8Array): number
   return crc32(payload, crc32(header.subarray(0, 8), number >>> 0))
 }
 
-/** The end of a complete snapshot from its last bytes; undefined if they are not one. */
+/** Decodes the end frame from a snapshot's last bytes, or returns undefined if it is invalid. */
 export function decodeSnapshotEnd(bytes: Buffer): SnapshotEnd | undefined {
   if (bytes.length !== FRAME_HEADER_BYTES + END_PAYLOAD_BYTES) return undefined
   const payload = bytes.subarray(FRAME_HEADER_BYTES)
@@ -108,7 +113,7 @@ export function decodeSnapshotEnd(bytes: Buffer): SnapshotEnd | undefined {
   return checksum === bytes.readUInt32LE(8) ? end : undefined
 }
 
-/** How long a snapshot with this header and this end is. */
+/** Returns the size of a snapshot with this header and end frame. */
 export function snapshotBytes(header: SnapshotHeader, end: SnapshotEnd): number {
   const headerBytes = 8 + encodeSnapshotMeta(header.meta).length
   const frames = (end.frameCount + 2) * FRAME_HEADER_BYTES
@@ -124,8 +129,8 @@ function readEnd(payload: Buffer): SnapshotEnd {
 }
 
 /**
- * Takes a stream in pieces of any size and gives back the data of each frame once it is verified. Throws SNAPSHOT_CORRUPT
- * (details: offset in the stream, and what `context` adds). Memory: two frames.
+ * Accepts a stream in chunks of any size, and returns each frame's data once it is verified. It
+ * buffers two frames. Throws SNAPSHOT_CORRUPT (details: offset in the stream, and `context`).
  */
 export class SnapshotDecoder {
   readonly #context: Readonly<Record<string, unknown>>
@@ -136,7 +141,7 @@ export class SnapshotDecoder {
   /** This holds the last one that was collected, which the caller may still be reading. */
   #collected: Buffer = Buffer.alloc(0)
   #buffered = 0
-  /** Of the first byte in `#partial` in the stream. */
+  /** The stream offset of the first byte in `#partial`. */
   #offset = 0
   #wanted = PREAMBLE_BYTES
   #state: 'preamble' | 'frame' | 'payload' | 'end' = 'preamble'
@@ -153,14 +158,14 @@ export class SnapshotDecoder {
     return this.#header
   }
 
-  /** Verified data, in order. It is valid until the next push, or until `chunk` is overwritten. */
+  /** Returns verified data, which is valid until the next push or until `chunk` is overwritten. */
   push(chunk: Uint8Array): Uint8Array[] {
     const { data, rest } = this.pushUntilEnd(chunk)
     if (rest.length > 0) throw this.#corrupt('snapshot has trailing bytes')
     return data
   }
 
-  /** As `push`, for a stream that something else follows: `rest` is what was pushed of that. */
+  /** Like `push`, but returns any bytes that follow the end of the stream as `rest`. */
   pushUntilEnd(chunk: Uint8Array): { readonly data: Uint8Array[]; readonly rest: Uint8Array } {
     const data: Uint8Array[] = []
     let rest = chunk
@@ -176,7 +181,7 @@ export class SnapshotDecoder {
     return { data, rest }
   }
 
-  /** Call when the stream has ended: throws unless it was complete. */
+  /** Call this at the end of the stream. It throws if the stream is incomplete. */
   finish(): SnapshotHeader {
     if (this.#state !== 'end' || this.#header === undefined) {
       throw this.#corrupt('snapshot is truncated')
@@ -230,7 +235,7 @@ export class SnapshotDecoder {
     const kind = unit.readUInt32LE(0)
     const size = unit.readUInt32LE(4)
     const isFirst = this.#header === undefined
-    // Before anything is kept of it: a length that no frame of its kind has is damage.
+    // Reject an impossible length before buffering any of the payload.
     const possible = isFirst
       ? kind === HEADER && size > 8 && size <= HEADER_PAYLOAD_BYTES_MAX
       : (kind === DATA && size > 0 && size <= DATA_FRAME_BYTES_MAX) ||

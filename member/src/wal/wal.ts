@@ -1,6 +1,11 @@
-// The log on disk: one record and one flush per save(), in segments of preallocated or recycled files. Promises: what a
-// synced save stored is there after any crash; a torn tail is cut, damage never is; after a failed write or flush nothing
-// is accepted any more. Leaves to others: what the entries mean, and the snapshots the log starts from.
+// The write-ahead log. Each save() writes one record with one fsync, into preallocated or recycled
+// segment files. It guarantees that:
+//
+// - A synced save survives any crash.
+// - Recovery removes a torn tail, but never a damaged record.
+// - After a failed write or fsync, the log accepts nothing more.
+//
+// It does not interpret entries, and does not store the snapshots from which the log starts.
 
 import type { Buffer } from 'node:buffer'
 import { join } from 'node:path'
@@ -28,55 +33,64 @@ export type { LogIdentity } from './segment.ts'
 const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024
 const SEGMENT_BYTES_MIN = 16 * 1024
 const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024
-/** Released segments kept to be used again. */
+/** The number of released segments that are kept for reuse. */
 const SPARES_MAX = 2
-/** A mark follows the last flush after one to two of these, in milliseconds. */
+/** A mark is written once the log has been idle for one to two of these intervals. */
 const IDLE_MS = 100
 
 export interface WalOptions {
   readonly fs: FileSystem
-  /** Absolute; made if it is not there. Nobody else puts files into it. */
+  /** An absolute path, which is created if necessary. Only the log may put files there. */
   readonly directory: string
   readonly identity: LogIdentity
-  /** The newest durable snapshot; undefined before the first. The log is read from behind it. */
+  /** The newest durable snapshot, if there is one. The log is replayed from after it. */
   readonly after: SnapshotMeta | undefined
-  /** Set when there must be a log: its absence is WAL_CORRUPT instead of a fresh start. */
+  /** If true, a missing log is WAL_CORRUPT instead of a fresh start. */
   readonly mustExist?: boolean
   readonly segmentBytes?: number
   readonly clock: Clock
   readonly timers: Timers
   readonly prng: Prng
   /**
-   * Receives what the log holds behind `after`, in order. A batch with a snapshot (always `after`) empties the consumer's
-   * log down to it; the first entry of a batch is at most one beyond the consumer's last and cuts its log there. Entry
-   * data are views that the next batch overwrites: a caller that keeps one copies it. The next batch waits for a returned promise.
+   * Receives the log after the snapshot `after`, in order. A batch with a snapshot, which is always
+   * `after`, resets the consumer's log to it. A batch's first entry is at most one beyond the
+   * consumer's last, and truncates the consumer's log there.
+   *
+   * Entry data are views that the next batch overwrites, so copy them to keep them. If the callback
+   * returns a promise, the next batch waits for it.
    */
   readonly onBatch: (batch: LogRecord) => void | Promise<void>
-  /** After each synced save: how long the write with its flush took, and its size. */
+  /** Called after each synced save, with the duration of the write and fsync, and the size. */
   readonly onFsync?: (durationMs: number, bytes: number) => void
-  /** Work beside the saves failed (room ahead, a mark): the log takes nothing more. At most once. */
+  /**
+   * Called at most once, if background work such as preallocating or marking fails. The log then
+   * accepts nothing more.
+   */
   readonly onFailure?: (error: unknown) => void
 }
 
 export interface OpenedWal {
   readonly wal: Wal
-  /** Undefined in a log that never stored one. */
+  /** The last hard state, or undefined if the log never stored one. */
   readonly hardState: HardState | undefined
   readonly lastIndex: Index
-  /** What a crash had cut short and opening removed. */
+  /** The torn write that recovery removed, if any. */
   readonly repaired: Repair | undefined
 }
 
 export interface SaveBatch {
   readonly entries: readonly Entry[]
   readonly hardState: HardState | undefined
-  /** The log starts over behind it; its file is durable already. */
+  /** Restarts the log after this snapshot, whose file is already durable. */
   readonly snapshot?: SnapshotMeta | undefined
-  /** False only for a new commit index: it becomes durable with the next synced save, or when the log is idle. */
+  /**
+   * False only if just the commit index changed. That becomes durable with the next synced save, or
+   * when the log is idle.
+   */
   readonly sync: boolean
 }
 
-/** Not who read the log at the start, and with it all that was read. */
+/** The log drops `onBatch` after recovery, because it would retain everything that was replayed. */
 type KeptOptions = Omit<WalOptions, 'onBatch'>
 
 export class Wal {
@@ -90,7 +104,7 @@ export class Wal {
   #covered: Index
   #hold: Hold | undefined
   #isHoldRecorded: boolean
-  /** Names of released files. Invariant: at most SPARES_MAX. */
+  /** The names of released files. Invariant: there are at most SPARES_MAX. */
   readonly #spares: string[]
   readonly #encoder = new RecordEncoder()
   #isAppending = false
@@ -98,7 +112,7 @@ export class Wal {
   #lastIndex: Index
   #lastTerm: Term
   #hardState: HardState | undefined
-  /** Whether `#hardState` is newer than what the records hold. */
+  /** True if `#hardState` is newer than the one in the records. */
   #isUnwritten = false
   #isSaving = false
   /** Counts saves, to find out whether one came while the idle timer ran. */
@@ -165,15 +179,17 @@ export class Wal {
     this.#hardState = tail.hardState
   }
 
-  /** Whether an earlier failure made the log refuse everything. */
+  /** True if an earlier failure has made the log unusable. */
   get isFailed(): boolean {
     return this.#failure !== undefined
   }
 
   /**
-   * Stores a batch; durable when it resolves, if `sync`. One at a time. Rejects with NO_SPACE and `isFailed` false if there
-   * was no room for it: nothing was written and the same batch may be saved again. Any other rejection is for good: what
-   * became of the batch is unknown, and nothing is tried again.
+   * Stores a batch, which is durable when this resolves if `sync` is set. Saves must not overlap.
+   *
+   * If this rejects with NO_SPACE while `isFailed` is false, nothing was written and the batch may
+   * be saved again. Any other rejection is permanent: the batch's fate is unknown, and nothing is
+   * retried.
    */
   async save(batch: SaveBatch): Promise<void> {
     invariant(!this.#isSaving, 'a save is under way already')
@@ -274,7 +290,7 @@ export class Wal {
   }
 
   async #append(record: LogRecord): Promise<void> {
-    // The record lies in memory that the next one is encoded into.
+    // The next record would overwrite this one's buffer.
     invariant(!this.#isAppending, 'two records are written at once')
     this.#isAppending = true
     try {
@@ -311,7 +327,10 @@ export class Wal {
     }
   }
 
-  /** Goes on in a new segment, which is durable before the old one is sealed and before anything is written to it. */
+  /**
+   * Rolls over to a new segment. That segment is durable before the old one is sealed, and before
+   * it takes any record.
+   */
   async #cut(): Promise<void> {
     const full = this.#writer
     const spare = this.#spares.pop()
@@ -363,7 +382,7 @@ export class Wal {
     }
   }
 
-  /** The log does not contain the snapshot it is to follow: it goes on from the snapshot. */
+  /** Restarts the log after a snapshot that it does not contain. */
   async #restart(): Promise<void> {
     const snapshot = this.#options.after
     invariant(snapshot !== undefined, 'log restarts without a snapshot')
@@ -392,7 +411,7 @@ export class Wal {
       })
   }
 
-  /** Nothing is under way: stores the deferred commit index, then how far the log is flushed. */
+  /** Stores the deferred commit index and then a mark. No save may be in progress. */
   async #settle(): Promise<void> {
     this.#encoder.shrink()
     if (this.#isUnwritten) await this.#storeDeferred()
@@ -412,7 +431,8 @@ export class Wal {
       // A newer one may have been deferred meanwhile.
       this.#isUnwritten = this.#hardState !== hardState
     } catch (error) {
-      // A commit index is only a help: without room for it, the next synced save carries it or meets the same.
+      // The commit index is only a hint. On a full disk, the next synced save either stores it or
+      // fails in the same way.
       if (this.isFailed || !hasCode(error, 'NO_SPACE')) throw error
     }
   }
@@ -421,7 +441,7 @@ export class Wal {
 
   #enqueue(work: () => Promise<void>): Promise<void> {
     const done = this.#releasing.then(work)
-    // The caller has the failure; waiting for earlier releases must not bring it again.
+    // The caller gets the failure, and later releases must not get it again.
     this.#releasing = done.catch(() => undefined)
     return done
   }
@@ -445,7 +465,8 @@ export class Wal {
       try {
         if (spare === undefined) await fs.unlink(join(directory, name))
         else await fs.rename(join(directory, name), join(directory, spare))
-        // One flush each: a later segment must not be gone while an earlier one is back.
+        // Fsync after each segment, so that a crash cannot bring back an earlier one and leave a
+        // gap.
         await fs.fsyncDirectory(directory)
         // failpoint: await segmentReleased
       } catch (error) {
