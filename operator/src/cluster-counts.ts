@@ -1,5 +1,5 @@
-// What happened to each RaftCluster since this process started: counted by the passes over it, read when somebody scrapes.
-// The figures of a cluster vanish with it.
+// Counts what has happened to each RaftCluster since this process started. Reconciles update the
+// counters, and scrapes read them. A cluster's series disappear with it.
 
 import type { Counter, Family, Registry, Sample } from '../../lib/telemetry/metrics.ts'
 import { GATES, type Gate } from './api/gates.ts'
@@ -9,11 +9,11 @@ import type { PassObserver } from './reconcile/pass-observer.ts'
 
 const SERIES_MAX = 10_000
 
-/** Of one cluster. */
+/** The counters of one cluster. */
 interface Counts {
   readonly key: ObjectKey
   leaderChanges: number
-  /** By what had become of the member. */
+  /** Keyed by the reason for the replacement. */
   readonly replacements: Map<string, number>
 }
 

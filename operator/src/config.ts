@@ -1,5 +1,6 @@
-// OperatorConfig: the settings with their types, defaults and cross-field checks. Everything is checked before anything
-// starts, and every problem is reported, under the name its user wrote.
+// The operator's settings with their types, defaults and cross-field checks. Everything is
+// validated before anything starts, and every problem is reported under the name that the user
+// wrote.
 
 import { isIP } from 'node:net'
 import { DOCS_URL, MEMBER_REPOSITORY } from '../../lib/addresses.ts'
@@ -29,18 +30,18 @@ import {
   type SettingName,
 } from './settings.ts'
 
-/** Frozen. */
+/** The loaded configuration is deeply frozen. */
 export interface OperatorConfig {
-  /** Undefined: the pod's ServiceAccount. */
+  /** If undefined, the pod's ServiceAccount is used. */
   readonly kubeconfig: string | undefined
-  /** Undefined: what the credentials say. */
+  /** If undefined, the namespace comes from the credentials. */
   readonly namespace: string | undefined
-  /** Undefined: all. */
+  /** If undefined, all namespaces are watched. */
   readonly watchNamespaces: readonly string[] | undefined
   readonly memberRepository: string
-  /** Whether the operator has the right to read nodes and volumes. */
+  /** True if the operator may read nodes and PersistentVolumes. */
   readonly readsNodes: boolean
-  /** Where the documents lie; no slash at the end. */
+  /** The base URL of the manual, without a trailing slash. */
   readonly docsUrl: string
   readonly metricsListen: { readonly host: string; readonly port: number }
   readonly workers: number
@@ -71,7 +72,7 @@ export type LoadedConfig =
 
 const RETRY_MS_MIN = 100
 
-/** Reads every source and checks everything; never throws and never stops at the first problem. */
+/** Reads and validates every source. It never throws, and never stops at the first problem. */
 export function loadOperatorConfig(sources: ConfigSources): LoadedConfig {
   const gathered = gatherSettings({
     settings: [...OPERATOR_SETTINGS, ...OPERATOR_SWITCHES],
@@ -117,7 +118,7 @@ export function loadOperatorConfig(sources: ConfigSources): LoadedConfig {
   return { kind: 'config', config: deepFreeze(config), warnings: gathered.warnings }
 }
 
-/** A process that acts on after its Lease may be taken would be one operator too many. */
+/** A process must stop acting before its Lease can be taken, or two operators would act at once. */
 function checkElection({ leaseMs, renewDeadlineMs, retryMs }: ElectionTimes, reader: Reader): void {
   if (retryMs < RETRY_MS_MIN) reader.refuse('retry-period', 'is too short')
   if (renewDeadlineMs <= retryMs) reader.refuse('renew-deadline', 'is not longer than retry-period')
@@ -131,7 +132,7 @@ function isForeignVariable(field: string): boolean {
   return /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_[0-9]+_.*)?)$/.test(field)
 }
 
-/** In a pod its ServiceAccount is what counts, whatever else is set. */
+/** In a pod, KUBECONFIG is ignored in favor of the ServiceAccount. */
 function kubeconfigOf(environment: ConfigSources['environment']): string | undefined {
   const isInPod = (environment['KUBERNETES_SERVICE_HOST'] ?? '') !== ''
   const given = unwrap(environment['KUBECONFIG'] ?? '')
@@ -143,7 +144,10 @@ function identityOf(hostName: string): string {
   return name === '' ? 'operator' : name
 }
 
-/** Values by setting; what cannot be read is noted and the default stands in. */
+/**
+ * Reads settings by name. An invalid value is recorded as a problem, and the default is used
+ * instead.
+ */
 class Reader {
   readonly problems: ConfigProblem[] = []
   readonly #gathered: GatheredSettings
@@ -190,7 +194,7 @@ function valueOf<Value>(parsed: Parsed<Value>): Value | undefined {
   return parsed.ok ? parsed.value : undefined
 }
 
-/** What is cut from a terminal has to be the whole of it. */
+/** Rejects characters that would break the link when a user copies it from a terminal. */
 function parseDocsUrl(text: string): string | undefined {
   const isSound = /^[!-~]{1,200}$/.test(text) && !/[?#()<>"\\]/.test(text)
   return isSound ? text.replace(/\/+$/, '') || undefined : undefined
@@ -210,7 +214,7 @@ function parseIdentity(text: string): string | undefined {
   return /^[A-Za-z0-9.-]{1,63}$/.test(text) ? text : undefined
 }
 
-/** `registry.example.org:5000/team/member`: no tag, no digest. */
+/** Accepts a name such as `registry.example.org:5000/team/member`, without a tag or digest. */
 function parseRepository(text: string): string | undefined {
   const part = '[a-z0-9]+(?:[._-]+[a-z0-9]+)*'
   const host = '(?:[A-Za-z0-9.-]+(?::[0-9]+)?/)?'

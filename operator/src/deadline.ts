@@ -1,8 +1,9 @@
-// Deadlines and pauses over Timers, as AbortSignals: every request and every wait of the operator ends by one of them.
+// Deadlines and pauses built on Timers and AbortSignals. Every request and wait of the operator
+// ends through one of them.
 
 import type { Timers } from '../../lib/clock.ts'
 
-/** A signal that is aborted with its parent, or once its time is over. The caller cancels it. */
+/** A signal that is aborted with its parent, or at its timeout. The caller must cancel it. */
 export class Deadline {
   readonly #controller = new AbortController()
   readonly #parent: AbortSignal | undefined
@@ -30,12 +31,12 @@ export class Deadline {
     return this.#controller.signal
   }
 
-  /** Whether the time was over first; false when the parent was aborted. */
+  /** True if the timeout has fired, as opposed to an abort of the parent. */
   get hasPassed(): boolean {
     return this.#hasPassed
   }
 
-  /** From now on only the parent ends it. */
+  /** Disables the timeout, so that only the parent can abort the signal. */
   stopTimer(): void {
     this.#cancelTimer()
   }
@@ -46,7 +47,7 @@ export class Deadline {
   }
 }
 
-/** Resolves after `delayMs`, or at once when `signal` is aborted; never rejects. */
+/** Resolves after `delayMs`, or as soon as `signal` is aborted. It never rejects. */
 export function pause(timers: Timers, delayMs: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return Promise.resolve()
   return new Promise((resolve) => {

@@ -1,12 +1,13 @@
-// Where the image begins. A process number 1 never hears a signal it does not listen for: the kernel drops it, and a stop in
-// the first instants would wait for its whole grace period. So listening comes first, then everything else is loaded.
+// The image's entry point. The kernel drops signals for which PID 1 has no handler, so an early
+// stop would wait out the whole grace period. The handlers are therefore installed before anything
+// else is loaded.
 
 for (const [signal, exitCode] of [
   ['SIGTERM', 0],
   ['SIGINT', 130],
 ] as const) {
   process.on(signal, () => {
-    // Once something runs that must be stopped in order, it listens as well, and what it does counts.
+    // Once code runs that needs an orderly shutdown, it installs its own handler, which takes over.
     if (process.listenerCount(signal) === 1) process.exit(exitCode)
   })
 }

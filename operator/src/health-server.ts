@@ -1,5 +1,6 @@
-// /healthz, /readyz and /metrics on one plain port. Health looks at this process only: that its loops come round; readiness
-// at whether its caches are complete, on a process that does not lead too. Neither looks at the clusters.
+// Serves /healthz, /readyz and /metrics on one plain HTTP port. Liveness checks that this process's
+// loops are making progress. Readiness checks that its caches are complete, even if it is not the
+// leader. Neither depends on the clusters.
 
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -15,7 +16,7 @@ const HEADER_BYTES_MAX = 16 * 1024
 interface HealthServerOptions {
   readonly host: string
   readonly port: number
-  /** What keeps it from being alive, or from being ready; empty: nothing. */
+  /** These return why the process is not live or not ready. An empty list means that it is. */
   readonly unhealthy: () => readonly string[]
   readonly unready: () => readonly string[]
   readonly renderMetrics: () => Promise<string>

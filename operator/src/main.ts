@@ -1,5 +1,5 @@
-// `raftbase-operator`: reads the configuration, refuses it or runs the operator with it until it is told to stop or loses
-// its leadership.
+// The `raftbase-operator` command. It validates the configuration, and runs the operator until it
+// is stopped or loses its leadership.
 
 import { hostname } from 'node:os'
 import { systemTimers } from '../../lib/clock.ts'
@@ -16,11 +16,11 @@ import { startOperator } from './operator.ts'
 import { helpText } from './settings.ts'
 import { VERSION } from './version.ts'
 
-/** Requests under way end within seconds; the Lease is given back after them. */
+/** Running requests end within seconds, and the Lease is released after them. */
 const STOP_TIMEOUT_MS = 20_000
 const CONFIG_BYTES_MAX = 1024 * 1024
 
-/** Returns the exit code for `process.exit`. `argv` is without the program. */
+/** Returns the exit code for `process.exit`. `argv` excludes the program name. */
 export async function main(argv: readonly string[]): Promise<number> {
   collectBeforeExit()
   reachFarHosts()
@@ -53,7 +53,9 @@ export async function main(argv: readonly string[]): Promise<number> {
   })
 }
 
-/** A malformed command line is answered in words; refused values are log lines, unless a person is watching. */
+/**
+ * Usage errors are printed as plain text. Invalid values are logged, unless stderr is a terminal.
+ */
 function refuse(problems: readonly ConfigProblem[]): number {
   const isUsage = problems.some((problem) => problem.kind === 'usage')
   if (isUsage || process.stderr.isTTY) {

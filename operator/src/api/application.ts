@@ -1,4 +1,4 @@
-// The parts of a RaftCluster that describe the user's own program. Types only.
+// The types for the parts of a RaftCluster that describe the user's own program.
 
 export interface ApplicationSpec {
   readonly image: string
@@ -36,7 +36,7 @@ export interface MachineStatus {
   readonly knownVersion: number
 }
 
-/** The next pass reads all but `machines` as inputs. */
+/** The next reconcile reads every field except `machines` as input. */
 export interface ApplicationStatus {
   /** The last release that proved itself, which a rollback returns to. */
   readonly proven?: Release

@@ -1,17 +1,21 @@
-// The users that `spec.auth` makes, where their passwords lie, and what can be wrong with the one that a user gives. Pure.
+// The users that `spec.auth` creates, where their passwords are stored, and what can be wrong with
+// a user-provided password.
 
-/** Also the name of the role that may do everything. */
+/** This is also the name of the role that has all permissions. */
 export const ROOT_USER = 'root'
-/** Has the role root. The operator's certificate has this common name, too. */
+/** This user has the root role. It is also the common name of the operator's certificate. */
 export const OPERATOR_USER = 'raftbase-operator'
 
-/** Of the Secret with root's password, as in a Secret of type kubernetes.io/basic-auth. */
+/** The key of the root password in the user's Secret, as in a kubernetes.io/basic-auth Secret. */
 export const PASSWORD_KEY = 'password'
 
-/** From this feature level on, members know users. */
+/** Members support auth from this feature level on. */
 export const AUTH_LEVEL = 1
 
-/** The Secret with the operator's own password, and with a fingerprint of the password that it has set for root. */
+/**
+ * Names the Secret that holds the operator's own password and a fingerprint of the root password
+ * that it set.
+ */
 export function authRecordName(cluster: string): string {
   return `${cluster}-operator-auth`
 }
@@ -22,10 +26,17 @@ export interface PasswordProblem {
 }
 
 /**
- * What the record says of root's password. `none`: the operator has not seen it work yet. `changing`: the operator is setting
- * another one. `same`, `other`: the one that it set last is the one in the user's Secret, or is not.
+ * What the record says about the root password:
+ *
+ * - `none`: the operator has not verified one yet.
+ * - `changing`: the operator is setting a new one.
+ * - `same`: the last one that it set matches the user's Secret.
+ * - `other`: the last one that it set differs from the user's Secret.
  */
 export type RootRecord = 'none' | 'changing' | 'same' | 'other'
 
-/** `begun`: a new password for the operator, nothing of root. `applied`: root has the Secret's password. `ended`: empty. */
+/**
+ * What to write to the record. `begun` stores a new operator password and nothing about root.
+ * `applied` records that root has the Secret's password. `ended` empties the record.
+ */
 export type RecordState = 'begun' | 'changing' | 'applied' | 'ended'

@@ -1,5 +1,5 @@
-// What the backups of one cluster amount to: the condition BackupHealthy and `status.lastBackup` of its RaftCluster. It reads
-// only the status of RaftBackups and schedules, so it needs no clock. Pure.
+// Summarizes a cluster's backups as its BackupHealthy condition and `status.lastBackup`. It reads
+// only the status of RaftBackups and schedules, so it needs no clock.
 
 import { isGood, newestFirst, type RaftBackup, type RaftBackupSchedule } from './backup.ts'
 import { CONDITION_REASONS } from './conditions.ts'
@@ -14,7 +14,7 @@ export interface BackupFinding {
 }
 
 export interface LastBackup {
-  /** Of the RaftBackup. */
+  /** The name of the RaftBackup. */
   readonly name: string
   readonly completionTime: string
   readonly revision: number
@@ -25,14 +25,17 @@ export interface LastBackup {
 
 export interface BackupHealth {
   readonly finding: BackupFinding
-  /** The newest good one. */
+  /** The newest usable backup. */
   readonly lastBackup?: LastBackup
 }
 
 interface BackupsOfCluster {
-  /** `status.clusterId` of the RaftCluster: backups of an earlier cluster of its name say nothing of this one. */
+  /**
+   * The RaftCluster's `status.clusterId`. Backups of an earlier cluster with the same name are
+   * ignored.
+   */
   readonly clusterId: string | undefined
-  /** Those whose `spec.clusterRef` names it. */
+  /** The backups whose `spec.clusterRef` names the cluster. */
   readonly backups: readonly RaftBackup[]
   readonly schedules: readonly RaftBackupSchedule[]
 }
@@ -52,7 +55,7 @@ export function backupHealth({ clusterId, backups, schedules }: BackupsOfCluster
   }
 }
 
-/** How the newest of `backups` that has ended did; undefined when none has. */
+/** Returns the outcome of the newest finished backup, or undefined if none has finished. */
 export function newestOutcome(backups: readonly RaftBackup[]): BackupFinding | undefined {
   const ended = newestFirst(backups).find((one) => isGood(one) || one.status.phase === 'Failed')
   if (ended === undefined) return undefined

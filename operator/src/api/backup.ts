@@ -1,64 +1,74 @@
-// RaftBackup and RaftBackupSchedule as crds/raftbackups.yaml and crds/raftbackupschedules.yaml describe them, and the
-// location that they share with a RaftCluster. The API server has checked them and filled in their defaults. Pure.
+// RaftBackup and RaftBackupSchedule as crds/raftbackups.yaml and crds/raftbackupschedules.yaml
+// define them, and the location type that they share with a RaftCluster. The API server has
+// validated them and filled in their defaults.
 
 import type { Condition } from './conditions.ts'
 import type { KubeObject, ObjectMeta } from './kube-object.ts'
 import type { Platform } from './platform.ts'
 
-/** On a RaftBackup that a schedule made: the name of the schedule. */
+/** On a scheduled RaftBackup: the name of its schedule. */
 export const SCHEDULE_LABEL = 'raftbase.io/schedule'
-/** On a RaftBackup that a schedule made: the time of the run, RFC 3339. */
+/** On a scheduled RaftBackup: the time of its run, in RFC 3339. */
 export const SCHEDULED_AT_ANNOTATION = 'raftbase.io/scheduled-at'
-/** On a RaftBackup: with its own uid as the value, its file is deleted, and then the RaftBackup. A copy has another uid. */
+/**
+ * If this holds the RaftBackup's own UID, its file is deleted, and then the RaftBackup. A copy of
+ * the object has another UID and is unaffected.
+ */
 export const DISCARD_ANNOTATION = 'raftbase.io/discard'
-/** On the Jobs of a RaftBackup and on their pods: its name. */
+/** On a RaftBackup's Jobs and their pods: the name of the RaftBackup. */
 export const BACKUP_LABEL = 'raftbase.io/backup'
 
-/** A Job is called `<backup>-discard`, and its name has to fit a label. */
+/** A Job is named `<backup>-discard`, and its name must fit into a label. */
 export const BACKUP_NAME_LENGTH_MAX = 55
 
 export interface S3Location {
   readonly bucket: string
-  /** Before the name of every object; a slash is put between them. */
+  /** Precedes every object name, separated by a slash. */
   readonly prefix?: string
-  /** Absent: Amazon S3. */
+  /** The default is Amazon S3. */
   readonly endpoint?: string
   readonly region?: string
   readonly forcePathStyle?: boolean
-  /** With AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN. */
+  /** A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN. */
   readonly credentialsSecretRef?: { readonly name: string }
   /** In place of a Secret, Jobs use a token of the RaftCluster's ServiceAccount. */
   readonly workloadIdentity?: boolean
-  /** With the authorities of the endpoint, under `key` or else `ca.crt`. */
+  /** A Secret with the endpoint's CAs, under `key` or else `ca.crt`. */
   readonly caSecretRef?: { readonly name: string; readonly key?: string }
-  /** Server-side. Absent or `Auto`: AES256 where the server offers it. */
+  /** Server-side encryption. The default, `Auto`, uses AES256 if the server offers it. */
   readonly encryption?: 'Auto' | 'AES256' | 'KMS' | 'None'
-  /** Of encryption `KMS`; absent: the bucket's key. */
+  /** The key for `KMS` encryption. The default is the bucket's key. */
   readonly kmsKeyId?: string
 }
 
 export interface VolumeLocation {
   readonly claimName: string
-  /** A folder of the volume. */
+  /** A directory on the volume. */
   readonly subPath?: string
 }
 
-/** Has exactly one of the two. */
+/** Exactly one of the two fields is set. */
 export interface BackupLocation {
   readonly s3?: S3Location
   readonly pvc?: VolumeLocation
 }
 
-/** What a RaftBackup and its schedule say alike. */
+/** The fields that a RaftBackup and a schedule have in common. */
 export interface BackupTemplate {
   readonly clusterRef: { readonly name: string }
-  /** Absent: `spec.backup` of the RaftCluster. */
+  /** The default is the RaftCluster's `spec.backup`. */
   readonly location?: BackupLocation
-  /** Whether the Job reads the stored file back and restores it. */
+  /** If true, the Job reads the stored file back and restores it as a test. */
   readonly verify: boolean
-  /** After which a backup that has not ended has failed: counted for the wait for the cluster, and again for the Job. */
+  /**
+   * An unfinished backup fails after this time. It applies once to the wait for the cluster, and
+   * again to the Job.
+   */
   readonly timeoutSeconds: number
-  /** Of the Job's container. Absent: those of a member, since verifying holds the same data. */
+  /**
+   * The resources of the Job's container. The default is those of a member, because verification
+   * loads the same data.
+   */
   readonly resources?: Readonly<Record<string, unknown>>
 }
 
@@ -66,37 +76,46 @@ export type BackupPhase = 'Pending' | 'Running' | 'Completed' | 'Failed' | 'Disc
 
 export interface RaftBackupStatus {
   readonly phase?: BackupPhase
-  /** For people, in one word: the phase, `Verified`, `Unverified`, or the reason of a wait or of a failure. */
+  /**
+   * The result in one word, for display: the phase, `Verified`, `Unverified`, or the reason for a
+   * wait or failure.
+   */
   readonly verdict?: string
   readonly message?: string
-  /** Where the file is. Like `object` and `runner`, it is written before the Job is made and never changes. */
+  /**
+   * Where the file is stored. Like `object` and `runner`, this is written before the Job is created
+   * and never changes.
+   */
   readonly location?: BackupLocation
   /** The name of the file below the prefix or the subPath of `location`. */
   readonly object?: string
-  /** For people: `s3://bucket/key` or `pvc://claim/path`. */
+  /** The file's address for display: `s3://bucket/key` or `pvc://claim/path`. */
   readonly url?: string
-  /** What its Jobs run with: the file can be deleted when the cluster is gone. */
+  /**
+   * The pod settings of its Jobs, recorded so that the file can be deleted after the cluster is
+   * gone.
+   */
   readonly runner?: BackupRunner
   readonly clusterId?: string
-  /** From which it was read. */
+  /** The member from which the backup was read. */
   readonly member?: string
   readonly sizeBytes?: number
-  /** `sizeBytes` for people. */
+  /** `sizeBytes`, formatted for display. */
   readonly size?: string
-  /** Of the whole file, hex. */
+  /** The checksum of the whole file, in hex. */
   readonly sha256?: string
   readonly revision?: number
   readonly raftIndex?: number
   readonly serverVersion?: string
-  /** As the target said it: `AES256`, `aws:kms`, or `None`. */
+  /** The encryption that the storage reported: `AES256`, `aws:kms`, or `None`. */
   readonly encryption?: string
   readonly verified?: boolean
   readonly startTime?: string
-  /** When it completed or failed. */
+  /** When the backup completed or failed. */
   readonly completionTime?: string
-  /** For people: `1m12s`. */
+  /** The duration for display, such as `1m12s`. */
   readonly duration?: string
-  /** `Complete` and `Failed`, as of a Job. */
+  /** The conditions `Complete` and `Failed`, like those of a Job. */
   readonly conditions?: readonly Condition[]
 }
 
@@ -110,40 +129,43 @@ export interface BackupRunner {
 }
 
 export interface Retention {
-  /** So many of the newest good backups are kept, whatever their age. */
+  /** This many of the newest usable backups are kept, whatever their age. */
   readonly keepLast?: number
-  /** Good backups are kept for so long, whatever their number. */
+  /** Usable backups are kept for this many days, whatever their number. */
   readonly keepDays?: number
 }
 
 export interface RaftBackupScheduleSpec extends BackupTemplate {
-  /** Five fields of cron, or a word like `@daily`. */
+  /** A five-field cron expression, or a macro such as `@daily`. */
   readonly schedule: string
-  /** IANA name. */
+  /** An IANA time zone name. */
   readonly timeZone: string
   readonly paused: boolean
-  /** How late a run may still begin. Absent: the newest missed run is always made up for. */
+  /** How late a run may still start. If absent, the newest missed run is always made up for. */
   readonly startingDeadlineSeconds?: number
-  /** Absent: every good backup is kept. */
+  /** If absent, every usable backup is kept. */
   readonly retention?: Retention
 }
 
 export interface RaftBackupScheduleStatus {
   readonly observedGeneration?: number
-  /** The reason of the condition `Healthy`. */
+  /** The reason of the `Healthy` condition. */
   readonly verdict?: string
-  /** The newest run that was begun, missed or left out: none up to this time is begun any more. */
+  /** The newest run that was started, missed or skipped. No run up to this time will be started. */
   readonly lastScheduleTime?: string
   readonly nextScheduleTime?: string
-  /** The oldest run that no good backup has answered. */
+  /** The oldest run that no usable backup has satisfied. */
   readonly owedSince?: string
-  /** When it was last changed, resumed, or saw its cluster wake: lateness counts from then at the earliest. */
+  /**
+   * When the schedule was last changed or resumed, or its cluster woke. Lateness counts from this
+   * time at the earliest.
+   */
   readonly activeSince?: string
   readonly lastSuccessfulTime?: string
   readonly lastSuccessfulBackup?: string
-  /** How many good backups it has. */
+  /** The number of the schedule's usable backups. */
   readonly backups?: number
-  /** `Healthy`. */
+  /** The only condition is `Healthy`. */
   readonly conditions?: readonly Condition[]
 }
 
@@ -158,29 +180,33 @@ interface Stored<Spec, Status> {
 export type RaftBackup = Stored<BackupTemplate, RaftBackupStatus>
 export type RaftBackupSchedule = Stored<RaftBackupScheduleSpec, RaftBackupScheduleStatus>
 
-/** Of an object that the API server has stored. */
+/** `object` must have been stored, and thus validated, by the API server. */
 export function readRaftBackup(object: KubeObject): RaftBackup {
   return { ...object, status: object['status'] ?? {} } as unknown as RaftBackup
 }
 
-/** Of an object that the API server has stored. */
+/** `object` must have been stored, and thus validated, by the API server. */
 export function readRaftBackupSchedule(object: KubeObject): RaftBackupSchedule {
   return { ...object, status: object['status'] ?? {} } as unknown as RaftBackupSchedule
 }
 
-/** Whether somebody has asked for its file to be deleted. */
+/** True if the deletion of the backup's file has been requested. */
 export function isDiscarded({ metadata }: RaftBackup): boolean {
   return metadata.annotations?.[DISCARD_ANNOTATION] === metadata.uid
 }
 
-/** Whether a cluster can be restored from it: it is whole, verified if that was asked for, and is going to stay. */
+/**
+ * True if a cluster can be restored from the backup: it is complete, verified if that was
+ * requested, and not being discarded.
+ */
 export function isGood(backup: RaftBackup): boolean {
   return backup.status.phase === 'Completed' && !isDiscarded(backup)
 }
 
 /**
- * When it was asked for, by the API server's clock: one operator whose clock is ahead makes no backup the newest for ever. An
- * object that a tool has put back with its status began before it was created.
+ * Returns when the backup was requested. This uses the API server's clock, so that an operator
+ * whose clock is ahead cannot make a backup the newest forever. An object that a tool restored
+ * along with its status started before it was created.
  */
 export function takenMs({ metadata, status }: RaftBackup): number {
   const createdMs = Date.parse(metadata.creationTimestamp ?? '')
@@ -198,13 +224,13 @@ export function newestFirst(backups: readonly RaftBackup[]): readonly RaftBackup
     .map(({ backup }) => backup)
 }
 
-/** `object` with the prefix or the subPath of `location` before it. */
+/** Returns `object` below the prefix or subPath of `location`. */
 export function pathIn({ s3, pvc }: BackupLocation, object: string): string {
   const folder = (s3?.prefix ?? pvc?.subPath ?? '').split('/').filter((part) => part !== '')
   return [...folder, object].join('/')
 }
 
-/** For people. */
+/** Returns the file's address for display. */
 export function urlIn(location: BackupLocation, object: string): string {
   const { s3, pvc } = location
   const root = s3 === undefined ? `pvc://${pvc?.claimName}` : `s3://${s3.bucket}`

@@ -1,9 +1,9 @@
-// Objects as text that is equal exactly when the objects are, and short fingerprints of it. Every pass compares and fingerprints
-// whole objects, so neither builds the text. Pure.
+// Canonical JSON, which is equal exactly when the objects are, and short fingerprints of it. Every
+// reconcile compares and fingerprints whole objects, so neither operation builds the text.
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** JSON with the keys of every object in order; undefined fields are left out. */
+/** Returns JSON with the keys of every object sorted. Undefined fields are omitted. */
 export function canonicalJson(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`
   if (!isFields(value)) return JSON.stringify(value) ?? 'null'
@@ -16,7 +16,7 @@ export function canonicalJson(value: unknown): string {
   return text === '' ? '{}' : `${text}}`
 }
 
-/** Whether both have the same {@link canonicalJson}. */
+/** True if both values have the same {@link canonicalJson}. */
 export function isSameJson(left: unknown, right: unknown): boolean {
   if (left === right) return true
   if (Array.isArray(left) && Array.isArray(right)) {
@@ -36,8 +36,9 @@ export function isSameJson(left: unknown, right: unknown): boolean {
 }
 
 /**
- * 16 hex digits of the {@link canonicalJson}. For telling versions of our own objects apart; it resists accidents, not attackers.
- * Stored objects carry it: another result would make the operator write them all again.
+ * Hashes the {@link canonicalJson} to 16 hex digits, to distinguish versions of the operator's own
+ * objects. It resists accidents, not attackers. Stored objects carry the result, so changing the
+ * algorithm would make the operator rewrite them all.
  */
 export function fingerprint(value: unknown): string {
   const hash = new JsonHash()
@@ -94,7 +95,10 @@ class JsonHash {
     this.#addText('}')
   }
 
-  /** In quotes. Most strings have nothing that JSON escapes; the others begin again with their JSON. */
+  /**
+   * Adds a quoted string. Most strings need no JSON escapes. For the others, the hashing starts
+   * over with the escaped form.
+   */
   #addString(text: string): void {
     let position = this.#position
     let first = Math.imul(this.#first ^ QUOTE, FIRST_PRIME)
@@ -122,7 +126,7 @@ class JsonHash {
   }
 }
 
-/** Up to so many keys, an insertion sort is several times quicker than `sort`. */
+/** Up to this many keys, an insertion sort is several times faster than `sort`. */
 const FEW_KEYS = 24
 
 function sortedKeys(fields: Fields): readonly string[] {
@@ -141,7 +145,7 @@ function isFields(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** The lower 16 bits. */
+/** Formats the lower 16 bits. */
 function hex(value: number): string {
   return (value & 0xffff).toString(16).padStart(4, '0')
 }

@@ -1,5 +1,5 @@
-// The certificates of a cluster: which there are, what each is for, and what is known of it. One authority signs all of them,
-// or the user gives those of the members. Pure.
+// Describes a cluster's certificates: which exist, what each is for, and what is known about it.
+// Either one CA signs all of them, or the user provides the members' certificates.
 
 import type { RaftCluster } from './raft-cluster.ts'
 import {
@@ -11,7 +11,7 @@ import {
 } from './names.ts'
 
 export interface CertificateFacts {
-  /** Of the whole certificate, hex. */
+  /** The fingerprint of the whole certificate, in hex. */
   readonly sha256: string
   /** RFC 3339. */
   readonly notBefore: string
@@ -20,42 +20,47 @@ export interface CertificateFacts {
 
 export interface AuthorityFacts {
   readonly current: CertificateFacts
-  /** Trusted, and signs nothing yet. */
+  /** This CA is trusted, but does not sign yet. */
   readonly next?: CertificateFacts
-  /** Trusted, and signs nothing any more. */
+  /** This CA is trusted, but no longer signs. */
   readonly previous?: CertificateFacts
 }
 
 export interface LeafFacts {
   readonly certificate?: CertificateFacts
   readonly hosts: readonly string[]
-  /** Which of our authorities has signed it. */
+  /** The SHA-256 of the cluster's CA that signed the certificate. */
   readonly signer?: string
-  /** SHA-256 of the authorities that it comes with as trusted. */
+  /** The SHA-256 of each CA in the certificate's trust bundle. */
   readonly trusts: readonly string[]
   readonly problem?: string
 }
 
-/** `peer` and `server` are the members', `client` is for applications, `operator` ours. */
+/**
+ * `peer` and `server` are for members, `client` is for applications, and `operator` is for the
+ * operator.
+ */
 export type LeafUse = 'peer' | 'server' | 'client' | 'operator'
 
-/** What a user's Secret holds for members; with a problem none of it is used. */
+/** The member certificate in a user's Secret. If there is a problem, none of it is used. */
 export interface GivenLeafFacts {
-  /** Name of the Secret. */
+  /** The name of the Secret. */
   readonly secret: string
   readonly certificate?: CertificateFacts
-  /** SHA-256 of the authorities in its `ca.crt`, each once. */
+  /** The SHA-256 of each distinct CA in the Secret's `ca.crt`. */
   readonly trusts: readonly string[]
   readonly problem?: string
 }
 
-/** What a certificate has to be good for that a user gives. */
+/** The requirements for a user-provided certificate. */
 export interface GivenNeed {
   readonly use: 'peer' | 'server'
-  /** Name of the Secret. */
+  /** The name of the Secret. */
   readonly secret: string
   readonly usages: readonly ('server' | 'client')[]
-  /** In groups: where none of a group is there, its first line says so for all of them. */
+  /**
+   * The required names, in groups. If a whole group is missing, the error names only its `pattern`.
+   */
   readonly hosts: readonly { readonly pattern: string; readonly names: readonly string[] }[]
 }
 
@@ -71,19 +76,21 @@ export function authorityName(cluster: string): string {
   return `${cluster}-ca`
 }
 
-/** What of the spec says where the authority comes from. */
+/** Returns the part of the spec that says where the CA comes from. */
 function sourceOf({ spec }: RaftCluster) {
-  // The schema holds both parts to the same.
+  // The schema requires both parts to agree.
   return spec.tls?.peer ?? spec.tls?.client
 }
 
-/** The Secret with the authority that somebody else gives, if it holds one; undefined where the operator makes one. */
+/**
+ * Names the provided Secret that may hold the CA. Returns undefined if the operator creates the CA.
+ */
 export function givenAuthority(cluster: RaftCluster): string | undefined {
   if (issuerOf(cluster) !== undefined) return requestName(cluster.metadata.name)
   return sourceOf(cluster)?.secretRef?.name
 }
 
-/** The issuer that cert-manager is to ask; undefined for a cluster that does not use it. */
+/** Returns the cert-manager issuer, or undefined for a cluster that does not use cert-manager. */
 export function issuerOf(
   cluster: RaftCluster,
 ): { readonly name: string; readonly kind: 'Issuer' | 'ClusterIssuer' } | undefined {
@@ -91,7 +98,7 @@ export function issuerOf(
   return issuer === undefined ? undefined : { name: issuer.name, kind: issuer.kind ?? 'Issuer' }
 }
 
-/** Of the Certificate that cert-manager is asked for, and of the Secret it puts it in. */
+/** Names the cert-manager Certificate and the Secret that it produces. */
 export function requestName(cluster: string): string {
   return `${cluster}-authority`
 }
@@ -100,7 +107,7 @@ export function leafName(cluster: string, use: LeafUse): string {
   return `${cluster}-${use}-tls`
 }
 
-/** The leaves that a cluster with this spec has, in the order in which they are made. */
+/** Lists the leaf certificates that this spec requires, in the order in which they are issued. */
 export function leavesOf(cluster: RaftCluster): readonly LeafOrder[] {
   const { tls } = cluster.spec
   const { name, namespace } = cluster.metadata
@@ -139,11 +146,11 @@ export function leavesOf(cluster: RaftCluster): readonly LeafOrder[] {
   return orders
 }
 
-/** With source Secret: what each of them has to hold, if it is no authority. */
+/** Lists what each Secret of `source: Secret` must hold, unless it holds a CA. */
 export function givenNeeds(cluster: RaftCluster): readonly GivenNeed[] {
   const { peer, client } = cluster.spec.tls ?? {}
   const { name, namespace } = cluster.metadata
-  // Members that are to be removed still need theirs.
+  // Members that are about to be removed still need their names.
   const count = Math.max(cluster.spec.replicas, cluster.status.members?.length ?? 0)
   const members = Array.from({ length: count }, (_, ordinal) => memberName(name, ordinal))
   const full = {
@@ -171,7 +178,7 @@ export function givenNeeds(cluster: RaftCluster): readonly GivenNeed[] {
     needs.push({
       use: 'server',
       secret: client.secretRef.name,
-      // The operator shows it to members that ask who comes.
+      // The operator presents this certificate to members that require one from clients.
       usages: client.mode === 'Mutual' ? ['server', 'client'] : ['server'],
       hosts: [
         full,
@@ -191,7 +198,7 @@ function addedHosts({ spec }: RaftCluster): readonly string[] {
   return [...dnsNames, ...ipAddresses]
 }
 
-/** `2160h`, as the schema has checked. */
+/** Converts a duration such as `2160h`, which the schema has validated, to milliseconds. */
 function hoursOf(duration: string): number {
   return Number.parseInt(duration, 10) * 3_600_000
 }

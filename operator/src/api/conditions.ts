@@ -1,5 +1,6 @@
-// Conditions as Kubernetes defines them: what a program waits on. A condition keeps the time of its last change, so that
-// status is written only when something is different. docs/operator.md lists every type and reason (a test compares). Pure.
+// The Kubernetes conditions of a RaftCluster, which scripts can wait for. A condition keeps its
+// last transition time, so that the status is written only when something has changed.
+// docs/operator.md lists every type and reason, and a test checks that.
 
 import { pointing } from './pointers.ts'
 
@@ -22,7 +23,7 @@ export const CONDITION_TYPES = [
 ] as const
 export type ConditionType = (typeof CONDITION_TYPES)[number]
 
-/** What each type may give as its reason, and nothing else. */
+/** The only reasons that each type may have. */
 export const CONDITION_REASONS = {
   Ready: [
     'Healthy',
@@ -223,7 +224,7 @@ export interface Condition {
   readonly message: string
 }
 
-/** A condition as it is now, without its history. */
+/** The current value of a condition, without its history. */
 export type Finding = {
   readonly [Type in ConditionType]: {
     readonly type: Type
@@ -235,17 +236,20 @@ export type Finding = {
 
 export type FindingOf<Type extends ConditionType> = Extract<Finding, { readonly type: Type }>
 
-/** Some quote what others say of each member. The definition has room for four times as much. */
+/** Some messages quote other components for each member. The CRD allows four times this length. */
 const MESSAGE_LENGTH_MAX = 8000
 
-/** In the order of {@link CONDITION_TYPES}; the time of the last change is kept where `status` is the same. */
+/**
+ * Returns the conditions in the order of {@link CONDITION_TYPES}. One whose `status` is unchanged
+ * keeps its transition time.
+ */
 export function withHistory(
   findings: readonly Finding[],
   before: readonly Condition[] | undefined,
   stamp: {
     readonly now: string
     readonly generation: number
-    /** Where the messages point; undefined: nowhere. */
+    /** The base URL for the links in messages. Without it, they have no link. */
     readonly docsUrl?: string | undefined
   },
 ): readonly Condition[] {

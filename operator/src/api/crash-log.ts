@@ -1,5 +1,5 @@
 // Finds the cause of a crash in the end of a container's log, which Kubernetes keeps as its
-// termination message. Node.js prints the cause first, and a stack trace after it. Pure.
+// termination message. Node.js prints the cause first, and a stack trace after it.
 
 const NATIVE_FRAME = /^\s*\d+: 0x[0-9a-f]+/m
 /** Kubernetes keeps only the last 2 KiB of the log, which may begin within the stack trace. */

@@ -1,34 +1,34 @@
-// The parts of a RaftCluster that are about its data as a whole: where it comes from when the cluster is made, and how it is
-// taken up again after a majority is lost. Types only.
+// The types for the parts of a RaftCluster that concern its data as a whole: where the data comes
+// from at creation, and how the cluster recovers from a lost majority.
 
 import type { PointInTimeSpec } from './archive.ts'
 import type { BackupLocation } from './backup.ts'
 
-/** Has exactly one of `backupRef`, `location` with `object`, and `url`. */
+/** Exactly one source is set: `backupRef`, `location` with `object`, or `url`. */
 export interface RestoreSpec {
   readonly backupRef?: { readonly name: string }
   readonly location?: BackupLocation
   /** The name of the file below the prefix or the subPath of `location`. */
   readonly object?: string
-  /** With it, `object` is the folder of an archive. */
+  /** If this is set, `object` is the directory of an archive. */
   readonly pointInTime?: PointInTimeSpec
   readonly url?: string
-  /** Of the whole file, hex. */
+  /** The checksum of the whole file, in hex. */
   readonly sha256?: string
 }
 
-/** Has exactly one of the two. */
+/** Exactly one of the two fields is set. */
 export interface BootstrapSpec {
   readonly restore?: RestoreSpec
-  /** The volumes that a deleted RaftCluster of this name has kept. */
+  /** Adopts the retained volumes of a deleted RaftCluster with this name. */
   readonly adopt?: { readonly clusterId?: string }
 }
 
 export interface RecoverySpec {
-  /** Each is judged once. */
+  /** Each request ID is evaluated only once. */
   readonly requestId: string
   readonly acceptDataLoss: true
-  /** The name of a member. Absent or `auto`: the one with most of the log. */
+  /** The name of a member. The default, `auto`, picks the one with the most up-to-date log. */
   readonly survivor?: string
 }
 
@@ -37,7 +37,7 @@ export interface RestoreStatus {
   readonly message: string
   readonly startedAt: string
   readonly completedAt?: string
-  /** This and the rest are there once the file has passed its check. */
+  /** This field and the following ones are set once the backup has been validated. */
   readonly source?: string
   readonly timeline?: string
   readonly sha256?: string
@@ -45,30 +45,33 @@ export interface RestoreStatus {
   readonly revision?: number
 }
 
-/** A member that still has data of a cluster without a majority. */
+/** A member that still has the data of a cluster that lost its majority. */
 export interface SurvivorStatus {
   readonly name: string
-  /** Of the last entry of its log. */
+  /** The term and index of the member's last log entry. */
   readonly term: number
   readonly index: number
   readonly applied?: number
-  /** When it last knew a leader: its data is that old. */
+  /** When the member last knew a leader, which is how old its data is. */
   readonly lastServedAt?: string
 }
 
-/** The newest request for a recovery. It is an input of the next pass. */
+/** The state of the newest recovery request. The next reconcile reads it as input. */
 export interface RecoveryStatus {
   readonly requestId: string
   readonly phase: 'Refused' | 'Cancelled' | 'Fencing' | 'Rewriting' | 'Growing' | 'Completed'
   readonly message: string
   readonly startedAt: string
   readonly completedAt?: string
-  /** With its incarnation and the end of its log. From phase Rewriting on they do not change. */
+  /**
+   * The survivor, followed by its incarnation and last log entry. They are fixed from phase
+   * Rewriting on.
+   */
   readonly survivor?: string
   readonly incarnation?: number
   readonly term?: number
   readonly index?: number
   readonly previousClusterId?: string
-  /** Other requests that were judged, the newest last. */
+  /** Other requests that have been evaluated, the newest last. */
   readonly earlierRequestIds?: readonly string[]
 }

@@ -1,5 +1,6 @@
-// The defaults of a RaftCluster's spec, equal to those of crds/raftclusters.yaml (a test compares them). The API server
-// fills in most of them; objects stored before a field existed, and optional sections, get theirs here. Pure.
+// The defaults of a RaftCluster's spec, which a test compares with crds/raftclusters.yaml. The API
+// server fills in most of them. This module does so for optional sections, and for objects that
+// were stored before a field existed.
 
 import { defined } from '../../../lib/defined.ts'
 import type { RaftClusterSpec, TlsSpec } from './raft-cluster.ts'
@@ -28,7 +29,7 @@ export const SPEC_DEFAULTS = {
   },
 } as const
 
-/** Of each part of `spec.tls` that is there. */
+/** These apply to each part of `spec.tls` that is present. */
 const TLS_DEFAULTS = {
   client: { mode: 'Mutual', duration: '2160h' },
   peer: { duration: '2160h' },
@@ -36,7 +37,7 @@ const TLS_DEFAULTS = {
 
 const AUTH_DEFAULTS = { enabled: false } as const
 
-/** `spec` has the shape of the schema; what is absent takes its default. */
+/** Fills in the absent fields. `spec` must conform to the schema. */
 export function withDefaults(spec: unknown): RaftClusterSpec {
   const given = (spec ?? {}) as Partial<RaftClusterSpec>
   return {

@@ -1,5 +1,6 @@
-// What one object says otherwise than another one asks for, as paths that people can read, and what was stored of what was
-// applied. The API server leaves out what is empty and writes quantities its own way: neither is a difference. Pure.
+// Compares a live object with the desired one, giving readable paths for the differences, and
+// extracts what was stored for the applied fields. The API server omits empty values and normalizes
+// quantities, and neither counts as a difference.
 
 import { isSameQuantity } from './quantity.ts'
 
@@ -11,14 +12,15 @@ export interface Difference {
 }
 
 /**
- * Whether `live` has everything `desired` says. What the API server or others added beside it does not matter; items of a
- * list are matched by what names them, where that tells them apart, else by position.
+ * True if `live` contains everything in `desired`. Fields that the API server or other writers
+ * added are ignored. List items are matched by a merge key if one is unique, and otherwise by
+ * position.
  */
 export function includes(live: unknown, desired: unknown): boolean {
   return differences(live, desired).length === 0
 }
 
-/** Null asks for a field that is not there. */
+/** A null in `desired` requires the field to be absent. */
 export function differences(live: unknown, desired: unknown, path = ''): readonly Difference[] {
   if (isPlainlyIncluded(live, desired) || (isAbsent(live) && isEmpty(desired))) return []
   const difference = [{ path, live, desired }]
@@ -40,7 +42,10 @@ export function differences(live: unknown, desired: unknown, path = ''): readonl
   )
 }
 
-/** The usual case, found without building paths: the same values at the same places. False says nothing. */
+/**
+ * A fast path that builds no paths, for the usual case of equal values in the same places. A false
+ * result is inconclusive.
+ */
 function isPlainlyIncluded(live: unknown, desired: unknown): boolean {
   if (desired === undefined || live === desired) return true
   if (Array.isArray(desired)) {
@@ -54,7 +59,10 @@ function isPlainlyIncluded(live: unknown, desired: unknown): boolean {
   return true
 }
 
-/** Of `stored` the fields that `desired` names, so that a later look can tell whether they are still the same. */
+/**
+ * Returns the fields of `stored` that `desired` names, so that a later reconcile can check whether
+ * they have changed.
+ */
 export function storedOf(stored: unknown, desired: unknown): unknown {
   if (desired === undefined) return undefined
   if (isAbsent(stored)) return isEmpty(desired) ? desired : null
@@ -82,7 +90,7 @@ function isAbsent(value: unknown): boolean {
   return value === undefined || value === null
 }
 
-/** What the API server does not store: it reads the same as nothing. */
+/** True for values that the API server does not store, and which therefore read back as absent. */
 function isEmpty(value: unknown): boolean {
   if (isAbsent(value) || value === '') return true
   if (Array.isArray(value)) return value.length === 0
@@ -102,7 +110,10 @@ const OMITTED_ZEROS = /\.(readOnly|initialDelaySeconds)$/
 const MERGE_KEYS = ['name', 'mountPath', 'key', 'uid', 'port'] as const
 type MergeKey = (typeof MERGE_KEYS)[number]
 
-/** What tells the items of a list apart; undefined when nothing does, as with several tolerations of one taint. */
+/**
+ * Returns the field that identifies a list's items. There may be none, as with several tolerations
+ * of one taint.
+ */
 function mergeKeyOf(items: readonly unknown[]): MergeKey | undefined {
   return MERGE_KEYS.find((key) => {
     const names = new Set(items.map((item) => nameOf(item, key)))
@@ -131,10 +142,10 @@ function joined(path: string, key: string): string {
   return path === '' ? key : `${path}.${key}`
 }
 
-/** More of them, and longer values, say no more to a reader. */
+/** More fields or longer values would not help a reader. */
 const SHOWN = { fields: 3, letters: 80 } as const
 
-/** `spec.replicas is 5 instead of 3`. */
+/** Returns text such as `spec.replicas is 5 instead of 3`. */
 export function describeDifferences(found: readonly Difference[]): string {
   const shown = found
     .slice(0, SHOWN.fields)

@@ -1,4 +1,5 @@
-// What the events of a RaftCluster are called. docs/operator.md says when each is told (a test compares). Types only.
+// The reasons of a RaftCluster's events. docs/operator.md says when each is emitted, and a test
+// checks that.
 
 export const EVENT_REASONS = [
   'BootstrapStarted',

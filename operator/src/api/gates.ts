@@ -1,7 +1,7 @@
-// What can keep the operator from changing something, by name: operations/gate.ts asks, and metrics count. docs/metrics.md lists
-// them (a test compares). Types only.
+// The names of the safety checks (gates) that can block a change. operations/gate.ts evaluates
+// them, and metrics count them. docs/metrics.md lists them, and a test checks that.
 
-/** What can stand in the way of a change: of any, and, from `Manual` on, of a replacement. */
+/** The gates before `Manual` can block any change. The rest block only replacements. */
 export const GATES = [
   'Frozen',
   'NoLeader',

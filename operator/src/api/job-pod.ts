@@ -1,5 +1,5 @@
 // A service mesh may inject a container that never exits into the pod of a Job. Kubernetes then
-// neither completes the Job nor retries it, so the operator has to end such a pod. Pure.
+// neither completes the Job nor retries it, so the operator has to end such a pod.
 
 import type { KubeObject } from './kube-object.ts'
 

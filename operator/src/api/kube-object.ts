@@ -1,12 +1,13 @@
-// Kubernetes objects as they travel: raw JSON, nothing converted, nothing dropped. A typed model would silently lose the
-// fields of a newer API server; code that needs a field reads it here and checks it. Types only.
+// Kubernetes objects in their wire form: raw JSON, with nothing converted or dropped. A typed model
+// would silently lose the fields of a newer API server. Code that needs a field reads and checks it
+// itself.
 
 /** A kind of object and where the API server keeps it. */
 export interface ResourceType {
   /** The empty string is the core group. */
   readonly group: string
   readonly version: string
-  /** Plural, as in URLs and in RBAC rules. */
+  /** The plural name, as in URLs and RBAC rules. */
   readonly resource: string
   readonly kind: string
   readonly namespaced: boolean
@@ -21,13 +22,13 @@ export interface OwnerReference {
   readonly blockOwnerDeletion?: boolean
 }
 
-/** What every object says about itself. Times are RFC 3339 strings. */
+/** The metadata of every object. Times are RFC 3339 strings. */
 export interface ObjectMeta {
   readonly name: string
-  /** Absent on objects of the whole cluster. */
+  /** Absent on cluster-scoped objects. */
   readonly namespace?: string
   readonly uid?: string
-  /** Opaque: compared for equality only. */
+  /** An opaque value, compared only for equality. */
   readonly resourceVersion?: string
   readonly generation?: number
   readonly creationTimestamp?: string
@@ -39,7 +40,7 @@ export interface ObjectMeta {
   readonly [field: string]: unknown
 }
 
-/** Never written to: caches share it. */
+/** These objects must never be mutated, because caches share them. */
 export interface KubeObject {
   readonly apiVersion: string
   readonly kind: string
@@ -47,7 +48,7 @@ export interface KubeObject {
   readonly [field: string]: unknown
 }
 
-/** Names one object of a type; `namespace` is the empty string for objects of the whole cluster. */
+/** Identifies one object of a type. `namespace` is the empty string for cluster-scoped objects. */
 export interface ObjectKey {
   readonly namespace: string
   readonly name: string

@@ -1,75 +1,107 @@
-// Names, labels and annotations of everything that belongs to a cluster: what is found by them, and what users may rely
-// on. Pure.
+// The labels, annotations and finalizers on a cluster's objects. The operator finds objects by
+// them, and users may rely on them.
 
 import type { KubeObject, OwnerReference } from './kube-object.ts'
 import type { RaftCluster } from './raft-cluster.ts'
 
-/** On everything of a cluster: its name. */
+/** On all of a cluster's objects: the name of the cluster. */
 export const CLUSTER_LABEL = 'raftbase.io/cluster'
 /** On pods, set by the operator and never in the template: `leader`, `follower` or `learner`. */
 export const ROLE_LABEL = 'raftbase.io/role'
 /** On pods, set by the operator: `true` or `false`. */
 export const VOTER_LABEL = 'raftbase.io/voter'
 
-/** On volumes, from their first moment: the uid of the RaftCluster whose data they hold. */
+/** On claims, from their creation: the UID of the RaftCluster whose data they hold. */
 export const CLUSTER_UID_ANNOTATION = 'raftbase.io/cluster-uid'
-/** On pods: of which membership document its kubelet was told last. A changed pod is looked at at once. */
+/**
+ * On pods: the membership file epoch of which the kubelet was last notified. A kubelet syncs a
+ * changed pod at once.
+ */
 export const MEMBERSHIP_EPOCH_ANNOTATION = 'raftbase.io/membership-epoch'
-/** On pods: of which configuration file its kubelet was told last. */
+/** On pods: the configuration file epoch of which the kubelet was last notified. */
 export const CONFIG_EPOCH_ANNOTATION = 'raftbase.io/config-epoch'
-/** On a RaftCluster: any text; another one exchanges the authority. On the authority's Secret: for which text it was. */
+/**
+ * On a RaftCluster: any text, and changing it rotates the CA. On the CA's Secret: the text for
+ * which it was last rotated.
+ */
 export const ROTATE_ANNOTATION = 'raftbase.io/rotate-ca'
-/** On a Secret with a certificate: since when it is as it is. */
+/** On a Secret with a certificate: when its contents last changed. */
 export const CERTIFICATES_SINCE_ANNOTATION = 'raftbase.io/since'
-/** On a Secret of ours: the Secret that it was taken from. */
+/** On one of the operator's Secrets: the Secret from which it was copied. */
 export const TAKEN_FROM_ANNOTATION = 'raftbase.io/taken-from'
-/** On pods: of which certificates its kubelet was told. A changed pod is looked at at once. */
+/**
+ * On pods: identifies the certificates of which the kubelet was last notified. A kubelet syncs a
+ * changed pod at once.
+ */
 export const CERTIFICATES_TOLD_ANNOTATION = 'raftbase.io/certificates'
-/** On a RaftCluster: `MEMBER@INCARNATION` that may be replaced now, whatever selfHeal says. */
+/** On a RaftCluster: approves the replacement of `MEMBER@INCARNATION`, regardless of `selfHeal`. */
 export const REPLACE_ANNOTATION = 'raftbase.io/replace'
-/** On children: what the operator wrote last, to tell a change of ours from one of somebody else. */
+/**
+ * On children: a fingerprint of the last apply, which distinguishes the operator's changes from
+ * those of other writers.
+ */
 export const APPLIED_ANNOTATION = 'raftbase.io/applied'
-/** On the StatefulSet, and from revision 2 on in its template: by which rules its pods were rendered. */
+/**
+ * On the StatefulSet, and from revision 2 on in its template: the renderer revision of its pods.
+ */
 export const RENDERER_ANNOTATION = 'raftbase.io/renderer'
-/** On a StatefulSet of renderer revision 2 or later: fingerprint of the template as it was rendered. */
+/** On a StatefulSet of renderer revision 2 or later: the fingerprint of the rendered template. */
 export const TEMPLATE_ANNOTATION = 'raftbase.io/template'
-/** On the StatefulSet and on an application's pod: the version that its template was written for. An admission policy may have changed the image's tag. */
+/**
+ * On the StatefulSet and on an application's pod: the version for which the template was written.
+ * It is needed because an admission policy may change the image's tag.
+ */
 export const VERSION_ANNOTATION = 'raftbase.io/version'
 /** On the StatefulSet: the `spec.application` that its template was written for. */
 export const APPLICATION_ANNOTATION = 'raftbase.io/application'
-/** On the StatefulSet: `SIZE` or `SIZE CLASS`, that its claim template was written for. An admission policy may have changed both. */
+/**
+ * On the StatefulSet: the `SIZE` or `SIZE CLASS` for which its claim template was written. It is
+ * needed because an admission policy may change both.
+ */
 export const STORAGE_ANNOTATION = 'raftbase.io/storage'
 /** In the pod template: the `USER:GROUP` that was taken from an OpenShift namespace. */
 export const ASSIGNED_IDS_ANNOTATION = 'raftbase.io/assigned-ids'
-/** On a volume claim that the operator has enlarged: the size it asked for. */
+/** On a claim that the operator has expanded: the size that it requested. */
 export const GROWS_TO_ANNOTATION = 'raftbase.io/grows-to'
-/** On a volume claim: `true` when it cannot be enlarged, so that its member has to move to a new one. */
+/** On a claim: `true` if it cannot be expanded, so that its member must move to a new one. */
 export const NOT_EXPANDABLE_ANNOTATION = 'raftbase.io/not-expandable'
-/** On the volume claim that was made for a restore: the SHA-256 of the file. */
+/** On a claim that was created for a restore: the SHA-256 of the backup file. */
 export const RESTORED_ANNOTATION = 'raftbase.io/restored'
-/** On the pods of a restore: the name of their Job. They have no label of the cluster, which would make them members. */
+/**
+ * On the pods of a restore: the name of their Job. They lack the cluster label, which would make
+ * them count as members.
+ */
 export const RESTORE_JOB_LABEL = 'raftbase.io/restore-job'
-/** On a RaftCluster: the revision of the renderer that its pods may be made anew for. */
+/** On a RaftCluster: the renderer revision for which the user approves recreating the pods. */
 export const RESTAMP_ANNOTATION = 'raftbase.io/restamp'
-/** On the StatefulSet: what otherwise only the status of its RaftCluster knows. */
+/** On the StatefulSet: a copy of the fields that otherwise only the RaftCluster's status holds. */
 export const MEMORY_ANNOTATION = 'raftbase.io/memory'
 
 export const CLEANUP_FINALIZER = 'raftbase.io/cluster-cleanup'
-/** Of the API server, for `--cascade=orphan`: the garbage collector takes the owner off everything, then this finalizer. */
+/**
+ * The API server adds this for `--cascade=orphan`. The garbage collector removes the owner from all
+ * dependents, and then removes the finalizer.
+ */
 export const ORPHAN_FINALIZER = 'orphan'
-/** Of the API server, for `--cascade=foreground`: the garbage collector deletes everything that it owns first. */
+/**
+ * The API server adds this for `--cascade=foreground`. The garbage collector deletes all dependents
+ * first.
+ */
 export const FOREGROUND_FINALIZER = 'foregroundDeletion'
 
 const MANAGED_BY_LABEL = 'app.kubernetes.io/managed-by'
 export const FIELD_MANAGER = 'raftbase-operator'
 export const STATUS_FIELD_MANAGER = 'raftbase-operator-status'
 
-/** What selects the pods of a cluster. A selector is for ever: it holds nothing that can change. */
+/**
+ * Returns the selector for a cluster's pods. Selectors are immutable, so it holds nothing that can
+ * change.
+ */
 export function selectorLabels(clusterName: string): Readonly<Record<string, string>> {
   return { 'app.kubernetes.io/name': 'raftbase', [CLUSTER_LABEL]: clusterName }
 }
 
-/** The recommended labels and ours, for children and pods. */
+/** Returns Kubernetes' recommended labels and the operator's own, for children and pods. */
 export function clusterLabels(
   clusterName: string,
   component: string,
@@ -101,16 +133,17 @@ export function ownerReference(cluster: RaftCluster): OwnerReference {
 }
 
 /**
- * Who owns the parts of a cluster. Of a protected one nobody does: the garbage collector deletes in the foreground what a
- * RaftCluster owns, and asks no finalizer first.
+ * Returns the owner references for a cluster's objects. A protected cluster's objects have none,
+ * because a foreground deletion garbage-collects dependents without waiting for any finalizer.
  */
 export function ownersOf(cluster: RaftCluster): readonly OwnerReference[] {
   return cluster.spec.deletionProtection ? [] : [ownerReference(cluster)]
 }
 
 /**
- * Whether an object under one of the names of this RaftCluster is its own: the RaftCluster controls it, or it was made for a
- * RaftCluster of this name and has no owner any more. What has another owner is somebody else's.
+ * True if an object with one of this RaftCluster's names belongs to it: either the RaftCluster
+ * controls it, or it was created for a RaftCluster of this name and has no owner. An object with
+ * another owner never does.
  */
 export function belongsTo(
   object: KubeObject,
@@ -123,7 +156,7 @@ export function belongsTo(
   return isControlledBy(object, uid)
 }
 
-/** Whether `object` is controlled by the owner with this uid. */
+/** True if `object` is controlled by the owner with this UID. */
 export function isControlledBy(object: KubeObject, uid: string): boolean {
   return (
     object.metadata.ownerReferences?.some(
@@ -132,7 +165,7 @@ export function isControlledBy(object: KubeObject, uid: string): boolean {
   )
 }
 
-/** `kubectl delete --cascade=orphan` leaves objects like that. */
+/** `kubectl delete --cascade=orphan` leaves objects without an owner. */
 export function isOwnerless({ metadata: { ownerReferences = [] } }: KubeObject): boolean {
   return ownerReferences.length === 0
 }

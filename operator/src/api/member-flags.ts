@@ -1,4 +1,4 @@
-// Reads a member's flags back from its container. Pure.
+// Reads a member's flags back from its container.
 
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 

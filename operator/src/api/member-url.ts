@@ -1,12 +1,15 @@
-// Where a member is reached while its pod runs. Pure.
+// Builds the URL of a member whose pod is running.
 
 import { PORTS } from './names.ts'
 
-/** Undefined while its container does not run. By address: a name may resolve late. `port`: that of the REST API, or of etcd's. */
+/**
+ * Returns undefined while the container is not running. The URL uses the pod's IP address, because
+ * its name may resolve late. `port` is that of the REST API or the etcd API.
+ */
 export function memberBaseUrl(
   pod: {
     readonly ip?: string
-    /** Its API has TLS. */
+    /** True if the member's API uses TLS. */
     readonly isSecure?: boolean
     readonly container: 'none' | 'waiting' | 'running' | 'terminated'
   },

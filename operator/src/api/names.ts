@@ -1,5 +1,6 @@
-// What the parts of a cluster are called and where they are reached. All of it follows from the RaftCluster's name,
-// namespace and clusterDomain, which are fixed once it has formed; the raft ids follow from its uid. Pure.
+// The names and addresses of a cluster's parts. They are derived from the RaftCluster's name,
+// namespace and clusterDomain, which are fixed once it has formed. The Raft IDs are derived from
+// its UID.
 
 import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/contracts/identity.ts'
 import { fingerprint } from './canonical.ts'
@@ -7,7 +8,7 @@ import type { RaftCluster } from './raft-cluster.ts'
 
 export const PORTS = { client: 2379, peer: 2380, metrics: 2381, api: 8080 } as const
 
-/** The volume claim template's name; the StatefulSet controller adds the pod's. */
+/** The name of the volume claim template. The StatefulSet controller appends the pod's name. */
 export const DATA_VOLUME = 'data'
 
 export function peerServiceName(cluster: string): string {
@@ -46,13 +47,16 @@ export function restoreJobName(cluster: string): string {
   return `${cluster}-restore`
 }
 
-/** Of the RaftBackup that an upgrade waits for. Each edit of the spec has its own, so that no old one is taken for it. */
+/**
+ * Names the RaftBackup for which an upgrade waits. Each edit of the spec gets a new name, so that
+ * an old backup is never mistaken for it.
+ */
 export function upgradeBackupName({ metadata }: RaftCluster): string {
   const { name, uid, generation } = metadata
   return `${name}-up-${fingerprint([uid, generation]).slice(0, 6)}`
 }
 
-/** A pod is called like its member. */
+/** A member and its pod have the same name. */
 export function memberName(cluster: string, ordinal: number): string {
   return `${cluster}-${ordinal}`
 }
@@ -61,7 +65,10 @@ export function claimName(cluster: string, ordinal: number): string {
   return `${DATA_VOLUME}-${memberName(cluster, ordinal)}`
 }
 
-/** The ordinal in a pod's or a claim's name; undefined for a name that is of no member of this cluster. */
+/**
+ * Returns the ordinal in a pod's or claim's name, or undefined if the name is not that of a member
+ * of this cluster.
+ */
 export function ordinalOf(cluster: string, name: string): number | undefined {
   const member = name.startsWith(`${DATA_VOLUME}-${cluster}-`)
     ? name.slice(DATA_VOLUME.length + 1)
@@ -71,7 +78,10 @@ export function ordinalOf(cluster: string, name: string): number | undefined {
   return /^(0|[1-9][0-9]{0,4})$/.test(digits) ? Number(digits) : undefined
 }
 
-/** The name that resolves to one member's pod, ready or not. `member` may be a placeholder. */
+/**
+ * Returns the DNS name of a member's pod, which resolves whether or not it is ready. `member` may
+ * be a placeholder.
+ */
 export function memberHost(cluster: RaftCluster, member: string): string {
   return `${shortMemberHost(cluster, member)}.${cluster.spec.clusterDomain}`
 }
@@ -93,7 +103,7 @@ function schemeOf({ spec }: RaftCluster, port: number): 'http' | 'https' {
   return use === undefined ? 'http' : 'https'
 }
 
-/** `N` names and URLs, in the order of their ordinals. */
+/** Returns the names and peer URLs of the first `replicas` members, by ordinal. */
 export function initialMembers(
   cluster: RaftCluster,
   replicas: number,
@@ -104,7 +114,10 @@ export function initialMembers(
   })
 }
 
-/** What the cluster's id is going to be: a function of the token and of the founders. */
+/**
+ * Computes the ID that the cluster will have, which is a function of the token and the initial
+ * members.
+ */
 export function expectedClusterId(
   cluster: RaftCluster,
   options: { readonly token: string; readonly replicas: number },
@@ -116,10 +129,10 @@ export function expectedClusterId(
   return clusterIdOf(options.token, describeInitialCluster(members))
 }
 
-/** Far more replacements than a name ever sees. */
+/** This is far more replacements than any member name ever has. */
 const INCARNATIONS_MAX = 1000
 
-/** Which incarnation of `member` this id is; undefined when it is none. */
+/** Returns the incarnation of `member` that has this ID, or undefined if none does. */
 export function incarnationOf(token: string, member: string, raftId: string): number | undefined {
   for (let incarnation = 1; incarnation <= INCARNATIONS_MAX; incarnation += 1) {
     if (memberIdOf(token, member, incarnation) === raftId) return incarnation

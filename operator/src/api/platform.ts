@@ -37,7 +37,7 @@ export interface PodMetadataSpec {
   readonly annotations?: Readonly<Record<string, string>>
 }
 
-/** What a pod takes from its RaftCluster to fit the platform. */
+/** The platform settings that a pod takes from its RaftCluster. */
 export interface Platform {
   readonly pod?: PodAdditions
   readonly podMetadata?: PodMetadataSpec

@@ -1,5 +1,5 @@
-// Kubernetes quantities and our durations as numbers. Both have passed the schema; text that is neither is a bug of the
-// schema, said by `undefined`. Pure.
+// Parses Kubernetes quantities and the spec's durations. Both have passed the schema, so invalid
+// text is a bug in the schema, and yields `undefined`.
 
 import type { Quantity } from './raft-cluster.ts'
 
@@ -28,17 +28,20 @@ export function bytesOf(quantity: Quantity): number | undefined {
   return value === undefined ? undefined : Math.ceil(value)
 }
 
-/** Whether both say the same amount, compared as exactly as Kubernetes keeps them: `0.7` and `700m` do. */
+/** True if both are the same amount at Kubernetes' precision, such as `0.7` and `700m`. */
 export function isSameQuantity(left: unknown, right: unknown): boolean {
   if (left === right) return QUANTITY.test(String(left))
   const billionths = billionthsOf(left)
   return billionths !== undefined && billionths === billionthsOf(right)
 }
 
-/** Kubernetes rounds up to a billionth, and takes what is larger than an int64 for the largest. */
+/** Kubernetes rounds up to a billionth, and caps values at the largest int64. */
 const BILLION = 1_000_000_000n
 const BILLIONTHS_MAX = (2n ** 63n - 1n) * BILLION
-/** Digits of anything between a billionth and that. Beyond them only the sign of the exponent matters. */
+/**
+ * This covers every value between a billionth and that cap. Beyond it, only the sign of the
+ * exponent matters.
+ */
 const EXPONENT_MAX = 60
 
 function billionthsOf(quantity: unknown): bigint | undefined {
@@ -78,7 +81,10 @@ export function millisecondsOf(duration: string): number | undefined {
   return Number(match[1]) * (match[2] === 's' ? 1000 : 1)
 }
 
-/** As people write it, rounded to a whole number of the largest binary unit that keeps three digits: 536870912 is `512Mi`. */
+/**
+ * Formats bytes as a whole number of the largest binary unit that keeps three digits: 536870912 is
+ * `512Mi`.
+ */
 export function bytesText(bytes: number): string {
   const units = ['', 'Ki', 'Mi', 'Gi', 'Ti']
   let value = bytes

@@ -1,5 +1,5 @@
-// The RaftCluster resource as crds/raftclusters.yaml describes it: what a user asks for and what the operator observed. The
-// API server has checked it against the schema; validate.ts reads it. Types only.
+// The types of the RaftCluster resource, as crds/raftclusters.yaml defines its spec and status. The
+// API server has validated objects against that schema, and validate.ts reads them.
 
 import type { ApplicationSpec, ApplicationStatus } from './application.ts'
 import type { ArchiveStatus, BackupSpec } from './archive.ts'
@@ -29,7 +29,7 @@ interface StorageSpec {
   readonly size: Quantity
   readonly storageClassName?: string
   readonly whenDeleted: 'Retain' | 'Delete'
-  /** Of the volumes of members that are removed because the cluster shrinks. */
+  /** Applies to the volumes of members that a scale-down removes. */
   readonly whenScaled: 'Retain' | 'Delete'
 }
 
@@ -54,10 +54,10 @@ interface RaftSpec {
   readonly snapshotLogSize: Quantity
 }
 
-/** What members keep. It reaches them in a file, and restarts nobody. */
+/** Limits on what members store. They reach the members in a file, without a restart. */
 interface ServerSpec {
   readonly quotaBackendBytes?: Quantity
-  /** Absent: all history is kept until somebody compacts it. */
+  /** If absent, all history is kept until a client compacts it. */
   readonly autoCompaction?: {
     readonly mode: 'Periodic' | 'Revision'
     /** A time like `1h30m`, or a number of revisions. */
@@ -78,9 +78,11 @@ interface ServicesSpec {
 
 interface SelfHealSpec {
   readonly mode: 'Automatic' | 'Manual'
-  /** After which a node counts as dead, and a local volume whose node is gone as lost. */
+  /**
+   * After this time a node counts as dead, and a local volume whose node is gone counts as lost.
+   */
   readonly unreachableSeconds: number
-  /** 0: none by itself. */
+  /** 0 disables automatic replacement. */
   readonly maxReplacementsPerHour: number
 }
 
@@ -89,12 +91,12 @@ interface UpdateSpec {
   readonly onFailure: 'Pause' | 'Rollback'
   readonly minHealthySeconds: number
   readonly progressDeadlineSeconds: number
-  /** Whether another version waits for a backup to `spec.backup`. */
+  /** Controls whether an upgrade waits for a backup to `spec.backup`. */
   readonly backupBefore: 'Never' | 'IfConfigured' | 'Required'
 }
 
 interface MonitoringSpec {
-  /** Labels are those that a Prometheus selects by. */
+  /** The labels are those by which Prometheus selects the object. */
   readonly podMonitor: MonitorSpec
   readonly prometheusRule: MonitorSpec
 }
@@ -110,21 +112,23 @@ interface DisruptionSpec {
 }
 
 interface TlsUseSpec {
-  /** Where the authority comes from that signs: made for the cluster, asked of cert-manager, or given in a Secret, as may be
-   *  the certificates themselves. */
+  /**
+   * Where the CA comes from: the operator creates it, cert-manager issues it, or a Secret provides
+   * it. A Secret may provide the certificates themselves instead.
+   */
   readonly source: 'SelfManaged' | 'CertManager' | 'Secret'
-  /** Who signs the authority of the cluster; of source CertManager. */
+  /** With source CertManager: the issuer that signs the cluster's CA. */
   readonly issuerRef?: { readonly name: string; readonly kind?: 'Issuer' | 'ClusterIssuer' }
-  /** With an authority and its key, or with the certificate of members; of source Secret. */
+  /** With source Secret: the Secret that holds a CA and its key, or the members' certificate. */
   readonly secretRef?: { readonly name: string }
-  /** How long each certificate is good for, in hours. */
+  /** The lifetime of each certificate, in hours. */
   readonly duration: string
 }
 
 export interface TlsSpec {
-  /** Clients and the REST API. */
+  /** TLS for the etcd API and the REST API. */
   readonly client?: TlsUseSpec & {
-    /** `Mutual`: clients have to show a certificate too. */
+    /** With `Mutual`, clients must present a certificate too. */
     readonly mode: 'Server' | 'Mutual'
     /** The server certificate is valid for these too. */
     readonly dnsNames?: readonly string[]
@@ -135,11 +139,11 @@ export interface TlsSpec {
 
 interface AuthSpec {
   readonly enabled: boolean
-  /** With the password of root under the key `password`. */
+  /** A Secret with the root password under the key `password`. */
   readonly rootCredentialsSecretRef?: { readonly name: string }
 }
 
-/** Every default filled in. */
+/** The spec with all defaults filled in. */
 export interface RaftClusterSpec {
   readonly replicas: number
   readonly version: string
@@ -162,13 +166,13 @@ export interface RaftClusterSpec {
   readonly update: UpdateSpec
   readonly selfHeal: SelfHealSpec
   readonly monitoring: MonitoringSpec
-  /** Absent: nothing is encrypted. */
+  /** If absent, no connection is encrypted. */
   readonly tls?: TlsSpec
-  /** Absent: the operator leaves users alone, once it has undone what it did for them. */
+  /** If absent, the operator undoes its own auth setup and then leaves the users alone. */
   readonly auth?: AuthSpec
-  /** Where backups go that name no location. */
+  /** The default location for backups that name none. */
   readonly backup?: BackupSpec
-  /** Absent: the cluster begins empty. */
+  /** If absent, the cluster starts empty. */
   readonly bootstrap?: BootstrapSpec
   readonly recovery?: RecoverySpec
 }
@@ -196,12 +200,12 @@ export type MemberRole =
   | 'Follower'
   | 'Candidate'
   | 'Learner'
-  /** Its pod is there or about to be; it has not told anything yet. */
+  /** The member's pod exists or is about to, but the member has not reported a role yet. */
   | 'Joining'
-  /** Up, and not taking part, for a reason it gives. */
+  /** The member is running but not participating, and reports why. */
   | 'Parked'
   | 'Removed'
-  /** Its cluster hibernates. */
+  /** The cluster is hibernating. */
   | 'Stopped'
   | 'Unknown'
 
@@ -213,7 +217,7 @@ export interface MemberStatus {
   readonly healthy: boolean
   readonly version?: string
   readonly lagEntries?: number
-  /** Of the newest configuration file that it has taken over. */
+  /** The epoch of the newest configuration file that the member has loaded. */
   readonly configEpoch?: number
   readonly node?: string
   readonly reason?: string
@@ -228,7 +232,10 @@ export interface LeaderStatus {
   readonly since: string
 }
 
-/** What the first start was decided to be. Like `clusterId` and `operation`, read as an input of the next pass. */
+/**
+ * The latched bootstrap decision. Like `clusterId` and `operation`, the next reconcile reads it as
+ * input.
+ */
 interface BootstrapStatus {
   readonly replicas: number
   readonly token: string
@@ -236,7 +243,10 @@ interface BootstrapStatus {
   readonly completedAt?: string
 }
 
-/** What is being carried out. Only what cannot be found out again is decided by it: what was begun, and since when. */
+/**
+ * The running operation. Decisions use only what cannot be rediscovered: which operation was
+ * started, and when.
+ */
 export interface OperationStatus {
   readonly type:
     | 'Bootstrap'
@@ -251,27 +261,33 @@ export interface OperationStatus {
     | 'Wake'
     | 'Recover'
   readonly step: string
-  /** The member that the step is about. */
+  /** The member that the step concerns. */
   readonly member?: string
   readonly fromReplicas?: number
   readonly toReplicas?: number
   readonly startedAt?: string
   readonly stepStartedAt?: string
   readonly message?: string
-  /** Replace: uid of the volume claim that the lost member had. */
+  /** For Replace: the UID of the lost member's volume claim. */
   readonly volume?: string
-  /** The version that the StatefulSet names, where that may be made anew: for the moment in which there is none. */
+  /**
+   * The StatefulSet's version, recorded if it may be recreated, for the moment in which none
+   * exists.
+   */
   readonly version?: string
 }
 
-/** A replacement that was begun lately: they are limited by the hour. */
+/** A recently started replacement. These are recorded to enforce the hourly limit. */
 export interface ReplacementStatus {
   readonly member: string
   readonly startedAt: string
   readonly reason: string
 }
 
-/** Of a certificate that is kept good. Times as in the certificate: they change when it does. */
+/**
+ * A maintained certificate. The times are the certificate's own, so they change only when it is
+ * replaced.
+ */
 export interface CertificateStatus {
   readonly role: 'peer' | 'server' | 'client' | 'operator' | 'authority'
   readonly notBefore: string
@@ -281,9 +297,12 @@ export interface CertificateStatus {
 export interface RaftClusterStatus {
   readonly observedGeneration?: number
   readonly phase?: Phase
-  /** Reason of what needs attention. */
+  /** The reason of the condition that most needs attention. */
   readonly problem?: string
-  /** When all of this was last confirmed: renewed by the reconciler, and no part of what a pass derives. */
+  /**
+   * When the status was last confirmed. The reconciler renews this, and planning does not derive
+   * it.
+   */
   readonly checkedAt?: string
   readonly ready?: string
   readonly replicas?: number
@@ -292,23 +311,29 @@ export interface RaftClusterStatus {
   readonly votingMembers?: number
   readonly selector?: string
   readonly version?: string
-  /** The version that ran before the last change of it: where spec.version may still go back to. */
+  /** The version before the last upgrade, to which `spec.version` may still be rolled back. */
   readonly rollbackVersion?: string
-  /** spec.version, when its rollout failed and was taken back. */
+  /** The value of `spec.version`, if its rollout failed and was rolled back. */
   readonly failedVersion?: string
   readonly application?: ApplicationStatus
-  /** By which revision of the renderer the pods shall be made: read when the StatefulSet that says it is lost. */
+  /**
+   * The intended renderer revision of the pods. It is read if the StatefulSet, which also records
+   * it, is lost.
+   */
   readonly rendererRevision?: number
-  /** By which the pods of rollbackVersion were made, where that is another one. */
+  /** The renderer revision that `rollbackVersion` ran with, if it differs. */
   readonly rollbackRendererRevision?: number
   /** `USER:GROUP` from the ranges of an OpenShift namespace. */
   readonly assignedIds?: string
-  /** The size that comes back: there from the beginning of a hibernation until the cluster has woken. */
+  /**
+   * The size with which the cluster wakes. It is set from the start of hibernation until the
+   * cluster has woken.
+   */
   readonly hibernatedReplicas?: number
-  /** Of the smallest volume that a member has. */
+  /** The size of the members' smallest volume. */
   readonly volumeSize?: string
   readonly restore?: RestoreStatus
-  /** Only while no majority answers; the best first. */
+  /** The best survivor comes first. Set only while no majority responds. */
   readonly survivors?: readonly SurvivorStatus[]
   readonly recovery?: RecoveryStatus
   readonly lastBackup?: LastBackup

@@ -1,4 +1,5 @@
-// The kinds of objects the operator reads or writes. One that is not here needs a line in the chart's RBAC rules too.
+// The kinds of objects that the operator reads or writes. A new kind also needs an RBAC rule in the
+// chart.
 
 import type { ResourceType } from './kube-object.ts'
 
@@ -56,7 +57,7 @@ export const STORAGE_CLASSES: ResourceType = {
   group: 'storage.k8s.io',
 }
 
-/** Of cert-manager, where the operator may use it. */
+/** cert-manager's kinds, for installations that may use it. */
 export const CERTIFICATES: ResourceType = namespaced(
   'cert-manager.io',
   'v1',
@@ -71,7 +72,7 @@ export const CLUSTER_ISSUERS: ResourceType = {
   namespaced: false,
 }
 
-/** Of the Prometheus operator, where there is one and the operator may use it. */
+/** The Prometheus operator's kinds, if it is installed and the operator may use them. */
 export const POD_MONITORS: ResourceType = namespaced(
   'monitoring.coreos.com',
   'v1',
@@ -85,7 +86,7 @@ export const PROMETHEUS_RULES: ResourceType = namespaced(
   'PrometheusRule',
 )
 
-/** `apps/v1`, or `v1` in the core group: as an object's `apiVersion` says it. */
+/** Returns an object's `apiVersion`, such as `apps/v1`, or `v1` in the core group. */
 export function apiVersionOf(type: ResourceType): string {
   return type.group === '' ? type.version : `${type.group}/${type.version}`
 }

@@ -1,11 +1,15 @@
-// A RaftCluster as it comes from the API server, made ready for use. The schema and its rules are checked there, before
-// anything is stored; what is left to do is what an older schema could not know: fields that were added since. Pure.
+// Prepares a RaftCluster from the API server for use. The server validates the schema and its rules
+// before it stores anything, so the remaining task is to fill in fields that an older schema did
+// not have.
 
 import { withDefaults } from './defaults.ts'
 import type { KubeObject } from './kube-object.ts'
 import type { RaftCluster, RaftClusterStatus } from './raft-cluster.ts'
 
-/** The object with every default filled in; undefined when it lacks what every stored object has. */
+/**
+ * Returns the object with all defaults, or undefined if it lacks a field that every stored object
+ * has.
+ */
 export function readRaftCluster(object: KubeObject): RaftCluster | undefined {
   const { metadata } = object
   const { namespace, uid } = metadata
@@ -20,7 +24,10 @@ export function readRaftCluster(object: KubeObject): RaftCluster | undefined {
   }
 }
 
-/** The API server keeps a list of members by their names, in an order of its own. */
+/**
+ * Restores the order of the members, because the API server keys that list by name and may reorder
+ * it.
+ */
 function inOrder(status: RaftClusterStatus): RaftClusterStatus {
   if (status.members === undefined) return status
   const members = status.members.toSorted(

@@ -1,4 +1,4 @@
-// The status of a RaftBackup at each turn of its life, and the words for what its Jobs report. Pure.
+// Builds the status of a RaftBackup at each transition, and the messages for what its Jobs report.
 
 import type { BackupTaken } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -18,7 +18,10 @@ export interface Verdict {
 
 type Change = RaftBackupStatus & Verdict & { readonly phase: BackupPhase }
 
-/** Writes `change` over the status, and tells `events`; nothing where it says so already. */
+/**
+ * Returns the action that merges `change` into the status and emits `events`, or none if the status
+ * would not change.
+ */
 export function changing(
   backup: RaftBackup,
   change: Change,
@@ -54,7 +57,7 @@ export function completing(
   return changing(backup, { ...facts, phase: 'Completed', verdict, message }, { nowMs, events })
 }
 
-/** `stored`: a file was left that is not to be trusted. */
+/** `stored` describes a file that was left behind and must not be trusted. */
 export function failing(
   backup: RaftBackup,
   { stored, ...failure }: Verdict & { readonly stored?: BackupTaken | undefined },
@@ -69,7 +72,7 @@ export function failing(
   )
 }
 
-/** Why the newest pod of a Job failed. */
+/** Explains why the newest pod of a Job failed. */
 export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stored?: BackupTaken } {
   if (ending === undefined) {
     const message = `Job ${name} failed and has left no pod that says why: see its events`
@@ -88,14 +91,14 @@ export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stor
   return { verdict: 'JobFailed', message: `Job ${name} exited with code ${ending.exitCode}${said}` }
 }
 
-/** The command names its flags; users of the operator set fields. */
+/** The command's remedy names flags, but users of the operator set fields. */
 function inFields(cure: string): string {
   return cure
     .replace('(-storage-cacert)', '(s3.caSecretRef)')
     .replace('(-s3-region)', '(s3.region)')
 }
 
-/** Undefined for a backup that never began. */
+/** Returns undefined for a backup that never started. */
 export function destinationOf({ status }: RaftBackup): Destination | undefined {
   const { location, object, runner } = status
   if (location === undefined || object === undefined || runner === undefined) return undefined
@@ -124,7 +127,7 @@ function timesOf({ status }: RaftBackup, endMs: number): RaftBackupStatus {
   return { completionTime, duration: durationText(endMs - Date.parse(status.startTime)) }
 }
 
-/** `1h2m`, `1m12s`, `3s`. */
+/** Returns text such as `1h2m`, `1m12s` or `3s`. */
 function durationText(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000))
   const minutes = Math.floor(seconds / 60)

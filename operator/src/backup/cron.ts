@@ -7,16 +7,19 @@ interface Fields {
   readonly timeZone: string
 }
 
-/** What is wrong with the fields, in words for people. */
+/** A message for the user about an invalid field. */
 interface Problem {
   readonly problem: string
 }
 
-/** Beyond these, all are dropped and made again when they are asked for. */
+/** At these sizes, a cache is cleared and then refilled on demand. */
 const TIMETABLES_MAX = 256
 const ANSWERS_MAX = 64
 
-/** Keeps timetables and their answers, which depend on nothing but the question: every pass asks the same again. */
+/**
+ * Caches timetables and their results, which depend only on the arguments. Every reconcile repeats
+ * the same queries.
+ */
 export class Timetables {
   readonly #known = new Map<string, Timetable | Problem>()
 

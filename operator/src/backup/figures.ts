@@ -23,7 +23,7 @@ interface OfCluster extends BackupHealth {
 
 type Series = readonly (readonly [labels: readonly string[], value: number])[]
 
-/** Registers a gauge of each cluster. */
+/** Registers a gauge with series for each cluster. */
 type Gauge = (
   metric: { readonly name: string; readonly help: string; readonly labels?: readonly string[] },
   read: (cluster: OfCluster) => Series,
@@ -112,7 +112,10 @@ function registerSchedules(gauge: Gauge): void {
   )
 }
 
-/** Those with backups or schedules. Of a cluster that is gone only a schedule is worth an alert. */
+/**
+ * Lists the clusters with backups or schedules. For a deleted cluster, only a schedule is worth an
+ * alert.
+ */
 function clustersIn(caches: CacheSet): readonly OfCluster[] {
   const allBackups = Map.groupBy(caches.of(RAFT_BACKUPS).list().map(readRaftBackup), keyOf)
   const allSchedules = Map.groupBy(

@@ -1,4 +1,5 @@
-// What a Job of a RaftBackup and its pods say: whether it has ended, with which message, or what it waits for. Pure.
+// Extracts the state of a RaftBackup's Job from the Job and its pods: whether it has ended, with
+// which message, or what it is waiting for.
 
 import { type BackupMessage, parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { type LingeringPod, lingeringPodOf } from '../api/job-pod.ts'
@@ -10,15 +11,15 @@ export interface JobFacts {
   readonly name: string
   readonly uid: string
   readonly createdAt: string
-  /** Of the RaftBackup that controls it. */
+  /** The UID of the RaftBackup that controls the Job. */
   readonly ownerUid: string | undefined
   readonly state: 'active' | 'complete' | 'failed' | 'deleting'
   readonly lingering?: LingeringPod | undefined
-  /** It failed because its time was up. */
+  /** True if the Job failed by exceeding its deadline. */
   readonly isOverdue: boolean
-  /** Of the newest pod that has ended; a success wins over later failures. */
+  /** How the newest finished pod ended. A success takes precedence over later failures. */
   readonly ending?: Ending | undefined
-  /** Why no container of it runs. */
+  /** Why none of the Job's containers is running. */
   readonly waitsFor?: string | undefined
   /** This says why Kubernetes refused its next pod. */
   readonly refusal?: string | undefined
@@ -28,9 +29,9 @@ export interface Ending {
   readonly finishedAt: string | undefined
   readonly exitCode: number
   readonly isOutOfMemory: boolean
-  /** Undefined where the command did not get to write one. */
+  /** Undefined if the command did not get as far as writing one. */
   readonly message: BackupMessage | undefined
-  /** The termination message as it is; without one of the command, the end of the log. */
+  /** The raw termination message, which is the end of the log if the command wrote none. */
   readonly text: string
 }
 

@@ -1,5 +1,6 @@
-// The Jobs of a RaftBackup: one takes it, one deletes its file. Their pods are locked down like those of members and have no
-// token. They do not carry the label of the cluster, so that no Service and no budget takes them for members. Pure.
+// Builds the two Jobs of a RaftBackup: one takes the backup, and one deletes its file. Their pods
+// are locked down like member pods and have no API token. They lack the cluster label, so that no
+// Service or disruption budget mistakes them for members.
 
 import { EXIT_REFUSED } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -30,7 +31,7 @@ type Json = Readonly<Record<string, unknown>>
 const SCRATCH_DIRECTORY = '/scratch'
 const EXIT_MALFORMED = 2
 const RETRIES_MAX = 2
-/** Logs can be read for so long. */
+/** The Job's logs stay readable for this long. */
 const RUN_KEPT_SECONDS = 24 * 3600
 /** A discard that has failed is tried again once its Job is gone. */
 const DISCARD_KEPT_SECONDS = 3600
@@ -40,7 +41,7 @@ const DISCARD_RESOURCES = {
   limits: { cpu: '1', memory: '512Mi' },
 }
 
-/** What the status says from the moment that a backup begins. */
+/** The status fields that are fixed when a backup starts. */
 export interface Destination {
   readonly location: BackupLocation
   readonly object: string
@@ -71,7 +72,10 @@ function currentRunner(
   return account === serviceAccountName(spec.clusterRef.name) ? { ...runner, platform } : runner
 }
 
-/** Followers first, those that lag least before the others; the leader is the last resort. */
+/**
+ * Lists the members to back up from: followers first, by increasing lag, and the leader as the last
+ * resort.
+ */
 export function sourcesOf({ status }: RaftCluster): readonly string[] {
   const healthy = (status.members ?? []).filter((member) => member.healthy)
   const followers = healthy
@@ -134,7 +138,7 @@ const SCRATCH: LocationAccess = {
   volumeMounts: [{ name: 'scratch', mountPath: SCRATCH_DIRECTORY }],
 }
 
-/** The Job is to members who the operator is: by its certificate, and by its password. */
+/** The Job authenticates to the members as the operator, with its certificate and password. */
 function accessOf(cluster: RaftCluster): readonly LocationAccess[] {
   const { metadata, spec, status } = cluster
   const reason = conditionOf(status.conditions, 'AuthReady')?.reason

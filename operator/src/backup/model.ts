@@ -1,5 +1,5 @@
-// What a pass over the backups of one cluster has seen, and what it decides. Types, and the few readings that every planner needs.
-// Pure.
+// The types for what a reconcile of one cluster's backups observes and decides, and a few helpers
+// that all planners share.
 
 import type {
   RaftBackup,
@@ -15,9 +15,9 @@ import type { Timetables } from './cron.ts'
 import type { JobFacts } from './job-facts.ts'
 
 export interface BackupOptions {
-  /** Of members whose RaftCluster names no image. */
+  /** The image repository for members whose RaftCluster names none. */
   readonly memberRepository: string
-  /** The operator's. */
+  /** The operator's version. */
   readonly version: string
 }
 
@@ -25,16 +25,19 @@ export interface Observed {
   readonly nowMs: number
   readonly options: BackupOptions
   readonly timetables: Timetables
-  /** The one that they name; undefined where there is none. */
+  /** The RaftCluster that the backups name, if it exists. */
   readonly cluster: RaftCluster | undefined
-  /** Of all RaftClusters of the namespace. */
+  /** The names of all RaftClusters in the namespace. */
   readonly clusterNames: readonly string[]
   readonly backups: readonly RaftBackup[]
   readonly schedules: readonly RaftBackupSchedule[]
   readonly jobs: readonly JobFacts[]
-  /** What RaftClusters of the namespace are about to be restored from: names of RaftBackups, and of files without their folders. */
+  /**
+   * The sources of pending restores in the namespace: RaftBackup names, and file names without
+   * their directories.
+   */
   readonly restoring: ReadonlySet<string>
-  /** Why the API server did not create an object in this pass, by `refusalKey`. */
+  /** Why the API server refused to create an object in this reconcile, by `refusalKey`. */
   readonly refusals: ReadonlyMap<string, string>
 }
 
@@ -57,7 +60,10 @@ export interface BackupEvent {
   readonly message: string
 }
 
-/** Each is one request. None relies on another of its plan: what one has done is seen by the next pass. */
+/**
+ * Each action is one request, and does not depend on the others in its plan. The next reconcile
+ * observes its effect.
+ */
 export type Action = (
   | { readonly type: 'writeBackup'; readonly of: RaftBackup; readonly status: RaftBackupStatus }
   | { readonly type: 'discardBackup'; readonly of: RaftBackup }
@@ -72,34 +78,34 @@ export type Action = (
       readonly status: RaftBackupScheduleStatus
     }
 ) & {
-  /** Told of `of` once the request has succeeded. */
+  /** These are emitted on `of` once the request has succeeded. */
   readonly events?: readonly BackupEvent[]
 }
 
 export interface Plan {
   readonly actions: readonly Action[]
-  /** When to look again although no watch reports a change; undefined: at the next resync. */
+  /** When to reconcile again even if no watch reports a change. The default is the next resync. */
   readonly afterMs?: number | undefined
 }
 
-/** No watch of ours reports a change of a cluster's status, or of a Job's pod. */
+/** Polling is needed because no watch reports changes to a cluster's status or a Job's pod. */
 export const POLL_MS = 5000
 
 export function refusalKey(kind: 'Job' | 'RaftBackup', name: string): string {
   return `${kind}/${name}`
 }
 
-/** RFC 3339 in whole seconds, as the API server writes times. */
+/** Formats RFC 3339 in whole seconds, as the API server does. */
 export function timeText(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`
 }
 
-/** Whether it waits for its turn or is being taken. */
+/** True if the backup is queued or running. */
 export function isUnderWay({ status }: RaftBackup): boolean {
   return status.phase === undefined || status.phase === 'Pending' || status.phase === 'Running'
 }
 
-/** Keeps the time of the last change where `status` is as it was. */
+/** Keeps the last transition time if `status` is unchanged. */
 export function conditionSince(
   finding: Omit<Condition, 'lastTransitionTime'>,
   before: readonly Condition[] | undefined,

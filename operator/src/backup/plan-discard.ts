@@ -1,5 +1,6 @@
-// Deletes the files of RaftBackups that carry the annotation for it, one at a time, and each RaftBackup after its file. The phase
-// Discarding is written first and is final: a backup whose file may be gone never looks good again. Pure.
+// Deletes the files of RaftBackups that have the discard annotation, one at a time, and each
+// RaftBackup after its file. The phase Discarding is written first and is final, so a backup whose
+// file may be gone never looks usable again.
 
 import { isDiscarded, newestFirst, type RaftBackup } from '../api/backup.ts'
 import { changing, destinationOf, failureOf } from './backup-status.ts'
@@ -14,7 +15,7 @@ import {
   refusalKey,
 } from './model.ts'
 
-/** Beyond so many failed Jobs no discard is tried a second time, until some of those have expired. */
+/** With this many failed Jobs, no discard is retried until some of them have expired. */
 const FAILED_JOBS_MAX = 5
 const REFUSED_RETRY_MS = 60_000
 
@@ -43,7 +44,7 @@ export function planDiscards(observed: Observed): Plan {
 
 function latch(backup: RaftBackup, observed: Observed): readonly Action[] {
   const { phase, url } = backup.status
-  // One that runs ends first: its Job would write the file again.
+  // A running backup must finish first, or its Job would write the file again.
   if (phase === 'Running' || phase === 'Discarding' || isRestoring(backup, observed)) return []
   if (destinationOf(backup) === undefined) return [{ type: 'deleteBackup', of: backup }]
   const change = { verdict: 'Discarding', message: `${url} is being deleted` }
@@ -73,7 +74,8 @@ function follow(
   if (job?.refusal !== undefined) return failed(backup, job.refusal, observed)
   if (job?.state !== 'failed') return []
   const message = `${url} could not be deleted: ${failureOf(job).message}`
-  // No file of it was ever reported. Such records would pile up for as long as the storage refuses everything.
+  // The backup never reported a file. Such records would otherwise pile up while the storage
+  // rejects every request.
   if (sha256 === undefined) return [{ type: 'deleteBackup', of: backup, events: warning(message) }]
   const isTold = verdict === 'DiscardFailed' && job.ending === undefined
   return isTold ? [] : failed(backup, message, observed)

@@ -1,5 +1,6 @@
-// One schedule: makes the RaftBackup of a run that is due, lets old ones expire, and says whether a good backup is owed. The name of a
-// RaftBackup is made of the time of its run, so that no run happens twice. Of missed runs only the newest is made up for. Pure.
+// Plans one schedule: creates the RaftBackup for a run that is due, expires old backups, and
+// reports whether one is overdue. A RaftBackup is named after the time of its run, so that no run
+// happens twice. Only the newest missed run is made up for.
 
 import { defined } from '../../../lib/defined.ts'
 import { locationOf } from '../api/archive.ts'
@@ -31,18 +32,20 @@ import {
 import { isRestoring } from './plan-discard.ts'
 import { expired } from './retention.ts'
 
-/** For what no watch of ours reports: a cluster that wakes, a refusal that ends. */
+/**
+ * The interval for changes that no watch reports, such as a cluster waking or a rejection ending.
+ */
 const SLOW_POLL_MS = 30_000
-/** By how much the clocks of two operators may differ. */
+/** The tolerated clock difference between two operator processes. */
 const SKEW_MS_MAX = 5 * 60_000
-/** In these states no backup is owed. */
+/** No backup is due in these states. */
 const RESTING: ReadonlySet<string | undefined> = new Set(['SchedulePaused', 'ClusterHibernated'])
 
 type Finding = Omit<BackupFinding, 'reason'> & {
   readonly reason: BackupFinding['reason'] | 'ClusterHibernated'
 }
 
-/** What a schedule comes to in a pass, before its status is written. */
+/** The outcome of planning a schedule, before its status is written. */
 interface Course {
   readonly finding: Finding
   readonly lastMs: number | undefined
@@ -110,7 +113,7 @@ function courseOf(
 
 interface Active {
   readonly schedule: RaftBackupSchedule
-  /** Newest first. */
+  /** The schedule's own backups, the newest first. */
   readonly own: readonly RaftBackup[]
   readonly timetable: Timetable
   readonly lastMs: number | undefined
@@ -147,11 +150,11 @@ function activeCourse(active: Active, observed: Observed): Course {
   }
 }
 
-/** The runs whose time has come and that were neither begun nor given up. */
+/** The runs that are due and were neither started nor skipped. */
 interface Due {
   readonly oldestMs: number
   readonly newestMs: number
-  /** Even the newest is too late to begin. */
+  /** True if it is too late to start even the newest. */
   readonly isMissed: boolean
 }
 
@@ -164,12 +167,15 @@ function dueOf(
   if (oldestMs === undefined || oldestMs > nowMs) return undefined
   const newestMs = Math.max(oldestMs, timetable.upTo(nowMs) ?? oldestMs)
   const { startingDeadlineSeconds = Infinity } = schedule.spec
-  // A cluster that sleeps through every run would never be backed up otherwise.
+  // Otherwise a cluster that hibernates through every run would never be backed up.
   const lateMs = nowMs - Math.max(newestMs, activeMs)
   return { oldestMs, newestMs, isMissed: lateMs > startingDeadlineSeconds * 1000 }
 }
 
-/** Its own backups, and good ones that somebody took to the same place: after a repair nobody has to wait for the next run. */
+/**
+ * Returns the backups that can satisfy a run: the schedule's own, and other usable ones in the same
+ * location. After a repair, the user then need not wait for the next run.
+ */
 function answersTo({ schedule, own }: Active, observed: Observed): readonly RaftBackup[] {
   const { location = locationOf(observed.cluster?.spec.backup), verify } = schedule.spec
   const others = observed.backups.filter(
@@ -182,7 +188,10 @@ function answersTo({ schedule, own }: Active, observed: Observed): readonly Raft
   return [...own, ...others]
 }
 
-/** Nobody was late for the runs of a pause, or of a timetable that did not hold then: lateness counts from this time. */
+/**
+ * Returns the time from which lateness counts. Runs during a pause, or before the timetable
+ * applied, are not late.
+ */
 function activeSince({ metadata, status }: RaftBackupSchedule, nowMs: number): number | undefined {
   if (status.observedGeneration === undefined) return undefined
   const isNew = RESTING.has(status.verdict) || status.observedGeneration !== metadata.generation
@@ -190,7 +199,7 @@ function activeSince({ metadata, status }: RaftBackupSchedule, nowMs: number): n
   return [msOf(status.activeSince)].find((ms) => isPast(ms, nowMs))
 }
 
-/** The time of the oldest run that no good backup has answered. */
+/** Returns the time of the oldest run that no usable backup has satisfied. */
 function owedSince(
   { schedule, own }: Active,
   seen: {
@@ -202,7 +211,7 @@ function owedSince(
   const { due, answers, nowMs } = seen
   const begun = own.filter(isUnderWay).map(runMsOf)
   const runs = [msOf(schedule.status.owedSince), ...begun, due?.oldestMs, due?.newestMs]
-  // The times of runs are by the operator's clock, those of backups by the API server's.
+  // Run times follow the operator's clock, and backup times follow the API server's.
   const answeredMs = answers
     .filter(isGood)
     .flatMap((one) => [takenMs(one), runMsOf(one)])
@@ -229,7 +238,9 @@ function findingOf(seen: {
   )
 }
 
-/** While the cluster is gone its good backups are all that is left of it. */
+/**
+ * Usable backups do not expire while the cluster is gone, because they are all that is left of it.
+ */
 function expiries({ schedule, own }: Active, observed: Observed): Action[] {
   const retention = observed.cluster === undefined ? undefined : schedule.spec.retention
   const message = `it is past the retention of RaftBackupSchedule ${schedule.metadata.name}`
@@ -243,7 +254,10 @@ function isHibernated({ cluster }: Observed): boolean {
   return cluster?.spec.replicas === 0 || cluster?.status.hibernatedReplicas !== undefined
 }
 
-/** By label, annotation and name together: a copy under another name is not the schedule's. */
+/**
+ * The label, annotation and name must all match, so a copy with another name does not belong to the
+ * schedule.
+ */
 function isMadeBy(backup: RaftBackup, schedule: RaftBackupSchedule): boolean {
   const runMs = runMsOf(backup)
   return (
@@ -253,13 +267,13 @@ function isMadeBy(backup: RaftBackup, schedule: RaftBackupSchedule): boolean {
   )
 }
 
-/** `nightly-20270131-0230`, in UTC. */
+/** Returns a name such as `nightly-20270131-0230`, in UTC. */
 function backupName({ metadata }: RaftBackupSchedule, runMs: number): string {
   const stamp = timeText(runMs).slice(0, 16).replaceAll(/[-:]/g, '').replace('T', '-')
   return `${metadata.name}-${stamp}`
 }
 
-/** Nobody owns it: it outlives its schedule and its cluster. */
+/** The RaftBackup has no owner, so that it outlives its schedule and its cluster. */
 function buildBackup(schedule: RaftBackupSchedule, runMs: number): KubeObject {
   const { name, namespace } = schedule.metadata
   const { clusterRef, location, verify, timeoutSeconds, resources } = schedule.spec
@@ -289,7 +303,10 @@ function eventsOf({ reason, message }: Finding, before: string | undefined): Bac
   return hasFailed ? [{ type: 'Warning', reason: 'BackupFailed', message }] : []
 }
 
-/** A time that lies ahead is of a wrong clock or of a name made by hand. It must not hold back the runs until then. */
+/**
+ * A future time comes from a wrong clock or a manually chosen name, and must not hold back the runs
+ * before it.
+ */
 function isPast(ms: number | undefined, nowMs: number): ms is number {
   return ms !== undefined && ms <= nowMs + SKEW_MS_MAX
 }

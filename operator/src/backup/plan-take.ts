@@ -1,5 +1,6 @@
-// Takes the backups of one cluster, one at a time and the oldest first. The status names the file before a Job exists, so that no
-// file is ever written that no RaftBackup knows. A Job that is made twice finds its own file and succeeds with it. Pure.
+// Takes the backups of one cluster, one at a time and the oldest first. The status names the file
+// before a Job exists, so no file is ever written without a RaftBackup that records it. A Job that
+// is created twice finds its own file and succeeds.
 
 import { defined } from '../../../lib/defined.ts'
 import { locationOf } from '../api/archive.ts'
@@ -47,7 +48,7 @@ export function planTakes(observed: Observed): Plan {
     const start = startOf(backup, observed)
     if ('verdict' in start) actions.push(...wait(backup, start, observed))
     else if (ahead !== undefined) {
-      // The wait is bounded by the time that those ahead may take.
+      // The wait is bounded by the timeouts of the backups ahead.
       const message = `waits for RaftBackup ${ahead.metadata.name}`
       const change = { phase: 'Pending', verdict: 'Queued', message } as const
       actions.push(...changing(backup, change, observed))
@@ -64,7 +65,7 @@ interface Start {
   readonly location: BackupLocation
 }
 
-/** What it begins with, or what keeps it from beginning. */
+/** Returns what the backup needs to start, or why it cannot. */
 function startOf({ spec }: RaftBackup, { cluster, clusterNames }: Observed): Start | Verdict {
   const { name } = spec.clusterRef
   if (cluster === undefined) {
@@ -117,7 +118,7 @@ function begin(backup: RaftBackup, start: Start, observed: Observed): readonly A
   const { cluster, location } = start
   const { nowMs, options } = observed
   const { namespace, name, uid } = backup.metadata
-  // With the uid no two backups ever have the same file, whatever their names.
+  // The UID keeps any two backups from sharing a file, whatever their names.
   const object = `${namespace}/${cluster.metadata.name}/${name}-${uid}.snap`
   const url = urlIn(location, object)
   const message = `Job ${runJobName(backup)} writes ${url}`
@@ -166,7 +167,8 @@ function follow(backup: RaftBackup, observed: Observed): readonly Action[] {
       failing(backup, job.isOverdue ? overdue(backup) : failureOf(job), nowMs)
     )
   }
-  // A Job whose time is up deletes its pods before it says that it has failed: what they last said stays.
+  // A Job that times out deletes its pods before it reports the failure, so their last message is
+  // kept.
   const isTimeUp = nowMs >= startMs(backup) + backup.spec.timeoutSeconds * 1000
   return isTimeUp ? [] : changing(backup, { phase: 'Running', ...progress(backup, job) }, observed)
 }
@@ -207,7 +209,10 @@ function overdue({ spec, status }: RaftBackup): Verdict {
   return { verdict: 'TimedOut', message }
 }
 
-/** Its pod is gone, or was ended before it began. Another Job takes the backup, or finds the file and tells the result again. */
+/**
+ * The Job's pod is gone, or was stopped before it started. A new Job takes the backup, or finds the
+ * file and reports the result again.
+ */
 function askAgain(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
   const isInTime = nowMs < startMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
   if (job.ending?.message === undefined && isInTime) return [{ type: 'deleteJob', of: backup, job }]
@@ -233,7 +238,7 @@ function makeJob(backup: RaftBackup, observed: Observed): readonly Action[] {
   return [{ type: 'createJob', of: backup, object: buildRunJob(backup, destination, cluster) }]
 }
 
-/** When it began, or else began to wait. */
+/** Returns when the backup started, or else when it began to wait. */
 function startMs({ metadata, status }: RaftBackup): number {
   return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '')
 }

@@ -1,12 +1,15 @@
-// What is to be done about the backups and schedules of one cluster. Each action is safe by itself, so a pass may end after any of
-// them. Pure.
+// Plans the backups and schedules of one cluster, without I/O. Each action is safe by itself, so a
+// reconcile may end after any of them.
 
 import type { Observed, Plan } from './model.ts'
 import { planDiscards } from './plan-discard.ts'
 import { planSchedule } from './plan-schedule.ts'
 import { planTakes } from './plan-take.ts'
 
-/** A pass has a minute, and shares its requests with all clusters. Its writes wake the next one. */
+/**
+ * A reconcile has one minute, and shares the rate limit with all clusters. Its writes trigger the
+ * next reconcile.
+ */
 const ACTIONS_MAX = 20
 
 export function planBackups(observed: Observed): Plan {

@@ -1,5 +1,6 @@
-// One pass over the backups and schedules of one cluster: observe, plan, act. The caches only tell whether there is something to do;
-// what is done is decided on what the API server says now, and each write holds only for the version that was read.
+// Reconciles the backups and schedules of one cluster: observe, plan, act. The caches only show
+// whether there is work. The actions are planned from fresh reads, and each write is conditional on
+// the version that was read.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -35,15 +36,15 @@ import { type Action, type BackupOptions, type Observed, refusalKey } from './mo
 import { planBackups } from './plan.ts'
 
 const PAGE_LIMIT = 500
-/** The controller waits up to a tenth longer than it is asked to: a run is approached in steps. */
+/** The controller adds up to a tenth to each delay, so a scheduled run is approached in steps. */
 const WAIT_SHARE = 0.9
 const WAIT_MS_MIN = 100
-/** Timers stand still while a machine sleeps, and know nothing of a clock that is set. */
+/** Timers stop while a machine is suspended, and do not follow changes to the clock. */
 const WAIT_MS_MAX = 5 * 60_000
 
 interface BackupReconcilerOptions extends BackupOptions {
   readonly api: KubeApi
-  /** Of RaftClusters, RaftBackups, schedules and Jobs. */
+  /** The caches of RaftClusters, RaftBackups, schedules and Jobs. */
   readonly caches: CacheSet
   readonly recorder: EventRecorder
   readonly clock: Clock
@@ -75,7 +76,7 @@ export class BackupReconciler implements Reconciler {
     const plan = planBackups(observed)
     const creations = plan.actions.filter((action) => 'object' in action)
     const { refusals, failures } = await this.#act(creations, observed, signal)
-    // Statuses are written last, so that they can say what was refused.
+    // Statuses are written last, so that they can report what was rejected.
     const { actions } = refusals.size === 0 ? plan : planBackups({ ...observed, refusals })
     const others = actions.filter((action) => !('object' in action))
     failures.push(...(await this.#act(others, observed, signal)).failures)
@@ -98,7 +99,7 @@ export class BackupReconciler implements Reconciler {
     const facts = []
     for (const { metadata } of busy) {
       const own = jobs.filter((job) => job.metadata.ownerReferences?.[0]?.uid === metadata.uid)
-      // After the Jobs: the pods of one that has ended have ended too.
+      // Pods are listed after the Jobs, so that a finished Job's pods are seen as finished too.
       const pods = own.length === 0 ? [] : await list(PODS, `${BACKUP_LABEL}=${metadata.name}`)
       for (const job of own.map((object) => jobFactsOf(object, pods))) {
         const obstacles = job.state === 'active' ? await jobObstacles(job.uid, pods, query) : {}
@@ -137,7 +138,7 @@ export class BackupReconciler implements Reconciler {
     return objects
   }
 
-  /** One that fails does not hold up the others. */
+  /** A failed action does not stop the others. */
   async #act(actions: readonly Action[], observed: Observed, signal: AbortSignal) {
     const refusals = new Map<string, string>()
     const failures: unknown[] = []
@@ -160,13 +161,14 @@ export class BackupReconciler implements Reconciler {
         } else if ('object' in action || !isKubeError(error, 'conflict', 'notFound')) {
           failures.push(error)
         }
-        // Else somebody has changed or deleted the object, and its watch wakes the next pass.
+        // Otherwise another writer has changed or deleted the object, and its watch triggers the
+        // next reconcile.
       }
     }
     return { refusals, failures }
   }
 
-  /** False where the object was no longer the one that was read. */
+  /** Returns false if the object has changed since it was read. */
   async #carryOut(action: Action, signal: AbortSignal): Promise<boolean> {
     const { api } = this.#options
     const { apiVersion, kind } = action.of
@@ -220,7 +222,7 @@ export class BackupReconciler implements Reconciler {
     }
   }
 
-  /** Warnings are told of the RaftCluster too, where people look first. */
+  /** Warnings are also emitted on the RaftCluster, where users look first. */
   #tell({ of, events = [] }: Action, cluster: RaftCluster | undefined): void {
     const { recorder, log, docsUrl } = this.#options
     const { namespace, name } = of.metadata
@@ -232,7 +234,8 @@ export class BackupReconciler implements Reconciler {
         isWarning && docsUrl !== undefined ? `${docsUrl}/backups.md#verdicts` : undefined
       const told = { ...event, action: 'Backup', pointer }
       recorder.record({ ...told, regarding: { ...of } })
-      // A schedule that repeats the failure of its backup would tell the cluster twice.
+      // A schedule repeats the failure of its backup, which would give the cluster the same event
+      // twice.
       const isRepeated = of.kind !== RAFT_BACKUPS.kind && event.reason === 'BackupFailed'
       if (cluster === undefined || !isWarning || isRepeated) continue
       const message = `${of.kind} ${name}: ${event.message}`
@@ -241,7 +244,7 @@ export class BackupReconciler implements Reconciler {
   }
 }
 
-/** The RaftBackup or the file that a cluster still has to read. */
+/** Names the RaftBackup or file from which a cluster still has to restore. */
 function sourcesOfRestore({ spec, status }: RaftCluster): readonly string[] {
   const { backupRef, object, url } = spec.bootstrap?.restore ?? {}
   if (status.bootstrap?.completedAt !== undefined) return []

@@ -1,5 +1,5 @@
-// Which backups of a schedule are no longer wanted. Age is counted from the newest good backup, not from now: while backups fail,
-// nothing grows old. Pure.
+// Decides which of a schedule's backups have expired. Age counts from the newest usable backup, not
+// from now, so nothing ages while backups are failing.
 
 import {
   isDiscarded,
@@ -11,11 +11,11 @@ import {
   urlIn,
 } from '../api/backup.ts'
 
-/** Enough to see what goes wrong. */
+/** This many failed backups are enough to diagnose the problem. */
 const FAILED_KEPT = 3
 const DAY_MS = 24 * 3_600_000
 
-/** Of the backups that one schedule has made. */
+/** `backups` must all belong to one schedule. */
 export function expired(
   backups: readonly RaftBackup[],
   retention: Retention | undefined,
@@ -27,12 +27,15 @@ export function expired(
   return [...[...places.values()].flatMap((good) => oldOnes(good, retention)), ...failed]
 }
 
-/** Backups that lie elsewhere replace none of this place. The Secrets that lead there may change. */
+/**
+ * Backups in one location never replace those in another. The Secrets for reaching a location may
+ * change, so they are ignored.
+ */
 function placeOf({ status: { location = {} } }: RaftBackup): string {
   return `${location.s3?.endpoint ?? ''} ${urlIn(location, '')}`
 }
 
-/** `good`: newest first. */
+/** `good` must be sorted with the newest first. */
 function oldOnes(good: readonly RaftBackup[], retention: Retention): readonly RaftBackup[] {
   const { keepLast = 0, keepDays } = retention
   const kept = lastGoodOnes(good)
@@ -44,8 +47,9 @@ function oldOnes(good: readonly RaftBackup[], retention: Retention): readonly Ra
 }
 
 /**
- * The newest, and the newest that was verified, of each cluster id. A cluster that was made anew under its name, or recovered, has
- * another id: its backups do not replace the last one of the data before.
+ * Returns the newest backup and the newest verified backup of each cluster ID. A recreated or
+ * recovered cluster has a new ID, and its backups must not replace the last one of the earlier
+ * data.
  */
 function lastGoodOnes(good: readonly RaftBackup[]): ReadonlySet<RaftBackup> {
   const kept = new Set<RaftBackup>()

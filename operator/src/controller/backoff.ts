@@ -1,4 +1,4 @@
-// How long to wait before trying again. Randomised, so that many who failed together do not come back together.
+// Retry delays. They are randomized, so that callers that failed together do not retry together.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Prng } from '../../../lib/prng.ts'

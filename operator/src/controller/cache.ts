@@ -1,22 +1,29 @@
-// The read side of an informer: the objects of one type as the watch last showed them, indexed. Reading is synchronous and
-// never fails; what is read may be behind the API server by the delay of the watch, so code that is about to destroy
-// something asks the server again. Objects are shared and must not be changed.
+// The read side of an informer: the indexed objects of one type, as the watch last reported them.
+// Reads are synchronous and never fail. They may lag the API server by the delay of the watch, so
+// code that is about to destroy something queries the server again. Objects are shared and must not
+// be mutated.
 
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 
 export interface ObjectCache {
-  /** Whether the first list is complete, in the namespaces that this process may read. Before that everything seems absent. */
+  /**
+   * True once the first list is complete in the namespaces that this process may read. Until then,
+   * every object seems absent.
+   */
   readonly hasSynced: boolean
 
   get(key: ObjectKey): KubeObject | undefined
 
-  /** All of one namespace, or of all of them; by name within a namespace. */
+  /** Lists the objects of one namespace, or of all, sorted by name within a namespace. */
   list(namespace?: string): readonly KubeObject[]
 
-  /** Objects with an owner reference to this uid, controller or not, by name. */
+  /** Lists the objects with any owner reference to this UID, sorted by name. */
   byOwner(uid: string): readonly KubeObject[]
 
-  /** Objects of a namespace with this label value, by name. Only labels the informer indexes can be asked for. */
+  /**
+   * Lists a namespace's objects with this label value, sorted by name. The informer must index the
+   * label.
+   */
   byLabel(query: {
     readonly namespace: string
     readonly label: string
@@ -25,6 +32,6 @@ export interface ObjectCache {
 }
 
 export interface CacheSet {
-  /** The cache of a type that is watched; asking for another one is a bug. */
+  /** Returns the cache of a watched type. Requesting any other type is a bug. */
   of(type: ResourceType): ObjectCache
 }

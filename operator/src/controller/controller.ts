@@ -1,5 +1,6 @@
-// Glue: informers fill caches, changes become keys of RaftClusters, workers reconcile one key each and never two the same.
-// Caches are kept warm by a process that does not lead too; it only starts no workers.
+// The controller runtime. Informers fill caches, changes are queued as RaftCluster keys, and each
+// worker reconciles one key at a time, never the same as another. A process that is not the leader
+// keeps its caches warm too, but starts no workers.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -17,21 +18,21 @@ import type { Reconciler, ReconcileResult } from './reconciler.ts'
 import { WorkQueue, type WorkQueueObserver } from './work-queue.ts'
 
 const WORKERS_DEFAULT = 4
-/** A pass that takes longer is ended: each of its requests has a much shorter deadline. */
+/** A reconcile is aborted after this time. Each of its requests has a much shorter deadline. */
 const PASS_MS_MAX = 60_000
 const RESYNC_MS = 10 * 60_000
-/** Before a cluster is looked at again in whose namespace something cannot be read. */
+/** The delay before retrying a cluster whose namespace cannot be read completely. */
 const INCOMPLETE_MS = 2000
 
 /** A type that is watched. */
 export interface WatchSpec {
   readonly type: ResourceType
   readonly labelSelector?: string | undefined
-  /** The cluster an object belongs to; undefined: none of ours. */
+  /** Returns the cluster to which an object belongs, or undefined if it belongs to none. */
   readonly clusterOf: (object: KubeObject) => ObjectKey | undefined
-  /** Whether an update is worth a look; each is unless this says no. */
+  /** Filters the updates that trigger a reconcile. By default, all do. */
   readonly isRelevant?: ((before: KubeObject, object: KubeObject) => boolean) | undefined
-  /** What of an object is held in memory; unless this says otherwise, all but who manages which field. */
+  /** Reduces an object to what is cached. By default, only `managedFields` is dropped. */
   readonly lean?: ((object: KubeObject) => KubeObject) | undefined
 }
 
@@ -44,7 +45,7 @@ export interface ControllerObserver {
 interface ControllerOptions {
   readonly api: KubeApi
   readonly watches: readonly WatchSpec[]
-  /** Undefined: all of them. */
+  /** If undefined, all namespaces are watched. */
   readonly namespaces?: readonly string[] | undefined
   readonly indexedLabels: readonly string[]
   readonly clock: Clock
@@ -64,9 +65,9 @@ export class Controller {
   readonly #options: ControllerOptions
   readonly #stores = new Map<ResourceType, ObjectStore>()
   readonly #informers: Informer[] = []
-  /** Passes under way, by key, with the time they began. */
+  /** The start times of the running reconciles, by key. */
   readonly #passes = new Map<string, number>()
-  /** What a key last failed with: repeated failures are told once. */
+  /** The last failure of each key, so that a repeated failure is logged only once. */
   readonly #complaints = new Map<string, string>()
 
   constructor(options: ControllerOptions) {
@@ -86,36 +87,36 @@ export class Controller {
     }
   }
 
-  /** Whether every cache has completed its first list. */
+  /** True if every cache has completed its first list. */
   get hasSynced(): boolean {
     return this.#informers.every(({ hasSynced }) => hasSynced)
   }
 
   /**
-   * Whether workers may start: nothing is missing but what this process may not read in some of its namespaces. Their clusters
-   * wait until it may; those of the other namespaces need not.
+   * True if workers may start: every cache is complete, except in namespaces that this process may
+   * not read. Clusters in those namespaces wait for the permission, but the others need not.
    */
   get isUsable(): boolean {
     return this.#informers.every(isAsCompleteAsAllowed)
   }
 
-  /** Whether every cache is complete or has been refused. */
+  /** True if every cache has either completed its first list or failed. */
   get hasTried(): boolean {
     return this.#informers.every(({ hasTried }) => hasTried)
   }
 
-  /** What the caches that are not complete wait for, in words for people. */
+  /** Describes what the incomplete caches are waiting for. */
   get obstacles(): readonly string[] {
     return this.#informers.flatMap(({ obstacle }) => obstacle ?? [])
   }
 
-  /** How long the oldest pass under way has been going on; 0 when there is none. */
+  /** The age of the oldest running reconcile, or 0 if there is none. */
   get oldestPassMs(): number {
     const nowMs = this.#options.clock.monotonicMs()
     return Math.max(0, ...[...this.#passes.values()].map((startMs) => nowMs - startMs))
   }
 
-  /** Has the cluster looked at soon. */
+  /** Queues a reconcile of the cluster. */
   enqueue(key: ObjectKey): void {
     this.queue.add(`${key.namespace}/${key.name}`)
   }
@@ -126,8 +127,8 @@ export class Controller {
   }
 
   /**
-   * Reconciles until `signal` is aborted, then resolves once no pass is under way. Call when the caches are usable and
-   * this process leads.
+   * Reconciles until `signal` is aborted, and resolves once no reconcile is running. Call this when
+   * the caches are usable and this process is the leader.
    */
   async runWorkers(reconciler: Reconciler, signal: AbortSignal): Promise<void> {
     invariant(this.isUsable, 'workers would start on caches that are not complete')
@@ -197,7 +198,7 @@ export class Controller {
     }
   }
 
-  /** Whether everything is known of the namespace that the cluster is in. */
+  /** True if all caches are complete for the cluster's namespace. */
   #isComplete(key: string): boolean {
     return this.#informers.every(
       ({ hasSynced, namespace }) =>
@@ -225,7 +226,7 @@ export class Controller {
       this.#passes.delete(key)
     }
     observer.reconciled(result.kind, clock.monotonicMs() - startMs)
-    // Ended by us: the next leader looks at every cluster anyway.
+    // After an abort nothing is requeued, because the next leader reconciles every cluster anyway.
     if (!signal.aborted) this.#schedule(key, result)
   }
 
@@ -245,7 +246,7 @@ export class Controller {
     if (this.#complaints.delete(key)) {
       this.#options.log.info({ cluster: key }, 'reconciled again')
     }
-    // Spread out: clusters that were looked at together, after a restart all of them, need not be so for ever.
+    // The jitter spreads out clusters that were reconciled together, as all are after a restart.
     const afterMs = result.kind === 'wait' ? result.afterMs : RESYNC_MS
     this.queue.addAfter(key, afterMs * (1 + fraction(prng) / 10))
   }
@@ -271,7 +272,7 @@ export class Controller {
       return
     }
     this.#complaints.set(key, complaint)
-    // What the world refuses is handled by trying again; anything else is a bug that a person should look at.
+    // An API error is handled by retrying. Anything else is a bug that needs attention.
     const isBug = result.kind === 'error' && !isKubeError(cause)
     if (isBug) this.#options.log.error(fields, 'reconcile failed')
     else this.#options.log.warn(fields, 'reconcile failed')
@@ -282,7 +283,9 @@ function isAsCompleteAsAllowed({ hasSynced, isForbidden, namespace }: Informer):
   return hasSynced || (isForbidden && namespace !== undefined)
 }
 
-/** The cluster that an object's label names: everything of a cluster carries it. */
+/**
+ * Maps an object to the cluster that its label names. All of a cluster's objects carry that label.
+ */
 export function clusterOfLabel(label: string): (object: KubeObject) => ObjectKey | undefined {
   return ({ metadata: { namespace = '', labels = {} } }) => {
     const name = labels[label]
@@ -290,7 +293,10 @@ export function clusterOfLabel(label: string): (object: KubeObject) => ObjectKey
   }
 }
 
-/** A resource of ours: an update that only changes its status is our own doing. */
+/**
+ * Filters updates of the operator's own resources. One that changes only the status was made by the
+ * operator itself.
+ */
 export function isMoreThanStatus(before: KubeObject, object: KubeObject): boolean {
   return relevantText(before) !== relevantText(object)
 }

@@ -1,6 +1,7 @@
-// Keeps an ObjectStore equal to a part of the API server: a paged list, then watches from where it ended, for ever. It
-// never stops by itself: whatever breaks, it waits a little and goes on from the last known position, or lists anew when
-// that is too old. Every ten minutes it lists anyway and counts what the watches had missed.
+// Keeps an ObjectStore in sync with part of the API server, by a paged list followed by watches
+// from where it ended. It never gives up: after any error it backs off and resumes from the last
+// known position, or relists if that is too old. It also relists every ten minutes, and counts the
+// changes that the watches missed.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -19,7 +20,7 @@ const PAGE_LIMIT = 500
 const LIST_TIMEOUT_MS = 30_000
 const BACKOFF_BASE_MS = 100
 const BACKOFF_MAX_MS = 30_000
-/** A watch that lasted so long was a good one, even if nothing happened in it. */
+/** A watch that lasted this long counts as healthy, even if it delivered no event. */
 const HEALTHY_WATCH_MS = 1000
 const MS = 1000
 
@@ -28,15 +29,15 @@ export interface InformerTimes {
   readonly watchSecondsMin: number
   readonly watchSecondsMax: number
   /**
-   * Without a byte for so long a watch counts as dead. Longer than any watch lasts: nothing at all may happen in one, and
-   * bookmarks are promised for no time (Kubernetes 1.30 to 1.33 send none before the first change of a kind). That a connection is
-   * dead is noticed by TCP.
+   * A watch counts as dead after this long without a byte. This exceeds the duration of any watch,
+   * because one may be completely idle and bookmarks are not guaranteed (Kubernetes 1.30 to 1.33
+   * send none before the first change of a kind). TCP detects dead connections.
    */
   readonly inactivityMs: number
   readonly relistMs: number
 }
 
-/** How much longer than agreed a watch may last before we end it. */
+/** How far a watch may exceed its timeout before the informer ends it. */
 const WATCH_GRACE_MS = 30_000
 const WATCH_SECONDS_MAX = 480
 
@@ -49,10 +50,13 @@ export const INFORMER_TIMES: InformerTimes = {
 
 export interface InformerObserver {
   synced(isSynced: boolean): void
-  /** An event or a bookmark has arrived, a list has been completed, or the server has ended a watch in its time. */
+  /**
+   * An event or bookmark has arrived, a list has completed, or the server has ended a watch on
+   * time.
+   */
   heard(): void
   restarted(reason: RestartReason): void
-  /** Objects that a relist found different from the store although the watch had come past them. */
+  /** Reports the number of changes that a relist found although the watch had passed them. */
   missed(count: number): void
 }
 
@@ -60,10 +64,10 @@ export interface InformerOptions {
   readonly api: KubeApi
   readonly type: ResourceType
   readonly store: ObjectStore
-  /** Undefined: all of them. */
+  /** If undefined, all namespaces are watched. */
   readonly namespace?: string | undefined
   readonly labelSelector?: string | undefined
-  /** What of an object is kept; its metadata stays as it is. */
+  /** Reduces an object to what is cached. It must keep the metadata unchanged. */
   readonly lean?: ((object: KubeObject) => KubeObject) | undefined
   readonly clock: Clock
   readonly timers: Timers
@@ -71,7 +75,10 @@ export interface InformerOptions {
   readonly log: Logger
   readonly observer?: InformerObserver | undefined
   readonly times?: InformerTimes | undefined
-  /** Called for each difference in order. It only notes what to do; a throw is a bug, logged, and stops nothing. */
+  /**
+   * Called for each change, in order. It should only queue work. An exception is a bug, which is
+   * logged and stops nothing.
+   */
   readonly onDelta: (delta: Delta) => void
 }
 
@@ -82,10 +89,10 @@ export class Informer {
   readonly #backoff: DecorrelatedBackoff
   #hasStarted = false
   #hasSynced = false
-  /** Where the next watch starts; undefined: nothing is known, list first. */
+  /** The resource version at which the next watch starts. If undefined, a list must come first. */
   #position: string | undefined
   #lastReason = ''
-  /** What the last attempt failed with; undefined once one has succeeded. */
+  /** The error of the last attempt. It is cleared when a list succeeds. */
   #failure: unknown
 
   constructor(options: InformerOptions) {
@@ -100,27 +107,27 @@ export class Informer {
     })
   }
 
-  /** Whether the first list is complete. */
+  /** True once the first list is complete. */
   get hasSynced(): boolean {
     return this.#hasSynced
   }
 
-  /** Undefined: all of them. */
+  /** Undefined if all namespaces are watched. */
   get namespace(): string | undefined {
     return this.#options.namespace
   }
 
-  /** It may not read what it is for. Somebody has to give it the right to. */
+  /** True if the operator lacks the permission to read these objects. */
   get isForbidden(): boolean {
     return isKubeError(this.#failure, 'forbidden')
   }
 
-  /** Whether the first list has ended, one way or the other. */
+  /** True once the first list has succeeded or failed. */
   get hasTried(): boolean {
     return this.#hasSynced || this.#failure !== undefined
   }
 
-  /** What the first list waits for, in words for people. */
+  /** Describes what the first list is waiting for. */
   get obstacle(): string | undefined {
     if (this.#hasSynced) return undefined
     const { type, namespace } = this.#options
@@ -128,7 +135,7 @@ export class Informer {
     return `${what}: ${whyNotListed(this.#failure)}`
   }
 
-  /** Runs until `signal` is aborted, then resolves; after that no delta is told any more. Called once. */
+  /** Runs until `signal` is aborted, and delivers no delta after that. Call this only once. */
   async run(signal: AbortSignal): Promise<void> {
     invariant(!this.#hasStarted, 'informer runs already', { kind: this.#options.type.kind })
     this.#hasStarted = true
@@ -178,13 +185,13 @@ export class Informer {
     this.#position = resourceVersion
   }
 
-  /** Now the store holds these, and the list is complete. */
+  /** Replaces the store's contents with a complete list. */
   #replace(objects: readonly KubeObject[]): readonly Delta[] {
     const { namespace, store, observer } = this.#options
     const deltas = store.replace(namespace, objects)
     this.#failure = undefined
     observer?.heard()
-    // First the deltas, then "synced": a caller that waits for it finds every key enqueued.
+    // Deltas come before "synced", so that a caller waiting for the sync finds every key enqueued.
     for (const delta of deltas) this.#tell(delta)
     if (!this.#hasSynced) {
       this.#hasSynced = true
@@ -200,7 +207,7 @@ export class Informer {
     const randomSeconds = watchSecondsMin + prng.next(watchSecondsMax - watchSecondsMin + 1)
     const untilRelistSeconds = Math.ceil((relistAtMs - this.#nowMs()) / MS)
     const timeoutSeconds = Math.max(1, Math.min(randomSeconds, untilRelistSeconds))
-    // The server is asked to end it; should it not, we do.
+    // The server is asked to end the watch. If it does not, this deadline does.
     const timeoutMs = timeoutSeconds * MS + WATCH_GRACE_MS
     const deadline = new Deadline({ timers, timeoutMs, signal })
     try {
@@ -264,8 +271,8 @@ export class Informer {
   }
 
   /**
-   * A namespace takes the rights in it along when it is deleted: what is refused there is nothing that anybody has to put
-   * right. Should it come back, so does what is in it.
+   * Deleting a namespace also removes the permissions in it, so a rejection there needs no fix. If
+   * the namespace is recreated, its objects are listed again.
    */
   async #isNamespaceLeaving(signal: AbortSignal): Promise<boolean> {
     const { api, namespace } = this.#options
@@ -305,7 +312,7 @@ export class Informer {
   }
 }
 
-/** Without the field managers, which are half of an object and which nobody reads from a cache. */
+/** Drops `managedFields`, which makes up half of an object and is never read from a cache. */
 function withoutManagers(object: KubeObject): KubeObject {
   if (object.metadata['managedFields'] === undefined) return object
   const { managedFields: _managedFields, ...metadata } = object.metadata
@@ -313,9 +320,10 @@ function withoutManagers(object: KubeObject): KubeObject {
 }
 
 /**
- * Differences a watch that had come to `position` should have told. Versions are compared as numbers, as the API server
- * makes them; where they are none, nothing is counted. A deletion leaves no version: it counts when nothing at all
- * happened between the watch and the list.
+ * Counts the deltas that a watch at `position` should have delivered. Versions are compared as
+ * numbers, which is how the API server generates them. Non-numeric versions are not counted. A
+ * deletion leaves no version, so it counts only if nothing at all happened between the watch and
+ * the list.
  */
 function countMissed(
   deltas: readonly Delta[],

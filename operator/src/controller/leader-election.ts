@@ -1,7 +1,8 @@
-// Which of several operators acts: the one whose name is in the Lease. Time is this process's monotonic clock only, never a
-// date somebody else wrote: a Lease is stale when it has not been seen to change for its duration, and this process leads
-// while less than the renew deadline has passed since it sent the last renewal that succeeded. That the second is shorter
-// than the first is what keeps two from acting at once, whatever was stopped, slow or unreachable in between.
+// Elects the one operator process that acts: the one named in the Lease. It uses only this
+// process's monotonic clock, never a timestamp that another wrote. A Lease is stale once it has not
+// been seen to change for its duration. This process leads while less than the renew deadline has
+// passed since it sent its last successful renewal. The renew deadline is shorter than the Lease
+// duration, which keeps two processes from acting at once, despite any pause, delay or partition.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -15,15 +16,15 @@ import { microTime } from '../kube/micro-time.ts'
 import { leaseObject, type LeaseRecord, readLease } from './lease-record.ts'
 
 export interface ElectionTimes {
-  /** A Lease that was not renewed for so long may be taken. */
+  /** A Lease that was not renewed for this long may be taken. */
   readonly leaseMs: number
-  /** A leader that could not renew for so long stops acting. */
+  /** A leader that could not renew for this long stops acting. */
   readonly renewDeadlineMs: number
-  /** Between two renewals, and between two looks at somebody else's Lease. */
+  /** The interval between renewals, and between reads of a Lease that another process holds. */
   readonly retryMs: number
 }
 
-/** The API server rounds durations to seconds; client-go's defaults. */
+/** These are client-go's defaults. The API server rounds durations to seconds. */
 export const ELECTION_TIMES: ElectionTimes = {
   leaseMs: 15_000,
   renewDeadlineMs: 10_000,
@@ -37,7 +38,7 @@ interface LeaderElectionOptions {
   readonly api: KubeApi
   readonly namespace: string
   readonly name: string
-  /** Of this process; no other one has it, also not the one before a restart. */
+  /** Unique to this process, and different after a restart. */
   readonly identity: string
   readonly clock: Clock
   readonly timers: Timers
@@ -45,7 +46,7 @@ interface LeaderElectionOptions {
   readonly times?: ElectionTimes | undefined
 }
 
-/** What was last seen of the Lease, and since when it has been like that for all we know. */
+/** The last observed Lease, and since when it is known to have been unchanged. */
 interface Observed {
   readonly object: KubeObject
   readonly record: LeaseRecord
@@ -56,13 +57,18 @@ export class LeaderElection {
   readonly #options: LeaderElectionOptions
   readonly #times: ElectionTimes
   #observed: Observed | undefined
-  /** When the last look at the Lease was sent. */
+  /** When the last read of the Lease was sent. */
   #lookedAtMs: number | undefined
-  /** When the last renewal that succeeded was sent; undefined: this process does not hold the Lease. */
+  /**
+   * When the last successful renewal was sent. Undefined if this process does not hold the Lease.
+   */
   #renewedAtMs: number | undefined
   #isReleased = false
   #failureCode = ''
-  /** Undefined while the loop does not run: before it is asked to lead, and after it gave up the Lease. */
+  /**
+   * Undefined while the loop is not running: before the first attempt, and after the Lease was
+   * released.
+   */
   #roundAtMs: number | undefined
 
   constructor(options: LeaderElectionOptions) {
@@ -76,18 +82,24 @@ export class LeaderElection {
     )
   }
 
-  /** Whether this process may act right now. Asked before each action: it becomes false by time alone. */
+  /**
+   * True if this process may act right now. Check it before each action, because it becomes false
+   * through time alone.
+   */
   isLeader(): boolean {
     if (this.#renewedAtMs === undefined || this.#isReleased) return false
     return this.#nowMs() - this.#renewedAtMs < this.#times.renewDeadlineMs
   }
 
-  /** Who holds the Lease as far as we know; empty: nobody. */
+  /** The last known holder of the Lease, or the empty string if it is free. */
   get holder(): string {
     return this.#observed?.record.holder ?? ''
   }
 
-  /** How long ago the loop below last came round: a loop that hangs cannot renew. 0 while it does not run. */
+  /**
+   * The time since the election loop last iterated, since a hung loop cannot renew. It is 0 while
+   * the loop is not running.
+   */
   get roundAgeMs(): number {
     return this.#roundAtMs === undefined ? 0 : this.#nowMs() - this.#roundAtMs
   }
@@ -105,14 +117,15 @@ export class LeaderElection {
   async hold(signal: AbortSignal): Promise<'lost' | 'stopped'> {
     let isRenewed = true
     for (;;) {
-      // After a failure sooner: it is the last attempts before the deadline that count.
+      // Retry sooner after a failure, because the last attempts before the deadline matter most.
       const { retryMs } = this.#times
       await pause(this.#options.timers, isRenewed ? retryMs : retryMs / 2, signal)
       if (signal.aborted) return 'stopped'
-      // A process that was stopped finds out here that its time was over, even if nobody has taken the Lease.
+      // A process that was paused finds out here that its time is over, even if the Lease has not
+      // been taken.
       if (!this.isLeader()) return this.#lose('renew deadline has passed')
       isRenewed = await this.#round(signal)
-      // The Lease may have been given back meanwhile, which is no loss.
+      // The Lease may have been released meanwhile, which does not count as losing it.
       if (signal.aborted) return 'stopped'
       if (isRenewed) continue
       if (!this.isLeader()) return this.#lose('renew deadline has passed')
@@ -121,7 +134,10 @@ export class LeaderElection {
     }
   }
 
-  /** Gives the Lease back, so that another process need not wait until it is stale. Call when nothing acts any more. */
+  /**
+   * Releases the Lease, so that another process need not wait for it to expire. Call this once all
+   * work has stopped.
+   */
   async release(): Promise<void> {
     const observed = this.#observed
     const isHeld = this.isLeader() && observed?.record.holder === this.#options.identity
@@ -140,7 +156,7 @@ export class LeaderElection {
         await give(observed)
       } catch (error) {
         if (!isKubeError(error, 'conflict')) throw error
-        // A renewal may have been made whose answer nobody waited for any more.
+        // A renewal may have succeeded after its request was abandoned.
         this.#look(await this.#read(request))
         const current = this.#observed
         if (current === undefined || current.record.holder !== this.#options.identity) throw error
@@ -154,7 +170,10 @@ export class LeaderElection {
     }
   }
 
-  /** One look at the Lease, and one attempt to write it when it is ours or nobody's. True when we hold it now. */
+  /**
+   * Reads the Lease, and tries once to write it if it is free or held by this process. Returns true
+   * if this process holds it now.
+   */
   async #round(signal: AbortSignal): Promise<boolean> {
     this.#roundAtMs = this.#nowMs()
     const timeoutMs = this.#requestMs()
@@ -165,7 +184,7 @@ export class LeaderElection {
     } catch (error) {
       if (signal.aborted) return false
       const code = isKubeError(error) ? error.code : 'unknown'
-      // Somebody else was quicker: no failure, the next look shows who.
+      // Losing a race to another process is not a failure. The next read shows the winner.
       const isRace = code === 'conflict' || code === 'alreadyExists'
       if (!isRace && code !== this.#failureCode) {
         this.#options.log.warn({ err: error }, 'lease cannot be read or written')
@@ -181,7 +200,8 @@ export class LeaderElection {
     readonly priority: 'lease'
   }): Promise<boolean> {
     const { api, namespace, name, identity, log } = this.#options
-    // A leader's own last answer is current unless somebody interfered, which the conflict then shows.
+    // The response to a leader's last write is current unless another writer interfered, which
+    // causes a conflict.
     const isRenewal = this.#renewedAtMs !== undefined && this.holder === identity
     if (!isRenewal) this.#look(await this.#read(request))
     const observed = this.#observed
@@ -212,8 +232,9 @@ export class LeaderElection {
   }
 
   /**
-   * Notes what the Lease looks like now. When it has changed, that was after the look before this one was sent: from then
-   * on its time runs, but for gaps longer than the usual one, which prove nothing.
+   * Records the current Lease. If it has changed, it did so after the previous read was sent, so
+   * its age counts from then. A longer gap than the usual interval proves nothing, and is not
+   * counted.
    */
   #look({ object, sentAtMs }: SentLook): void {
     const previousLookMs = this.#lookedAtMs
@@ -241,7 +262,7 @@ export class LeaderElection {
     return this.#nowMs() >= sinceMs + this.#staleAfterMs(record)
   }
 
-  /** The holder's own word counts when it promised to renew less often than we would. */
+  /** The holder's declared duration applies if it is longer than this process's own. */
   #staleAfterMs({ durationSeconds }: LeaseRecord): number {
     return Math.max(this.#times.leaseMs, durationSeconds * 1000)
   }
@@ -287,7 +308,7 @@ export class LeaderElection {
   }
 }
 
-/** An answer to a look at the Lease, with the time the question was sent. */
+/** The result of reading the Lease, with the time at which the request was sent. */
 interface SentLook {
   readonly object: KubeObject | undefined
   readonly sentAtMs: number

@@ -1,11 +1,11 @@
-// The Lease object that says who leads: read with care, because anybody may have written it, and written the way every
-// other client of it expects.
+// The Lease object that names the leader. It is parsed defensively, because any client may have
+// written it, and written in the form that other clients expect.
 
 import type { KubeObject } from '../api/kube-object.ts'
 import { apiVersionOf, LEASES } from '../api/resource-types.ts'
 
 export interface LeaseRecord {
-  /** Empty: released, or never held. */
+  /** Empty if the Lease was released or never held. */
   readonly holder: string
   readonly durationSeconds: number
   readonly transitions: number
@@ -25,7 +25,7 @@ export function readLease(object: KubeObject): LeaseRecord {
   }
 }
 
-/** The Lease as it shall be; `current` is the one it replaces, undefined when there is none. */
+/** Builds the Lease to write. `current` is the one that it replaces, if there is one. */
 export function leaseObject(options: {
   readonly namespace: string
   readonly name: string

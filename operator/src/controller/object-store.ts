@@ -1,26 +1,27 @@
-// The objects of one type, indexed by name, owner and label: what an informer fills and everybody else reads. Replacing the
-// content of a namespace tells what changed, objects that were deleted and made again under the same name included.
+// The objects of one type, indexed by name, owner and label. An informer fills the store, and all
+// other code reads it. Replacing a namespace's contents returns what changed, including objects
+// that were recreated under the same name.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { KubeObject, ObjectKey } from '../api/kube-object.ts'
 import type { ObjectCache } from './cache.ts'
 
-/** One difference between how it was and how it is. An object that was replaced by another of its name makes two. */
+/** One change to the store. An object that was recreated under the same name yields two. */
 export type Delta =
   | { readonly kind: 'added'; readonly object: KubeObject }
   | { readonly kind: 'updated'; readonly object: KubeObject; readonly before: KubeObject }
   | { readonly kind: 'deleted'; readonly before: KubeObject }
 
 interface ObjectStoreOptions {
-  /** Labels that {@link ObjectCache.byLabel} can be asked for. */
+  /** The labels that {@link ObjectCache.byLabel} supports. */
   readonly indexedLabels: readonly string[]
-  /** Whether every informer that fills it has completed its first list. */
+  /** Returns true once every informer that fills the store has completed its first list. */
   readonly hasSynced: () => boolean
 }
 
 export class ObjectStore implements ObjectCache {
   readonly #options: ObjectStoreOptions
-  /** By namespace, then by name. */
+  /** Keyed by namespace, then by name. */
   readonly #namespaces = new Map<string, Map<string, KubeObject>>()
   readonly #index = new Map<string, Set<KubeObject>>()
   #count = 0
@@ -33,7 +34,7 @@ export class ObjectStore implements ObjectCache {
     return this.#options.hasSynced()
   }
 
-  /** Objects held. */
+  /** The number of stored objects. */
   get count(): number {
     return this.#count
   }
@@ -62,7 +63,7 @@ export class ObjectStore implements ObjectCache {
     return sorted(this.#index.get(labelEntry(namespace, label, value)) ?? [])
   }
 
-  /** Takes an object as it is now. No deltas when it is known in this very version. */
+  /** Stores an object. Returns no deltas if this version is already stored. */
   put(object: KubeObject): readonly Delta[] {
     const key = keyOf(object)
     const before = this.get(key)
@@ -87,7 +88,7 @@ export class ObjectStore implements ObjectCache {
     return [{ kind: 'updated', object, before }]
   }
 
-  /** Forgets an object. No deltas when it is not known. */
+  /** Removes an object. Returns no deltas if it is not stored. */
   remove(key: ObjectKey): readonly Delta[] {
     const before = this.get(key)
     if (before === undefined) return []
@@ -99,7 +100,7 @@ export class ObjectStore implements ObjectCache {
     return [{ kind: 'deleted', before }]
   }
 
-  /** From now on a namespace (all of them if undefined) holds these objects and no others. */
+  /** Replaces the contents of one namespace, or of all if `namespace` is undefined. */
   replace(namespace: string | undefined, objects: readonly KubeObject[]): readonly Delta[] {
     const wanted = new Set(objects.map((object) => pathOf(keyOf(object))))
     const gone = this.list(namespace).filter((object) => !wanted.has(pathOf(keyOf(object))))

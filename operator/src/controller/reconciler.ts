@@ -1,29 +1,31 @@
-// What the controller calls for a key of its queue, and what it learns from the answer. One key is never reconciled twice
-// at the same time; different keys are.
+// The interface that the controller calls for each queued key. One key is never reconciled
+// concurrently, but different keys are.
 
 import type { ObjectKey } from '../api/kube-object.ts'
 
 export type ReconcileResult =
-  /** Nothing to do until something changes. The controller looks again at its resync anyway. */
+  /**
+   * There is nothing to do until something changes. The controller still reconciles at its resync.
+   */
   | { readonly kind: 'done' }
-  /** Nothing is wrong; look again after this time, or at the next change. */
+  /** Nothing is wrong. Reconcile again after this time, or at the next change. */
   | { readonly kind: 'wait'; readonly afterMs: number; readonly reason?: string }
-  /** It did not get through; look again with growing delays. */
+  /** The reconcile failed. Retry with backoff. */
   | { readonly kind: 'retry'; readonly reason: string; readonly cause?: unknown }
 
 export interface ReconcileContext {
-  /** Aborted when leadership is lost, at shutdown, and when the pass has taken too long. */
+  /** Aborted when leadership is lost, at shutdown, and when the reconcile times out. */
   readonly signal: AbortSignal
-  /** Identifies this pass in logs. */
+  /** Identifies this reconcile in logs. */
   readonly reconcileId: string
 }
 
 export interface Reconciler {
-  /** One pass over one RaftCluster, which may not exist (any more). A throw counts as `retry`. */
+  /** Reconciles one RaftCluster, which may not exist. An exception counts as `retry`. */
   reconcile(key: ObjectKey, context: ReconcileContext): Promise<ReconcileResult>
 }
 
-/** Wakes the worker of a key: something that no watch of the API server shows has changed. */
+/** Queues a reconcile for a change that no watch of the API server reports. */
 export interface Enqueue {
   (key: ObjectKey): void
 }

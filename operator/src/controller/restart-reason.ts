@@ -1,14 +1,17 @@
-// Why a list or a watch has to be begun again: as one of a few words for metrics, and as a sentence for people. Pure.
+// Classifies why a list or watch had to be restarted, as a metric label and as a message.
 
 import { isKubeError, saidBy } from '../kube/errors.ts'
 
 export type RestartReason = 'ended' | 'relist' | 'expired' | 'silent' | 'broken' | 'refused'
 
-/** What a cache waits for whose last list ended with `failure`; undefined while its first one is under way. */
+/**
+ * Describes what a cache is waiting for. `failure` is its last list error, or undefined while the
+ * first list is running.
+ */
 export function whyNotListed(failure: unknown): string {
   if (failure === undefined) return 'is being listed'
   if (!isKubeError(failure)) return failure instanceof Error ? failure.message : 'unknown'
-  // Of a list, only the kind can be missing.
+  // For a list, only the kind can be missing.
   if (failure.code === 'notFound') {
     return 'the API server does not know this kind: install its CustomResourceDefinition'
   }

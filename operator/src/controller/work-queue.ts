@@ -1,6 +1,7 @@
-// Keys that want work, with client-go's semantics: a key waits once however often it is added; one that is added while it
-// is worked on waits again as soon as that is done; nobody works on a key twice at a time. Failures come back with growing
-// delays. Bounded by the number of keys: it holds each at most once in each of its places.
+// A work queue with client-go's semantics. A key is queued once, however often it is added. A key
+// that is added while being processed is requeued when that ends, so it is never processed
+// concurrently. Failures are retried with backoff. The number of keys bounds the size, because each
+// collection holds a key at most once.
 
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
@@ -8,9 +9,12 @@ import type { Prng } from '../../../lib/prng.ts'
 import { fullJitterMs } from './backoff.ts'
 
 const BASE_MS_DEFAULT = 5
-/** The status of a cluster is renewed every minute by its passes, also by those that fail. */
+/** Reconciles renew a cluster's status every minute, even while they are failing. */
 const MAX_MS_DEFAULT = 60_000
-/** Retries of all keys together: a burst of failures does not become a burst of work. */
+/**
+ * Limits the retries of all keys together, so that a burst of failures does not become a burst of
+ * work.
+ */
 const RETRIES_PER_SECOND = 10
 const RETRY_BURST = 100
 
@@ -24,18 +28,18 @@ interface WorkQueueOptions {
 }
 
 export interface WorkQueueObserver {
-  /** A key is handed out that waited so long. */
+  /** Reports how long a key waited before a worker got it. */
   waited(durationMs: number): void
   retried(): void
 }
 
 export class WorkQueue {
   readonly #options: WorkQueueOptions
-  /** Keys that are ready, oldest first, with the time they became it. */
+  /** The ready keys, oldest first, with the time at which each became ready. */
   readonly #ready = new Map<string, number>()
   /** Invariant: no key is both ready and processing. */
   readonly #processing = new Set<string>()
-  /** Added while being processed. */
+  /** The keys that were added while being processed. */
   readonly #again = new Set<string>()
   readonly #delayed = new Map<string, { readonly dueMs: number; readonly timer: TimerHandle }>()
   readonly #failures = new Map<string, number>()
@@ -49,12 +53,12 @@ export class WorkQueue {
     this.#retryBucket = new RetryBucket(options.clock)
   }
 
-  /** Keys that are ready. */
+  /** The number of ready keys. */
   get depth(): number {
     return this.#ready.size
   }
 
-  /** Keys that will be ready at a later time. */
+  /** The number of keys that become ready later. */
   get delayedCount(): number {
     return this.#delayed.size
   }
@@ -63,7 +67,7 @@ export class WorkQueue {
     return this.#processing.size
   }
 
-  /** Has `key` worked on as soon as a worker is free. A delayed one need not wait any longer. */
+  /** Queues `key` for the next free worker, cancelling any delay. */
   add(key: string): void {
     if (this.#isShutDown) return
     this.#cancelDelay(key)
@@ -76,7 +80,7 @@ export class WorkQueue {
     this.#handOut()
   }
 
-  /** As {@link add}, after `delayMs`. Of several delays of a key the shortest counts. */
+  /** Like {@link add}, after `delayMs`. If a key has several delays, the shortest applies. */
   addAfter(key: string, delayMs: number): void {
     if (this.#isShutDown) return
     if (delayMs <= 0) {
@@ -95,7 +99,10 @@ export class WorkQueue {
     this.#delayed.set(key, { dueMs, timer })
   }
 
-  /** As {@link addAfter}, with a delay that grows with each failure of `key` in a row. Returns the delay. */
+  /**
+   * Like {@link addAfter}, with a delay that grows with each consecutive failure of `key`. Returns
+   * the delay.
+   */
   addRateLimited(key: string, minDelayMs = 0): number {
     const { prng, baseMs = BASE_MS_DEFAULT, maxMs = MAX_MS_DEFAULT, observer } = this.#options
     const attempt = (this.#failures.get(key) ?? 0) + 1
@@ -107,7 +114,7 @@ export class WorkQueue {
     return delayMs
   }
 
-  /** `key` has succeeded, or is gone: its next failure is its first. */
+  /** Resets the failure count of a key that has succeeded or is gone. */
   forget(key: string): void {
     this.#failures.delete(key)
   }
@@ -116,7 +123,10 @@ export class WorkQueue {
     return this.#failures.get(key) ?? 0
   }
 
-  /** The next key, once there is one; undefined once the queue is shut down. The worker that gets one calls {@link done}. */
+  /**
+   * Resolves with the next key, or with undefined after shutdown. A worker that gets a key must
+   * call {@link done}.
+   */
   get(): Promise<string | undefined> {
     return new Promise((resolve) => {
       this.#waiters.push(resolve)
@@ -124,14 +134,14 @@ export class WorkQueue {
     })
   }
 
-  /** The work on `key` has ended, well or not. */
+  /** Marks the processing of `key` as ended, whether or not it succeeded. */
   done(key: string): void {
     invariant(this.#processing.delete(key), 'key was not being processed', { key })
     if (this.#again.delete(key)) this.add(key)
     if (this.#isShutDown && this.#processing.size === 0) this.#drained.resolve()
   }
 
-  /** Hands nothing out any more; resolves when no key is worked on. Idempotent. */
+  /** Stops handing out keys, and resolves once none is being processed. This is idempotent. */
   shutDown(): Promise<void> {
     this.#isShutDown = true
     for (const key of this.#delayed.keys()) this.#cancelDelay(key)
@@ -162,10 +172,10 @@ export class WorkQueue {
   }
 }
 
-/** A token bucket that never refuses: it says how long a retry has to wait for its token. */
+/** A token bucket that never refuses, but returns how long a retry must wait for its token. */
 class RetryBucket {
   readonly #clock: Clock
-  /** Negative while retries wait that have been promised a token. */
+  /** Negative while waiting retries have reserved future tokens. */
   #tokens = RETRY_BURST
   #refilledAtMs: number
 

@@ -1,4 +1,5 @@
-// Reads answers of the API server: objects, lists, watch events, and the Status objects that say what went wrong.
+// Parses responses of the API server: objects, lists, watch events, and the Status objects that
+// describe errors.
 
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
 import { apiVersionOf } from '../api/resource-types.ts'
@@ -7,13 +8,14 @@ import type { ListPage, WatchEvent } from './kube-api.ts'
 
 const SERVER_MESSAGE_LENGTH_MAX = 2000
 
-/** The failure that an answer with `status` and `body` describes. `retryAfter` is the header. */
+/** Returns the error that a response describes. `retryAfter` is its Retry-After header. */
 export function failureOf(status: number, body: string, retryAfter?: string): KubeError {
   let content: unknown
   try {
     content = JSON.parse(body)
   } catch {
-    // A proxy or an overloaded server answers with text: the status says enough, the text helps a person.
+    // A proxy or an overloaded server responds with plain text. The status decides, and the text
+    // helps the user.
     content = { message: body }
   }
   return failureOfStatus(status, content, retryAfter)
@@ -52,7 +54,8 @@ function codeOf(
     case 410:
       return 'expired'
     case 422:
-      // A patch that names a uid is refused this way when the object is another one of the same name.
+      // A patch with a UID precondition is rejected this way if the object was recreated under the
+      // same name.
       return causes.some(({ field }) => field === 'metadata.uid') ? 'conflict' : 'invalid'
     case 429:
       return 'throttled'
@@ -77,14 +80,16 @@ const MESSAGES: Readonly<Record<KubeErrorCode, string>> = {
   malformed: 'response is malformed',
 }
 
-/** One object. */
+/** Parses one object. */
 export function readObject(text: string): KubeObject {
   const content = parse(text)
   if (!isKubeObject(content)) throw malformed('response is not an API object')
   return content
 }
 
-/** One page. Items of a list carry no kind and apiVersion of their own; they get those of `type`. */
+/**
+ * Parses one page of a list. Its items carry no kind or apiVersion, so they get those of `type`.
+ */
 export function readListPage(text: string, type: ResourceType): ListPage {
   const content = parse(text)
   const metadata = isRecord(content) ? content['metadata'] : undefined
@@ -104,7 +109,7 @@ export function readListPage(text: string, type: ResourceType): ListPage {
   }
 }
 
-/** One line of a watch. An ERROR event is thrown as the failure it describes. */
+/** Parses one line of a watch. An ERROR event is thrown as the failure that it describes. */
 export function readWatchEvent(line: string): WatchEvent {
   const content = parse(line)
   const object = isRecord(content) ? content['object'] : undefined
@@ -136,7 +141,7 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
-    // Nothing of it comes along: it may be a list of Secrets that broke off.
+    // The error quotes none of the text, which may be a truncated list of Secrets.
     throw new KubeError('malformed', 'response is not JSON: the endpoint may not be an API server')
   }
 }

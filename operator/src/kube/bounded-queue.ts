@@ -1,4 +1,4 @@
-// A first-in first-out queue that cannot be built without a limit: the caller that enqueues learns at once that it is full.
+// A FIFO queue with a mandatory limit. A caller that enqueues learns at once if it is full.
 
 import { invariant } from '../../../lib/assert.ts'
 

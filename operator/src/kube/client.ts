@@ -1,6 +1,6 @@
-// KubeApi over HTTP: builds the requests, keeps to our rate limit and the deadlines, renews credentials that are refused,
-// counts what was asked and answered. It retries two things only, which are safe: a read on a kept-alive connection that
-// had been closed, and a request whose credentials were too old.
+// Implements KubeApi over HTTP. It builds the requests, enforces the rate limit and deadlines,
+// renews rejected credentials, and counts requests. It retries only in two safe cases: a read on a
+// keep-alive connection that had been closed, and a request with expired credentials.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -27,7 +27,7 @@ import { objectUrl } from './urls.ts'
 import { readWatch } from './watch-stream.ts'
 
 const TIMEOUT_MS_DEFAULT = 10_000
-/** How long the head of a watch's answer may take: the API server sends it at once. */
+/** The timeout for a watch's response headers, which the API server sends at once. */
 const WATCH_START_MS = 30_000
 
 type Verb = 'get' | 'list' | 'watch' | 'create' | 'replace' | 'apply' | 'patch' | 'delete'
@@ -38,7 +38,10 @@ interface KubeClientOptions {
   readonly timers: Timers
   readonly clock: Clock
   readonly userAgent: string
-  /** Called once for each answer; `code` is the HTTP status, or our error code when there was none. */
+  /**
+   * Called once for each request. `code` is the HTTP status, or the KubeError code if there was no
+   * response.
+   */
   readonly onRequest?: ((request: AnsweredRequest) => void) | undefined
 }
 
@@ -48,7 +51,7 @@ export interface AnsweredRequest {
   readonly durationMs: number
 }
 
-/** What varies between two requests. */
+/** The parts that differ between requests. */
 interface Exchange {
   readonly verb: Verb
   readonly method: HttpRequest['method']
@@ -101,7 +104,7 @@ export class KubeClient implements KubeApi {
       { labelSelector, resourceVersion, timeoutSeconds, watch: true, allowWatchBookmarks: true },
     )
     const { timers } = this.#options
-    // Ends the connection when the consumer leaves the loop, whatever state it is in.
+    // Closes the connection, in any state, when the consumer leaves the loop.
     const ending = new AbortController()
     const onAbort = () => ending.abort()
     options.signal.addEventListener('abort', onAbort, { once: true })
@@ -206,7 +209,7 @@ export class KubeClient implements KubeApi {
     }
   }
 
-  /** Closes the idle connections; requests under way end by their own signals. */
+  /** Closes the idle connections. Running requests end through their own signals. */
   close(): void {
     this.#connections.close()
   }
@@ -237,7 +240,7 @@ export class KubeClient implements KubeApi {
     return objectUrl(this.#options.access.server, { type, key, query })
   }
 
-  /** The body of a successful answer within the deadline, or the failure. */
+  /** Returns the body of a successful response within the deadline, or throws. */
   async #ask(exchange: Exchange, options: RequestOptions): Promise<string> {
     const { signal, timeoutMs = TIMEOUT_MS_DEFAULT } = options
     const deadline = new Deadline({ timers: this.#options.timers, timeoutMs, signal })
@@ -250,7 +253,7 @@ export class KubeClient implements KubeApi {
     }
   }
 
-  /** An answer with a status below 400; its body is still to be read. */
+  /** Returns a successful response whose body has not been read yet. */
   async #open(
     exchange: Exchange,
     options: RequestOptions & { readonly signal: AbortSignal },
@@ -321,7 +324,10 @@ function keyOf(object: KubeObject): ObjectKey {
   return { namespace: object.metadata.namespace ?? '', name: object.metadata.name }
 }
 
-/** In a merge patch, uid and resourceVersion are preconditions: the server refuses to change them. */
+/**
+ * In a merge patch, uid and resourceVersion act as preconditions, because the server refuses to
+ * change them.
+ */
 function withPreconditions(
   patch: Readonly<Record<string, unknown>>,
   { preconditions = {} }: PatchOptions,
@@ -338,7 +344,7 @@ function isClosedConnection(error: unknown): boolean {
   return isKubeError(error, 'unavailable') && error.details['isReused'] === true
 }
 
-/** What ended it: the caller, our deadline, or what went wrong. */
+/** Attributes a failure to the caller's abort, the deadline, or the original error. */
 function whyEnded(error: unknown, signal: AbortSignal | undefined, deadline: Deadline): unknown {
   if (signal?.aborted === true)
     return new KubeError('aborted', 'request was aborted', { cause: error })

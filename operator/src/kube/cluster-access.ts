@@ -26,7 +26,7 @@ export interface ClusterAccess {
   /** The namespace of the context or of the pod, if known. */
   readonly namespace: string | undefined
   credentials(): Promise<Credentials>
-  /** The server refused the credentials: the next call reads them anew. */
+  /** Call this when the server rejects the credentials, so that the next call reloads them. */
   invalidate(): void
 }
 

@@ -1,9 +1,10 @@
-// PURE: why nothing came back from the API server, and what to do about it, for somebody who gave its address.
+// Explains why the API server did not respond, with a remedy for the user who configured its
+// address.
 
 import { troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 
-/** One sentence about the address; undefined where the code of the system is all that is known. */
+/** Returns one sentence about the address, or undefined if only the system error code is known. */
 export function troubleWith({ host, hostname, protocol }: URL, error: unknown): string | undefined {
   const refusal = refusalOf(error)
   switch (refusal?.reason) {

@@ -62,7 +62,7 @@ async function readKeyPair(user: Target['user']): Promise<{ certData?: string; k
 }
 
 interface Opened {
-  /** "client-key certificates/my.key", "client-key-data". */
+  /** A label such as "client-key certificates/my.key" or "client-key-data". */
   readonly label: string
   readonly file: CredentialFile
 }

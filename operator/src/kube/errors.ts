@@ -1,32 +1,40 @@
-// What can go wrong between us and the API server, as a few codes that callers branch on. The HTTP status and the reason
-// of the Status object that came with it decide; message texts never do.
+// Classifies failed API requests into a few codes on which callers branch. The HTTP status and the
+// reason in the Status object decide the code. Message texts never do.
 
 const KUBE_ERROR_CODES = [
-  /** Somebody else changed it first, or a precondition (uid, resourceVersion, another field manager) does not hold. */
+  /**
+   * Another writer changed the object first, or a precondition (uid, resourceVersion, field
+   * ownership) does not hold.
+   */
   'conflict',
   /** A create found the name taken. */
   'alreadyExists',
   /** The object, its kind or its namespace does not exist. */
   'notFound',
-  /** Our ServiceAccount may not do this: the chart's RBAC rules, an admission policy or a quota. */
+  /** The chart's RBAC rules, an admission policy or a quota forbid the request. */
   'forbidden',
-  /** The token or certificate is not accepted (any more). */
+  /** The token or certificate is not accepted, or no longer is. */
   'unauthorized',
-  /** The object breaks its schema or a validation rule: trying again unchanged is useless. */
+  /** The object violates its schema or a validation rule, so retrying it unchanged is useless. */
   'invalid',
-  /** The resourceVersion or continue token is too old: list anew. */
+  /** The resourceVersion or continue token is too old, so the caller must relist. */
   'expired',
-  /** Asked to slow down; `retryAfterMs` says for how long. */
+  /** The request was rate limited. `retryAfterMs` says for how long. */
   'throttled',
-  /** The server failed, or did not answer, or the connection broke: the request may have been carried out. */
+  /**
+   * The server failed or did not respond, or the connection broke. The request may have taken
+   * effect.
+   */
   'unavailable',
-  /** Our own deadline passed: the request may have been carried out. */
+  /** The client's deadline passed. The request may have taken effect. */
   'timeout',
-  /** The caller's signal was aborted: the request may have been carried out. */
+  /** The caller's signal was aborted. The request may have taken effect. */
   'aborted',
-  /** Nothing was sent: this process does not lead. */
+  /** Nothing was sent, because this process is not the leader. */
   'notLeading',
-  /** The answer is not what the API promises (not JSON, too large). */
+  /**
+   * The response does not conform to the API, for example because it is not JSON or is too large.
+   */
   'malformed',
 ] as const
 
@@ -36,17 +44,17 @@ export type KubeErrorCode = (typeof KUBE_ERROR_CODES)[number]
 export interface StatusCause {
   /** `FieldValueInvalid`, `NamespaceTerminating`, … */
   readonly reason: string
-  /** `spec.replicas`, `metadata.uid`; empty when it is about no field. */
+  /** A path such as `spec.replicas` or `metadata.uid`. Empty if the cause concerns no field. */
   readonly field: string
   readonly message: string
 }
 
 interface KubeErrorOptions {
-  /** HTTP status, when there was an answer. */
+  /** The HTTP status, if there was a response. */
   readonly status?: number | undefined
   /** `reason` of the Status object: `Forbidden`, `NamespaceTerminating`, … */
   readonly reason?: string | undefined
-  /** What the API server says, for people. */
+  /** The API server's message for users. */
   readonly serverMessage?: string | undefined
   readonly causes?: readonly StatusCause[] | undefined
   readonly retryAfterMs?: number | undefined
@@ -66,7 +74,7 @@ export class KubeError extends Error {
   constructor(code: KubeErrorCode, message: string, options: KubeErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
     this.name = 'KubeError'
-    // The stack of a failure of the world says nothing that code and details do not.
+    // For an external failure, a stack trace adds nothing to the code and details.
     this.stack = `${this.name}: ${message}`
     this.code = code
     this.status = options.status
@@ -83,7 +91,10 @@ export class KubeError extends Error {
   }
 }
 
-/** Whether the request was refused because its namespace is being deleted: nothing can be created there any more. */
+/**
+ * True if the request was rejected because its namespace is being deleted and accepts no new
+ * objects.
+ */
 export function isNamespaceTerminating(error: unknown): boolean {
   return (
     isKubeError(error, 'forbidden', 'conflict') &&
@@ -91,7 +102,10 @@ export function isNamespaceTerminating(error: unknown): boolean {
   )
 }
 
-/** Whether `error` is a {@link KubeError} with one of these codes. */
+/**
+ * True if `error` is a {@link KubeError} with one of these codes, or with any code if none is
+ * given.
+ */
 export function isKubeError(
   error: unknown,
   ...codes: readonly KubeErrorCode[]
@@ -99,7 +113,7 @@ export function isKubeError(
   return error instanceof KubeError && (codes.length === 0 || codes.includes(error.code))
 }
 
-/** In the words of the API server, where it answered; else why it did not. */
+/** Returns the API server's own message if it responded, and otherwise why it did not. */
 export function saidBy({ details, message }: KubeError): string {
   const said = details['serverMessage'] ?? details['why']
   return typeof said === 'string' ? said : message

@@ -1,19 +1,20 @@
-// What a user would want to read in `kubectl describe`. Recording never fails and never waits: an event that cannot be
-// written is counted and dropped, because reconciling matters more than telling about it.
+// Records the events that users see in `kubectl describe`. Recording never fails or blocks. An
+// event that cannot be written is counted and dropped, because reconciling matters more than
+// reporting it.
 
 import type { KubeObject } from '../api/kube-object.ts'
 
 export interface RecordedEvent {
-  /** The object it is about; needs name, namespace and uid. */
+  /** The object that the event concerns. It needs a name, namespace and UID. */
   readonly regarding: KubeObject
   readonly type: 'Normal' | 'Warning'
-  /** CamelCase, for programs: `LeaderElected`. */
+  /** A machine-readable CamelCase word, such as `LeaderElected`. */
   readonly reason: string
-  /** What was done or tried, CamelCase: `Bootstrap`. */
+  /** What was done or attempted, in CamelCase, such as `Bootstrap`. */
   readonly action: string
-  /** One sentence for people. */
+  /** One sentence for users. */
   readonly message: string
-  /** Where to read more; kept when the message is cut off. */
+  /** A link to the manual, which is kept if the message is truncated. */
   readonly pointer?: string | undefined
   /** Events with the same object, reason and member are written once in ten minutes. */
   readonly member?: string | undefined

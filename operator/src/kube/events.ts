@@ -1,5 +1,6 @@
-// Writes Events (events.k8s.io/v1) in the background: one at a time, each once in ten minutes for the same object, reason
-// and member, and never in the way of anything. What cannot be written is counted and dropped.
+// Writes Events (events.k8s.io/v1) in the background, one at a time and without blocking other
+// work. An event with the same object, reason and member is written once in ten minutes. One that
+// cannot be written is counted and dropped.
 
 import { BoundedQueue } from './bounded-queue.ts'
 import type { Clock } from '../../../lib/clock.ts'
@@ -15,7 +16,7 @@ import { microTime } from './micro-time.ts'
 
 const REPEAT_MS = 10 * 60_000
 const WAITING_MAX = 500
-/** Told apart for the suppression of repeats; the oldest are forgotten. */
+/** How many distinct events are remembered to suppress repeats. The oldest are forgotten. */
 const REMEMBERED_MAX = 5000
 /** The API server's limits. It counts the bytes of a note, and takes a DNS subdomain as a name. */
 const NOTE_BYTES_MAX = 1024
@@ -26,7 +27,7 @@ interface EventWriterOptions {
   readonly api: KubeApi
   readonly clock: Clock
   readonly log: Logger
-  /** Of this process: its pod's name. */
+  /** The name of this process's pod. */
   readonly instance: string
   readonly onOutcome?: ((outcome: 'written' | 'dropped') => void) | undefined
 }
@@ -34,7 +35,7 @@ interface EventWriterOptions {
 export class EventWriter implements EventRecorder {
   readonly #options: EventWriterOptions
   readonly #waiting = new BoundedQueue<KubeObject>(WAITING_MAX)
-  /** When the same thing was last told. */
+  /** When each distinct event was last recorded. */
   readonly #told = new Map<string, number>()
   #writing: Promise<void> | undefined
   #failureCode = ''
@@ -113,7 +114,10 @@ export class EventWriter implements EventRecorder {
   }
 }
 
-/** Begins with the name of the object, as users expect it. Each part between dots has to end with a letter or a digit. */
+/**
+ * The name begins with the object's, as users expect. Each dot-separated part must end with a
+ * letter or digit.
+ */
 function eventName(name: string): string {
   const unique = `.${randomId()}`
   return name.slice(0, NAME_LENGTH_MAX - unique.length).replace(/[^a-z0-9]+$/, '') + unique
@@ -126,7 +130,7 @@ function noteOf({ message, pointer }: RecordedEvent): string {
   return startOf(message, room - Buffer.byteLength(ELLIPSIS)) + ELLIPSIS + end
 }
 
-/** As many whole characters as have room in so many bytes. */
+/** Returns the longest prefix of whole characters that fits into `bytesMax` bytes. */
 function startOf(text: string, bytesMax: number): string {
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(Math.max(0, bytesMax)))
   return text.slice(0, read)

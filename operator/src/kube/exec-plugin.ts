@@ -30,7 +30,7 @@ export function withExecInfo(exec: ExecOptions, cluster: Cluster & { execConfig?
   const value = JSON.stringify({ kind: 'ExecCredential', apiVersion, spec })
   const env = [...(exec.env ?? []), { name: 'KUBERNETES_EXEC_INFO', value }]
   if (terminal === undefined) return { ...exec, env }
-  // The library connects the program to pipes, where nobody could see or answer a prompt.
+  // The library connects the program to pipes, where the user could not see or answer a prompt.
   const streams = `</dev/${interactive ? 'tty' : 'null'} ${terminal.stderr ? '2>/dev/tty' : ''}`
   const args = ['-c', `exec "$@" ${streams}`, 'sh', exec.command, ...(exec.args ?? [])]
   return { command: '/bin/sh', args, env }

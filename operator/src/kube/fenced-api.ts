@@ -1,5 +1,6 @@
-// A KubeApi that changes nothing once this process no longer leads. Leadership is asked right before each change, by the
-// monotonic clock: a process that was stopped for a while finds out here, before its next request leaves.
+// A KubeApi that stops writing once this process is no longer the leader. Leadership is checked on
+// the monotonic clock right before each write, so a process that was paused finds out before it
+// sends its next request.
 
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { KubeError } from './errors.ts'
@@ -16,7 +17,7 @@ import type {
   WatchOptions,
 } from './kube-api.ts'
 
-/** Throws when this process does not lead, by its own clock. */
+/** Throws if, by its own clock, this process is not the leader. */
 export function mustLead(leadership: { readonly isLeader: () => boolean }): void {
   if (!leadership.isLeader()) throw new KubeError('notLeading', 'this operator is not the leader')
 }
@@ -95,7 +96,10 @@ export class FencedApi implements KubeApi {
     return this.#api.delete(type, key, this.#fence(options))
   }
 
-  /** Asks twice: before the request waits for its turn, and when its turn has come. */
+  /**
+   * Checks leadership twice: before the request waits for the rate limit, and just before it is
+   * sent.
+   */
   #fence<Options extends RequestOptions>(options: Options): Options {
     const guard = () => {
       options.guard?.()

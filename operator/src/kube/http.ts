@@ -1,5 +1,5 @@
-// One HTTP/1.1 exchange with the API server over kept-alive connections. Says what came back, or fails with `unavailable`,
-// `aborted` or `malformed`; what a status means is decided elsewhere.
+// Performs one HTTP/1.1 exchange with the API server over keep-alive connections. It returns the
+// response, or fails with `unavailable`, `aborted` or `malformed`. Callers interpret the status.
 
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
@@ -7,11 +7,14 @@ import type { Credentials } from './cluster-access.ts'
 import { troubleWith } from './connection-trouble.ts'
 import { KubeError } from './errors.ts'
 
-/** An answer larger than this is refused: 500 objects of more than 100 KiB each. */
+/** A larger response is rejected. This allows 500 objects of more than 100 KiB each. */
 export const ANSWER_BYTES_MAX = 64 * 1024 * 1024
 const SOCKETS_MAX = 32
 const TCP_KEEP_ALIVE_MS = 15_000
-/** The API server closes idle connections after 90 s or more; we do it first, so that a request never meets a closed one. */
+/**
+ * The API server closes idle connections after 90 s or more. The client does so first, so that a
+ * request never uses a closed one.
+ */
 const IDLE_SOCKET_MS = 60_000
 
 export interface HttpRequest extends Credentials {
@@ -19,11 +22,11 @@ export interface HttpRequest extends Credentials {
   readonly url: URL
   readonly body?: string | undefined
   readonly signal: AbortSignal
-  /** A connection of its own that is not reused. */
+  /** If true, the request gets its own connection, which is not reused. */
   readonly isLongLived: boolean
 }
 
-/** The answer's head; `message` is consumed or destroyed by the caller. */
+/** A response whose headers have arrived. The caller must consume or destroy it. */
 export type HttpAnswer = IncomingMessage
 
 /**
@@ -34,7 +37,7 @@ export class HttpConnections {
   readonly #plain = new http.Agent(agentOptions())
   readonly #secure = new https.Agent(agentOptions())
 
-  /** Sends a request and resolves with the head of its answer. */
+  /** Sends a request, and resolves when the response headers arrive. */
   send(request: HttpRequest): Promise<HttpAnswer> {
     const { method, url, headers, body, tls, proxy, signal, isLongLived } = request
     const isSecure = url.protocol === 'https:'
@@ -68,7 +71,7 @@ export class HttpConnections {
   }
 }
 
-/** The whole body as text. */
+/** Reads the whole body as text. */
 export async function readBody(answer: HttpAnswer): Promise<string> {
   const chunks: Buffer[] = []
   let size = 0
@@ -86,7 +89,7 @@ export async function readBody(answer: HttpAnswer): Promise<string> {
   return Buffer.concat(chunks).toString('utf8')
 }
 
-/** What broke an answer that had begun, as a KubeError. */
+/** Wraps an error that interrupted a response in a KubeError. */
 export function broken(cause: unknown): KubeError {
   return cause instanceof KubeError ? cause : lost(cause, {})
 }

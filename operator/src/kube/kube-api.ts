@@ -1,34 +1,44 @@
-// What the operator asks of a Kubernetes API server, and nothing more. Every request has a deadline, follows an
-// AbortSignal, and fails with a KubeError whose code says what to do about it. Objects are raw JSON both ways.
+// The subset of the Kubernetes API that the operator needs. Every request has a deadline, honors an
+// AbortSignal, and fails with a KubeError whose code says how to react. Objects are raw JSON in
+// both directions.
 
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 
 export interface RequestOptions {
   readonly signal?: AbortSignal | undefined
-  /** From the call to its answer, the wait for our own rate limit included; 10 s if left out. */
+  /**
+   * The time from the call to the response, including the wait for the client's rate limit. The
+   * default is 10 s.
+   */
   readonly timeoutMs?: number | undefined
-  /** `lease` requests pass the others that wait for our own rate limit. */
+  /** `lease` requests overtake others that are waiting for the client's rate limit. */
   readonly priority?: 'lease' | 'normal' | undefined
-  /** Called right before the request leaves; a throw keeps it from leaving and is what the call fails with. */
+  /**
+   * Called right before the request is sent. If it throws, nothing is sent and the call fails with
+   * that error.
+   */
   readonly guard?: (() => void) | undefined
 }
 
 export interface ListOptions extends RequestOptions {
-  /** Undefined: every namespace. */
+  /** If undefined, all namespaces are listed. */
   readonly namespace?: string | undefined
   readonly labelSelector?: string | undefined
   readonly fieldSelector?: string | undefined
-  /** Objects on one page; the API server's default is all of them. */
+  /** The page size. By default, the API server returns all objects. */
   readonly limit?: number | undefined
-  /** From the page before. */
+  /** The token from the previous page. */
   readonly continueToken?: string | undefined
-  /** Undefined: the newest state, through a quorum. `0`: whatever the server has in its cache. */
+  /**
+   * If undefined, the newest state is read through a quorum. `0` accepts whatever the server has
+   * cached.
+   */
   readonly resourceVersion?: string | undefined
 }
 
 export interface ListPage {
   readonly items: readonly KubeObject[]
-  /** Of the whole list: where a watch continues. */
+  /** The version of the whole list, from which a watch continues. */
   readonly resourceVersion: string
   /** Undefined on the last page. */
   readonly continueToken: string | undefined
@@ -38,26 +48,26 @@ export interface WatchOptions {
   readonly signal: AbortSignal
   readonly namespace?: string | undefined
   readonly labelSelector?: string | undefined
-  /** Events after this one. */
+  /** The watch delivers the events after this version. */
   readonly resourceVersion: string
-  /** After which the server ends the watch by itself, in seconds. */
+  /** The server ends the watch after this time. */
   readonly timeoutSeconds: number
-  /** Without a byte from the server for so long the connection counts as dead. */
+  /** The connection counts as dead after this long without a byte from the server. */
   readonly inactivityMs: number
 }
 
 export type WatchEvent =
   | { readonly type: 'added' | 'modified' | 'deleted'; readonly object: KubeObject }
-  /** Nothing happened to any object; the watch has come this far. */
+  /** No object has changed, but the watch has advanced to this version. */
   | { readonly type: 'bookmark'; readonly resourceVersion: string }
 
 export interface ApplyOptions extends RequestOptions {
   readonly fieldManager: string
-  /** Takes over fields that other managers own; without it they make a `conflict`. */
+  /** Takes over fields that other managers own. Without this, they cause a `conflict`. */
   readonly force: boolean
 }
 
-/** What must still be true of the object, or the request is a `conflict`. */
+/** The request fails with `conflict` unless the object still has these values. */
 interface Preconditions {
   readonly uid?: string | undefined
   readonly resourceVersion?: string | undefined
@@ -70,23 +80,29 @@ export interface PatchOptions extends RequestOptions {
 
 export interface DeleteOptions extends RequestOptions {
   readonly preconditions?: Preconditions | undefined
-  /** What becomes of its dependents; the API server's default for the kind if left out. */
+  /** What happens to the object's dependents. The default is the API server's for the kind. */
   readonly propagation?: 'Background' | 'Foreground' | 'Orphan' | undefined
 }
 
-/** `deleted`: accepted, finalizers may keep it for a while. `conflict`: it exists, but a precondition does not hold. */
+/**
+ * `deleted` means accepted, although finalizers may keep the object for a while. `conflict` means
+ * that it exists but a precondition does not hold.
+ */
 export type DeleteResult = 'deleted' | 'absent' | 'conflict'
 
 export interface KubeApi {
-  /** The newest state of one object, through a quorum; undefined when it does not exist. */
+  /**
+   * Reads the newest state of one object through a quorum. Returns undefined if it does not exist.
+   */
   get(type: ResourceType, key: ObjectKey, options?: RequestOptions): Promise<KubeObject | undefined>
 
-  /** One page. */
+  /** Reads one page. */
   list(type: ResourceType, options: ListOptions): Promise<ListPage>
 
   /**
-   * Changes in their order, until the server ends the watch (the iteration ends) or something breaks it (it throws; code
-   * `expired` means that the resourceVersion is too old). An event that is not consumed holds the connection back.
+   * Yields changes in order, and ends when the server ends the watch. It throws if the watch
+   * breaks, with the code `expired` if the resourceVersion is too old. An unconsumed event applies
+   * backpressure to the connection.
    */
   watch(type: ResourceType, options: WatchOptions): AsyncIterable<WatchEvent>
 
@@ -99,13 +115,18 @@ export interface KubeApi {
   /** Replaces the whole object; its `metadata.resourceVersion` must be current, or it is a `conflict`. */
   replace(type: ResourceType, object: KubeObject, options?: RequestOptions): Promise<KubeObject>
 
-  /** Server-side apply: creates it or sets exactly these fields, and drops those this manager set before and now leaves out. */
+  /**
+   * Server-side apply: creates the object or sets exactly these fields, and drops those that this
+   * manager set before and now omits.
+   */
   apply(type: ResourceType, object: KubeObject, options: ApplyOptions): Promise<KubeObject>
 
   /** Server-side apply of the status subresource. The object must exist: `notFound` otherwise. */
   applyStatus(type: ResourceType, object: KubeObject, options: ApplyOptions): Promise<KubeObject>
 
-  /** JSON merge patch (RFC 7386), for what others own too: finalizers, labels of pods. */
+  /**
+   * JSON merge patch (RFC 7386), for fields that others own too, such as finalizers and pod labels.
+   */
   patch(
     type: ResourceType,
     key: ObjectKey,

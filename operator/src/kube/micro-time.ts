@@ -1,6 +1,6 @@
-// MicroTime, the kind of time that Leases and Events carry.
+// MicroTime, the timestamp format of Leases and Events.
 
-/** The API server insists on six digits of the second; a JavaScript date has three. */
+/** The API server requires six fractional digits, and a JavaScript date has three. */
 export function microTime(wallMs: number): string {
   return new Date(wallMs).toISOString().replace(/\.(\d{3})Z$/, '.$1000Z')
 }

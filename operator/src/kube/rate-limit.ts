@@ -1,5 +1,6 @@
-// Our own limit on requests to the API server: a token bucket with two lanes. Renewals of the Lease pass everybody who
-// waits, so that a burst of work never costs leadership. When the server asks to slow down, the normal lane pauses.
+// The client-side rate limit for API requests: a token bucket with two lanes. Lease renewals
+// overtake all waiting requests, so that a burst of work never costs leadership. When the server
+// throttles the client, the normal lane pauses.
 
 import { BoundedQueue } from './bounded-queue.ts'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
@@ -38,12 +39,15 @@ export class RateLimit {
     this.#refilledAtMs = options.clock.monotonicMs()
   }
 
-  /** Requests that wait for their turn. */
+  /** The number of requests that are waiting for a token. */
   get waitingCount(): number {
     return this.#lanes.lease.count + this.#lanes.normal.count
   }
 
-  /** Resolves when the request may be sent; rejects with `aborted` when `signal` is, with `throttled` when too many wait. */
+  /**
+   * Resolves when the request may be sent. Rejects with `aborted` if `signal` is aborted, and with
+   * `throttled` if too many are waiting.
+   */
   take(lane: 'lease' | 'normal', signal: AbortSignal): Promise<void> {
     if (signal.aborted) return Promise.reject(aborted())
     return new Promise((resolve, reject) => {
@@ -65,7 +69,7 @@ export class RateLimit {
     })
   }
 
-  /** The server asked to slow down: nothing but the Lease for so long. */
+  /** Pauses all requests except those for the Lease, because the server has asked to slow down. */
   pause(delayMs: number): void {
     const untilMs = this.#options.clock.monotonicMs() + Math.min(delayMs, PAUSE_MS_MAX)
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, untilMs)

@@ -1,8 +1,11 @@
-// Where the API server keeps an object or a collection.
+// Builds the API server's URL for an object or a collection.
 
 import type { ObjectKey, ResourceType } from '../api/kube-object.ts'
 
-/** An empty name means the collection; an empty namespace all of them (or none, for objects of the whole cluster). */
+/**
+ * An empty name selects the collection. An empty namespace selects all namespaces, or none for
+ * cluster-scoped objects.
+ */
 export function objectUrl(
   server: URL,
   target: {

@@ -1,5 +1,6 @@
-// The body of a watch as events: one JSON document a line. A connection that says nothing for too long counts as dead; how long
-// that is, the caller knows, for bookmarks come at no fixed interval.
+// Parses the body of a watch into events, one JSON document per line. A connection that is idle for
+// too long counts as dead. The caller chooses that time, because bookmarks come at no fixed
+// interval.
 
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { readWatchEvent } from './answer.ts'
@@ -7,7 +8,10 @@ import { KubeError } from './errors.ts'
 import { broken, type HttpAnswer } from './http.ts'
 import type { WatchEvent } from './kube-api.ts'
 
-/** etcd takes 1.5 MiB for an object; its JSON can be twice that, and nothing honest is larger than this. */
+/**
+ * etcd allows 1.5 MiB per object, and its JSON can be twice that, so no legitimate line exceeds
+ * this.
+ */
 const LINE_BYTES_MAX = 16 * 1024 * 1024
 const NEWLINE = 10
 
@@ -27,7 +31,8 @@ export async function* readWatch(
   try {
     restart()
     for await (const chunk of answer as AsyncIterable<Buffer>) {
-      // While the consumer works on these events the connection is held back, and its silence means nothing.
+      // While the consumer handles these events the connection is paused, so its inactivity means
+      // nothing.
       silence?.cancel()
       for (const line of lines.push(chunk)) yield readWatchEvent(line)
       restart()
@@ -40,7 +45,7 @@ export async function* readWatch(
   }
 }
 
-/** Chunks in, whole lines out; what follows the last newline waits for the next chunk. */
+/** Splits chunks into whole lines. Bytes after the last newline wait for the next chunk. */
 class LineSplitter {
   #rest: Buffer[] = []
   #restBytes = 0

@@ -1,5 +1,6 @@
-// Asks a member about users, by etcd's Auth service. It speaks gRPC, because the JSON gateway refuses a certificate with a common
-// name while auth is on. Only the operator that leads at the moment the request leaves may change something.
+// A client for a member's etcd Auth service. It uses gRPC, because the JSON gateway rejects a
+// certificate with a common name while auth is on. A change is sent only if this operator process
+// is the leader at that moment.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'
@@ -13,9 +14,9 @@ import { ANSWER_BYTES_MAX, silenceOf } from './connections.ts'
 import type { AuthAnswer, AuthCaller, AuthRefusal, AuthRequest } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
-/** A pass waits for it, like for the status of a member. */
+/** This is short because a reconcile waits for it, as it does for a member's status. */
 const STATUS_TIMEOUT_MS = 2000
-/** A member with little CPU needs a while for the hash of a password. */
+/** A member with little CPU needs a while to hash a password. */
 const TIMEOUT_MS = 8000
 
 /** After these, the change may still happen. */
@@ -39,7 +40,7 @@ const READS: ReadonlySet<AuthRequest['type']> = new Set(['status', 'login', 'get
 interface AuthClientOptions {
   readonly timers: Timers
   readonly trust: MemberTrust
-  /** Throws when this process does not lead: asked right before each change. */
+  /** Throws if this process is not the leader. It is called right before each change. */
   readonly mustLead: () => void
   readonly timeoutMs?: number | undefined
 }

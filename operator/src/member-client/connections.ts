@@ -39,7 +39,7 @@ export class ConnectionPool {
   }
 }
 
-/** Says why there was no answer. */
+/** Explains why a request got no response. */
 export function silenceOf(error: unknown): Extract<MemberAnswer, { kind: 'silent' }> {
   const { kind, cause } = RequestError.from(error, 'connecting')
   if (kind === 'timeout') return { kind: 'silent', reason: 'timeout', detail: 'no answer in time' }

@@ -1,5 +1,5 @@
-// What the operator asks a member directly. A member that does not answer is an observation, not an error: nothing here
-// throws for it.
+// The interfaces for the operator's direct requests to members. A member that does not respond is
+// an observation, not an error, so nothing here throws for it.
 
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
@@ -15,7 +15,10 @@ export interface ArchiverClient {
 
 export type MemberAnswer =
   | { readonly kind: 'answered'; readonly status: Status }
-  /** `refused`: nothing listens there; `timeout`: no answer in time; `malformed`: an answer that makes no sense. */
+  /**
+   * `refused` means that nothing listens there, `timeout` that no response came in time, and
+   * `malformed` that the response was invalid.
+   */
   | {
       readonly kind: 'silent'
       readonly reason: 'unresolved' | 'refused' | 'timeout' | 'malformed' | 'failed'
@@ -23,7 +26,10 @@ export type MemberAnswer =
     }
 
 export interface MemberClient {
-  /** `GET /v1/status` below `baseUrl`, answered within two seconds or `silent`. Rejects only when `signal` is aborted. */
+  /**
+   * Requests `GET /v1/status` below `baseUrl`, and returns `silent` without a response in two
+   * seconds. Rejects only if `signal` is aborted.
+   */
   status(baseUrl: string, options: { readonly signal: AbortSignal }): Promise<MemberAnswer>
 }
 
@@ -33,16 +39,22 @@ export interface FollowedMember {
   readonly baseUrl: string
 }
 
-/** Streams of `GET /v1/status/stream`, one for each member; an event on one wakes its cluster's worker. */
+/**
+ * Holds one `GET /v1/status/stream` per member. An event on any of them triggers a reconcile of its
+ * cluster.
+ */
 export interface MemberStreams {
-  /** From now on exactly these members of the cluster are followed; an empty list ends all of them. Idempotent. */
+  /**
+   * Sets exactly which members of the cluster are followed. An empty list closes all streams. This
+   * is idempotent.
+   */
   follow(
     cluster: { readonly namespace: string; readonly name: string },
     members: readonly FollowedMember[],
   ): void
 }
 
-/** A change of the membership as a member is asked for it. */
+/** A membership change as it is sent to a member. */
 export type ChangeRequest =
   | {
       readonly type: 'add'
@@ -56,24 +68,24 @@ export type ChangeRequest =
   /** Raises the feature level of the cluster. */
   | { readonly type: 'finalize'; readonly level: number }
   | { readonly type: 'activate'; readonly name: string; readonly version: number }
-  /** Of leadership, to the member of this name. */
+  /** Transfers leadership to the member with this name. */
   | { readonly type: 'transfer'; readonly target: string }
 
 export type ChangeAnswer =
-  /** It is in force. */
+  /** The change has taken effect. */
   | { readonly kind: 'done' }
-  /** It did not happen and will not. */
+  /** The change has not happened and never will. */
   | {
       readonly kind: 'refused'
       readonly code: string
       readonly detail: string
       readonly reason?: string
     }
-  /** It may have happened, or may happen yet. */
+  /** The change may have happened, or may still happen. */
   | { readonly kind: 'unknown'; readonly detail: string }
 
 export interface ChangeOptions {
-  /** The membership that is meant. A hand-over of leadership has none. */
+  /** The membership epoch to which the change applies. A leadership transfer ignores it. */
   readonly expectedEpoch: number
   readonly signal: AbortSignal
 }
@@ -95,26 +107,29 @@ export type AuthRequest =
   | { readonly type: 'addRole'; readonly role: string }
   | { readonly type: 'grantRole'; readonly user: string; readonly role: string }
 
-/** The refusals that the operator decides by. */
+/** The rejections on which the operator branches. */
 export type AuthRefusal = 'exists' | 'noUser' | 'wrongPassword' | 'noPassword'
 
 export type AuthAnswer =
   | {
       readonly kind: 'done'
-      /** Both of `status`. */
+      /** This field and the next are set for `status`. */
       readonly isEnabled?: boolean
       readonly revision?: number
-      /** Of `login`. */
+      /** Set for `login`. */
       readonly token?: string
-      /** Of `getUser`. */
+      /** Set for `getUser`. */
       readonly roles?: readonly string[]
     }
   | { readonly kind: 'refused'; readonly detail: string; readonly reason?: AuthRefusal }
-  /** It may have happened, or may happen yet. */
+  /** The change may have happened, or may still happen. */
   | { readonly kind: 'unknown'; readonly detail: string }
 
 export interface AuthCaller {
-  /** `baseUrl`: of the client port. Fails only when `signal` is aborted, or for a change when this process does not lead. */
+  /**
+   * `baseUrl` is that of the client port. Fails only if `signal` is aborted, or for a change if
+   * this process is not the leader.
+   */
   call(
     baseUrl: string,
     request: AuthRequest,

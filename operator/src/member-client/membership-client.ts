@@ -1,6 +1,7 @@
-// Asks the leader to change the membership, or to hand its leadership over. Every call names the membership it means, so that
-// a stale one is refused; only the operator that leads at the moment the request leaves may ask. An answer that does
-// not come says nothing: the caller looks again.
+// Requests membership changes and leadership transfers from the leader. A membership change names
+// its expected epoch, so a stale one is rejected. A request is sent only if this operator process
+// is the leader at that moment. A missing response proves nothing, so the caller observes the
+// cluster again.
 
 import { ACTIVATE_MACHINE_PATH } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -17,14 +18,17 @@ import type {
 } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
-/** Of the member, for a change and for a confirmed hand-over; ours is longer, so that its answer is heard. */
+/**
+ * The member's timeout for a change or a confirmed leadership transfer. The client's is longer, so
+ * that the member's response still arrives.
+ */
 const MEMBER_TIMEOUT = '5s'
 const TIMEOUT_MS = 8000
 
 interface MembershipClientOptions {
   readonly timers: Timers
   readonly trust: MemberTrust
-  /** Throws when this process does not lead: asked right before each request. */
+  /** Throws if this process is not the leader. It is called right before each request. */
   readonly mustLead: () => void
   readonly timeoutMs?: number | undefined
 }
@@ -94,7 +98,7 @@ function routeOf(request: ChangeRequest): Pick<RestRequest, 'method' | 'path' | 
   }
 }
 
-/** Problem documents say whether it may have happened. */
+/** The problem document says whether the change may have happened. */
 function readAnswer(answer: RestAnswer): ChangeAnswer {
   if (answer.status >= 200 && answer.status < 300) return { kind: 'done' }
   const { code, detail = 'it gave no reason', outcome, reason } = problemOf(answer)

@@ -1,6 +1,7 @@
-// The certificates of a cluster: an authority of its own, leaves that are renewed at two thirds of their life, and an authority
-// that is exchanged in three phases, each of which every member has acknowledged before the next begins: the new one is
-// trusted beside the old one; leaves are signed by the new one; the old one is forgotten. Nothing restarts. Pure.
+// Plans a cluster's certificates: its own CA, leaf certificates that are renewed after two thirds
+// of their lifetime, and CA rotation. A rotation has three phases, and every member acknowledges
+// each before the next begins: the new CA is added to the trust bundle, the leaves are reissued by
+// it, and the old CA is removed. No member restarts.
 
 import { defined } from '../../../../lib/defined.ts'
 import {
@@ -46,7 +47,10 @@ import {
   unshown,
 } from './tls-views.ts'
 
-/** Each phase of an exchange lasts so long: applications are told by their kubelets, and acknowledge nothing. */
+/**
+ * The minimum duration of a rotation phase. Applications get new files from their kubelets and
+ * cannot acknowledge them.
+ */
 const PHASE_SECONDS_MIN = 180
 const RETRY_SECONDS = 1
 const REQUEST_TITLE = 'Certificate'
@@ -54,7 +58,8 @@ const REQUEST_TITLE = 'Certificate'
 export function planTls(model: Model): StepResult {
   const orders = leavesOf(model.cluster)
   if (orders.length === 0 || model.observed.tls === undefined) return NOTHING
-  // A Secret of somebody else under one of our names: the condition says so, and nothing is written over it.
+  // An unrelated Secret with one of the cluster's names is never overwritten. The condition reports
+  // it.
   if (foreignSecrets(model).length > 0 || model.observed.tls.forbidden !== undefined) return NOTHING
   const request = requestAction(model)
   if (request !== undefined) return stop(RETRY_SECONDS, 'Certificates', [request])
@@ -72,7 +77,7 @@ function certificateActions(model: Model): readonly CertificateAction[] {
   return authority === undefined ? leafActions(model) : [authority]
 }
 
-/** Takes back what cert-manager is asked for no more; nothing waits for it. */
+/** Deletes a cert-manager Certificate that is no longer needed. Nothing waits for that. */
 export function planFormerRequest({ observed }: Model): StepResult {
   const { formerRequest } = observed.tls ?? {}
   if (formerRequest === undefined || isHeld(observed, REQUEST_TITLE)) return NOTHING
@@ -87,7 +92,7 @@ export function planFormerRequest({ observed }: Model): StepResult {
   return act({ type: 'deleteChild', ...what })
 }
 
-/** Asks cert-manager, or puts right what it was asked for. */
+/** Creates the cert-manager Certificate, or corrects it. */
 function requestAction({ observed, cluster }: Model): Action | undefined {
   const { request } = observed.tls ?? {}
   const apply = { type: 'apply', title: REQUEST_TITLE, resource: CERTIFICATES } as const
@@ -102,7 +107,9 @@ function requestAction({ observed, cluster }: Model): Action | undefined {
   return { ...apply, object: { ...object, metadata }, why, over: request.live }
 }
 
-/** What is to be done about the authority; first of all things, because everything hangs on it. */
+/**
+ * Returns the next change to the CA. It comes first, because all other certificates depend on it.
+ */
 function authorityAction(model: Model): CertificateAction | undefined {
   const { observed, cluster } = model
   const known = observed.tls?.authority
@@ -117,13 +124,14 @@ function authorityAction(model: Model): CertificateAction | undefined {
   const { given } = observed.tls ?? {}
   const from = givenAuthority(cluster)
   const taken = from === undefined ? {} : { from }
-  // Nothing is taken from a Secret that is not there or makes no sense; what is in force goes on.
+  // Nothing is copied from a missing or invalid Secret, and the current CA stays in use.
   const isUsable = given === undefined || given.certificate !== undefined
   if (known === undefined) {
     return isUsable ? write({ kind: 'newAuthority', ...taken }, 'there is none') : undefined
   }
   const { facts } = known
-  // Damaged: members trust what it signed, and a new one would be strange to them. Somebody has to look at it.
+  // The CA's Secret is damaged. The members trust only what that CA signed, so a new one would not
+  // help. The user must restore it.
   if (facts === undefined) return undefined
   // A rotation cannot replace a CA that is not valid, because no member could acknowledge it.
   const own = given === undefined && known.takenFrom === undefined ? facts : undefined
@@ -152,16 +160,22 @@ function authorityAction(model: Model): CertificateAction | undefined {
   return write({ kind: 'forgetPrevious' }, 'no member presents a certificate from the previous CA')
 }
 
-/** Counted from the last Secret that was written: an application is told what lies in its own, however late that was. */
+/**
+ * The time counts from the last Secret that was written, because an application sees only its own
+ * Secret, however late that was updated.
+ */
 function hasLasted({ observed: { tls, now } }: Model): boolean {
   const written = Object.values(tls?.leaves ?? {}).flatMap(({ since }) => since ?? [])
-  // Secrets of an operator of before say it of the authority alone.
+  // An older operator recorded the time only on the CA's Secret.
   return [tls?.authority?.since, ...written].every(
     (since) => secondsSince(since, now) >= PHASE_SECONDS_MIN,
   )
 }
 
-/** The members that the exchange still waits for, in words; none of it may be missing. */
+/**
+ * Names the Secrets and members for which the rotation is still waiting. It must wait for all of
+ * them.
+ */
 export function waitingFor(model: Model, facts: AuthorityFacts): readonly string[] {
   const { members, cluster, observed } = model
   const { next, current } = facts
@@ -209,7 +223,10 @@ function leafActions(
   })
 }
 
-/** A certificate that a user gave makes way for one of the authority, in the phases in which it would for another one. */
+/**
+ * Replaces a user-provided certificate with one from the cluster's CA, in the same phases as a
+ * change between provided certificates.
+ */
 function backFromGiven(
   order: LeafOrder,
   { facts }: LeafSecretFacts,
@@ -232,7 +249,7 @@ function backFromGiven(
   return { order: { kind: 'trust' }, why: 'no member presents a provided certificate' }
 }
 
-/** Why a certificate has to be made; undefined when the one that is there does. */
+/** Returns why a certificate must be issued, or undefined if the existing one is fine. */
 function whyIssue(
   { hosts, lifeMs }: LeafOrder,
   leaf: LeafFacts | undefined,
@@ -241,7 +258,7 @@ function whyIssue(
   if (leaf === undefined) return 'there is none'
   const { certificate, signer, problem } = leaf
   if (certificate === undefined) return problem ?? 'it cannot be read'
-  // While the next authority is not trusted by everybody, the current one goes on signing.
+  // The current CA keeps signing until every member trusts the next one.
   if (signer !== authority.current.sha256) return 'the signing CA has changed'
   const missing = hosts.filter((host) => !leaf.hosts.includes(canonical(host)))
   if (missing.length > 0) return `it is not valid for ${missing.join(', ')}`
@@ -268,7 +285,7 @@ function outlasting(order: LeafOrder, leaf: LeafFacts | undefined, now: string):
   return { ...order, lifeMs: Math.max(order.lifeMs, Date.parse(before.notAfter) - Date.parse(now)) }
 }
 
-/** As a certificate shows an address. */
+/** Formats an IPv6 address the way it is read from a certificate. */
 function canonical(host: string): string {
   if (!host.includes(':')) return host
   const [head = [], tail = []] = host.split('::').map((part) => part.split(':').filter(Boolean))
