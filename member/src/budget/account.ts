@@ -1,11 +1,11 @@
-// What one connection holds of the budget. A producer asks `admit` before it encodes an answer, and
+// One connection's part of the budget. A producer calls `admit` before it encodes a response, and
 // the transport reports the encoded bytes with `wrote`. Nothing reports a read: the budget measures
 // the buffers from time to time, so a write costs only a few additions.
 
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 
-/** Answers up to this size pass a full budget, while their connection has little unread. */
+/** Responses up to this size pass a full budget, while their connection has little unread. */
 export const SMALL_ANSWER_BYTES = 16 * 1024
 const SMALL_BACKLOG_BYTES = 64 * 1024
 /** A client counts as reading each time it has taken this much. */
@@ -29,17 +29,17 @@ export interface Disconnection {
 
 /** The totals that all accounts keep up to date, and what they need of the budget. */
 export interface Ledger {
-  /** These accounts hold answers or wait to. */
+  /** These accounts hold responses or are waiting to. */
   readonly active: Set<Account>
-  /** This includes the room that is reserved for answers. */
+  /** This includes the memory that is reserved for responses. */
   answerBytes: number
   unreadBytes: number
-  /** The size of the largest answer that is still unread. */
+  /** The size of the largest response that is still unread. */
   largestBytes: number
   waitingCount: number
   readonly pollCount: number
   readonly hasRoom: boolean
-  /** Whether even small answers have to wait. */
+  /** True if even small responses have to wait. */
   readonly isOverdrawn: boolean
   wrote(bytes: number): void
   paused(): void
@@ -58,7 +58,7 @@ export class Account {
   readonly #socket: Duplex
   readonly #streams = new Set<Backlog>()
   readonly waiters = new Map<object, Waiter>()
-  /** A transport sets this if it buffers answers outside of Node.js streams. */
+  /** A transport sets this if it buffers responses outside of Node.js streams. */
   bufferedBytes: (() => number) | undefined
   watcherBytes = 0
   callBytes = 0
@@ -68,7 +68,7 @@ export class Account {
   unreadBytes = 0
   stalledPolls = 0
   #reservedBytes = 0
-  /** This room is kept for resumed producers until the next poll. */
+  /** This memory is reserved for resumed producers until the next poll. */
   #grantedBytes = 0
   #largestBytes = 0
   #progressMark = 0
@@ -83,7 +83,7 @@ export class Account {
     socket.once('close', () => this.#close())
   }
 
-  /** Returns whether an answer of about this size may be encoded now. If not, call `wait`. */
+  /** Returns whether a response of about this size may be encoded now. If not, call `wait`. */
   admit(bytes: number): boolean {
     const ledger = this.#ledger
     if (this.#isClosed || ledger.isOverdrawn) return false
@@ -96,8 +96,8 @@ export class Account {
   }
 
   /**
-   * Calls `resume`, which must not throw, when `admit` is worth asking again. It is not called
-   * after `cancel` or once the connection has closed. An owner waits for one answer at a time.
+   * Calls `resume`, which must not throw, when `admit` is worth trying again. It is not called
+   * after `cancel` or once the connection has closed. An owner waits for one response at a time.
    */
   wait(owner: object, bytes: number, resume: () => void): void {
     if (this.#isClosed || this.waiters.has(owner)) return
@@ -111,7 +111,9 @@ export class Account {
     if (this.waiters.delete(owner)) this.#ledger.waitingCount--
   }
 
-  /** Keeps room for an admitted answer that is written later or in pieces, until `release`. */
+  /**
+   * Reserves memory, until `release`, for an admitted response that is written later or in pieces.
+   */
   reserve(bytes: number): void {
     this.#reservedBytes += bytes
     this.#largestBytes = Math.max(this.#largestBytes, bytes)
@@ -156,7 +158,7 @@ export class Account {
     return this.answerBytes * (1 + this.stalledPolls)
   }
 
-  /** The lowest rank resumes first. It falls with time, so that a large answer gets its turn. */
+  /** The lowest rank resumes first. It falls with time, so that a large response gets its turn. */
   get rank(): number {
     const { bytes, sincePoll } = this.waiters.values().next().value!
     const waitedPolls = this.#ledger.pollCount - Math.max(sincePoll, this.#resumedPoll)
@@ -216,7 +218,7 @@ export class Account {
   #update(unreadBytes = this.unreadBytes): void {
     if (this.#isClosed) return
     const ledger = this.#ledger
-    // The unread pieces of an answer lie within its reservation.
+    // The unread pieces of a response lie within its reservation.
     const answerBytes = Math.max(unreadBytes, this.#reservedBytes) + this.#grantedBytes
     ledger.unreadBytes += unreadBytes - this.unreadBytes
     ledger.answerBytes += answerBytes - this.answerBytes

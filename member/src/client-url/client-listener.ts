@@ -1,5 +1,6 @@
-// The client URL: gRPC, its JSON gateway, health, probes and versions, as etcd has them. Everything else is told at once where it
-// is served, rather than left to hang.
+// Serves the client URL as etcd does: gRPC, its JSON gateway, health, probes and versions. Any
+// other request gets an immediate error that says where it is served, rather than being left to
+// hang.
 
 import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
@@ -26,12 +27,17 @@ import { isJsonPath, routeOf } from './json-routes.ts'
 import { isUntidy, redirectToTidy } from './paths.ts'
 import { asksForWebSocket, serveWebSocket } from './websocket.ts'
 
-/** From the first byte of a request, or of a connection that is still silent, to the end of its body. */
+/**
+ * The time allowed from a request's first byte, or a new connection's start, to the end of the
+ * body.
+ */
 const REQUEST_TIMEOUT_MS = 10_000
 const IDLE_TIMEOUT_MS = 60_000
 const HEADER_BYTES_MAX = 32 * 1024
 
-/** How long a connection may be silent under a call that lasts before the system asks whether the client is still there. */
+/**
+ * How long the connection of a long-lived call may be idle before TCP keepalive probes the client.
+ */
 const KEEP_ALIVE_MS = 60_000
 
 interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
@@ -39,16 +45,16 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
     GrpcServer,
     'serve' | 'accept' | 'messageBytesMax' | 'budget' | 'isAuthEnabled'
   >
-  /** Where the REST API of this member is. */
+  /** The URLs of this member's REST API. */
   readonly apiUrls: readonly string[]
   readonly requestTimeoutMs?: number
-  /** Absent: both. */
+  /** By default, both are served. */
   readonly only?: 'grpc' | 'http'
-  /** Absent: it has. */
+  /** The default is true. */
   readonly hasGateway?: boolean
 }
 
-/** Of HTTP/2. */
+/** These are HTTP/2 error codes. */
 const INTERNAL_ERROR = 2
 const CANCEL = 8
 
@@ -89,7 +95,7 @@ export function createClientServer(given: ClientServerOptions): Service {
         return
       }
       socket.setKeepAlive(true, KEEP_ALIVE_MS)
-      // HTTP/2 forbids it (RFC 9113 §9.2.1), and each handshake is dear.
+      // HTTP/2 forbids renegotiation (RFC 9113 §9.2.1), and each handshake is expensive.
       if (isSecure(socket)) socket.disableRenegotiation()
       const commonName = verifiedCommonName(socket)
       const account = grpc.budget.accountOf(socket)
@@ -104,19 +110,22 @@ export function createClientServer(given: ClientServerOptions): Service {
   }
 }
 
-/** Node.js bounds the time of a request over HTTP/1.1 only. Its answer may take as long as it likes. */
+/**
+ * Resets a request whose body is late, which Node.js does only for HTTP/1.1. The response has no
+ * time limit.
+ */
 function cutIfLate(stream: PlainRequest, timeoutMs: number): void {
   if (stream.endAfterHeaders) return
   const timer = systemTimers.after(timeoutMs, () => {
     stream.close(CANCEL)
-    // Else it waits for a client that does not read either.
+    // Otherwise the stream would wait for a client that does not read either.
     stream.destroy()
   })
   stream.once('end', () => timer.cancel())
   stream.once('close', () => timer.cancel())
 }
 
-/** Without TLS only gRPC begins with HTTP/2. */
+/** Without TLS, HTTP/2 is served only for gRPC. */
 function refuseHttp2(stream: PlainRequest, headers: PlainHeaders): void {
   if (stream.destroyed || stream.closed) return
   const type = (headers['content-type'] ?? '').replaceAll(/[^ -$&-~]/g, '?')
@@ -131,7 +140,10 @@ function refuseHttp2(stream: PlainRequest, headers: PlainHeaders): void {
   stream.resume()
 }
 
-/** What `serveHttp1` and `answer` do, over HTTP/2: clients choose it by themselves where there is TLS. Never rejects. */
+/**
+ * Does over HTTP/2 what `serveHttp1` and `respond` do, because clients negotiate HTTP/2
+ * automatically with TLS. Never rejects.
+ */
 async function answerHttp2(
   stream: PlainRequest,
   {
@@ -153,7 +165,8 @@ async function answerHttp2(
     const date = new Date(systemClock.wallMs()).toUTCString()
     const common = { date, ...options.pages.fieldsFor(headers) }
     const begin: Exchange['begin'] = (status, fields) => {
-      // Node.js tells of the end of a body that was broken off before it tells that the client has gone.
+      // Node.js reports the end of an aborted body before it reports that the client has
+      // disconnected.
       if (stream.destroyed || stream.closed) return
       stream.respond({ ':status': status, ...common, ...fields })
     }
@@ -168,7 +181,7 @@ async function answerHttp2(
   }
 }
 
-/** Whether the request was served by itself; if not, `answer` has to. */
+/** Returns true if it has served the request. Otherwise `respond` has to. */
 function serveHttp1(
   request: IncomingMessage,
   response: ServerResponse,
@@ -185,7 +198,7 @@ function serveHttp1(
     response.end(method === 'HEAD' ? undefined : refusal.body)
     return true
   }
-  // Whoever begins the answer sends them with it.
+  // These headers are sent with the response, whichever code writes it.
   for (const [name, value] of Object.entries(options.pages.fieldsFor(headers))) {
     response.setHeader(name, value)
   }
@@ -193,7 +206,8 @@ function serveHttp1(
   const target = { method, ...parseTarget(url) }
   let isWhole = false
   const begin: Exchange['begin'] = (status, fields) => {
-    // A single answer has to be read, however long it is; a stream waits for its reader without taking memory.
+    // A single response must be read in time, however long it is. A stream can wait for its reader
+    // without holding memory.
     isWhole = fields['content-length'] !== undefined || routeOf(target)?.givesMany === false
     if (isWhole) socket.setTimeout(IDLE_TIMEOUT_MS)
     response.writeHead(status, fields)
@@ -202,13 +216,13 @@ function serveHttp1(
   const account = options.grpc.budget.accountOf(socket)
   const exchange = { headers, account, commonName, body: request, answer: response, begin }
   if (!serveAsJson(target, exchange, options)) return false
-  // A watch may have nothing to say for hours, and a lock be held as long.
+  // A watch may be idle for hours, and a call may wait for a lock as long.
   if (!isWhole) socket.setTimeout(0)
   socket.setKeepAlive(true, KEEP_ALIVE_MS)
   return true
 }
 
-/** `serveHttp1` answers all other offers to upgrade, and refuses a host that is not allowed. */
+/** `serveHttp1` handles all other upgrade requests, and refuses a host that is not allowed. */
 function isGatewayWebSocket(request: IncomingMessage, options: ClientServerOptions): boolean {
   const { headers, url = '/', socket } = request
   if (!asksForWebSocket(request) || !mayBeJson('POST', options)) return false
@@ -226,7 +240,7 @@ function isSecure(socket: Duplex): socket is TLSSocket {
 
 async function answer(question: Question, options: ClientServerOptions): Promise<ShortAnswer> {
   if (options.only === 'grpc') return ONLY_GRPC
-  // A browser asks in advance whether a page may ask; the headers say so.
+  // This is a CORS preflight request, whose result is in the headers that every response gets.
   if (question.method === 'OPTIONS') return { status: 200, headers: {}, body: '' }
   if (isUntidy(question.path)) return redirectToTidy(question)
   const found = await answerEndpoint(question, options)
@@ -241,7 +255,10 @@ async function answer(question: Question, options: ClientServerOptions): Promise
   return problem(404, 'ROUTE_NOT_FOUND', detail)
 }
 
-/** As the REST API has them: a command that asks here by mistake prints what it says. */
+/**
+ * Returns a problem document as the REST API does, so that a command sent to this port by mistake
+ * prints the explanation.
+ */
 function problem(status: number, code: ErrorCode, detail: string): ShortAnswer {
   const headers = { 'content-type': 'application/problem+json' }
   const type = `urn:raftbase:error:${code}`

@@ -1,4 +1,4 @@
-// What etcd answers over plain HTTP beside its API: health, probes, versions, metrics and what the process says of itself.
+// etcd's plain HTTP endpoints: health, probes, versions, metrics and the process's variables.
 
 import type { Question, ShortAnswer } from '../../../lib/net/answering-server.ts'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../config/etcd-version.ts'
@@ -10,7 +10,7 @@ import type { MemberNode } from '../node/facade.ts'
 import { unescaped } from './paths.ts'
 import type { ProbeMetrics } from './probe-metrics.ts'
 
-/** One byte: the read of a probe is of a key that need not exist. */
+/** A probe reads this one-byte key, which need not exist. */
 const PROBE_KEY = new Uint8Array(1)
 
 const TEXT = { 'content-type': 'text/plain; charset=utf-8', 'x-content-type-options': 'nosniff' }
@@ -21,15 +21,15 @@ export interface EndpointOptions {
   readonly node: Pick<MemberNode, 'status' | 'mustServe'>
   readonly metrics: Pick<Registry, 'render'>
   readonly probeMetrics?: ProbeMetrics
-  /** Of `/debug/vars`. */
+  /** Returns the content of `/debug/vars`. */
   readonly variables: () => Readonly<Record<string, unknown>>
-  /** Bounds the read behind a probe. */
+  /** The timeout of a probe's read. */
   readonly healthTimeoutMs: number
 }
 
 type Endpoint = (asked: URLSearchParams, options: EndpointOptions) => Promise<ShortAnswer>
 
-/** Returns why it fails; undefined when it passes. */
+/** Returns the reason for a failure, or undefined if the check passes. */
 type Check = (options: EndpointOptions) => Promise<string | undefined>
 
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -49,13 +49,13 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ...probe('/readyz', Object.keys(CHECKS)),
 ])
 
-/** Undefined where no such thing is. May reject. */
+/** Returns undefined if no endpoint has this path. May reject. */
 export async function answerEndpoint(
   { method, path: given, query }: Question,
   options: EndpointOptions,
 ): Promise<ShortAnswer | undefined> {
   const path = unescaped(given)
-  // The only one that takes every method.
+  // This is the only endpoint that accepts every method.
   if (path === '/metrics') {
     return { status: 200, headers: METRICS_TYPE, body: await options.metrics.render() }
   }
@@ -69,7 +69,10 @@ function json(value: unknown): ShortAnswer {
   return { status: 200, headers: JSON_TYPE, body: JSON.stringify(value) }
 }
 
-/** Decided once the cluster has committed anything: its members have agreed on what they are. */
+/**
+ * The cluster version counts as decided once this member has applied an entry, which shows that the
+ * members have agreed.
+ */
 async function version(_asked: URLSearchParams, { node }: EndpointOptions): Promise<ShortAnswer> {
   const isDecided = node.status().applied > 0
   return json({
@@ -101,7 +104,7 @@ async function unhealthyBecause(
   return failure === undefined ? undefined : `RANGE ERROR:${failure}`
 }
 
-/** The probe as a whole, and each of its checks by itself. */
+/** Returns the endpoints of a probe: one for all its checks, and one for each check. */
 function probe(path: string, names: readonly string[]): readonly (readonly [string, Endpoint])[] {
   return [
     [path, (asked, options) => runChecks({ path, names }, asked, options)],
@@ -136,7 +139,7 @@ async function runChecks(
   return { status: 200, headers: TEXT, body: `${told}ok\n` }
 }
 
-/** Rejects for a bug only. */
+/** Returns why the read failed, or undefined. Rejects only for a bug. */
 async function readFails(
   { node, healthTimeoutMs }: EndpointOptions,
   consistency: Consistency,

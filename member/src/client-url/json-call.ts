@@ -1,5 +1,5 @@
-// A call of etcd's services that comes as an HTTP request with JSON. The services see what they see of gRPC: messages, flow
-// control and an end.
+// A call to etcd's services that arrives as an HTTP request with JSON. The services see the same
+// interface as for gRPC: messages, flow control and a final status.
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable, Writable } from 'node:stream'
@@ -25,12 +25,14 @@ import { JsonPieces, resultLine } from './json-pieces.ts'
 import { JsonStream } from './json-stream.ts'
 import type { JsonRoute } from './json-routes.ts'
 
-/** One HTTP request, of whichever version. */
+/** One HTTP request and its response, in any HTTP version. */
 export interface Exchange {
   readonly headers: IncomingHttpHeaders
-  /** Of the client's certificate. It names no user here. */
+  /** The common name of the client's certificate. The gateway does not use it as a user name. */
   readonly commonName?: string | undefined
-  /** Whether a page could read answers with credentials that its browser adds by itself. */
+  /**
+   * True if a web page could read responses with credentials that its browser adds automatically.
+   */
   readonly exposesCredentials?: boolean
   readonly account?: Account
   readonly body: Readable
@@ -43,7 +45,7 @@ export type SharedLines = WeakMap<Uint8Array, Buffer | (() => Iterator<Uint8Arra
 
 export interface JsonCallOptions {
   readonly accept: Accept
-  /** The largest message taken from a client. */
+  /** The size limit of a message from a client. */
   readonly messageBytesMax: number
   readonly budget: ByteBudget
   /** Watchers that are sent the same message share its line of JSON through this. */
@@ -71,16 +73,16 @@ const HTTP_STATUS: Readonly<Record<Code, number>> = {
   [CODES.unauthenticated]: 401,
 }
 
-/** How gRPC's metadata is named in HTTP. */
+/** The prefix of HTTP headers that carry gRPC metadata. */
 const METADATA = 'grpc-metadata-'
 const LOCALIZED_MESSAGE = 'type.googleapis.com/google.rpc.LocalizedMessage'
-/** Of protobuf: at most a few milliseconds of work. */
+/** Converting this much protobuf takes at most a few milliseconds. */
 const PIECE_BYTES = 32 * 1024
 /** The JSON of a longer message is encoded as the client reads. */
 const WHOLE_BYTES_MAX = 2 * 1024 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
-/** Answers a request that nothing serves. */
+/** Responds with an error to a request that reaches no method. */
 export function answerError({ body, answer, begin, account }: Exchange, ending: Status): void {
   body.resume()
   const text = errorJson(ending)
@@ -94,7 +96,7 @@ export function answerError({ body, answer, begin, account }: Exchange, ending: 
 
 function errorJson({ code, message, hint }: Status): string {
   if (hint === undefined) return JSON.stringify({ code, message })
-  // As protobuf has it: each detail names its type.
+  // Each detail names its type, as in protobuf's JSON mapping.
   const details = [{ '@type': LOCALIZED_MESSAGE, locale: 'en', message: hint }]
   return JSON.stringify({ code, message, details })
 }
@@ -107,7 +109,7 @@ export function serveJson(exchange: Exchange, route: JsonRoute, options: JsonCal
   body.once('end', () => call.halfClosed())
   answer.on('drain', () => call.drained())
   answer.once('close', () => call.closed())
-  // `close` follows, and says it all; a client that goes away is no failure of ours.
+  // The `close` event follows and cleans up. A client that disconnects is not the member's failure.
   for (const stream of new Set([body, answer])) stream.on('error', () => undefined)
 }
 
@@ -121,9 +123,9 @@ export class JsonCall implements Call {
   readonly #objects: JsonStream
   readonly #writer: SlicedWriter
   readonly #handler: CallHandler
-  /** As the budget was told last. */
+  /** The bytes currently charged to the budget. */
   #heldBytes = 0
-  /** Of a long answer that has begun. */
+  /** The encoder of a long response, once that has begun. */
   #pieces: JsonPieces | undefined
   #hasMessage = false
   #hasBegun = false
@@ -184,7 +186,7 @@ export class JsonCall implements Call {
     if (this.#hasEnded) return
     if (this.#pieces !== undefined) {
       this.#letGo()
-      // The status has left: only an answer that breaks off can tell of a failure.
+      // The HTTP status has been sent, so only an aborted response can signal a failure.
       if (ending === OK) this.#writer.end(this.#pieces.end())
       else this.#exchange.answer.destroy()
       return
@@ -220,7 +222,7 @@ export class JsonCall implements Call {
   halfClosed(): void {
     if (this.#hasEnded) return
     if (this.#objects.isWithin) this.#message(this.#objects.rest())
-    // Nothing at all is a request with nothing in it.
+    // An empty body counts as an empty request.
     if (!this.#route.takesMany && !this.#hasMessage) this.#message('{}')
     try {
       this.#handler.halfClosed()
@@ -258,7 +260,7 @@ export class JsonCall implements Call {
     return !this.#writer.isBlocked
   }
 
-  /** Returns whether there is budget for what is not whole yet. */
+  /** Charges the incomplete JSON object to the budget, and returns whether it fits. */
   #hold(): boolean {
     const before = this.#heldBytes
     this.#heldBytes = this.#objects.pendingBytes
@@ -285,7 +287,7 @@ export class JsonCall implements Call {
     }
   }
 
-  /** What is sent after everything else, if anything is. */
+  /** Returns the last text of the response, if there is any. */
   #lastOf(ending: Status, message: Uint8Array | undefined): string | undefined {
     const { givesMany } = this.#route
     if (ending !== OK) return givesMany ? `{"error":${errorJson(ending)}}\n` : errorJson(ending)
@@ -293,7 +295,7 @@ export class JsonCall implements Call {
     return message === undefined ? '{}' : this.#jsonOf(message)
   }
 
-  /** Undefined after a failure, which has ended the call. */
+  /** Returns undefined after a failure, which has ended the call. */
   #jsonOf(message: Uint8Array): string | undefined {
     try {
       return toJson(this.#route.response, message.subarray(PREFIX_BYTES))

@@ -1,4 +1,4 @@
-// etcd's API as JSON over HTTP: which requests are for it, and who may make them.
+// The gateway that serves etcd's API as JSON over HTTP. This file routes and admits its requests.
 
 import { hasCode } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -25,7 +25,7 @@ export interface JsonGatewayOptions {
 const COMMON_NAME_IGNORED =
   'CommonName of client sending a request against gateway will be ignored and not used as expected\n'
 
-/** Serves the request to its end, and returns whether it is one of these. */
+/** Serves a request to the gateway to its end. Returns false for any other request. */
 export function serveAsJson(
   target: JsonTarget,
   exchange: Exchange,
@@ -37,7 +37,7 @@ export function serveAsJson(
   return true
 }
 
-/** Returns the route of a request, or answers with a refusal and returns undefined. */
+/** Returns the route of a request, or responds with a refusal and returns undefined. */
 export function admittedRoute(
   target: JsonTarget,
   exchange: Exchange,

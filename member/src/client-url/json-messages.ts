@@ -1,6 +1,6 @@
-// Messages of etcd's services as JSON, by the rules that protobuf has for it: bytes are base64, 64-bit numbers are text, enums
-// are names, and what is zero is left out. What is read may also have numbers as numbers and names in camel case; fields that
-// nobody knows are passed over.
+// Converts etcd's messages to and from protobuf's JSON mapping: bytes are base64, 64-bit integers
+// are strings, enums are names, and zero values are omitted. Input may also have integers as
+// numbers and field names in camel case. Unknown fields are ignored.
 
 import { Buffer } from 'node:buffer'
 import { invariant } from '../../../lib/assert.ts'
@@ -11,10 +11,10 @@ import { Writer } from '../wire/writer.ts'
 
 interface Scalar {
   readonly wireType: 0 | 2
-  /** Its JSON when it is zero, and left out. */
+  /** The JSON of the zero value, which is omitted from output. */
   readonly zero: string
   read(r: Reader): string
-  /** Returns whether `value` can be one of these; if not, nothing was written. */
+  /** Returns false, and writes nothing, if `value` is not of this type. */
   write(w: Writer, value: unknown): boolean
 }
 
@@ -28,11 +28,17 @@ export interface Message {
   readonly byName: ReadonlyMap<string, Field>
 }
 
-/** Either alphabet, also in lines. Matching trailing white space here would take quadratic time. */
+/**
+ * Accepts the standard and the URL-safe alphabet, and line breaks. Matching trailing white space
+ * here would take quadratic time.
+ */
 const BASE64 = /^(?:[A-Za-z\d+/\r\n]*|[\w\r\n-]*)={0,2}$/
 const TYPED_LENGTH_MAX = 64 * 1024
 const INTEGER = /^-?\d{1,20}$/
-/** A number that would lose digits is read as text. No text that a message takes has a colon or comma in front of one. */
+/**
+ * A number that would lose digits is parsed as a string. No string field has a colon or comma
+ * before such a number.
+ */
 const LONG_NUMBER = /([:[,]\s*)(-?\d{16,20})(?=\s*[,}\]])/g
 
 const SCALARS: Readonly<Record<string, Scalar>> = {
@@ -56,7 +62,7 @@ const SCALARS: Readonly<Record<string, Scalar>> = {
     write(w, value) {
       if (typeof value !== 'string' || !BASE64.test(value.trimEnd())) return false
       const text = value.includes('\n') ? value.replaceAll(/\s/g, '') : value
-      // Six bits are no byte, and padding makes four digits whole.
+      // A lone base64 digit is less than a byte, and padding must complete a group of four.
       const isCut = text.endsWith('=') ? text.length % 4 !== 0 : text.length % 4 === 1
       if (isCut) return false
       w.bytes(Buffer.from(text, 'base64'))
@@ -176,7 +182,7 @@ function camel(name: string): string {
   return name.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase())
 }
 
-/** The message `type` in `bytes`, as JSON without spaces. */
+/** Converts the encoded message of this `type` to JSON without spaces. */
 export function toJson(type: string, bytes: Uint8Array): string {
   return readMessage(new Reader(bytes), messageOf(type))
 }
@@ -223,7 +229,7 @@ function readField(
   r.leave(outerEnd)
 }
 
-/** The message `type` that `text` describes. Throws WIRE_MALFORMED, naming the field. */
+/** Encodes the JSON `text` as a message of this `type`. Throws WIRE_MALFORMED, naming the field. */
 export function fromJson(type: string, text: string): Uint8Array {
   const w = new Writer(text.length)
   writeMessage(w, parse(text), { message: messageOf(type), path: '', depth: 0 })
@@ -238,12 +244,15 @@ function parse(text: string): unknown {
   } catch {
     return parseAsMeant(whole)
   }
-  // JSON.parse keeps the last of two, and nobody would hear of the first.
+  // JSON.parse would silently keep only the last of two fields with the same name.
   if (colonsIn(whole) > fieldsIn(value)) malformed('a field appears twice')
   return value
 }
 
-/** As people write it, or refused in words for them. What a program has made is too long to be read so closely. */
+/**
+ * Parses hand-written JSON leniently, or refuses it with a helpful message. Long text comes from a
+ * program, and is too costly to analyze that closely.
+ */
 function parseAsMeant(text: string): unknown {
   if (text.length > TYPED_LENGTH_MAX) malformed('the request is not JSON')
   if (text.includes('\0')) malformed('the request is not in UTF-8: save it as that')
@@ -251,7 +260,7 @@ function parseAsMeant(text: string): unknown {
   return parsed.ok ? parsed.value : malformed(`the request ${parsed.reason}`)
 }
 
-/** Outside of strings: one for each field that was written. */
+/** Counts the colons outside of strings, one for each field in the text. */
 function colonsIn(text: string): number {
   let count = 0
   for (let at = 0; at < text.length; at++) {
@@ -270,7 +279,9 @@ function endOfString(text: string, start: number): number {
   }
 }
 
-/** However deep; without recursion, as this is before the depth is judged. */
+/**
+ * Counts the fields at every depth. It does not recurse, because the depth is not validated yet.
+ */
 function fieldsIn(value: unknown): number {
   let count = 0
   const open = [value]
@@ -300,7 +311,7 @@ function writeMessage(w: Writer, value: unknown, { message, path, depth }: Place
     const field = message.byName.get(name)
     if (field === undefined || content === null) continue
     const place = path === '' ? name : `${path}.${name}`
-    // Only the last would count, and nobody would hear of the others.
+    // Otherwise only the last would count, and the others would be dropped silently.
     const slot = field.isChoice === true ? 'choice' : field
     if (seen.has(slot)) malformed(`${place} conflicts with another field: set only one of them`)
     seen.add(slot)

@@ -1,6 +1,6 @@
-// A long answer as JSON, piece by piece: the same text as `toJson` gives for the whole, of which nothing is kept here (X4). It
-// relies on how etcd-api/long-answer.ts writes: fields come in their order, and a piece ends behind a field or behind the length of
-// a message.
+// Converts a long response to JSON piece by piece. The text is the same as `toJson` gives for the
+// whole, but none of it is retained (X4). It relies on how etcd-api/long-response.ts writes: fields
+// come in order, and a piece ends after a field or after the length of a nested message.
 
 import { invariant } from '../../../lib/assert.ts'
 import { Reader } from '../wire/reader.ts'
@@ -9,14 +9,14 @@ import { type Field, type Message, messageOf } from './json-messages.ts'
 /** A message that has begun. */
 interface Open {
   readonly message: Message
-  /** In bytes of the whole answer. */
+  /** The offset of its end, in bytes from the start of the response. */
   readonly end: number
   /** The field that was written last. */
   last: Field | undefined
 }
 
 export class JsonPieces {
-  /** The outermost first. */
+  /** The open messages, outermost first. */
   readonly #open: Open[]
   #bytes = 0
 
@@ -24,7 +24,7 @@ export class JsonPieces {
     this.#open = [{ message: messageOf(type), end: Infinity, last: undefined }]
   }
 
-  /** The text of the next piece, which is not empty. */
+  /** Returns the JSON of the next piece, which must not be empty. */
   push(piece: Uint8Array): string {
     let text = this.#bytes === 0 ? '{' : ''
     this.#bytes += piece.length
@@ -36,7 +36,7 @@ export class JsonPieces {
     return text
   }
 
-  /** Closes the innermost message: after the last piece, the answer. */
+  /** Closes the innermost message. After the last piece, that is the response itself. */
   end(): string {
     return this.#open.pop()!.last?.isRepeated === true ? ']}' : '}'
   }
@@ -69,7 +69,7 @@ export function* resultLine(type: string, message: Uint8Array): Generator<string
   yield `${pieces.end()}}\n`
 }
 
-/** What stands between the value before and one of `field`. */
+/** Returns the JSON between the previous value and a value of `field`. */
 function leadTo(open: Open, field: Field): string {
   const { last } = open
   if (last === field) return ','

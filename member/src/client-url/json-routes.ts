@@ -1,20 +1,20 @@
-// Which path of the JSON gateway leads to which method, and what the method takes and gives.
+// Maps each path of the JSON gateway to its method, with the types of its request and response.
 
 import { status, type Status } from '../grpc/status.ts'
 import { isUntidy, unescaped } from './paths.ts'
 
 export interface JsonRoute {
-  /** As gRPC has it. */
+  /** The gRPC path of the method. */
   readonly method: string
   readonly request: string
   readonly response: string
-  /** Whether one request follows the other. */
+  /** True if the client sends a stream of requests. */
   readonly takesMany: boolean
-  /** Whether answers come one by one, each on a line of its own. */
+  /** True if the responses are a stream, one per line. */
   readonly givesMany: boolean
 }
 
-/** What stands on the request line. */
+/** The method and path of the request line. */
 export interface JsonTarget {
   readonly method: string
   readonly path: string
@@ -84,7 +84,7 @@ const ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
   ['/v3/election/resign', route(ELECTION, 'Resign')],
 ])
 
-/** `messages`: what the names of request and response begin with. */
+/** `messages` is the common prefix of the names of the request and response types. */
 function route(service: string, method: string, flow: Flow = 'one', messages = method): JsonRoute {
   const scope = service.slice(0, service.indexOf('.'))
   return {
@@ -100,12 +100,12 @@ export function isJsonPath(path: string): boolean {
   return plain(path).startsWith('/v3/') && !isUntidy(path)
 }
 
-/** Undefined for what `refusalOf` answers. */
+/** Returns undefined if there is no such route. `refusalOf` then gives the reason. */
 export function routeOf({ method, path }: JsonTarget): JsonRoute | undefined {
   return method === 'POST' ? ROUTES.get(plain(path)) : undefined
 }
 
-/** Why nothing serves a path of the gateway. */
+/** Returns the status for a request to the gateway that has no route. */
 export function refusalOf({ path }: JsonTarget): Status {
   if (ROUTES.has(plain(path))) return status('unimplemented', 'Method Not Allowed')
   return status('notFound', 'Not Found')

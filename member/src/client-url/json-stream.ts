@@ -1,4 +1,4 @@
-// Cuts the body of a request into the JSON objects that follow each other in it, as they arrive.
+// Splits the body of a request into consecutive JSON objects, as they arrive.
 
 import { Buffer } from 'node:buffer'
 
@@ -20,22 +20,25 @@ export class JsonStream {
     this.#bytesMax = bytesMax
   }
 
-  /** Whether the last object is not whole yet. */
+  /** True if the last object is incomplete. */
   get isWithin(): boolean {
     return this.#pendingBytes > 0
   }
 
-  /** Of that object. */
+  /** The bytes received of the incomplete object. */
   get pendingBytes(): number {
     return this.#pendingBytes
   }
 
-  /** Whether more has come without an end than an object may have. */
+  /** True if the incomplete object exceeds the size limit. */
   get isTooLong(): boolean {
     return this.#pendingBytes > this.#bytesMax
   }
 
-  /** Returns the objects that end in `chunk`. What is no object comes as text that no parser takes. */
+  /**
+   * Returns the objects that end in `chunk`. Other input is returned too, as text that the parser
+   * will refuse.
+   */
   push(chunk: Buffer): string[] {
     const objects: string[] = []
     let start = this.isWithin ? 0 : this.#skipSpaces(chunk, 0)
@@ -52,12 +55,12 @@ export class JsonStream {
     return objects
   }
 
-  /** What is left at the end of the body. */
+  /** Returns the incomplete text that is left at the end of the body. */
   rest(): string {
     return this.#take(Buffer.alloc(0))
   }
 
-  /** Forgets the object that is not whole. */
+  /** Discards the incomplete object. */
   clear(): void {
     this.#pending = []
     this.#pendingBytes = 0

@@ -1,5 +1,5 @@
-// A listener of --listen-metrics-urls as etcd has it: metrics and the probes of the client URL, and nothing else. The kubelet asks
-// here, where it needs no certificate.
+// The listener for etcd's --listen-metrics-urls. It serves only the metrics and probes of the
+// client URL, so that the kubelet can request them without a certificate.
 
 import type { Server } from 'node:http'
 import { answeringServer, type ShortAnswer } from '../../../lib/net/answering-server.ts'
@@ -19,7 +19,7 @@ const SERVED = /^\/(metrics|health|livez|readyz)(\/|$)/
 const headers = { 'content-type': 'text/plain; charset=utf-8' }
 const NOT_FOUND: ShortAnswer = { status: 404, headers, body: '404 page not found\n' }
 
-/** Not yet listening: the caller listens and closes. */
+/** Returns a server that is not listening yet. The caller starts and closes it. */
 export function createMetricsServer(
   options: EndpointOptions & { readonly budget: ByteBudget; readonly log: Pick<Logger, 'error'> },
 ): Server {

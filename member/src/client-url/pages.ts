@@ -1,19 +1,19 @@
-// Which pages may use the HTTP side of the client URL, and under which names this member may be asked without TLS: etcd's CORS
-// and its whitelist of hosts.
+// etcd's CORS policy and host whitelist: which web pages may use the HTTP side of the client URL,
+// and which host names this member accepts without TLS.
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { ShortAnswer } from '../../../lib/net/answering-server.ts'
 import { refuseForeignPage } from '../listener/foreign-page.ts'
 
-/** Stands for every page, or every name. */
+/** The wildcard for every origin or every host name. */
 export const ANY = '*'
 
 interface PagesOptions {
-  /** Canonical: the origins whose pages may read and write. */
+  /** The origins whose pages may read and write, in canonical form. */
   readonly corsOrigins: readonly string[]
-  /** In lower case. */
+  /** The allowed host names, in lower case. */
   readonly hostWhitelist: readonly string[]
-  /** Under which this member is known to clients. */
+  /** The URLs under which clients know this member. */
   readonly advertiseClientUrls: readonly string[]
 }
 
@@ -32,18 +32,18 @@ export class Pages {
     this.#options = options
   }
 
-  /** What an answer says to the browser: that the page may read it, or nothing. */
+  /** Returns the CORS headers that let the page read the response, or none if it may not. */
   fieldsFor({ origin }: IncomingHttpHeaders): Fields {
     const { corsOrigins } = this.#options
     if (corsOrigins.includes(ANY)) return { ...INVITATION, 'access-control-allow-origin': ANY }
     const invited = this.#invited(origin)
     if (invited === undefined) return NOTHING
-    // A cache must not show one page the answer to another.
+    // A cache must not serve one origin the response to another.
     return { ...INVITATION, 'access-control-allow-origin': invited, vary: 'Origin' }
   }
 
   /**
-   * Throws ORIGIN_REFUSED for a page of another origin that is not invited. In CORS, `*` lets no
+   * Throws ORIGIN_REFUSED for a page of another origin that is not allowed. In CORS, `*` lets no
    * page read with the browser's credentials. Browsers do not enforce that for WebSockets.
    */
   check(headers: IncomingHttpHeaders, { exposesCredentials = false } = {}): void {
@@ -53,7 +53,9 @@ export class Pages {
     refuseForeignPage(headers, () => advertiseClientUrls)
   }
 
-  /** The answer to a request without TLS under a name that is not on the list; undefined for others. */
+  /**
+   * Returns the refusal for a request without TLS whose host is not on the whitelist, or undefined.
+   */
   refusalOfHost({ host = '' }: IncomingHttpHeaders): ShortAnswer | undefined {
     const { hostWhitelist } = this.#options
     if (hostWhitelist.includes(ANY)) return undefined
@@ -65,7 +67,7 @@ export class Pages {
     return { status: 421, headers: { 'content-type': 'text/plain; charset=utf-8' }, body }
   }
 
-  /** The origin as browsers write it, if it is one of those. */
+  /** Returns the origin as browsers write it, if it is an allowed one. */
   #invited(given: string | undefined): string | undefined {
     const origin = given !== undefined && URL.canParse(given) ? new URL(given).origin : undefined
     return origin !== undefined && this.#options.corsOrigins.includes(origin) ? origin : undefined

@@ -1,4 +1,4 @@
-// Counts how the probes of the client URL came out, under etcd's names.
+// Counts the results of the client URL's probes, under etcd's metric names.
 
 import type { Registry } from '../../../lib/telemetry/metrics.ts'
 

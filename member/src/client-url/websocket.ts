@@ -1,5 +1,5 @@
-// Carries one call of the JSON gateway over a WebSocket: each message is one request or answer.
-// The `ws` library speaks the protocol, without compression. This file charges what the library
+// Carries one call of the JSON gateway over a WebSocket: each message is one request or response.
+// The `ws` library implements the protocol, without compression. This file charges what the library
 // buffers to the memory budget, and json-gateway.ts decides who may connect.
 
 import { type IncomingHttpHeaders, type IncomingMessage, STATUS_CODES } from 'node:http'
@@ -130,13 +130,14 @@ interface InputOptions {
   readonly budget: ByteBudget
   readonly call: Pick<JsonCall, 'share'>
   readonly timeoutMs: number
-  /** Whether the time for the first message runs from now on. */
+  /** True if the time limit for the first message starts now. */
   readonly needsMessage: boolean
 }
 
 /**
- * Bounds the memory and time of an unfinished message. The library does not tell what it buffers,
- * so this compares each read with the messages, pings and pongs that the library has made of it.
+ * Bounds the memory and time of an unfinished message. The library does not report what it buffers,
+ * so this compares each read with the messages, pings and pongs that the library has parsed from
+ * it.
  */
 function boundInput(webSocket: WebSocket, options: InputOptions): void {
   const { socket, budget, call, timeoutMs } = options

@@ -1,5 +1,6 @@
-// The whole cluster as the console of one member shows it. While a page asks, the member asks its peers for their figures over
-// the peer links, which need no user and no other certificate. While none asks, it sends nothing and keeps no timer.
+// Collects the state of the whole cluster for one member's console. While a page polls, the member
+// requests its peers' statistics over the peer links, which need no user and no further
+// certificate. Otherwise it sends nothing and keeps no timer.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -19,15 +20,17 @@ import { encodeLoad, isLoad, type LoadOfPeers, PeerLoad } from './peer-load.ts'
 import type { ConsoleState, Figures, MemberState } from './state.ts'
 import { LATENCY_BOUNDS_MS, Traffic } from './traffic.ts'
 
-/** Below this feature level a peer may be of a version that ends its connection at a frame with figures. */
+/**
+ * Below this feature level, a peer may run a version that closes its connection on a figures frame.
+ */
 const FIGURES_LEVEL = 1
-/** How long peers have for their answers. However many pages ask, peers are asked once in this time. */
+/** How long peers have to respond. However many pages poll, peers get one request in this time. */
 export const ROUND_MS = 400
-/** Older figures are not shown. */
+/** Older figures are not displayed. */
 export const FRESH_MS = 2500
 
 export interface PeerLinks {
-  /** Returns whether it was queued. */
+  /** Returns true if the payload was queued. */
   sendFigures(to: MemberId, payload: Uint8Array): boolean
   peerStatus(peer: MemberId): {
     readonly connected: boolean
@@ -54,12 +57,12 @@ export class ClusterView {
   readonly #history: LeaderHistory
   readonly #peerLoad: PeerLoad
   readonly #startedAtMs: number
-  /** The last figures of each peer, and when they came. */
+  /** The last figures of each peer, and when they arrived. */
   readonly #told = new Map<MemberId, { readonly figures: Figures; readonly atMs: number }>()
   #links: PeerLinks | undefined
   #round: Round | undefined
 
-  /** Lives as long as its node. */
+  /** The view lives as long as its node, so it never unsubscribes. */
   constructor(options: ClusterViewOptions) {
     this.#options = options
     this.#history = new LeaderHistory(options)
@@ -68,12 +71,12 @@ export class ClusterView {
     options.node.onChange(() => this.#noteLeader())
   }
 
-  /** From now on peers are reached through these. */
+  /** Sets the links through which peers are reached. */
   useLinks(links: PeerLinks): void {
     this.#links = links
   }
 
-  /** Takes a peer's question, figures or load samples. Returns false for anything else. */
+  /** Handles a peer's request, figures or load samples. Returns false for anything else. */
   received(from: MemberId, payload: Uint8Array): boolean {
     if (payload.length === 0) {
       const figures = this.#ownFigures(this.#options.node.status())
@@ -93,7 +96,7 @@ export class ClusterView {
     return true
   }
 
-  /** Takes ROUND_MS at most, and needs no majority. */
+  /** Resolves within ROUND_MS, and needs no quorum. */
   async state(): Promise<ConsoleState> {
     await this.#askPeers()
     const { node, clock } = this.#options
@@ -111,13 +114,13 @@ export class ClusterView {
       keyCount,
       sharesFigures: status.featureLevel >= FIGURES_LEVEL,
       members: this.#members(status),
-      // Without its log a member knows no users, and answers everybody.
+      // A member that has not read its log knows no users, so it serves unauthenticated clients.
       leaderships: status.isLogRead ? this.#history.leaderships : [],
       latencyBoundsMs: LATENCY_BOUNDS_MS,
     }
   }
 
-  /** Resolves with the load samples of the peers that answer within half a second. */
+  /** Resolves with the load samples of the peers that respond within half a second. */
   loadOfPeers(): Promise<LoadOfPeers> {
     const question = encodeLoadQuestion(this.#ownFigures(this.#options.node.status()))
     return this.#peerLoad.collect(() => this.#sendToPeers(question))
@@ -167,7 +170,7 @@ export class ClusterView {
       // A new leader counts 0 for a peer that it has not heard from.
       const lastKnown = Math.max(matches?.[id] ?? 0, this.#told.get(id)?.figures.applied ?? 0)
       const position = figures?.applied ?? (lastKnown === 0 ? undefined : lastKnown)
-      // Without a leader nobody knows how far the cluster is.
+      // Without a leader, the cluster's commit index is unknown.
       const isKnown = position !== undefined && status.leader !== undefined
       const lag = isKnown ? Math.max(0, committed - position) : undefined
       const problem = isReachable ? undefined : status.peers.find((peer) => peer.id === id)?.problem
@@ -193,7 +196,7 @@ export class ClusterView {
       if (peer === memberId || this.#links === undefined) return undefined
       const { connected, lastHeardMs } = this.#links.peerStatus(peer as MemberId)
       const silentMs = lastHeardMs === undefined ? 0 : clock.monotonicMs() - lastHeardMs
-      // A peer that works sends a ping every half election timeout.
+      // A healthy peer sends a ping every half election timeout.
       return connected && silentMs < 0.75 * electionMs ? undefined : Math.round(nowMs - silentMs)
     }
     const leader = id === undefined ? undefined : { id, name: name === '' ? id : name }

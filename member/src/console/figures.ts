@@ -1,5 +1,6 @@
-// PURE: the figures of a member as they go to a peer (docs/protocol.md): JSON, so that a newer version can add to them. What
-// arrives is checked field by field, and nothing else of it is passed on to the page.
+// Encodes the figures (statistics) that a member sends to its peers (docs/protocol.md). They are
+// JSON, so that a newer version can add fields. Received figures are validated field by field, and
+// only known fields are passed on to the page.
 
 import { Buffer } from 'node:buffer'
 import { defined } from '../../../lib/defined.ts'
@@ -31,7 +32,9 @@ export function encodeFigures(figures: Figures): Uint8Array {
   return Buffer.from(JSON.stringify(figures))
 }
 
-/** The question for load samples rides on figures, so that a member of 0.2.0 can ignore it. */
+/**
+ * The request for load samples is a field of the figures, so that a member of 0.2.0 can ignore it.
+ */
 export function encodeLoadQuestion(figures: Figures): Uint8Array {
   return Buffer.from(JSON.stringify({ ...figures, wantsLoad: true }))
 }
@@ -41,7 +44,7 @@ export function isLoadQuestion(bytes: Uint8Array): boolean {
   return isObject(told) && told['wantsLoad'] === true
 }
 
-/** Undefined for bytes that are no figures. */
+/** Returns undefined unless the bytes are valid figures. */
 export function decodeFigures(bytes: Uint8Array): Figures | undefined {
   const told = bytes.length > FIGURES_BYTES_MAX ? undefined : parse(bytes)
   if (!isObject(told)) return undefined
@@ -71,7 +74,7 @@ export function parse(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString())
   } catch {
-    return undefined // No JSON: the caller refuses it.
+    return undefined // The caller refuses the payload.
   }
 }
 

@@ -1,5 +1,6 @@
-// The files of the console, by the names under which a browser asks for them. This module is loaded when the first one is asked
-// for. A working copy makes them from the sources; the bundle has the result in console.json.
+// The files of the console, by the names that a browser requests. This module is loaded at the
+// first request. A working copy builds them from the sources, and the bundle has the result in
+// console.json.
 
 import { readdir, readFile } from 'node:fs/promises'
 import { stripTypeScriptTypes } from 'node:module'
@@ -13,7 +14,7 @@ export interface ConsoleFile {
 
 const PAGE = new URL('page/', import.meta.url)
 
-/** The empty name is the page itself. No name of a request ever reaches the disk. */
+/** The empty name is the page itself. A name from a request is never used as a path on disk. */
 export async function readConsoleFiles(): Promise<ReadonlyMap<string, ConsoleFile>> {
   if (!import.meta.url.endsWith('.ts')) {
     const built = await readFile(new URL('console.json', import.meta.url), 'utf8')
@@ -32,7 +33,10 @@ export async function readConsoleFiles(): Promise<ReadonlyMap<string, ConsoleFil
   return files
 }
 
-/** As Node.js does for the member's own sources. It warns of this call in plain text, which would break the member's JSON log. */
+/**
+ * Strips the types, as Node.js does for the member's own sources. Node.js' warning about this call
+ * is suppressed, because its plain text would break the member's JSON log.
+ */
 function compile(source: string): string {
   const warn = process.emitWarning.bind(process)
   process.emitWarning = () => {}

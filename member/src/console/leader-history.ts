@@ -1,5 +1,5 @@
-// PURE: who led when, as one member saw it since its process started. It is kept whether or not a console is open, because
-// people open one after the failover.
+// The history of leaders that one member has seen since its process started. It is recorded even
+// while no console is open, because users open one after a failover.
 
 import type { Leadership } from './state.ts'
 
@@ -9,14 +9,16 @@ export interface LeaderView {
   readonly nowMs: number
   readonly term: number
   readonly leader: { readonly id: string; readonly name: string } | undefined
-  /** Since when nothing is heard of a member that is gone or silent; undefined for any other. */
+  /**
+   * Returns when a disconnected or silent member was last heard, or undefined for any other member.
+   */
   readonly lostSinceMs: (id: string) => number | undefined
 }
 
 export class LeaderHistory {
   readonly #electionMs: number
   readonly #leaderships: Leadership[] = []
-  /** Of the newest leadership. */
+  /** The leader of the newest leadership. */
   #leaderId = ''
 
   constructor({ electionMs }: { readonly electionMs: number }) {
@@ -27,7 +29,7 @@ export class LeaderHistory {
     return this.#leaderships
   }
 
-  /** To be called whenever leader or term may have changed. */
+  /** Call this whenever the leader or the term may have changed. */
   saw({ nowMs, term, leader, lostSinceMs }: LeaderView): void {
     const last = this.#leaderships.at(-1)
     const isSame = leader?.id === this.#leaderId && term === last?.term
@@ -41,7 +43,7 @@ export class LeaderHistory {
     const gapMs = nowMs - (this.#leaderships.at(-1)?.untilMs ?? nowMs)
     const wasLong = gapMs >= this.#electionMs
     if (last !== undefined && isSame && !wasLong) {
-      // Only this member doubted it, and only for a moment.
+      // Only this member lost the leader, and only briefly, so the leadership continues.
       this.#replaceLast({
         leader: last.leader,
         term,

@@ -1,6 +1,6 @@
 // Collects the load samples of the other members over the peer links, because each member sees only
-// its own clients. One round serves everybody who asks during it. A peer that does not answer in
-// time, as a member of 0.2.0 never does, is left out.
+// its own clients. All callers during a round share its result. A peer that does not respond in
+// time is left out, and a member of 0.2.0 never responds.
 
 import { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
@@ -31,7 +31,7 @@ export class PeerLoad {
     this.#timers = timers
   }
 
-  /** `ask` sends the question, and returns the peers that it went to. */
+  /** `send` sends the request, and returns the peers that it went to. */
   collect(ask: () => readonly MemberId[]): Promise<LoadOfPeers> {
     if (this.#round !== undefined) return this.#round.over.promise
     const round: Round = { awaited: new Set(ask()), told: new Map(), over: Promise.withResolvers() }

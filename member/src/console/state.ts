@@ -1,15 +1,18 @@
-// What GET /console/state answers: all that the page shows but keys. The member and the page that it serves share these types.
-// They are no API: they may change with any version.
+// The response of GET /console/state: everything that the page displays except keys. The member and
+// the page that it serves share these types. They are not an API, and may change with any version.
 
 /**
- * Requests of one kind that a member has carried out since its process started: how many took at most each of `latencyBoundsMs`,
- * then how many there were at all.
+ * The requests of one kind that a member has executed since its process started: how many took at
+ * most each of `latencyBoundsMs`, followed by the total.
  */
 export type RequestCounts = readonly number[]
 
-/** What a member tells of itself. Members of different versions exchange it: fields may be added, and never changed. */
+/**
+ * The statistics that a member reports about itself. Members of different versions exchange them,
+ * so fields may be added but never changed.
+ */
 export interface Figures {
-  /** Since its process started, by its own clock. */
+  /** The time since the process started, by its own clock. */
   readonly uptimeMs: number
   readonly committed: number
   readonly applied: number
@@ -20,7 +23,7 @@ export interface Figures {
   readonly diskFreeBytes?: number
   readonly quotaBytes?: number
   readonly quotaUsedBytes: number
-  /** Of the leader: how far the log of each peer is known to match, by its id. */
+  /** The leader's match index for each peer, by ID. It is empty on other members. */
   readonly matches: Readonly<Record<string, number>>
 }
 
@@ -30,45 +33,45 @@ export interface MemberState {
   readonly version: string
   readonly role: 'leader' | 'follower' | 'learner'
   readonly isReachable: boolean
-  /** Why it cannot be reached. */
+  /** The reason why the member is unreachable. */
   readonly problem?: string
-  /** Committed entries that it lacks; absent where nobody knows. */
+  /** The number of committed entries that the member lacks, if that is known. */
   readonly lag?: number
-  /** Absent unless it has just told them. */
+  /** This is absent unless the member has reported them recently. */
   readonly figures?: Figures
 }
 
-/** A time in which one member led, as the member that answers saw it. */
+/** A period in which one member led, as the responding member saw it. */
 export interface Leadership {
-  /** Its name. */
+  /** The leader's name. */
   readonly leader: string
   readonly term: number
-  /** Since the Unix epoch, as are all times here. */
+  /** All times here count from the Unix epoch. */
   readonly fromMs: number
-  /** Absent while it lasts. */
+  /** This is absent while the leadership lasts. */
   readonly untilMs?: number
-  /** Whether it began because the leader before it was gone or silent. */
+  /** True if it began because the previous leader was disconnected or silent. */
   readonly isFailover: boolean
 }
 
 export interface ConsoleState {
-  /** Of the member that answers. */
+  /** The name of the responding member. */
   readonly name: string
   readonly memberId?: string
   readonly clusterId?: string
   readonly nowMs: number
   readonly startedAtMs: number
-  /** What /readyz gives as the reason; absent while the member is ready. */
+  /** The reason that /readyz reports. It is absent while the member is ready. */
   readonly notReadyReason?: string
-  /** What is wrong with its data directory. */
+  /** The problem with the member's data directory, if any. */
   readonly directoryProblem?: string
   readonly term: number
   readonly revision: number
   readonly keyCount: number
-  /** False until the cluster is at feature level 1: before it, members tell each other no figures. */
+  /** Members exchange figures only once the cluster is at feature level 1. */
   readonly sharesFigures: boolean
   readonly members: readonly MemberState[]
-  /** The newest ones, the oldest first. */
+  /** The most recent leaderships, oldest first. */
   readonly leaderships: readonly Leadership[]
   readonly latencyBoundsMs: readonly number[]
 }

@@ -1,4 +1,5 @@
-// The console's CSS. Colours follow the reader's choice of light or dark, and never carry a meaning that no word repeats.
+// The console's CSS. Colours follow the user's choice of light or dark, and any meaning that they
+// carry is also given in words.
 
 export const STYLE = `
 :root {

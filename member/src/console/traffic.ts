@@ -1,12 +1,15 @@
-// The reads and writes of keys that this member has carried out, and how long they took. Every front end counts here, so that
-// the console has one figure for all of them.
+// Counts and times the reads and writes of keys that this member has executed. Every front end
+// reports here, so that the console has one figure for all of them.
 
 import { Histogram } from '../../../lib/telemetry/metrics.ts'
 
-/** From 0.125 ms to 11.6 s, each 1.41 times the one before. Members add up each other's counts: the bounds never change. */
+/**
+ * The bounds run from 0.125 ms to 11.6 s, each 1.41 times the previous one. They must never change,
+ * because the counts of different members are added up.
+ */
 export const LATENCY_BOUNDS_MS = Array.from({ length: 34 }, (_, i) => 0.125 * 2 ** (i / 2))
 
-/** By the path of a gRPC method, or the id of a REST endpoint. */
+/** The kind of each request, by its gRPC path or its REST operation ID. */
 const KINDS: ReadonlyMap<string, 'reads' | 'writes'> = new Map([
   ['/etcdserverpb.KV/Range', 'reads'],
   ['/etcdserverpb.KV/RangeStream', 'reads'],
@@ -23,7 +26,10 @@ export class Traffic {
   readonly reads = new Histogram(LATENCY_BOUNDS_MS)
   readonly writes = new Histogram(LATENCY_BOUNDS_MS)
 
-  /** Takes the milliseconds of each such request that was carried out. Undefined for one that is neither read nor write. */
+  /**
+   * Returns the histogram for the milliseconds of such requests, or undefined if they are neither
+   * reads nor writes.
+   */
   of(request: string): Histogram | undefined {
     const kind = KINDS.get(request)
     return kind === undefined ? undefined : this[kind]

@@ -1,5 +1,5 @@
-// gRPC on our own HTTP/2 (../http2/), with TLS and without, unless `-client-http2=node` is set. Requests that are not gRPC
-// are handed on as streams of Node.js.
+// gRPC on raftbase's own HTTP/2 (../http2/), with or without TLS. It is used unless
+// `-client-http2=node` is set. Requests that are not gRPC are passed on as Node.js streams.
 
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -24,19 +24,19 @@ import { CODES, FAILURE, OK, type Status, status, TOO_MANY_REQUESTS } from './st
 
 interface OwnOptions {
   readonly accept: Accept
-  /** By the path of the method. */
+  /** The meters, by the path of the method. */
   readonly meters?: ReadonlyMap<string, CallMeter> | undefined
   readonly answerPlainly: AnswerPlainly
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error'>
-  /** A ping of the client. Returns whether it was one too many. */
+  /** Runs for each ping from the client. Returns true if the client has sent too many. */
   readonly onPing?: () => boolean
   readonly onClose: (connection: OwnConnection) => void
 }
 
 const STREAM_WINDOW_BYTES = 256 * 1024
 const WINDOW_BYTES = 4 * 1024 * 1024
-/** Pings between two messages of any kind: a client that sends more has nothing else to say. */
+/** The limit on pings between two requests. A client that sends more is doing no useful work. */
 const IDLE_PINGS_MAX = 100
 /** These estimate the memory of a call, of a request that is not gRPC, and of a header field. */
 const CALL_BYTES = 768
@@ -50,7 +50,7 @@ const COMMON: readonly Field[] = [
 ]
 const FIRST_HEADERS = Buffer.concat([Buffer.of(STATUS_200), packRemembered(COMMON)])
 const NEXT_HEADERS = Buffer.of(STATUS_200, REMEMBERED + 1, REMEMBERED)
-/** For clients that remember nothing. */
+/** The headers for clients that have shrunk their HPACK dynamic table. */
 const PLAIN_HEADERS = Buffer.concat([Buffer.of(STATUS_200), packPlain(COMMON)])
 const OK_TRAILERS = packPlain([['grpc-status', '0']])
 const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in time')
@@ -66,7 +66,7 @@ export class OwnConnection {
   readonly #answerPlainly: AnswerPlainly
   readonly commonName: string | undefined
   #hasRemembered = false
-  /** The last answer that was nothing but its ending: in overload most are the same refusal. */
+  /** The last trailers-only response. Under overload, most responses are the same refusal. */
   #bare: { readonly ending: Status; readonly headers: Buffer; readonly block: Buffer } | undefined
   #idlePings = 0
   #idleLooks = 0
@@ -109,17 +109,20 @@ export class OwnConnection {
     this.#connection.ping()
   }
 
-  /** Ends it at once, without waiting for the client to read. */
+  /** Destroys the connection at once, without waiting for the client to read. */
   cut(): void {
     this.#socket.destroy()
   }
 
-  /** Takes no more calls, and closes once those it has are over. */
+  /** Accepts no more calls, and closes the connection once the open ones have ended. */
   close(): void {
     this.#connection.close()
   }
 
-  /** Ends the calls whose message was not whole at the last look either, and the connection once it is idle for long. */
+  /**
+   * Ends the calls whose message was already incomplete at the previous check, and closes a
+   * connection that has long been idle.
+   */
   look(): void {
     this.#connection.look()
     for (const user of this.#connection.users()) if (user instanceof OwnCall) user.endIfLate()
@@ -127,7 +130,10 @@ export class OwnConnection {
     if (this.#idleLooks > this.limits.idleLooksMax) this.#connection.close()
   }
 
-  /** Of an answer; to be sent at once, since each is an index into what was sent before. */
+  /**
+   * Returns the header block of a response. It must be sent at once, because later blocks refer to
+   * the table entries that earlier ones add.
+   */
   nextHeaders(): Buffer {
     if (!this.#connection.mayRemember) return PLAIN_HEADERS
     if (this.#hasRemembered) return NEXT_HEADERS
@@ -135,7 +141,7 @@ export class OwnConnection {
     return FIRST_HEADERS
   }
 
-  /** As `nextHeaders`, with the trailers behind them: of an answer without a message. */
+  /** Like `nextHeaders`, with the trailers appended, for a response without a message. */
   nextHeadersWith(ending: Status): Buffer {
     const headers = this.nextHeaders()
     if (this.#bare?.ending !== ending || this.#bare.headers !== headers) {
@@ -166,7 +172,8 @@ export class OwnConnection {
   #beginPlain(stream: Http2Stream, fields: readonly Field[]): StreamUser {
     const headers = headersOf(fields)
     const plain = new PlainStream(stream, headers[':method'])
-    // `close` follows, and says it all; a client that goes away is no failure of ours.
+    // The `close` event follows and cleans up. A client that disconnects is not the member's
+    // failure.
     plain.on('error', () => undefined)
     const { budget } = this.limits
     const bytes = PLAIN_BYTES + fieldsBytes(fields)
@@ -206,7 +213,7 @@ class OwnCall implements Call, StreamUser {
   #handler: CallHandler | undefined
   #chargedBytes = 0
   #hasEnded = false
-  /** Whether a message was missing at the last look. */
+  /** True if a message was outstanding at the previous check. */
   #isLate = false
 
   constructor(connection: OwnConnection, stream: Http2Stream, fields: readonly Field[]) {
@@ -275,7 +282,7 @@ class OwnCall implements Call, StreamUser {
     this.#meter?.ended(ending.code, this.#startedMs, this.user)
     this.#reader?.close()
     const stream = this.#stream
-    // Headers that are not sent are none that the client could remember.
+    // Headers that are never sent must not count as entries of the client's dynamic table.
     if (stream.isClosed) return
     if (stream.hasHeaders) stream.end(packedTrailers(ending))
     else {
@@ -305,7 +312,7 @@ class OwnCall implements Call, StreamUser {
     }
   }
 
-  /** From the reader. The next message has its own time. */
+  /** The reader calls this. The time limit starts again for the next message. */
   message(bytes: Uint8Array): void {
     this.#isLate = false
     this.#handler!.message(bytes)
@@ -343,7 +350,7 @@ class OwnCall implements Call, StreamUser {
     }
   }
 
-  /** Ends this call alone: nobody above could, and the process would end. */
+  /** Ends only this call. No caller could handle the error, so throwing would end the process. */
   fail(err: unknown): void {
     this.#connection.log.error({ err, method: this.path }, 'call failed')
     this.end(FAILURE)

@@ -1,18 +1,19 @@
-// The pings of one connection, both ways: when a silent client is pinged and given up, and when a client pings too often. It
-// goes by the byte counts of the socket, so calls pay nothing for it and both kinds of HTTP/2 behave alike.
+// The keepalive pings of one connection, in both directions: when a silent client is pinged and
+// disconnected, and when a client pings too often. It uses the socket's byte counts, so it adds no
+// cost to calls and works alike for both HTTP/2 implementations.
 
 import type { PingTimes } from '../config/grpc-config.ts'
 
-/** A socket counts them; a stream in memory does not. */
+/** A socket has these counts, but an in-memory stream does not. */
 export interface ByteCounts {
   readonly bytesRead?: number
   readonly bytesWritten?: number
 }
 
 const PING_FRAME_BYTES = 17
-/** Pings that may come too early, as in gRPC for Go. */
+/** The number of pings that may arrive too early, as in gRPC for Go. */
 const EARLY_PINGS_MAX = 2
-/** Between two looks, whatever the spacing. */
+/** The limit on pings between two checks, whatever the configured spacing. */
 const FLOOD_PINGS_MAX = 1000
 
 export class Pings {
@@ -20,9 +21,9 @@ export class Pings {
   readonly #times: PingTimes
   #readBytes = 0
   #silentMs = 0
-  /** Since our ping; undefined while none is open. */
+  /** The time since the member's ping, or undefined if none is outstanding. */
   #waitedMs: number | undefined
-  /** Of the bytes written: our pings and our answers to pings, and all others. */
+  /** The bytes written for pings and their acknowledgements, and all other bytes written. */
   #pingBytes = 0
   #otherBytes = 0
   #pingedAtMs = Number.NEGATIVE_INFINITY
@@ -34,7 +35,10 @@ export class Pings {
     this.#times = times
   }
 
-  /** What is due. Ticks count and the clock does not: a pause of the member is not the client's silence. */
+  /**
+   * Returns the action that is due. It counts ticks rather than clock time, so that a pause of the
+   * member does not count as the client's silence.
+   */
   tick(tickMs: number): 'ping' | 'cut' | undefined {
     const { bytesRead = 0 } = this.#socket
     if (bytesRead !== this.#readBytes) {
@@ -54,18 +58,18 @@ export class Pings {
     return 'ping'
   }
 
-  /** A flood is counted anew. */
+  /** Restarts the count that detects a flood. */
   look(): void {
     this.#floodCount = 0
   }
 
-  /** Takes a ping of the client. Returns whether it was one too many. */
+  /** Records a ping from the client. Returns true if the client has sent too many. */
   pinged(nowMs: number): boolean {
     const otherBytes = (this.#socket.bytesWritten ?? 0) - this.#pingBytes
     const isEarly = nowMs - this.#pingedAtMs < this.#times.spacingMs
     this.#pingBytes += PING_FRAME_BYTES
     this.#pingedAtMs = nowMs
-    // Clients in Go ping whenever data comes, to measure the line.
+    // Go clients ping whenever data arrives, to estimate the bandwidth.
     if (otherBytes > this.#otherBytes) {
       this.#otherBytes = otherBytes
       this.#earlyCount = 0

@@ -1,4 +1,5 @@
-// How a call ends: gRPC's codes, and the sentence that clients of etcd recognise an error by.
+// The status with which a call ends: a gRPC code, and the message by which etcd's clients recognize
+// an error.
 
 export const CODES = {
   ok: 0,
@@ -25,13 +26,24 @@ export type Code = (typeof CODES)[keyof typeof CODES]
 export interface Status {
   readonly code: Code
   readonly message: string
-  /** A write certainly has not happened, although the sentence leaves that open. Clients of ours are told. */
+  /**
+   * The write was certainly not applied, although the message leaves that open. This is sent in a
+   * trailer for raftbase's own clients.
+   */
   readonly isUndone?: true
-  /** What varies, as RaftbaseError has it: the sentence stays etcd's. Clients of ours are told. */
+  /**
+   * The variable details, as in RaftbaseError, since the message must stay etcd's. They are sent in
+   * a trailer for raftbase's own clients.
+   */
   readonly details?: StatusDetails
-  /** Another try is of no use before somebody has changed something. Only clients of ours say so, of their connections. */
+  /**
+   * A retry is useless until an administrator changes something. Only raftbase's own clients set
+   * this, for errors of their connections.
+   */
   readonly isLasting?: true
-  /** What it means and what to do about it, where etcd's sentence, which clients compare, leaves that open. */
+  /**
+   * The explanation and remedy that do not fit into etcd's message, which clients compare exactly.
+   */
   readonly hint?: string
 }
 
@@ -43,10 +55,10 @@ export function status(code: keyof typeof CODES, message: string): Status {
   return { code: CODES[code], message }
 }
 
-/** A bug of ours. */
+/** The status for a bug in the member. */
 export const FAILURE = status('internal', 'internal error in the member; see its log')
 
-/** Of a message from a client, before anybody reads it. */
+/** Returns the status for a client's message that is refused unread because of its size. */
 export function tooLarge(bytes: number, bytesMax: number): Status {
   const message = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`
   return { ...status('resourceExhausted', message), details: { bytes, limitBytes: bytesMax } }

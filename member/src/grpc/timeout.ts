@@ -1,4 +1,4 @@
-// How long a call may take: as its client says, and no longer than the member allows.
+// Determines a call's timeout: the client's deadline, capped at the member's limit.
 
 import type { Call } from './connection.ts'
 
@@ -11,7 +11,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   n: 1e-6,
 }
 
-/** In milliseconds, at least one. A header that is not understood counts as none. */
+/** Returns at least one millisecond. A malformed header is ignored. */
 export function timeoutOf(call: Call, timeoutMsMax: number): number {
   const text = call.header('grpc-timeout')
   if (text === undefined) return timeoutMsMax

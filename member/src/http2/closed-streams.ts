@@ -1,18 +1,19 @@
-// What a connection remembers of streams that are over, so that it can tell a frame that was on its way from a mistake of the
-// client (RFC 9113 §5.1). The memory is bounded: where it has forgotten, the client is given the benefit of the doubt.
+// Remembers closed streams, so that a connection can distinguish a frame that was in flight from an
+// error of the client (RFC 9113 §5.1). The memory is bounded, and a frame for a forgotten stream is
+// assumed to have been in flight.
 
 const RESET_MAX = 1024
 const GAPS_MAX = 16
 
 export class ClosedStreams {
-  /** Those that we have reset, oldest first. */
+  /** The streams that the server has reset, oldest first. */
   readonly #reset = new Set<number>()
-  /** The highest that has left `#reset`. */
+  /** The highest ID that was evicted from `#reset`. */
   #forgotten = 0
-  /** The newest numbers that the client has left out: those between the two. */
+  /** The most recent ranges of IDs that the client skipped. Both ends are exclusive. */
   readonly #gaps: (readonly [after: number, before: number])[] = []
 
-  /** We have sent RST_STREAM. */
+  /** Records that the server has sent RST_STREAM. */
   reset(id: number): void {
     this.#reset.add(id)
     if (this.#reset.size <= RESET_MAX) return
@@ -21,13 +22,13 @@ export class ClosedStreams {
     this.#forgotten = Math.max(this.#forgotten, oldest)
   }
 
-  /** The client has opened `id`, and `last` before it. */
+  /** Records that the client has opened stream `id`, whose predecessor was `last`. */
   opened(id: number, last: number): void {
     if (id <= last + 2) return
     if (this.#gaps.push([last, id]) > GAPS_MAX) this.#gaps.shift()
   }
 
-  /** Whether the client may not have known yet that the stream is over. */
+  /** True if the client may have sent a frame before it learned that the stream is closed. */
   mayBeOnItsWay(id: number): boolean {
     return id <= this.#forgotten || this.#reset.has(id)
   }

@@ -1,5 +1,6 @@
-// One connection of HTTP/2 from the server's side: what each frame of the client means, the states of streams, and a bound for
-// each thing that a client could send without end. sender.ts has the other direction. What streams carry is their users' business.
+// The server side of one HTTP/2 connection. It handles the client's frames, tracks the states of
+// streams, and limits everything that a client could send without end. sender.ts handles the other
+// direction. The users of streams interpret their content.
 
 import type { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
@@ -43,9 +44,12 @@ import { Http2Stream, type StreamUser } from './stream.ts'
 
 export interface Http2Options {
   readonly limits: Http2Limits
-  /** Takes a new stream, whose fields are well-formed. */
+  /** Receives a new stream, whose fields are well-formed. */
   readonly accept: (stream: Http2Stream, fields: readonly Field[]) => StreamUser
-  /** A ping that is no answer. Returns whether the client has sent too many. */
+  /**
+   * Runs for each ping that is not an acknowledgement. Returns true if the client has sent too
+   * many.
+   */
   readonly onPing: () => boolean
   readonly onClose: () => void
 }
@@ -66,19 +70,24 @@ export class ServerConnection {
   readonly #writer: FrameWriter
   readonly #streams: Sender['streams']
   #lastStream = 0
-  /** The last stream that we have promised to serve, once we have. */
+  /** The last stream ID in the server's GOAWAY, once that has been sent. */
   #lastServed: number | undefined
-  /** Headers whose end has not come. */
+  /** The header block that is still incomplete. */
   #headers: HeaderBlock | undefined
   #headerLooks = 0
-  /** The fields of the last request and what they say of its body: most requests repeat them. */
+  /**
+   * The fields of the last request and the body length that they declare. Most requests repeat
+   * them.
+   */
   #judgedFields: readonly Field[] | undefined
   #judgedBodyBytes = ANY_LENGTH
   #receiveWindow: number
   #streamSendWindow = INITIAL_WINDOW_BYTES
   #isOver = false
   #lateLooks = 0
-  /** Whether the client keeps fields that it is told to remember. */
+  /**
+   * True while the client's HPACK dynamic table has its full size, so that responses may use it.
+   */
   mayRemember = true
 
   constructor(socket: Duplex, options: Http2Options) {
@@ -98,7 +107,7 @@ export class ServerConnection {
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('drain', () => this.#sender.drained())
     socket.on('end', () => this.#over())
-    // A socket with TLS stays open after an error. `close` follows, and says it all.
+    // A TLS socket stays open after an error. The `close` event follows and cleans up.
     socket.on('error', () => socket.destroy())
     socket.once('close', () => {
       this.#over()
@@ -106,7 +115,7 @@ export class ServerConnection {
     })
   }
 
-  /** Whether any stream is open. */
+  /** True if any stream is open. */
   get isBusy(): boolean {
     return this.#streams.size > 0
   }
@@ -116,7 +125,7 @@ export class ServerConnection {
     return this.#writer.waitingBytes
   }
 
-  /** The memory of frames and headers whose end has not come. */
+  /** The memory of incomplete frames and header blocks. */
   get unfinishedBytes(): number {
     return this.#frames.heldBytes + (this.#headers?.heldBytes ?? 0)
   }
@@ -125,7 +134,7 @@ export class ServerConnection {
     for (const { user } of this.#streams.values()) yield user
   }
 
-  /** Takes no new streams, and ends with the last of them. */
+  /** Accepts no new streams, and closes the connection after the last open one. */
   close(): void {
     if (this.#lastServed !== undefined) return
     this.#lastServed = this.#lastStream
@@ -133,7 +142,10 @@ export class ServerConnection {
     this.#maybeEnd()
   }
 
-  /** To be called at intervals: floods are counted anew, and a client has until the second time to end headers or take our last words. */
+  /**
+   * Call this periodically. It restarts the flood counts. A client has until the second check to
+   * complete a header block, or to read the last frames of a closing connection.
+   */
   look(): void {
     this.#guard.look()
     this.#writer.shrink()
@@ -265,7 +277,7 @@ export class ServerConnection {
   }
 
   #headersOf(id: number, flags: number, block: Uint8Array): void {
-    // Read in any case: both sides have to keep the same table.
+    // The block is always decoded, because both sides must keep the same dynamic table.
     const fields = this.#fields.read(block, this.#options.limits.headerBytesMax)
     this.#guard.heard()
     this.#headerLooks = 0
@@ -290,12 +302,14 @@ export class ServerConnection {
     this.#guard.countReply()
   }
 
-  /** Of a stream that is over: whether we have ended it, and the client may still send in good faith. */
+  /**
+   * True if the server closed this stream, and the client may legitimately still be sending on it.
+   */
   #mayBeOnItsWay(id: number): boolean {
     return this.#streams.get(id)?.isClientDone === false || this.#sender.closed.mayBeOnItsWay(id)
   }
 
-  /** Without fields where they were too large. */
+  /** `fields` is undefined if the headers were too large. */
   #open(id: number, fields: readonly Field[] | undefined, isLast: boolean): void {
     const { limits, accept } = this.#options
     const sender = this.#sender
@@ -328,7 +342,7 @@ export class ServerConnection {
     return this.#judgedBodyBytes
   }
 
-  /** Whether no client can have opened it. */
+  /** True if the client cannot have opened this stream. */
   #isIdle(id: number): boolean {
     return id % 2 === 0 || id > this.#lastStream
   }
@@ -338,7 +352,10 @@ export class ServerConnection {
     this.#guard.countReset()
   }
 
-  /** For a mistake of the client. It counts as a reset, or mistakes would be a way around their bound. */
+  /**
+   * Resets a stream for an error of the client. This counts as a reset, or provoking errors would
+   * bypass the limit on resets.
+   */
   #break(stream: Http2Stream, code: number): void {
     stream.reset(code)
     this.#guard.countReset()
@@ -415,14 +432,14 @@ export class ServerConnection {
       this.#guard.countReply()
       return
     }
-    // Cancelling is the normal end of a stream that is being answered, such as a watch.
+    // Cancelling is the normal end of a stream whose response has begun, such as a watch.
     if (stream.hasHeaders) this.#guard.countReply()
     else this.#guard.countCancel(this.#sender.openCount)
     stream.isClientDone = true
     this.#sender.forget(stream)
   }
 
-  /** A client that asks and does not read holds no more than this of us. */
+  /** Limits the memory held by a client that requests acknowledgements and does not read them. */
   #answered(): void {
     if (this.#writer.waitingBytes > BOUNDS.unansweredBytes && !this.#writer.isFlowing) {
       throw new Failure(ENHANCE_YOUR_CALM, NOT_READ)
@@ -448,7 +465,7 @@ export class ServerConnection {
   }
 }
 
-/** Priorities are not followed (RFC 9113 §5.3.2), but they have to make sense. */
+/** Priorities are ignored (RFC 9113 §5.3.2), but they must be valid. */
 function checkPriority(stream: number, priority: Buffer): void {
   if (priority.length !== PRIORITY_BYTES) {
     throw new Failure(FRAME_SIZE_ERROR, 'PRIORITY frame must have 5 bytes')

@@ -1,4 +1,4 @@
-// What a client is held to: limits, and the failure that ends the connection of one that breaks the rules.
+// The limits of a connection, and the error that closes it when the client violates the protocol.
 
 import type { Buffer } from 'node:buffer'
 import { PADDED, PROTOCOL_ERROR } from './frames.ts'
@@ -6,24 +6,33 @@ import { PADDED, PROTOCOL_ERROR } from './frames.ts'
 export interface Http2Limits {
   readonly streamsMax: number
   readonly headerBytesMax: number
-  /** Bytes a client may have on the way to us: of one stream, and of all streams. */
+  /** The flow control windows for data from the client, per stream and per connection. */
   readonly streamWindowBytes: number
   readonly windowBytes: number
 }
 
-/** The same for every connection. */
+/** These limits are the same for every connection. */
 export const BOUNDS = {
-  /** That a socket may hold when its client asks for the answer to a ping or to settings. */
+  /** The most that a socket may buffer when its client sends a PING or SETTINGS to acknowledge. */
   unansweredBytes: 1024 * 1024,
-  /** That a socket may hold at all. Headers know no window, so only they can come so far. */
+  /**
+   * The most that a socket may ever buffer. Only headers can reach this, since they have no flow
+   * control.
+   */
   unreadBytes: 8 * 1024 * 1024,
-  /** That a socket is given before it has taken those before: far less than it takes to be called unanswered. */
+  /**
+   * No more data is written while a socket buffers this much. It is far below
+   * `unacknowledgedBytes`.
+   */
   writtenBytes: 256 * 1024,
-  /** Of a frame that we send, however large ones the client takes: a frame is given to the socket as a whole. */
+  /**
+   * The largest payload of a sent frame, even if the client allows more, because a frame is written
+   * to the socket whole.
+   */
   payloadBytes: 64 * 1024,
 } as const
 
-/** Ends the connection, with a code of HTTP/2. */
+/** A connection error, with its HTTP/2 error code. */
 export class Failure extends Error {
   readonly code: number
 
@@ -33,7 +42,7 @@ export class Failure extends Error {
   }
 }
 
-/** What a frame carries, without what only makes it longer. */
+/** Returns a frame's payload without its padding. */
 export function unpadded(flags: number, payload: Buffer): Buffer {
   if ((flags & PADDED) === 0) return payload
   const end = payload.length - (payload[0] ?? 0)

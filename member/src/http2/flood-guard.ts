@@ -1,25 +1,32 @@
-// Counts the frames that cost a client nothing and us some work (X4). A client earns room for them with useful traffic, so a
-// busy one never meets these bounds. Each count throws a Failure once its bound is passed.
+// Counts the frames that are free for a client to send but cause work for the server (X4). A client
+// earns an allowance for them with useful traffic, so a busy one never reaches these limits. Each
+// count throws a Failure once its limit is exceeded.
 
 import { Failure } from './failure.ts'
 import { ENHANCE_YOUR_CALM } from './frames.ts'
 
-/** Streams that may be reset or refused between two looks, beside one for each stream that was answered. */
+/**
+ * The streams that may be reset or refused between two checks, plus one for each completed
+ * response.
+ */
 const RESETS_MAX = 1000
-/** Frames that say nothing, between two that say something. */
+/** The limit on consecutive frames without useful content. */
 const EMPTY_FRAMES_MAX = 1000
-/** Between two looks. Each may change the window of every stream. */
+/** The limit on SETTINGS frames between two checks. Each may change the window of every stream. */
 const SETTINGS_MAX = 100
-/** Window updates, acknowledgements and last frames of closed streams: at least between two looks, and at most. */
+/**
+ * The allowance for window updates, acknowledgements and last frames of closed streams: its minimum
+ * between two checks, and its maximum.
+ */
 const REPLIES_MIN = 1000
 const REPLIES_MAX = 1_000_000
-/** That each new stream, and each frame of data that we send, allows. */
+/** Each new stream, and each DATA frame that the server sends, adds this to the allowance. */
 const REPLIES_EARNED = 20
 
 export class FloodGuard {
   #resets = 0
   #cancels = 0
-  /** The most streams that were open at a cancellation since the last look. */
+  /** The most streams that were open at a cancellation since the last check. */
   #openPeak = 0
   #emptyFrames = 0
   #settings = 0
@@ -38,8 +45,9 @@ export class FloodGuard {
   }
 
   /**
-   * The client cancels an unanswered stream, one of `openCount`. Between two looks it may cancel as
-   * many as it had open at once. A flood opens and cancels streams again and again.
+   * Counts the cancellation of a stream without a response, one of `openCount`. Between two checks
+   * a client may cancel as many as it had open at once. A flood opens and cancels streams
+   * repeatedly.
    */
   countCancel(openCount: number): void {
     this.#openPeak = Math.max(this.#openPeak, openCount)
@@ -64,12 +72,12 @@ export class FloodGuard {
     this.#emptyFrames = 0
   }
 
-  /** A stream has been answered to its end. */
+  /** A response has been sent completely. */
   answered(): void {
     if (this.#resets > 0) this.#resets--
   }
 
-  /** Something has happened that the client may reply to. */
+  /** Raises the allowance after an event that the client may reply to. */
   allowReplies(): void {
     if (this.#repliesLeft < REPLIES_MAX) this.#repliesLeft += REPLIES_EARNED
   }

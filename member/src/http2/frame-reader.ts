@@ -1,4 +1,4 @@
-// Cuts what a client sends into frames, behind the preface. It keeps at most one frame whose end has not come.
+// Splits a client's bytes into frames, after the preface. It buffers at most one incomplete frame.
 
 import { Buffer } from 'node:buffer'
 import { Failure } from './failure.ts'
@@ -12,14 +12,14 @@ import {
   WINDOW_MAX,
 } from './frames.ts'
 
-/** `payload` shares the memory of what was read. */
+/** `payload` shares the memory of the chunk that was read. */
 type OnFrame = (type: number, flags: number, stream: number, payload: Buffer) => void
 
 const NOTHING: Buffer = Buffer.alloc(0)
 
 export class FrameReader {
   readonly #onFrame: OnFrame
-  /** The beginning of a frame whose end has not come. */
+  /** The received part of an incomplete frame. */
   #partial = NOTHING
   #hasPreface = false
 
@@ -27,7 +27,7 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
-  /** Whether the frame whose end has not come carries headers. */
+  /** True if the incomplete frame is a HEADERS frame. */
   get isInHeaders(): boolean {
     return this.#partial[3] === HEADERS
   }
@@ -65,11 +65,11 @@ export class FrameReader {
       this.#onFrame(bytes[at + 3]!, bytes[at + 4]!, stream, bytes.subarray(end - length, end))
       at = end
     }
-    // A copy: the memory behind it may be large.
+    // The rest is copied, because a view could keep a large chunk alive.
     this.#partial = at === bytes.length ? NOTHING : Buffer.from(bytes.subarray(at))
   }
 
-  /** Returns how many bytes it has taken: all of the preface, or none. */
+  /** Returns the number of bytes consumed: the whole preface, or none. */
   #preface(bytes: Buffer): number {
     const length = Math.min(bytes.length, PREFACE.length)
     if (!bytes.subarray(0, length).equals(PREFACE.subarray(0, length))) {

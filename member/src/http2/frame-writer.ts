@@ -1,4 +1,4 @@
-// Frames on their way to the socket: those of one turn leave together.
+// Encodes frames and writes those of one turn to the socket together.
 
 import { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
@@ -17,7 +17,7 @@ import {
   WINDOW_UPDATE,
 } from './frames.ts'
 
-/** For microtasks: `queueMicrotask` makes a resource of `async_hooks` for each. */
+/** This schedules microtasks. `queueMicrotask` would create an `async_hooks` resource for each. */
 const RESOLVED = Promise.resolve()
 
 export class FrameWriter {
@@ -25,18 +25,19 @@ export class FrameWriter {
   readonly #out: Outgoing
   readonly #onFlushed: () => void
   #willFlush = false
-  /** Whether the socket takes more. */
+  /** True while the socket accepts more data. */
   isFlowing = true
 
   constructor(socket: Duplex, onFlushed: () => void) {
     this.#socket = socket
-    // A socket is done with bytes once it has written them. Any other stream may have passed them on as they are.
+    // A socket no longer needs a buffer once it has written it. Any other stream may have passed
+    // the buffer on without copying it.
     const isSocket = 'setNoDelay' in socket
     this.#out = new Outgoing(() => isSocket && socket.writableLength === 0)
     this.#onFlushed = onFlushed
   }
 
-  /** What waits for the client to read. */
+  /** The bytes that wait for the client to read. */
   get waitingBytes(): number {
     return this.#socket.writableLength + this.#out.bytes
   }
@@ -87,7 +88,7 @@ export class FrameWriter {
     this.wake()
   }
 
-  /** Of an answer without trailers. */
+  /** Ends a response that has no trailers. */
   end(stream: number): void {
     this.#out.head(0, DATA, END_STREAM, stream)
     this.wake()
@@ -130,14 +131,14 @@ export class FrameWriter {
     if (pieces.length > 1) this.#socket.uncork()
   }
 
-  /** `onFlushed` follows. */
+  /** Schedules a flush, after which `onFlushed` runs. */
   wake(): void {
     if (this.#willFlush) return
     this.#willFlush = true
     void RESOLVED.then(this.#onEndOfTurn)
   }
 
-  /** A field: with a closure in it, `wake` would allocate for every frame. */
+  /** This is a field, because a closure in `wake` would be allocated for every frame. */
   readonly #onEndOfTurn = (): void => {
     this.flush()
     this.#onFlushed()

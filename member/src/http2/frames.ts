@@ -1,4 +1,4 @@
-// The frames of HTTP/2 (RFC 9113): their numbers, and how they are written one after the other into what leaves next.
+// The constants of HTTP/2 frames (RFC 9113), and the buffer into which outgoing frames are written.
 
 import { Buffer } from 'node:buffer'
 
@@ -13,7 +13,9 @@ export const GOAWAY = 7
 export const WINDOW_UPDATE = 8
 export const CONTINUATION = 9
 
-/** Of DATA and HEADERS; of SETTINGS and PING it is the acknowledgement. */
+/**
+ * The lowest flag is END_STREAM in DATA and HEADERS frames, and ACK in SETTINGS and PING frames.
+ */
 export const END_STREAM = 0x1
 export const ACK = 0x1
 export const END_HEADERS = 0x4
@@ -30,7 +32,7 @@ export const REFUSED_STREAM = 7
 export const COMPRESSION_ERROR = 9
 export const ENHANCE_YOUR_CALM = 11
 
-/** What SETTINGS can set, by its numbers. */
+/** The identifiers of the parameters in a SETTINGS frame. */
 export const SETTING = {
   tableBytes: 1,
   mayPush: 2,
@@ -41,10 +43,10 @@ export const SETTING = {
 } as const
 
 export const HEAD_BYTES = 9
-/** Of what a frame carries, unless the other side allows more. */
+/** The largest payload of a frame, unless the receiver allows more. */
 export const PAYLOAD_BYTES = 16_384
 export const INITIAL_WINDOW_BYTES = 65_535
-/** Also the mask of a stream's number. */
+/** This is also the mask of a stream ID. */
 export const WINDOW_MAX = 2 ** 31 - 1
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
@@ -52,10 +54,10 @@ const NO_BLOCK = Buffer.alloc(0)
 /** A block starts small and doubles with the traffic, because most connections are idle. */
 const BLOCK_BYTES_MIN = 512
 const BLOCK_BYTES_MAX = 65_536
-/** Longer pieces leave as they are, without a copy. */
+/** Longer pieces are sent without being copied. */
 const COPY_MAX = 2048
 
-/** What leaves together: frames of one turn, in as few pieces as there can be. */
+/** Collects the frames of one turn in as few pieces as possible. */
 export class Outgoing {
   #pieces: Uint8Array[] = []
   #block = NO_BLOCK
@@ -64,7 +66,10 @@ export class Outgoing {
   readonly #isAllWritten: () => boolean
   bytes = 0
 
-  /** `isAllWritten` says whether nobody reads what `take` has returned so far: its memory is used again then. */
+  /**
+   * `isAllWritten` returns true once the pieces from `take` are no longer in use, so that their
+   * memory can be reused.
+   */
   constructor(isAllWritten: () => boolean) {
     this.#isAllWritten = isAllWritten
   }
@@ -104,12 +109,12 @@ export class Outgoing {
       this.bytes += bytes.length
       return
     }
-    // Before the block is looked at: it may be another one afterwards.
+    // This must come before `#block` is read, because it may replace the block.
     const at = this.#room(bytes.length)
     this.#block.set(bytes, at)
   }
 
-  /** Everything that was written since the last time. */
+  /** Returns everything that was written since the last call. */
   take(): readonly Uint8Array[] {
     this.#cut()
     const pieces = this.#pieces

@@ -1,4 +1,4 @@
-// Headers that come in several frames, until their end has come.
+// Collects a header block that spans several frames, until it is complete.
 
 import { Buffer } from 'node:buffer'
 import { Failure } from './failure.ts'
@@ -9,7 +9,7 @@ const PART_BYTES = 128
 
 export class HeaderBlock {
   readonly stream: number
-  /** Of its first frame. */
+  /** The flags of the block's first frame. */
   readonly flags: number
   readonly #parts: Uint8Array[]
   #bytes: number
@@ -28,7 +28,8 @@ export class HeaderBlock {
   /** Keeps a copy. Throws a Failure once the headers are too large. */
   add(part: Uint8Array, headerBytesMax: number): void {
     this.#bytes += part.length
-    // Packed they are smaller than what counts, but for the code of rare letters.
+    // Encoded headers are smaller than the size that the limit counts, except that rare characters
+    // have long Huffman codes.
     if (this.#bytes > 2 * headerBytesMax)
       throw new Failure(ENHANCE_YOUR_CALM, 'headers are too large')
     this.#parts.push(Buffer.from(part))

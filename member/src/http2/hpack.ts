@@ -1,12 +1,13 @@
-// Headers as HTTP/2 packs them (RFC 7541). What comes is read in full, with its table of recent fields; what we send is plain, or an
-// index into the few fields that we have let the other side remember.
+// HPACK, the header compression of HTTP/2 (RFC 7541). The decoder is complete, including the
+// dynamic table. The encoder writes only literals, and indexes of the few fields that it has added
+// to the client's table.
 
 import { Buffer } from 'node:buffer'
 import { decodeHuffman } from './huffman.ts'
 
 export type Field = readonly [name: string, value: string]
 
-/** Why a connection cannot go on: its two sides no longer have the same table. */
+/** A decoding error. It ends the connection, because the two dynamic tables no longer match. */
 export class Unpackable extends Error {}
 
 const STATIC: readonly Field[] = [
@@ -35,24 +36,27 @@ const STATIC: readonly Field[] = [
     .map((name): Field => [name, '']),
 ]
 
-/** What a field takes in a table beside its text. */
+/** The size of a table entry in addition to its name and value. */
 const FIELD_OVERHEAD = 32
-/** Of the table, unless our settings say otherwise; they do not. */
+/** The default size of the dynamic table, which the server's settings do not change. */
 export const TABLE_BYTES = 4096
 
 const NO_BYTES = new Uint8Array(0)
 
 export class HeaderReader {
-  /** Newest first. */
+  /** The dynamic table, newest entry first. */
   readonly #table: Field[] = []
   #tableBytes = 0
   #limitBytes = TABLE_BYTES
   #bytes: Uint8Array = NO_BYTES
   #at = 0
-  /** The last block and its fields, if reading it again gives the same. */
+  /** The last block and its fields, if decoding it again would give the same result. */
   #last: { readonly block: Uint8Array; readonly fields: readonly Field[] } | undefined
 
-  /** Undefined for more than `listBytesMax` of fields, which changes the table all the same. Throws Unpackable. */
+  /**
+   * Returns undefined if the fields exceed `listBytesMax`, but still updates the table. Throws
+   * HpackError.
+   */
   read(block: Uint8Array, listBytesMax: number): readonly Field[] | undefined {
     if (this.#last !== undefined && isSame(this.#last.block, block)) return this.#last.fields
     this.#bytes = block
@@ -154,21 +158,24 @@ function sizeOf([name, value]: Field): number {
   return name.length + value.length + FIELD_OVERHEAD
 }
 
-/** Fields that the other side shall not remember. */
+/** Encodes fields as literals without indexing. */
 export function packPlain(fields: readonly Field[]): Buffer {
   return Buffer.concat(fields.flatMap(([name, value]) => literal(0x00, name, value)))
 }
 
-/** Fields that the other side shall remember: from then on their indexes are 62 and up, the last field first. */
+/**
+ * Encodes fields as literals that the client adds to its dynamic table. Their indexes are then 62
+ * and up, the last field first.
+ */
 export function packRemembered(fields: readonly Field[]): Buffer {
   return Buffer.concat(fields.flatMap(([name, value]) => literal(0x40, name, value)))
 }
 
-/** `:status 200`, which every table has. */
+/** The index of `:status 200` in the static table. */
 export const STATUS_200 = 0x88
-/** Says that the table has no room from here on. */
+/** Sets the size of the dynamic table to zero. */
 export const NO_TABLE = Buffer.of(0x20)
-/** The first place behind the fields that every table has. */
+/** The encoded index of the first entry of the dynamic table. */
 export const REMEMBERED = 0x80 + STATIC.length + 1
 
 function literal(kind: number, name: string, value: string): readonly Buffer[] {

@@ -1,8 +1,8 @@
-// The Huffman code of HPACK (RFC 7541, appendix B). It is canonical: the lengths of its codes say everything.
+// The Huffman code of HPACK (RFC 7541, appendix B). It is canonical, so the code lengths define it.
 
 import { Buffer } from 'node:buffer'
 
-/** Of each byte's code, and last of the one that ends a text. */
+/** The code length of each byte, followed by that of the end-of-string symbol. */
 const LENGTHS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28,
   28, 28, 28, 28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5,
@@ -16,12 +16,12 @@ const LENGTHS = [
   24, 24, 26, 23, 26, 27, 26, 26, 27, 27, 27, 27, 27, 28, 27, 27, 27, 27, 27, 26, 30,
 ]
 const END = 256
-/** Fewer than a byte of ones may follow the last code. */
+/** The last code may be padded with up to this many one bits. */
 const PADDING_BITS_MAX = 7
 
 /**
- * A binary tree in one array: at twice the number of a node stand its two children, positive for a node, negative for a byte (less
- * one), 0 for nothing.
+ * A binary tree in one array. The children of node `n` are at `2n` and `2n + 1`. A positive child
+ * is a node, a negative one is the leaf `-symbol - 1`, and 0 is absent.
  */
 const TREE = makeTree()
 
@@ -46,7 +46,7 @@ function makeTree(): Int16Array {
   return tree
 }
 
-/** Undefined for what is no such text. A text takes at most 8/5 of its code. */
+/** Returns undefined for an invalid encoding. The text is at most 8/5 as long as its encoding. */
 export function decodeHuffman(bytes: Uint8Array): string | undefined {
   const text = Buffer.allocUnsafe(Math.ceil((bytes.length * 8) / 5))
   let length = 0

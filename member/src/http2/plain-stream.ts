@@ -1,6 +1,7 @@
-// A request that is not gRPC, as a stream of Node.js: its body is read from it, and its answer written to it. It has what the
-// client URL uses of a stream of `node:http2`, so that one piece of code serves both. Its reader has to keep it flowing: the
-// client is given more window whether the body is read or not.
+// A request that is not gRPC, as a Node.js stream that reads its body and writes its response. It
+// implements the part of a `node:http2` stream that the client URL uses, so that the same code
+// serves both. The reader must keep it flowing, because the client's window is replenished whether
+// or not the body is read.
 
 import type { Buffer } from 'node:buffer'
 import { Duplex } from 'node:stream'
@@ -8,7 +9,10 @@ import { INTERNAL_ERROR, REFUSED_STREAM } from './frames.ts'
 import { type Field, packPlain } from './hpack.ts'
 import type { Http2Stream, StreamUser } from './stream.ts'
 
-/** Of these the first counts, as in Node.js; the values of other repeated fields are joined. */
+/**
+ * Only the first of these fields counts, as in Node.js. The values of other repeated fields are
+ * joined.
+ */
 const SINGLE = new Set(['authorization', 'content-type', 'host', 'referer', 'user-agent'])
 
 export function headersOf(fields: readonly Field[]): Record<string, string> {
@@ -22,11 +26,11 @@ export function headersOf(fields: readonly Field[]): Record<string, string> {
 
 export class PlainStream extends Duplex {
   readonly #stream: Http2Stream
-  /** The answer to HEAD has no body, whatever is written. */
+  /** The response to HEAD has no body, whatever is written. */
   readonly #isHead: boolean
-  /** Of the write that waits for the client. */
+  /** The callback of the write that waits for the client. */
   #onWritten: (() => void) | undefined
-  /** For the connection. */
+  /** The callbacks that the connection invokes. */
   readonly user: StreamUser = {
     data: (bytes) => void this.push(bytes),
     halfClosed: () => void this.push(null),
@@ -39,7 +43,7 @@ export class PlainStream extends Duplex {
   }
 
   constructor(stream: Http2Stream, method: string | undefined) {
-    // It lasts until the last byte of its answer has left.
+    // The stream must stay alive until the last byte of its response has been sent.
     super({ autoDestroy: false })
     this.#stream = stream
     this.#isHead = method === 'HEAD'
@@ -53,7 +57,7 @@ export class PlainStream extends Duplex {
     return this.#stream.hasHeaders
   }
 
-  /** `:status` stands first. */
+  /** `:status` must be the first field. */
   respond(headers: Readonly<Record<string, string | number>>, options?: { endStream: boolean }) {
     const fields = Object.entries(headers).map(([name, value]): Field => {
       return [name.toLowerCase(), String(value)]
@@ -61,12 +65,12 @@ export class PlainStream extends Duplex {
     this.#stream.headers(packPlain(fields), this.#isHead || options?.endStream === true)
   }
 
-  /** Breaks it off, with a code of HTTP/2. */
+  /** Resets the stream with an HTTP/2 error code. */
   close(code: number): void {
     this.#stream.reset(code)
   }
 
-  /** Tells the client that nothing was done, so it may try again. */
+  /** Reports to the client that the request was not processed, so it may retry. */
   refuse(): void {
     this.close(REFUSED_STREAM)
   }

@@ -1,19 +1,19 @@
-// PURE: whether the fields of a request are well-formed (RFC 9113 §8.2 and §8.3). A proxy in front of us could read a
-// malformed request otherwise than we do, so none reaches a user of streams.
+// Checks that the fields of a request are well-formed (RFC 9113 §8.2 and §8.3). A proxy in front of
+// the member could interpret a malformed request differently, so none reaches the user of a stream.
 
 import type { Field } from './hpack.ts'
 
 export const MALFORMED = -2
-/** Of a request that does not say how long its body is. */
+/** The body length of a request without a content-length. */
 export const ANY_LENGTH = -1
 
 const NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/
 const LINE_BREAK = /[\0\r\n]/
 const LENGTH = /^\d{1,15}$/
 const PSEUDO_NAMES = [':method', ':scheme', ':path', ':authority']
-/** As bits, in the order of PSEUDO_NAMES. */
+/** The required pseudo-headers, as bits in the order of PSEUDO_NAMES. */
 const REQUIRED = 0b0111
-/** HTTP/2 has other means for these. */
+/** HTTP/2 forbids these connection-specific fields. */
 const OF_CONNECTIONS = new Set([
   'connection',
   'keep-alive',
@@ -22,7 +22,7 @@ const OF_CONNECTIONS = new Set([
   'upgrade',
 ])
 
-/** The bytes that the body must have, ANY_LENGTH, or MALFORMED. */
+/** Returns the declared length of the body, ANY_LENGTH, or MALFORMED. */
 export function bodyBytesOf(fields: readonly Field[]): number {
   let seen = 0
   let at = 0
@@ -44,7 +44,7 @@ export function bodyBytesOf(fields: readonly Field[]): number {
   return bodyBytes
 }
 
-/** Whether it may stand behind the pseudo-headers, or in trailers. */
+/** True if the field is allowed after the pseudo-headers, or in trailers. */
 export function isRegular([name, value]: Field): boolean {
   if (!NAME.test(name) || LINE_BREAK.test(value) || OF_CONNECTIONS.has(name)) return false
   return name !== 'te' || value.toLowerCase() === 'trailers'

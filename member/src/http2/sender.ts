@@ -1,5 +1,6 @@
-// The sending half of a connection: its window, and which streams wait for that or for the socket. Those that wait take turns,
-// so a long answer starves no other. Streams tell it when they are over; it tells their users once the frames have left.
+// The sending half of a connection: its flow control window, and the streams that wait for the
+// window or the socket. Waiting streams take turns, so a long response starves no other. When a
+// stream closes, the sender notifies its user once the frames have been flushed.
 
 import { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
@@ -14,24 +15,27 @@ import type { Http2Stream, StreamCarrier } from './stream.ts'
 
 export class Sender implements StreamCarrier {
   readonly writer: FrameWriter
-  /** Those that are open, and those whose users have not heard of their end. */
+  /** The open streams, and the closed ones whose users have not been notified yet. */
   readonly streams = new SerialTable<Http2Stream>()
   readonly closed = new ClosedStreams()
   readonly #guard: FloodGuard
   /** Streams with bytes that their own window would let through, in the order of their turns. */
   readonly #waiting = new Set<Http2Stream>()
-  /** Streams that are over. */
+  /** The closed streams whose users have not been notified yet. */
   #gone: Http2Stream[] = []
   sendWindow = INITIAL_WINDOW_BYTES
   payloadBytes = PAYLOAD_BYTES
-  /** Headers begin with the size of the table once that has shrunk. */
+  /**
+   * True if the next header block must begin with a table size update, because the client shrank
+   * its table.
+   */
   owesTableSize = false
 
   constructor(socket: Duplex, guard: FloodGuard, onFlushed: () => void) {
     this.#guard = guard
     this.writer = new FrameWriter(socket, () => {
       this.tellGone()
-      // What the socket has taken at once has made room without a word.
+      // A write that the socket completes at once frees capacity without a `drain` event.
       this.flushWaiting()
       onFlushed()
     })
@@ -45,7 +49,7 @@ export class Sender implements StreamCarrier {
     return this.writer.isFlowing
   }
 
-  /** What the socket does not take waits in the streams, where it is counted. */
+  /** Data beyond this limit waits in the streams, where the budget counts it. */
   get mayWrite(): boolean {
     return this.writer.waitingBytes < BOUNDS.writtenBytes
   }
@@ -83,7 +87,7 @@ export class Sender implements StreamCarrier {
     this.forget(stream)
   }
 
-  /** Its user hears of it once it has returned from what it is doing. */
+  /** Closes the stream. Its user is notified later, once the current callback has returned. */
   forget(stream: Http2Stream): void {
     if (stream.isClosed) return
     stream.isClosed = true
@@ -99,13 +103,16 @@ export class Sender implements StreamCarrier {
     this.#gone = []
     for (const stream of gone) {
       this.streams.delete(stream.id)
-      // A client that still sends need not go on.
+      // This asks a client that is still sending to stop.
       if (stream.isCutShort && !stream.isClientDone) this.writeReset(stream.id, NO_ERROR)
       stream.user.closed()
     }
   }
 
-  /** Gives each waiting stream one turn, as far as window and socket go. One that is not done goes to the back. */
+  /**
+   * Gives each waiting stream one turn, as far as the window and the socket allow. A stream with
+   * data left goes to the back of the queue.
+   */
   flushWaiting(): void {
     let turns = this.#waiting.size
     if (turns === 0) return
@@ -122,7 +129,7 @@ export class Sender implements StreamCarrier {
     if (stream.unsentBytes === 0 && !stream.isClosed && this.isFlowing) stream.user.drained()
   }
 
-  /** The socket takes more again. */
+  /** Runs when the socket accepts data again. */
   drained(): void {
     this.writer.isFlowing = true
     const idle = [...this.streams.values()].filter(({ unsentBytes }) => unsentBytes === 0)

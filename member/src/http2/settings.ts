@@ -1,4 +1,4 @@
-// PURE: what a frame of settings changes for a server (RFC 9113 §6.5).
+// Parses the parameters of a SETTINGS frame that affect a server (RFC 9113 §6.5).
 
 import type { Buffer } from 'node:buffer'
 import { Failure } from './failure.ts'
@@ -11,9 +11,11 @@ import {
   WINDOW_MAX,
 } from './frames.ts'
 
-/** Absent: as before. */
+/** An absent parameter is unchanged. */
 interface ClientSettings {
-  /** The least that the frame names: the client may have emptied its table down to that. */
+  /**
+   * The smallest size in the frame, because the client may have evicted entries down to that size.
+   */
   tableBytes?: number
   streamWindowBytes?: number
   payloadBytes?: number

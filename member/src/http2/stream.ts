@@ -1,38 +1,39 @@
-// One stream of HTTP/2 from the server's side: what the client may still send, what it still takes, and what waits for that.
+// The server side of one HTTP/2 stream: its two flow control windows, and the data that waits to be
+// sent.
 
 import { ANY_LENGTH } from './request-fields.ts'
 
 /** This estimates the objects behind one queued chunk. */
 const CHUNK_BYTES = 128
 
-/** What a connection calls of the user of a stream. None may throw. */
+/** The callbacks that a connection invokes on the user of a stream. None may throw. */
 export interface StreamUser {
   data(bytes: Uint8Array): void
   /** The client has no more to send. */
   halfClosed(): void
-  /** Everything that was sent is on its way. */
+  /** All data passed to `send` has been written to the connection. */
   drained(): void
-  /** The last of all. */
+  /** This is the last callback to run. */
   closed(): void
 }
 
 /** What a stream needs of its connection. */
 export interface StreamCarrier {
-  /** How much the client still takes, of all streams. */
+  /** The connection's send window, which all streams share. */
   readonly sendWindow: number
-  /** Of one frame. */
+  /** The largest payload of one frame. */
   readonly payloadBytes: number
-  /** Whether the socket takes more. */
+  /** True while the socket accepts more data. */
   readonly isFlowing: boolean
-  /** Whether it may be given more now. */
+  /** True if more data may be written now. */
   readonly mayWrite: boolean
   writeHeaders(stream: number, block: Uint8Array, isLast: boolean): void
   writeData(stream: number, bytes: Uint8Array): void
   writeEnd(stream: number): void
   writeReset(stream: number, code: number): void
-  /** It has bytes that did not fit. */
+  /** Queues a stream whose data did not fit. */
   wait(stream: Http2Stream): void
-  /** We have said our last word on it. */
+  /** Closes a stream whose response is complete. */
   finished(stream: Http2Stream): void
   forget(stream: Http2Stream): void
 }
@@ -41,21 +42,21 @@ export class Http2Stream implements StreamUser {
   readonly id: number
   readonly #connection: StreamCarrier
   user: StreamUser = this
-  /** How much the client still takes. */
+  /** How much the server may still send. */
   sendWindow: number
   /** How much the client may still send. */
   receiveWindow: number
-  /** Of a request that has said how long it is. */
+  /** The bytes still expected, if the request has a content-length. */
   bodyBytesLeft = ANY_LENGTH
   isClientDone = false
   isClosed = false
-  /** We were done with it first. */
+  /** True if the server closed the stream by completing its response. */
   isCutShort = false
   hasHeaders = false
-  /** What does not fit into the windows, or the socket. */
+  /** The data that does not fit the windows or the socket yet. */
   #unsent: Uint8Array[] | undefined
   unsentBytes = 0
-  /** This much of the first chunk has left, but stays in memory with the rest of it. */
+  /** This much of the first chunk has been sent, but stays in memory with the rest of it. */
   #partBytes = 0
   #isEnding = false
   #trailers: Uint8Array | undefined
@@ -72,13 +73,16 @@ export class Http2Stream implements StreamUser {
     return this.unsentBytes + this.#partBytes + CHUNK_BYTES * (this.#unsent?.length ?? 0)
   }
 
-  // Nobody uses it yet.
+  // The stream acts as its own no-op user until a real one is set.
   data(): void {}
   halfClosed(): void {}
   drained(): void {}
   closed(): void {}
 
-  /** Hands a part of the body to the user. Returns false, and does not, if the request has named another length. */
+  /**
+   * Passes part of the body to the user. Returns false instead if it contradicts the
+   * content-length.
+   */
   received(bytes: Uint8Array, isLast: boolean): boolean {
     if (this.bodyBytesLeft !== ANY_LENGTH) {
       const left = this.bodyBytesLeft - bytes.length
@@ -91,7 +95,7 @@ export class Http2Stream implements StreamUser {
     return true
   }
 
-  /** Packed fields. */
+  /** Sends an encoded header block. */
   headers(block: Uint8Array, isLast: boolean): void {
     if (this.isClosed) return
     this.hasHeaders = true
@@ -99,7 +103,7 @@ export class Http2Stream implements StreamUser {
     if (isLast) this.#connection.finished(this)
   }
 
-  /** Returns whether all of it is on its way; if not, `drained` follows. */
+  /** Returns true if all data has been written. Otherwise `drained` runs later. */
   send(bytes: Uint8Array): boolean {
     if (this.isClosed) return true
     const connection = this.#connection
@@ -116,7 +120,7 @@ export class Http2Stream implements StreamUser {
     return this.unsentBytes === 0 && connection.isFlowing
   }
 
-  /** The last of all, once everything before it has left. */
+  /** Ends the stream once all queued data has been sent. */
   end(trailers?: Uint8Array): void {
     if (this.isClosed) return
     this.#isEnding = true
@@ -130,7 +134,7 @@ export class Http2Stream implements StreamUser {
     this.#connection.forget(this)
   }
 
-  /** As much as the windows and the socket let through. */
+  /** Sends as much queued data as the windows and the socket allow. */
   flush(): void {
     const connection = this.#connection
     const unsent = this.#unsent ?? []
@@ -155,7 +159,7 @@ export class Http2Stream implements StreamUser {
     this.#unsent = undefined
   }
 
-  /** For the next frame. */
+  /** Returns the largest payload that the next frame may have. */
   #room(): number {
     return Math.min(this.sendWindow, this.#connection.sendWindow, this.#connection.payloadBytes)
   }

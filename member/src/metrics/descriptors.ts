@@ -1,10 +1,10 @@
-// How many descriptors this process may have open: what connections of clients must leave room below.
+// Reads the process's limit on open file descriptors, which client connections must stay below.
 
 import { readFileSync } from 'node:fs'
 
 const LIMITS_FILE = '/proc/self/limits'
 
-/** The limit in force, or undefined where the system does not say or knows none. */
+/** Returns the soft limit, or undefined if it is unknown or unlimited. */
 export function descriptorsMax(): number | undefined {
   let text: string
   try {
@@ -15,7 +15,10 @@ export function descriptorsMax(): number | undefined {
   return parseDescriptorsMax(text)
 }
 
-/** From the text of /proc/PID/limits: `Max open files    1024    524288    files`, the first number is in force. */
+/**
+ * Parses /proc/PID/limits. In `Max open files 1024 524288 files`, the first number is the soft
+ * limit.
+ */
 export function parseDescriptorsMax(text: string): number | undefined {
   const value = /^Max open files +(\d+|unlimited)/m.exec(text)?.[1]
   return value === undefined || value === 'unlimited' ? undefined : Number(value)

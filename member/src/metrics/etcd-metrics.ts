@@ -1,5 +1,6 @@
-// What a member tells under etcd's names, with etcd's labels and buckets, so that dashboards and alerts made for etcd work.
-// metrics.ts feeds it; etcd-api/call-metrics.ts counts the calls of clients.
+// The metrics that a member exports with etcd's names, labels and buckets, so that etcd's
+// dashboards and alerts work. member-metrics.ts feeds them, and etcd-api/call-metrics.ts counts the
+// calls of clients.
 
 import { descriptorsMax } from './descriptors.ts'
 import { ETCD_VERSION } from '../config/etcd-version.ts'
@@ -17,7 +18,7 @@ import type { CountedEvent, NodeStatus } from '../node/types.ts'
 import type { ServingMember } from '../node/facade.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
 
-/** Seconds. */
+/** The bounds of the histograms' buckets, in seconds. */
 const DISK_BOUNDS = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i)
 const ROUND_TRIP_BOUNDS = Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i)
 
@@ -29,7 +30,7 @@ interface ScrapedWatchers {
 export interface ScrapedMember {
   status(): NodeStatus
   readonly pendingCount: number
-  /** Undefined until it takes part in its cluster. */
+  /** This is undefined until the member participates in its cluster. */
   readonly serving?: (ServingMember & { readonly watching: ScrapedWatchers }) | undefined
 }
 
@@ -133,7 +134,7 @@ export class EtcdMetrics {
     })
   }
 
-  /** Counts for one peer, and in `all` as well. */
+  /** Returns metrics that count for one peer, and in `all` as well. */
   ofPeer(id: string, all: TransportMetrics): TransportMetrics {
     const label = unpadded(id)
     const sent = this.#sentBytes.labelled(label)
@@ -291,7 +292,7 @@ function eventCounters(registry: Registry): Record<CountedEvent, Counter> {
   }
 }
 
-/** As etcdctl shows an id. */
+/** Formats an ID as etcdctl prints it, without leading zeros. */
 function unpadded(id: string): string {
   return id.replace(/^0+(?=.)/, '')
 }

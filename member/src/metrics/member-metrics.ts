@@ -1,12 +1,15 @@
-// The metrics of everything below the front ends: consensus, log, state, links. Counted where it happens; what is a
-// property of the state is read when it is scraped.
+// The metrics of everything below the front ends: consensus, log, state and peer links. Events are
+// counted where they happen, and properties of the state are read at each scrape.
 
 import type { Counter, Gauge, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
 import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
 import type { CountedEvent, NodeObserver, NodeStatus, StateCheckResult } from '../node/types.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
 
-/** Seconds; powers of two from 0.1 ms, as a flush takes between that and seconds. */
+/**
+ * The buckets start at 0.1 ms and double, because an fsync takes between that and several seconds.
+ * The unit is seconds.
+ */
 const FLUSH_BOUNDS = [
   0.0001, 0.0002, 0.0004, 0.0008, 0.0016, 0.0032, 0.0064, 0.0128, 0.0256, 0.1, 0.4, 1.6, 6.4,
 ]
@@ -161,7 +164,7 @@ export class NodeMetrics implements NodeObserver {
     this.#etcd.observe(member)
   }
 
-  /** Absent where it is not known, or there is no such limit. */
+  /** These gauges have no sample if their value is unknown or there is no such limit. */
   #observeSpace(member: ObservedMember): void {
     const known = (
       name: string,

@@ -1,4 +1,4 @@
-// What a process says of itself under `/debug/vars`, by the names that programs in Go have for it.
+// The process's variables for `/debug/vars`, under the names that Go programs use.
 
 import { descriptorsMax } from './descriptors.ts'
 import { withoutSecrets } from './secret-flags.ts'

@@ -1,4 +1,4 @@
-// Keeps flags that may hold a password out of what a member shows of its command line.
+// Masks flags that may hold a password wherever a member displays its command line.
 
 /** `raftbase etcd` accepts these. Every other flag takes a secret only as the path of a file. */
 const SECRET = /^discovery(-(user|password|token|proxy|endpoints))?$/

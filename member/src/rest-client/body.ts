@@ -1,4 +1,4 @@
-// Reads the body of an answer within bounds: as chunks, whole, as JSON or as a problem document.
+// Reads the body of a response within limits: as chunks, whole, as JSON or as a problem document.
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable } from 'node:stream'
@@ -53,11 +53,13 @@ export function objectOf({ body }: RestAnswer): Readonly<Record<string, unknown>
     const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
     return isObject ? { ...value } : undefined
   } catch {
-    return undefined // A proxy may answer in place of the member. The caller reports that.
+    return undefined // A proxy may respond in place of the member. The caller reports that.
   }
 }
 
-/** Returns the problem document of docs/errors.md. A proxy's answer may lack any of its fields. */
+/**
+ * Returns the problem document of docs/errors.md. A proxy's response may lack any of its fields.
+ */
 export function problemOf(answer: RestAnswer): Partial<Problem> {
   const fields = Object.entries(objectOf(answer) ?? {}).filter(
     ([name, value]) => typeof value === 'string' || !['code', 'detail', 'reason'].includes(name),

@@ -1,6 +1,6 @@
-// A running cluster, asked through whichever member answers. Endpoints are tried in order and the leader is found from any
-// of them. A change is asked for again until an answer comes or time is up: members answer one that has happened already as
-// done, so repeating it after a lost answer is safe.
+// A client for a running cluster, through any member that responds. It tries the endpoints in order
+// and finds the leader from any of them. It retries a change until it gets a response or the
+// deadline passes. That is safe after a lost response, because changes are idempotent.
 
 import { defined } from '../../../lib/defined.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
@@ -17,12 +17,12 @@ import {
 } from './member-client.ts'
 import { describeRefusal, type KnownNodes } from './refusals.ts'
 
-/** Of one attempt: a leader that hangs has a successor by then. */
+/** The timeout of one attempt. A hung leader has been replaced by then. */
 const ATTEMPT_MS = 3000
-/** Beyond the deadline that the member was given, for its answer to arrive. */
+/** The time that a response has to arrive after the deadline that the member was given. */
 export const ANSWER_GRACE_MS = 500
 const PAUSE_MS = 100
-/** A local read waits for nothing. */
+/** The timeout of a local read, which waits for nothing. */
 const READ_MS = 2000
 
 export interface ClusterAccess {
@@ -30,21 +30,26 @@ export interface ClusterAccess {
   readonly timeoutMs: number
   readonly tls: ClientTls
   readonly login?: ClientLogin | undefined
-  /** Reads the files of both again. Returns undefined while they are unusable, as in a rotation. */
+  /**
+   * Reads the TLS and login files again. Returns undefined while they are unusable, as during a
+   * rotation.
+   */
   readonly rereadCredentials?: () => Pick<ClusterAccess, 'tls' | 'login'> | undefined
 }
 
 export type Change = Pick<MemberRequest, 'method' | 'path' | 'body'> & {
   readonly expectedEpoch?: number | undefined
-  /** Whether TIMEOUT is an answer: it was tried, and repeating it is for the caller to decide. */
+  /**
+   * If true, TIMEOUT is final: the change was attempted, and the caller decides whether to retry.
+   */
   readonly isTriedOnce?: boolean
 }
 
 type Json = Readonly<Record<string, unknown>>
 
-/** Why there was no answer in the end. */
+/** The client stopped retrying without a final response. */
 export class GaveUpError extends Error {
-  /** Whether the change may have happened, or may still happen. */
+  /** True if the change may have been applied, or may still be. */
   readonly isInDoubt: boolean
 
   constructor(message: string, options: { readonly isInDoubt: boolean }) {
@@ -57,7 +62,7 @@ export class GaveUpError extends Error {
 export class ClusterClient {
   readonly #client: MemberClient
   readonly #endpoints: readonly string[]
-  /** Where the members say they are: asked when no endpoint helps. */
+  /** The URLs that members advertise, which are tried after the given endpoints. */
   readonly #learnt = new Set<string>()
   readonly #deadlineMs: number
   #knownNodes: KnownNodes = []
@@ -72,7 +77,7 @@ export class ClusterClient {
     return this.#endpoints
   }
 
-  /** As the last member that was asked knows them; none before. */
+  /** The members according to the last response of `nodes`. It is empty before that. */
   get knownNodes(): KnownNodes {
     return this.#knownNodes
   }
@@ -85,17 +90,17 @@ export class ClusterClient {
     return this.#deadlineMs - systemClock.monotonicMs()
   }
 
-  /** Whether the time is up. */
+  /** True once the deadline has passed. */
   get isOver(): boolean {
     return this.leftMs < 1
   }
 
-  /** Whether there is time for another attempt after a pause. */
+  /** True if there is time for another attempt after a pause. */
   get hasTime(): boolean {
     return this.leftMs > 2 * PAUSE_MS
   }
 
-  /** The first endpoint that knows who the members are, and what it says. */
+  /** Returns the first endpoint that knows the members, with its list of them. */
   async nodes(): Promise<{ readonly apiUrl: string; readonly nodes: Nodes['nodes'] }> {
     const found = await this.#first(async (apiUrl) => {
       const nodes = await this.#client.nodes(apiUrl)
@@ -108,7 +113,7 @@ export class ClusterClient {
     return found
   }
 
-  /** The membership as the leader has it; while none can be reached, as another member has it. */
+  /** Returns the leader's membership, or another member's if no leader is reachable. */
   async membership(): Promise<Membership> {
     const { apiUrl, nodes } = await this.nodes()
     const leader = nodes.find(({ status }) => status === 'leader')
@@ -125,7 +130,10 @@ export class ClusterClient {
     }, urls)
   }
 
-  /** Has the leader do it. Rejects with ProblemError when it is refused, GaveUpError when there is no answer. */
+  /**
+   * Sends a change to the leader. Rejects with ProblemError if it is refused, and with GaveUpError
+   * if there is no final response.
+   */
   async change(change: Change): Promise<Json> {
     let isInDoubt = false
     let last: unknown
@@ -133,7 +141,8 @@ export class ClusterClient {
       const round = await this.#round(change, isInDoubt)
       if ('answer' in round) return round.answer
       isInDoubt = round.isInDoubt
-      // A round that the deadline cut short tells less than the one before it.
+      // The error of a round that the deadline interrupted is less informative than the previous
+      // one.
       if (last === undefined || !this.isOver || !isUnheard(round.last)) last = round.last
       const isHopeless = !round.isReached && !isInDoubt
       if (isHopeless || !this.hasTime) {
@@ -155,7 +164,10 @@ export class ClusterClient {
     this.#client.close()
   }
 
-  /** Asks each address once, one that a member names as the leader's first. Throws a refusal that no repeating cures. */
+  /**
+   * Tries each URL once, and tries a URL next if a member names it as the leader's. Throws a
+   * refusal that no retry can resolve.
+   */
   async #round(change: Change, wasInDoubt: boolean): Promise<Round> {
     const queue = [...this.#endpoints, ...this.#learnt]
     const asked = new Set<string>()
@@ -171,7 +183,8 @@ export class ClusterClient {
       } catch (error) {
         if (error instanceof ProblemError) {
           const isOver = change.isTriedOnce === true && error.problem.code === 'TIMEOUT'
-          // A new leader knows nothing of a learner's progress yet, and may still commit the change whose answer was lost.
+          // A new leader does not know a learner's progress yet, and may still commit the change
+          // whose response was lost.
           const isTooEarly = isInDoubt && error.problem.code === 'NOT_READY'
           if (isOver || !(isTooEarly || isPassing(error.problem))) throw error
           isReached = true
@@ -179,9 +192,9 @@ export class ClusterClient {
           const leaderUrls = error.problem.leaderApiUrls ?? []
           for (const url of leaderUrls) this.#learnt.add(url)
           queue.unshift(...leaderUrls)
-          // The leader has answered: the others could only point to it.
+          // The leader has responded, and the other members could only redirect to it.
           if (isOfTheLeader(error.problem)) return { isReached, isInDoubt, last: error }
-          // What a member says of itself tells more than that another one is not there.
+          // A member's refusal is more informative than the failure to reach another member.
           if (tellsMore(error, last)) last = error
         } else {
           isInDoubt ||= !(error instanceof UnreachableError)
@@ -210,7 +223,10 @@ export class ClusterClient {
     })
   }
 
-  /** What the first address that answers says; rejects with what each of them said. */
+  /**
+   * Returns the result from the first URL that responds. Rejects with the error of each URL if none
+   * does.
+   */
   async #first<T>(
     ask: (apiUrl: string) => Promise<T>,
     urls: readonly string[] = this.#endpoints,
@@ -233,7 +249,7 @@ export interface Failed {
   readonly error: unknown
 }
 
-/** Each address with its reason. Where nothing listens anywhere, the first thing to look at. */
+/** Lists each URL with its error. If every connection was refused, it adds what to check first. */
 export function describeFailed(failed: readonly Failed[]): string {
   const reasons = failed
     .map(({ url, error }) => {
@@ -245,14 +261,14 @@ export function describeFailed(failed: readonly Failed[]): string {
   return `${reasons}; is the member running, and is this its -api-addr?`
 }
 
-/** Whether the change did not get as far as the leader. */
+/** True if the change did not reach the leader. */
 export function isUnheard(error: unknown): boolean {
   if (error instanceof GaveUpError) return !error.isInDoubt
   if (error instanceof ProblemError) return error.problem.code === 'NOT_LEADER'
   return error instanceof UnreachableError
 }
 
-/** A refusal with a reason before "ask another one". */
+/** A refusal with a real reason is preferred over NOT_LEADER. */
 function tellsMore(error: ProblemError, before: unknown): boolean {
   return (
     !(before instanceof ProblemError) ||
@@ -263,7 +279,10 @@ function tellsMore(error: ProblemError, before: unknown): boolean {
 
 type Round =
   | { readonly answer: Json }
-  /** `isReached`: a member answered. `isInDoubt`: the change may have happened. */
+  /**
+   * `isReached` means that a member responded, and `isInDoubt` that the change may have been
+   * applied.
+   */
   | { readonly isReached: boolean; readonly isInDoubt: boolean; readonly last: unknown }
 
 const PASSING: ReadonlySet<string> = new Set([
@@ -286,9 +305,9 @@ function isOfTheLeader({ reason }: Problem): boolean {
   return reason !== undefined && LEADERS_REASONS.has(reason)
 }
 
-/** Whether asking again may bring another answer without anybody doing something. */
+/** True if a retry may succeed without an administrator's intervention. */
 function isPassing({ code, reason, match }: Problem & { readonly match?: unknown }): boolean {
-  // A learner that is behind is the caller's to wait for; a leader that is too new is not.
+  // The caller waits for a learner that is behind. A leader that was just elected is retried here.
   if (code === 'NOT_READY') return match === undefined
   if (code === 'MEMBERSHIP_CONFLICT') return reason === 'confChangePending'
   return PASSING.has(code)

@@ -1,4 +1,5 @@
-// What a request that failed tells of the address it was sent to. What it means in words, lib/net/connection-reason.ts says.
+// Classifies the connection errors of failed requests. lib/net/connection-reason.ts describes them
+// in words.
 
 import { connect } from 'node:tls'
 import { systemTimers } from '../../../lib/clock.ts'
@@ -6,21 +7,24 @@ import { codeOf } from '../../../lib/net/connection-reason.ts'
 
 const PROBE_MS = 1000
 
-/** Whether nothing listens where the request was sent. */
+/** True if nothing listens at the request's address. */
 export function isRefused(error: unknown): boolean {
   return codeOf(causeOf(error)) === 'ECONNREFUSED'
 }
 
-/** Whether the other side closed the connection without an answer. */
+/** True if the server closed the connection without a response. */
 export function isCut(error: unknown): boolean {
   return codeOf(causeOf(error)) === 'ECONNRESET'
 }
 
-/** Whether a server that closed a connection without an answer did so because it speaks TLS. */
+/**
+ * Probes whether a server that closed a connection without a response did so because it expects
+ * TLS.
+ */
 export function speaksTls(url: URL): Promise<boolean> {
   return new Promise((resolve) => {
     const host = url.hostname.replace(/^\[|\]$/g, '')
-    // Only asked whether it does: nothing is sent that would have to be trusted.
+    // The certificate is not verified, because this only tests for TLS and sends no data.
     const socket = connect({ host, port: Number(url.port), rejectUnauthorized: false })
     const end = (answer: boolean): void => {
       timer.cancel()

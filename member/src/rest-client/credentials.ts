@@ -7,7 +7,7 @@ import { refusalOf } from '../../../lib/tls/judge.ts'
 import type { Problem } from '../rest/contract.ts'
 
 export interface ClientTls {
-  /** PEM; undefined: the authorities that Node.js trusts. */
+  /** The CAs in PEM format. If this is undefined, those of Node.js are trusted. */
   readonly ca: Buffer | undefined
   readonly cert: Buffer | undefined
   readonly key: Buffer | undefined
@@ -18,7 +18,7 @@ export interface ClientLogin {
   readonly password: string
 }
 
-/** What TLS has to do with a request that has failed, and what to change; undefined when it has nothing to do with it. */
+/** Explains a TLS failure and its remedy. Returns undefined if the error is unrelated to TLS. */
 export function explainTls(
   error: unknown,
   about: { readonly url: URL; readonly tls: ClientTls | undefined; readonly nowMs: number },

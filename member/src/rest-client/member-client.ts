@@ -1,5 +1,5 @@
-// Asks single members on behalf of a command or a backup tool. It connects directly, with the
-// user's credentials, and tells refusals apart from requests that never reached a member.
+// Sends requests to individual members for a command or a backup tool. It connects directly, with
+// the user's credentials, and distinguishes refusals from requests that never reached a member.
 
 import http from 'node:http'
 import https from 'node:https'
@@ -14,25 +14,28 @@ import { type Connection, type Download, download, request } from './request.ts'
 
 const POOL = { keepAlive: true, maxSockets: 4 } as const
 const ANSWER_BYTES_MAX = 1024 * 1024
-/** A host that is gone answers nothing at all, not even a refusal: the next one is asked sooner than the answer is due. */
+/**
+ * A host that is down does not even refuse connections, so the client moves on before the request's
+ * own timeout.
+ */
 const CONNECT_TIMEOUT_MS = 2000
-/** Of an answer that has begun, between two pieces of it. */
+/** The longest pause between two chunks of a response. */
 const STALL_TIMEOUT_MS = 30_000
 
 export interface MemberRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
   readonly apiUrl: string
-  /** With its query. */
+  /** The path, including its query. */
   readonly path: string
-  /** Sent as JSON. */
+  /** This is sent as JSON. */
   readonly body?: object
-  /** Sent as it is. */
+  /** This is sent as raw bytes. */
   readonly value?: Uint8Array | undefined
-  /** Instead of the client's own. */
+  /** This overrides the client's timeout. */
   readonly timeoutMs?: number
 }
 
-/** A member's answer that is a refusal: the problem document of docs/errors.md. */
+/** A member's refusal, with the problem document of docs/errors.md. */
 export class ProblemError extends Error {
   readonly problem: Problem
 
@@ -44,22 +47,24 @@ export class ProblemError extends Error {
   }
 }
 
-/** Whether the user is refused: every member has the same users, so asking another one is no use. */
+/**
+ * True if the user was refused. Every member has the same users, so trying another one is useless.
+ */
 export function isOfUser(error: unknown): error is ProblemError {
   if (!(error instanceof ProblemError)) return false
   return error.problem.code === 'UNAUTHENTICATED' || error.problem.code === 'PERMISSION_DENIED'
 }
 
 /**
- * Whether a member's REST API lacks the route, as that of an earlier release may. The client and
- * probe ports of every release answer with the same code, and only their message tells them apart.
+ * True if a member's REST API lacks the route, as that of an earlier release may. The client and
+ * probe ports of every release respond with the same code, and only their message differs.
  */
 export function lacksRoute(error: unknown): boolean {
   if (!(error instanceof ProblemError)) return false
   return error.problem.code === 'ROUTE_NOT_FOUND' && !error.message.startsWith('this port serves')
 }
 
-/** No member took the request: nothing was sent, or what answered is no member. */
+/** No member received the request: either nothing was sent, or the server is not a member. */
 export class UnreachableError extends Error {
   constructor(message: string, cause?: unknown) {
     super(message, { cause })
@@ -89,10 +94,10 @@ export class MemberClient {
     this.#secureAgent = new https.Agent({ ...pool, ...options.tls, allowPartialTrustChain: true })
   }
 
-  /** What this member says about itself. Rejects when it does not answer in time or not as a member does. */
+  /** Returns the member's status. Rejects if the response is late or is not from a member. */
   async status(apiUrl: string, timeoutMs = this.#timeoutMs): Promise<Status> {
     const answer = await this.request({ method: 'GET', apiUrl, path: '/v1/status', timeoutMs })
-    // One that is parked may not know its id.
+    // This checks `dataDirectory`, because a parked member may not know its ID.
     if (typeof answer['dataDirectory'] !== 'object') throw notAMember()
     return answer as unknown as Status
   }
@@ -105,8 +110,9 @@ export class MemberClient {
   }
 
   /**
-   * The JSON object of a successful answer. Rejects with ProblemError for a refusal, with UnreachableError when the request
-   * certainly did not reach a member, and with any other error when it may have.
+   * Returns the JSON object of a successful response. Rejects with ProblemError for a refusal, with
+   * UnreachableError if the request certainly did not reach a member, and with any other error if
+   * it may have.
    */
   async request(options: MemberRequest): Promise<Readonly<Record<string, unknown>>> {
     const { method, apiUrl, path, body: json, value: body, timeoutMs = this.#timeoutMs } = options
@@ -121,8 +127,9 @@ export class MemberClient {
   }
 
   /**
-   * The body of a successful answer, as it arrives. Rejects as `request` until the answer has begun, within `timeoutMs`;
-   * afterwards `chunks` throws when the connection breaks, when nothing comes for STALL_TIMEOUT_MS or when `signal` aborts.
+   * Streams the body of a successful response, which must begin within `timeoutMs`. Until then it
+   * rejects as `request` does. Afterwards `chunks` throws if the connection breaks, if nothing
+   * arrives for STALL_TIMEOUT_MS, or if `signal` aborts.
    */
   async download(
     options: Pick<MemberRequest, 'apiUrl' | 'path' | 'timeoutMs'> & {
@@ -143,7 +150,9 @@ export class MemberClient {
     this.#secureAgent.destroy()
   }
 
-  /** Gives `send` the connection and the path of `url`, and explains why no answer began. */
+  /**
+   * Passes `send` the connection and the path of `url`, and explains a failure before the response.
+   */
   async #ask<T>(url: URL, send: (connection: Connection, path: string) => Promise<T>): Promise<T> {
     const isSecure = url.protocol === 'https:'
     const connection = {
@@ -157,7 +166,7 @@ export class MemberClient {
     } catch (error) {
       if (!(error instanceof RequestError) || error.phase === 'reading') throw error
       const { cause = error, message, phase } = error
-      // A server with TLS closes a plaintext connection without an answer.
+      // A server with TLS closes a plaintext connection without a response.
       if (isCut(error) && !isSecure && (await speaksTls(url))) {
         throw new UnreachableError(`it speaks https, not http: try https://${url.host}`, cause)
       }
@@ -167,13 +176,13 @@ export class MemberClient {
   }
 }
 
-/** Other ports of a member answer as well, and know nothing of what is asked here. */
+/** Returns the error for a failed response, which may come from another port of a member. */
 function refusalIn(answer: RestAnswer): Error {
   const { status } = answer
   const problem = problemOf(answer)
   const { code, detail, reason } = problem
   if (status < 400 || detail === undefined) {
-    // A proxy may have passed the request on and lost the answer.
+    // A proxy may have forwarded the request and lost the response.
     if (status >= 500)
       return new Error(`the endpoint is not a member, and returned an error (HTTP ${status})`)
     return notAMember()

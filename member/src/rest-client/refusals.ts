@@ -1,18 +1,21 @@
-// PURE: what a refusal means to somebody who typed a command: the cause, and what to type or do next, with names in place of ids
-// and flags in place of fields. Programs get the problem itself (`-o json`).
+// Explains a refusal to the user of a command: its cause and the next step, with names in place of
+// IDs and flags in place of fields. Programs get the problem document itself (`-o json`).
 
 import { whyUnreadable, whyUnwritable } from '../../../lib/config/text-file.ts'
 import type { Node } from '../rest/contract.ts'
 
-/** A problem document, or an error of the command's own: what varies stands beside `detail`. */
+/**
+ * A problem document, or an error of the command itself. Variable details are fields beside
+ * `detail`.
+ */
 export type Failure = { readonly code: string; readonly detail: string } & Readonly<
   Record<string, unknown>
 >
 
-/** As far as they were asked for: to name members by, and to say which of them are missing. */
+/** The members, if they were fetched. They supply names, and show which members are unreachable. */
 export type KnownNodes = readonly Pick<Node, 'id' | 'name' | 'status'>[]
 
-/** One sentence, which may have commands in it. Its code stands behind it. */
+/** Returns one sentence, which may contain commands. The caller prints the code after it. */
 export function describeRefusal(failure: Failure, nodes: KnownNodes = []): string {
   const named = withNames(failure, nodes)
   const sentence = SENTENCES[failure.code]?.(named, nodes) ?? ofFile(named) ?? ofField(named)
@@ -55,9 +58,9 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
     if (neededBytes === undefined) return undefined
     return `${show(directory)} has ${show(freeBytes)} bytes free, and twice the snapshot takes ${show(neededBytes)}`
   },
-  // Its words have the certificate in them already.
+  // The message already names the certificate.
   CERTIFICATE_REFUSED: ({ detail }) => detail,
-  // Theirs name the flags already.
+  // These messages already name the flags.
   UNAUTHENTICATED: ({ detail }) => detail,
   PERMISSION_DENIED: ({ detail }) => detail,
   REVISION_FUTURE: ({ revision }) => `the store has only reached revision ${show(revision)}`,
@@ -67,7 +70,7 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
   },
 }
 
-/** Of the local disk: what the system said of a file. */
+/** Describes an error that the system reported for a local file. */
 function ofFile({
   code,
   detail,
@@ -89,7 +92,7 @@ function ofFile({
   return `${name} ${isNew ? whyUnwritable(systemCode) : whyUnreadable(systemCode)}`
 }
 
-/** Where fields of a request come from. */
+/** The flag or argument from which each field of a request comes. */
 const FLAGS: Readonly<Record<string, string>> = {
   peerUrls: '-peer-urls',
   incarnation: '-incarnation',
@@ -106,7 +109,7 @@ function ofField({ field, accepted }: Failure): string | undefined {
   return `${FLAGS[field] ?? field} has to be ${accepted}`
 }
 
-/** What the sentence says already, or what only programs need. */
+/** These fields are already in the sentence, or only programs need them. */
 const HIDDEN: ReadonlySet<string> = new Set([
   'code',
   'detail',

@@ -1,4 +1,4 @@
-// Says why a REST request got no complete answer, and how far it had come.
+// Describes why a REST request got no complete response, and how far it had come.
 
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
 

@@ -1,4 +1,4 @@
-// Sends one request to a member's REST API, within a deadline and a bound on the answer's size.
+// Sends one request to a member's REST API, within a deadline and a limit on the response's size.
 // The command line, the backup tools, the operator and the plugin all send through this file. Each
 // of them supplies the connection, decides whether to retry, and words failures for its own users.
 
@@ -25,13 +25,13 @@ export interface RestRequest {
   /** This is sent as JSON, in place of `body`. */
   readonly json?: object | undefined
   readonly timeoutMs: number
-  /** Bounds an answer that is read whole. */
+  /** The size limit of a response that is read whole. */
   readonly bytesMax: number
   readonly signal?: AbortSignal | undefined
   readonly timers?: Timers
 }
 
-/** An answer that is still arriving. The caller either iterates over it or aborts it. */
+/** A response that is still arriving. The caller either iterates over it or aborts it. */
 export interface Download {
   readonly headers: IncomingHttpHeaders
   readonly chunks: AsyncIterable<Uint8Array>
@@ -40,7 +40,7 @@ export interface Download {
 }
 
 /**
- * Resolves with the whole answer, whatever its status. Rejects with a RequestError, or with the
+ * Resolves with the whole response, whatever its status. Rejects with a RequestError, or with the
  * signal's reason.
  */
 export function request(connection: Connection, options: RestRequest): Promise<RestAnswer> {
@@ -48,7 +48,7 @@ export function request(connection: Connection, options: RestRequest): Promise<R
 }
 
 /**
- * Works like `request`, but streams an answer with status 200. The deadline then ends with the
+ * Works like `request`, but streams a response with status 200. The deadline then ends with the
  * headers, and `stallTimeoutMs` bounds the wait for each chunk.
  */
 export function download(
@@ -62,7 +62,7 @@ export function download(
   })
 }
 
-/** The deadline lasts until `read` has finished. The signal lasts until the answer has ended. */
+/** The deadline lasts until `read` has finished. The signal lasts until the response has ended. */
 async function exchange<T>(
   connection: Connection,
   options: RestRequest,

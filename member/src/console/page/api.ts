@@ -11,7 +11,7 @@ import { sentence } from './format.ts'
 export const PAGE_KEYS = 50
 const PAGE_VERSIONS = 10
 const STATE_TIMEOUT_MS = 4000
-/** Longer than the member's own deadline, with time for a large value on a slow line. */
+/** This exceeds the member's own deadline, with time for a large value on a slow connection. */
 const KEY_TIMEOUT_MS = 30_000
 
 export interface Login {
@@ -33,11 +33,11 @@ export interface StoredValue {
   readonly hasLease: boolean
 }
 
-/** A request that did not succeed. Its message is a sentence for people. */
+/** A failed request. Its message is a sentence that can be displayed. */
 export class Failure extends Error {
-  /** Of docs/errors.md; undefined when the member gave no answer. */
+  /** A code from docs/errors.md, or undefined if the member did not respond. */
   readonly code: string | undefined
-  /** Whether a write may have happened all the same. */
+  /** True if a write may have been applied despite the error. */
   readonly isOutcomeUnknown: boolean
 
   constructor(problem: Problem | undefined, options?: ErrorOptions) {
@@ -52,13 +52,13 @@ export class Failure extends Error {
   }
 }
 
-/** Anything else is a bug of the page, and is thrown on. */
+/** Any other error is a bug in the page, and is rethrown. */
 export function asFailure(error: unknown): Failure {
   if (error instanceof Failure) return error
   throw error
 }
 
-/** Browsers resolve these two in a path, however they are encoded. */
+/** Browsers resolve the keys `.` and `..` as path segments, however they are encoded. */
 export function isAddressable(key: Bytes): boolean {
   return key.length > 2 || key.some((byte) => byte !== 0x2e)
 }
@@ -66,7 +66,7 @@ export function isAddressable(key: Bytes): boolean {
 /** Every method rejects with a Failure. */
 export class Api {
   login: Login | undefined
-  /** Whether keys are read from the member's own copy, because it cannot ask a majority. */
+  /** True if reads are serializable, because the member cannot reach a quorum. */
   readsLocally = false
 
   async state(): Promise<ConsoleState> {
@@ -87,7 +87,7 @@ export class Api {
     return { entries, next }
   }
 
-  /** Undefined for a key that does not exist. */
+  /** Returns undefined if the key does not exist. */
   async get(key: Bytes): Promise<StoredValue | undefined> {
     try {
       const { body, headers } = await this.#send(`${pathOf(key)}?${this.#consistency}`)
@@ -120,13 +120,16 @@ export class Api {
     return parse(body) as Usage
   }
 
-  /** CONDITION_FAILED unless the key is still as `seen`; undefined there means that it does not exist. */
+  /**
+   * Fails with CONDITION_FAILED unless the key still matches `seen`. If `seen` is undefined, the
+   * key must not exist.
+   */
   async put({ key, value }: Entry, seen: StoredValue | undefined): Promise<void> {
     const headers = seen === undefined ? { 'if-none-match': '*' } : { 'if-match': seen.etag }
     await this.#send(pathOf(key), { method: 'PUT', body: value }, headers)
   }
 
-  /** As `put`. */
+  /** Fails with CONDITION_FAILED unless the key still matches `seen`. */
   async delete(key: Bytes, seen: StoredValue): Promise<void> {
     await this.#send(pathOf(key), { method: 'DELETE' }, { 'if-match': seen.etag })
   }
@@ -160,7 +163,7 @@ function pathOf(key: Bytes): string {
   return `../v1/kv/${percentEncode(key)}`
 }
 
-/** A proxy may answer in place of the member, with a page of its own. */
+/** A proxy may respond in place of the member, with a page of its own. */
 function parse(body: Bytes): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(body))

@@ -1,11 +1,17 @@
-// PURE: keys and values are bytes. Here they become text that can be shown and edited, and the same bytes again.
+// Converts keys and values to text that can be displayed and edited, and back to the same bytes.
 
 export type Bytes = Uint8Array<ArrayBuffer>
 
-/** How a value is edited. A text field knows one kind of line end, so a text with CRLF has a notation of its own. */
+/**
+ * How a value is edited. A text field has only one kind of line ending, so text with CRLF needs its
+ * own notation.
+ */
 export type Notation = 'text' | 'crlf' | 'hex'
 
-/** Characters that cannot be seen, or that change how others are seen; and a backslash that would read as an escape. */
+/**
+ * Matches characters that are invisible or that change how others are displayed, and a backslash
+ * that would read as an escape.
+ */
 const ESCAPED = /[\p{C}\p{Zl}\p{Zp}]|\\(?=x[0-9a-fA-F]{2})/u
 const PREVIEW_LENGTH = 100
 const HEX_BYTES_PER_LINE = 16
@@ -14,12 +20,12 @@ export function encodeText(text: string): Bytes {
   return new TextEncoder().encode(text)
 }
 
-/** Undefined for bytes that are no UTF-8. A byte order mark is kept. */
+/** Returns undefined unless the bytes are UTF-8. A byte order mark is kept. */
 export function decodeText(bytes: Bytes): string | undefined {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
   } catch {
-    return undefined // It has no other way to say so.
+    return undefined // TextDecoder reports invalid input only by throwing.
   }
 }
 
@@ -36,14 +42,17 @@ export function areEqual(a: Bytes, b: Bytes): boolean {
   return a.length === b.length && a.every((byte, i) => byte === b[i])
 }
 
-/** For a path or a query. */
+/** Encodes the bytes for a path or a query. */
 export function percentEncode(bytes: Bytes): string {
   return Array.from(bytes, (byte) =>
     /[\w-]/.test(String.fromCharCode(byte)) ? String.fromCharCode(byte) : `%${hexOf(byte)}`,
   ).join('')
 }
 
-/** One line in which each byte that cannot be seen is `\xNN`. No two keys look the same because of such a byte. */
+/**
+ * Returns one line with each invisible byte as `\xNN`, so such bytes never make two keys look
+ * alike.
+ */
 export function escapeKey(key: Bytes): string {
   const escape = (bytes: Bytes): string => Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join('')
   const text = decodeText(key)
@@ -62,14 +71,14 @@ export function unescapeKey(text: string): Bytes {
   )
 }
 
-/** Keeps both ends, where keys differ. */
+/** Cuts out the middle, because keys usually differ at their ends. */
 export function shorten(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text
   const half = Math.floor(lengthMax / 2)
   return `${text.slice(0, half)}…${text.slice(-half)}`.toWellFormed()
 }
 
-/** Text only where a text field gives back the same bytes. */
+/** Chooses a text notation only if a text field would return the same bytes. */
 export function notationOf(value: Bytes): Notation {
   const text = decodeText(value)
   if (text === undefined || /[^\P{Cc}\t\n\r]/u.test(text)) return 'hex'
@@ -98,7 +107,7 @@ export function writeValue(value: Bytes, notation: Notation): string {
     .trimEnd()
 }
 
-/** The reverse of `writeValue`. Undefined for hex that is malformed. */
+/** The reverse of `writeValue`. Returns undefined for malformed hex. */
 export function readValue(text: string, notation: Notation): Bytes | undefined {
   if (notation === 'text') return encodeText(text)
   if (notation === 'crlf') return encodeText(text.replaceAll('\n', '\r\n'))
@@ -111,7 +120,7 @@ function hexOf(byte: number): string {
   return byte.toString(16).padStart(2, '0')
 }
 
-/** Printable ASCII, but for the backslash. */
+/** True for printable ASCII other than the backslash. */
 function isPlain(byte: number): boolean {
   return byte >= 0x20 && byte < 0x7f && byte !== 0x5c
 }

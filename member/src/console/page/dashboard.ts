@@ -1,5 +1,5 @@
-// All that a reader sees who is let in: the verdict, and below it one of the views. It is thrown away as a whole when
-// the member no longer lets them in.
+// Everything that an authorized user sees: the health summary, and one of the views below it. The
+// whole dashboard is discarded when the member stops accepting the user.
 
 import type { ConsoleState } from '../state.ts'
 import type { Api } from './api.ts'
@@ -75,7 +75,10 @@ export class Dashboard {
     if (isOutdated && this.keys.element.hidden === false) this.keys.refresh()
   }
 
-  /** What was known stays, and is marked as old. `why`: the member's own words, if it said any. */
+  /**
+   * Keeps the last state and marks it as stale. `why` is the member's error message, if it sent
+   * one.
+   */
   showSilence(why: string | undefined): void {
     const { name, nowMs } = this.#state
     const old = `What you see is from ${formatTime(nowMs, nowMs)}; the other members may be healthy.`

@@ -1,5 +1,5 @@
-// Makes elements and keeps them up to date. Every string becomes a text node or the value of an attribute: nothing here parses
-// markup, and the page's policy forbids it everywhere else.
+// Creates and updates elements. Every string becomes a text node or an attribute value. Nothing
+// here parses markup, and the page's content security policy forbids that everywhere else.
 
 type Attributes = Readonly<Record<string, string | number>>
 export type Child = Node | string | undefined
@@ -26,7 +26,7 @@ export function button(label: string, act: () => unknown, kind = ''): HTMLButton
   return element
 }
 
-/** A form that sends nothing by itself. */
+/** Creates a form that calls `act` instead of submitting itself. */
 export function form(attributes: Attributes, act: () => unknown, ...children: readonly Child[]) {
   const element = html('form', attributes, ...children)
   element.addEventListener('submit', (event) => {
@@ -41,8 +41,8 @@ export function setChildren(parent: Element, ...children: readonly Child[]): voi
 }
 
 /**
- * As `setChildren`, for what has no listeners. What is the same stays in place, so that a selection survives and a screen reader
- * does not say it again.
+ * Like `setChildren`, for nodes without listeners. Unchanged nodes stay in place, so that a
+ * selection survives and a screen reader does not repeat them.
  */
 export function update(parent: Node, ...children: readonly Child[]): void {
   const wanted = children
@@ -57,7 +57,7 @@ export function update(parent: Node, ...children: readonly Child[]): void {
   while (parent.childNodes.length > wanted.length) parent.lastChild!.remove()
 }
 
-/** Asks before something is lost. The keyboard starts on Cancel, and Escape cancels. */
+/** Asks for confirmation before data is lost. The focus starts on Cancel, and Escape cancels. */
 export function isConfirmed(asked: {
   question: string
   subject: string

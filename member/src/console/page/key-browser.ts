@@ -34,9 +34,9 @@ export class KeyBrowser {
     this.#next,
   )
   #prefix: Bytes = new Uint8Array(0)
-  /** Behind which key each page from the second to the one that is shown begins. */
+  /** The `after` cursor of each page, from the second to the displayed one. */
   #pages: readonly string[] = []
-  /** The same for the next page, if there is one. */
+  /** The cursor of the next page, if there is one. */
   #after: string | undefined
   #openKey: string | undefined
   #turn = 0
@@ -130,14 +130,14 @@ export class KeyBrowser {
     }
   }
 
-  /** A role may allow one key, and nothing that begins with it. */
+  /** A role may allow reading one key, but not the keys that begin with it. */
   async #readAlone(key: Bytes): Promise<readonly Entry[]> {
     if (!isAddressable(key)) return []
     try {
       const stored = await this.#api.get(key)
       return stored === undefined ? [] : [{ key, value: stored.value }]
     } catch (error) {
-      asFailure(error) // The refusal of the list is told instead.
+      asFailure(error) // The list's refusal is reported instead.
       return []
     }
   }

@@ -1,5 +1,5 @@
-// One key: its value shown, edited, made or deleted. A write happens only if the key is still as the reader saw it. If it is not,
-// the reader is shown the other value beside their own, and decides.
+// Displays, edits, creates or deletes one key. A write succeeds only if the key is still as the
+// user saw it. Otherwise the user sees the stored value beside their own, and decides.
 
 import {
   type Api,
@@ -24,16 +24,19 @@ const NAMED_LENGTH_MAX = 300
 
 interface KeyEditorOptions {
   readonly api: Api
-  /** A key was written or deleted. */
+  /** Runs after a key was written or deleted. */
   readonly onChanged: () => void
   readonly onClosed: () => void
 }
 
-/** What the editor shows. It is replaced as a whole, so that a late answer can tell that it is late. */
+/**
+ * The editor's content. It is replaced as a whole, so that a late response can be recognized as
+ * stale.
+ */
 interface Sheet {
-  /** The field of its name, for a key that is new. */
+  /** For a new key, this is the input field of its name. */
   readonly key: Bytes | HTMLInputElement
-  /** What the reader knows to be stored; undefined: nothing. */
+  /** The stored value that the user has seen, or undefined if the key did not exist. */
   readonly seen: StoredValue | undefined
   readonly field: ValueField
 }
@@ -61,7 +64,7 @@ export class KeyEditor {
     )
   }
 
-  /** Returns false if the reader would rather keep what is open. */
+  /** Returns false if the user chooses to keep the key that is open. */
   async open(entry: Pick<Entry, 'key'> & Partial<Entry>): Promise<boolean> {
     if (!(await this.#mayLeave())) return false
     if (isAddressable(entry.key)) {
@@ -78,7 +81,7 @@ export class KeyEditor {
     return true
   }
 
-  /** As `open`. */
+  /** Opens an empty editor for a new key. Returns false as `open` does. */
   async create(prefix: string): Promise<boolean> {
     if (!(await this.#mayLeave())) return false
     const name = html('input', {
@@ -106,14 +109,14 @@ export class KeyEditor {
   }
 
   async #mayLeave(): Promise<boolean> {
-    // The reader has to learn how the write ended.
+    // The user must see the result of the write.
     if (this.#isWriting) return false
     if (!this.hasUnsavedChanges) return true
     const subject = shorten(escapeKey(keyOf(this.#sheet!)), NAMED_LENGTH_MAX)
     return isConfirmed({ question: 'Discard your changes?', subject, yes: 'Discard' })
   }
 
-  /** Returns whether the key is shown now. */
+  /** Returns true if the key is now displayed. */
   async #load(key: Bytes): Promise<boolean> {
     const turn = this.#turn
     try {
@@ -180,7 +183,7 @@ export class KeyEditor {
     this.element.append(new VersionList(this.#options.api, key).element)
   }
 
-  /** `seen`: the value that the reader means to replace. */
+  /** `seen` is the value that the user intends to replace. */
   async #save(sheet: Sheet, seen: StoredValue | undefined): Promise<void> {
     const [key, { value }] = [keyOf(sheet), sheet.field]
     if (value === undefined) return this.#say('bad', MALFORMED_HEX)
@@ -198,7 +201,7 @@ export class KeyEditor {
     })
   }
 
-  /** Reads the key back for its new tag. What the reader has typed meanwhile stays. */
+  /** Reads the key back for its new ETag, and keeps anything that the user has typed meanwhile. */
   async #showSaved(sheet: Sheet, { key, value }: Entry): Promise<void> {
     let stored: StoredValue | undefined
     try {
@@ -236,7 +239,7 @@ export class KeyEditor {
           : 'has been changed'
     const stored =
       theirs && this.#field({ label: 'Stored value', value: theirs.value, isReadOnly: true })
-    // For this key, whatever its field says by then.
+    // The button writes this key, even if the name field has been edited by then.
     const overwrite = button(
       'Save mine anyway',
       () => this.#save({ ...sheet, key }, theirs),
@@ -275,7 +278,7 @@ export class KeyEditor {
     })
   }
 
-  /** One at a time. */
+  /** Runs `act` unless another write is in progress. */
   async #write(act: () => Promise<void>): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true

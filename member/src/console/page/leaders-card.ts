@@ -1,10 +1,11 @@
-// The time line: a lane for each member that shows when it led, a mark for each time without a leader, and the same in words.
+// The leadership timeline: a lane for each member that shows when it led, a mark for each period
+// without a leader, and a list of the same changes in words.
 
 import type { ConsoleState, Leadership } from '../state.ts'
 import { html, svg } from './dom.ts'
 import { formatDuration, formatTime } from './format.ts'
 
-/** The lanes show so many leaderships, and the list, which scrolls, all that the member remembers. */
+/** The lanes show this many leaderships. The scrolling list shows all that the member remembers. */
 const DRAWN_MAX = 12
 
 interface Span {
@@ -73,7 +74,7 @@ function lanes({ leaderships, members, nowMs }: ConsoleState): HTMLElement {
     .slice(-DRAWN_MAX)
     .map((one) => ({ ...one, untilMs: one.untilMs ?? nowMs }))
   const firstChangeMs = drawn[0]!.untilMs
-  // A first leader of many days would squeeze what happened after it into nothing.
+  // A first leadership of many days would otherwise squeeze the later ones out of sight.
   const leadInMs = drawn.length === 1 ? Infinity : Math.max(60_000, nowMs - firstChangeMs)
   const startMs = Math.max(drawn[0]!.fromMs, firstChangeMs - leadInMs)
   const percentOf = (atMs: number) =>
@@ -91,7 +92,7 @@ function lanes({ leaderships, members, nowMs }: ConsoleState): HTMLElement {
   const gaps = drawn.flatMap(({ untilMs: fromMs }, i) => {
     const next = drawn[i + 1]
     const untilMs = next?.fromMs ?? nowMs
-    // A hand-over takes a few milliseconds, and is no outage.
+    // A leadership transfer takes a few milliseconds, and is not an outage.
     return next?.isFailover === true || untilMs - fromMs >= 500 ? [{ fromMs, untilMs }] : []
   })
   const names = new Set([

@@ -1,4 +1,5 @@
-// Asks for user and password where authentication is on. It checks nothing itself: the next request shows whether they are right.
+// Asks for a user and password when authentication is on. It verifies nothing itself: the next
+// request shows whether they are right.
 
 import type { Login } from './api.ts'
 import { form, html } from './dom.ts'

@@ -1,5 +1,5 @@
-// Where the page begins. It asks its member for the state once a second, for as long as it is open, and shows the dashboard or
-// the login by what the member answers.
+// The entry point of the page. It polls its member for the state once a second, and displays the
+// dashboard or the login form depending on the response.
 
 import type { ConsoleState } from '../state.ts'
 import { Api, asFailure, type Failure, type Login } from './api.ts'
@@ -25,7 +25,7 @@ class Page {
     for (;;) {
       const { login } = this.#api
       const answer = await this.#api.state().catch(asFailure)
-      // An answer to another user than the one who asks now.
+      // The response is for a previous login.
       if (login !== this.#api.login) continue
       if (answer instanceof Error) this.#showFailure(answer)
       else this.#showState(answer)

@@ -1,4 +1,4 @@
-// PURE: from what members have counted since they started, to requests a second and their latency.
+// Derives request rates and latencies from the cumulative counts that members report.
 
 import type { ConsoleState, Figures, RequestCounts } from '../state.ts'
 
@@ -6,11 +6,11 @@ export type Kind = 'reads' | 'writes'
 
 /** How far back the charts go. */
 export const WINDOW_MS = 120_000
-/** The latency in figures is that of the requests of this time: those of one second are too few. */
+/** The displayed latency covers this period, because one second has too few requests. */
 const LATENCY_WINDOW_MS = 10_000
 const SAMPLES_MAX = 600
 
-/** The requests between two looks at the members. */
+/** The requests between two polls. */
 export interface Requests {
   readonly perSecond: number
   readonly counts: RequestCounts
@@ -21,9 +21,9 @@ export interface Sample extends Readonly<Record<Kind, Requests>> {
 }
 
 export class Rates {
-  /** Of the whole cluster, the oldest first. */
+  /** The samples of the whole cluster, oldest first. */
   samples: readonly Sample[] = []
-  /** Of each member that was counted in the newest sample, by its id. */
+  /** The requests of each member in the newest sample, by its ID. */
   ofMembers: ReadonlyMap<string, Readonly<Record<Kind, Requests>>> = new Map()
   #before: ReadonlyMap<string, Figures> = new Map()
 
@@ -38,7 +38,7 @@ export class Rates {
       const seconds = (now.uptimeMs - before.uptimeMs) / 1000
       const between = (kind: Kind): Requests => {
         const counts = now[kind].map((count, i) => count - before[kind][i]!)
-        // Its answer is late: the rate before still stands.
+        // The member's figures are late, so its previous rate is kept.
         if (seconds === 0)
           return { counts, perSecond: this.ofMembers.get(id)?.[kind].perSecond ?? 0 }
         return { counts, perSecond: counts.at(-1)! / seconds }
@@ -60,7 +60,10 @@ export class Rates {
   }
 }
 
-/** Milliseconds within which this share of the requests ended, as Prometheus estimates it. Undefined without requests. */
+/**
+ * Returns the milliseconds within which this share of the requests ended, estimated as Prometheus
+ * does. Returns undefined if there were no requests.
+ */
 export function quantile(
   share: number,
   counts: RequestCounts,

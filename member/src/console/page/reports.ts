@@ -1,5 +1,5 @@
-// PURE: the words and table cells for usage and for the versions of a key. The console and the
-// commands `top` and `history` share them, so that both say the same.
+// The text and table cells for usage and for the versions of a key. The console and the commands
+// `top` and `history` share them, so that their wording matches.
 
 import type { KeyHistory, KeyVersion } from '../../rest/history-contract.ts'
 import type { Usage } from '../../rest/usage-contract.ts'

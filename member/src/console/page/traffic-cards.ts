@@ -1,4 +1,5 @@
-// Writes and reads a second, and their latency: a figure each, and a chart of the time since the page was opened.
+// The cards for the rate and latency of writes and reads. Each has a current figure and a chart of
+// the time since the page was opened.
 
 import type { ConsoleState } from '../state.ts'
 import { html, svg } from './dom.ts'
@@ -7,7 +8,7 @@ import { type Kind, quantile, type Rates, type Sample, WINDOW_MS } from './rates
 
 const WIDTH = 240
 const HEIGHT = 56
-/** Samples that lie further apart are not joined: nothing is known of the time between them. */
+/** Samples that lie further apart are not joined, because the time between them is unknown. */
 const GAP_MS = 5000
 
 export function trafficCards(state: ConsoleState, rates: Rates): readonly HTMLElement[] {
@@ -71,7 +72,7 @@ function chart(
     return value === undefined ? [] : [{ atMs: sample.atMs, value }]
   })
   const top = Math.max(...points.map(({ value }) => value), Number.MIN_VALUE)
-  // A page that has just been opened spreads the little it has.
+  // A page that was just opened stretches its few samples over the chart.
   const spanMs = Math.min(WINDOW_MS, Math.max(15_000, nowMs - (samples[0]?.atMs ?? nowMs)))
   const runs: (readonly [x: string, y: string])[][] = []
   for (const [i, { atMs, value }] of points.entries()) {

@@ -1,5 +1,5 @@
 // Shows the largest and the busiest prefixes. A click on a prefix looks inside it, and a click on a
-// key opens it. The member scans its keys for each answer, so the view never reloads by itself.
+// key opens it. The member scans its keys for each request, so the view never reloads by itself.
 
 import { type Api, asFailure } from './api.ts'
 import { type Bytes, escapeKey, unescapeKey } from './bytes.ts'

@@ -1,5 +1,6 @@
-// The field in which a value is read and edited, as text or in hex. A value that nobody typed into keeps its exact bytes. One that
-// is too long for a field shows its beginning, and goes in and out as a file.
+// The field in which a value is viewed and edited, as text or in hex. An unedited value keeps its
+// exact bytes. A value that is too long for the field shows only its beginning, and is downloaded
+// and uploaded as a file.
 
 import { areEqual, type Bytes, type Notation, notationOf, readValue, writeValue } from './bytes.ts'
 import { button, html } from './dom.ts'
@@ -7,7 +8,7 @@ import { formatBytes } from './format.ts'
 
 const EDITED_BYTES_MAX = { text: 262_144, crlf: 262_144, hex: 32_768 } as const
 const PREVIEW_BYTES = 4096
-/** The most that a member can be set to take. */
+/** The largest request size that a member can be configured to accept. */
 const FILE_BYTES_MAX = 16_777_216
 export const MALFORMED_HEX = 'The value is not hex: give two digits for each byte, as in 00 ff 1a.'
 
@@ -52,7 +53,7 @@ export class ValueField {
     this.#show(options.value, notationOf(options.value))
   }
 
-  /** Undefined while the field holds hex that is malformed. */
+  /** This is undefined while the field holds malformed hex. */
   get value(): Bytes | undefined {
     return this.#isTyped ? readValue(this.#area.value, this.#notation) : this.#value
   }
@@ -104,7 +105,7 @@ export class ValueField {
   #download(): void {
     const { value } = this
     if (value === undefined) return this.#options.onProblem(MALFORMED_HEX)
-    // Of a type that no browser renders.
+    // No browser renders this content type.
     const href = URL.createObjectURL(new Blob([value], { type: 'application/octet-stream' }))
     html('a', { href, download: 'value.bin' }).click()
     setTimeout(() => URL.revokeObjectURL(href), 60_000)
