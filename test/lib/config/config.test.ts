@@ -1,4 +1,4 @@
-// Where settings come from: spellings, precedence, and every problem with them at once.
+// Tests the sources of settings: spellings, precedence, and reporting all problems together.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -95,13 +95,13 @@ describe('a flag', () => {
     expect(read).toEqual(['paint.json'])
   })
 
-  test('a switch is on when named, and off when it says so', () => {
+  test('a switch is on when it is named, unless it is set to false', () => {
     expect(gather({ argv: ['-h'] }).switches.has('help')).toBe(true)
     expect(gather({ argv: ['--help=false'] }).switches.has('help')).toBe(false)
   })
 })
 
-describe('what people type and paste is read as it was meant', () => {
+describe('typed and pasted values are read leniently', () => {
   test.each<[string, Given, string]>([
     ['an underscore for a dash', { argv: ['--paint_color', 'red'] }, 'red'],
     ['capitals', { argv: ['--Paint-Color=red'] }, 'red'],
@@ -123,7 +123,7 @@ describe('what people type and paste is read as it was meant', () => {
     expect(valueOf(given)).toBe(value)
   })
 
-  test('a variable in another style was never read, and is still only warned of', () => {
+  test('a variable in another style is not read and only causes a warning', () => {
     const { values, warnings } = gather({
       environment: { PAINT_PAINTCOLOR: 'red', paint_color: 'red' },
     })
@@ -134,7 +134,7 @@ describe('what people type and paste is read as it was meant', () => {
     ])
   })
 
-  test('what was typed is kept for the one who reads the problem', () => {
+  test('the typed text is kept for error messages', () => {
     const { values } = gather({ argv: ['-color', ' red '] })
     expect(values.get('color')).toMatchObject({ text: 'red', typed: ' red ' })
   })
@@ -172,7 +172,7 @@ describe('the environment', () => {
     ])
   })
 
-  test('a near miss earns a warning, anything else with the prefix does not', () => {
+  test('only a variable that resembles a setting causes a warning', () => {
     const environment = { PAINT_COLR: 'a', PAINT_SISE: 'b', PAINT_SHOP_ADDRESS: 'c', OTHER: 'd' }
     const { warnings, problems } = gather({ environment })
     expect({ warnings, problems }).toEqual({
@@ -218,13 +218,13 @@ describe('the file', () => {
     expect(problemsOf({ file })).toEqual([problem])
   })
 
-  test('what cannot be read or is no JSON is refused on one line', () => {
+  test('with invalid JSON is rejected on one line', () => {
     const [problem] = problemsOf({ file: '{\n"color": red\n}' })
     expect(problem).toMatch(/^refused -config: is not JSON: line 2 has red where/)
     expect(problem).not.toContain('\n')
   })
 
-  test('that is not there is told by what nothing has replaced in its name', () => {
+  test('that is missing is explained by the unexpanded part of its name', () => {
     const [away, home] = ['/not/there', '~/not/there'].map((path) => {
       const { problems } = gather(
         { argv: ['-config', path] },
@@ -252,7 +252,7 @@ test('control characters never reach the terminal', () => {
   // oxlint-disable-next-line no-control-regex -- looking for control characters is what it is for.
   expect(text).not.toMatch(/[\u0000-\u001f]/)
   expect(escapeControls('a\u2028b')).toBe('a\\u2028b')
-  // What looks like a space, or like nothing, explains why a value is refused.
+  // An invisible character is escaped, because it may be why a value is rejected.
   expect(escapeControls('n\u00A01\u200B')).toBe('n\\u00a01\\u200b')
 })
 

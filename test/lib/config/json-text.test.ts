@@ -1,11 +1,11 @@
-// JSON that people write, and what they are told where it cannot be read.
+// Tests hand-written JSON, and the messages for text that cannot be parsed.
 
 import { describe, expect, test } from 'vitest'
 import { parseJson } from '../../../lib/config/json-text.ts'
 
 const MEANT = { name: 'n1', 'client-url': ['http://127.0.0.1:2379'], 'auto-tls': true, size: 1.5 }
 
-describe('JSON is read as it was meant', () => {
+describe('JSON is parsed leniently', () => {
   test.each([
     ['as it should be', JSON.stringify(MEANT)],
     ['with the marks of Markdown around it', `\`\`\`json\n${JSON.stringify(MEANT)}\n\`\`\`\n`],
@@ -21,12 +21,12 @@ describe('JSON is read as it was meant', () => {
     expect(parseJson(text)).toEqual({ ok: true, value: MEANT })
   })
 
-  test('however many things lie beside each other', () => {
+  test('many siblings do not count as nesting', () => {
     const list = Array.from({ length: 100 }, (_, i) => ({ i: [i] }))
     expect(parseJson(`${JSON.stringify(list).slice(0, -1)},]`)).toEqual({ ok: true, value: list })
   })
 
-  test('escapes, tabs and quotes in a text stay what they are', () => {
+  test('escapes, tabs and quotes in a string are preserved', () => {
     const text = '{"a": "\\u00fc \\"x\\" \\\\", "b": “say "hi"\t”, "__proto__": 1,}'
     const read = parseJson(text)
     const expected: [string, unknown][] = [
@@ -38,7 +38,7 @@ describe('JSON is read as it was meant', () => {
   })
 })
 
-describe('a mistake is told by its line', () => {
+describe('a syntax error is reported with its line', () => {
   test.each([
     ['', 'it is empty'],
     ['# ours\nname: n1\n', 'it looks like YAML or like a file of variables; JSON begins with {'],

@@ -37,7 +37,7 @@ describe('a mistyped flag', () => {
     expect(suggest(word, flags)).toBe(meant)
   })
 
-  test('of two that are as close the first is meant', () => {
+  test('the first of two equally close candidates wins', () => {
     expect(suggest('name', ['nama', 'nams'])).toBe('nama')
   })
 

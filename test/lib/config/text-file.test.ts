@@ -1,4 +1,4 @@
-// Files of text in the encodings that editors leave, and what is said of those that are none.
+// Tests text files in the encodings that editors use, and the messages for other files.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -33,14 +33,14 @@ test('an empty file is an empty text', () => {
   expect(decodeText(new Uint8Array())).toEqual({ ok: true, text: '' })
 })
 
-test('a code page is not guessed: the line is named, and how to save the file', () => {
+test('a code page is rejected with the line and a remedy, instead of being guessed', () => {
   expect(decodeText(Buffer.from(TEXT, 'latin1'))).toEqual({
     ok: false,
     reason: 'is not valid UTF-8: line 2 has invalid bytes; save it as UTF-8',
   })
 })
 
-test('bytes that are no text are refused', () => {
+test('binary data is rejected', () => {
   for (const bytes of [Buffer.from('PK\u0003\u0004\0\0'), Buffer.from([0xff, 0xfe, 0, 0xd8])]) {
     expect(decodeText(bytes)).toMatchObject({
       ok: false,

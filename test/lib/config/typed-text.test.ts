@@ -1,4 +1,4 @@
-// What people type, and what it is taken for.
+// Tests how typed values are parsed.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -21,16 +21,16 @@ test.each([
   ['"a', '"a'],
   ['"', '"'],
   ['it’s', 'it’s'],
-])('around %j there is nothing that was meant', (text, value) => {
+])('unwrap strips only the surrounding spaces and quotes of %j', (text, value) => {
   expect(unwrap(text)).toBe(value)
 })
 
-test('a list has the items that are in it', () => {
+test('a list drops empty items and unwraps the others', () => {
   expect(splitList(' a, "b" ,,\n c,')).toEqual(['a', 'b', 'c'])
   expect(splitList(',')).toEqual([])
 })
 
-test('a comment behind a value is told apart from a value that is wrong', () => {
+test('a trailing comment is distinguished from an invalid value', () => {
   expect(parseAsMeant('1024 # 1 KiB', parseBytes)).toEqual({
     ok: false,
     reason: 'has a comment in it, which counts as a part of the value: remove it',

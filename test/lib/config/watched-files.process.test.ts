@@ -33,7 +33,7 @@ function scene(names: readonly string[]) {
     bytesMax: 100,
     clock: systemClock,
     timers: systemTimers,
-    // The looks below are ours.
+    // The tests poll explicitly.
     periodMs: 3_600_000,
     onChange: (contents) => seen.push(describe(contents)),
   })
@@ -44,7 +44,7 @@ function scene(names: readonly string[]) {
   return { folder, paths, files, seen, start: async () => describe(await files.start()) }
 }
 
-test('files are told of when they read differently, and only then', async () => {
+test('a change is reported only when the content differs', async () => {
   const { paths, files, seen, start } = scene(['a', 'b'])
   writeFileSync(paths[0]!, 'one')
   expect(await start()).toEqual(['one', 'ENOENT'])
@@ -106,7 +106,7 @@ test('what is too large, a folder, or not readable is an error, not a crash', as
   expect(openFilesIn(folder)).toEqual([])
 })
 
-test('a volume that hangs holds one look, and not one more each second', async () => {
+test('a hung volume blocks one poll, not another one every second', async () => {
   const { paths } = scene(['a'])
   const timers = new ManualTimers()
   const options = { paths, bytesMax: 100, clock: systemClock, timers }
@@ -127,12 +127,12 @@ test('a volume that hangs holds one look, and not one more each second', async (
   }
 })
 
-test('a change that leaves no trace is seen all the same where the file is new', async () => {
+test('a change to a recent file is detected even if its metadata stays the same', async () => {
   const { paths, files, seen, start } = scene(['a'])
   writeFileSync(paths[0]!, 'one')
   const promises = process.getBuiltinModule('node:fs/promises')
   const found = await promises.stat(paths[0]!, { bigint: true })
-  // Written twice within one tick of the clock that the file system has.
+  // The file is written twice within one tick of the file system's clock.
   vi.spyOn(promises, 'stat').mockResolvedValue(found)
   syncBuiltinESMExports()
   onTestFinished(() => {
@@ -145,7 +145,7 @@ test('a change that leaves no trace is seen all the same where the file is new',
   expect(seen).toEqual([['two']])
 })
 
-test('one that is stopped tells nothing more and leaves no timer', async () => {
+test('a stopped watcher reports nothing more and leaves no timer', async () => {
   const { paths, files, seen, start } = scene(['a'])
   writeFileSync(paths[0]!, 'one')
   await start()
@@ -163,7 +163,7 @@ test('one that is stopped tells nothing more and leaves no timer', async () => {
   expect(timers.count).toBe(0)
 })
 
-test('it looks by itself until it is stopped', async () => {
+test('a watcher polls by itself until it is stopped', async () => {
   const { paths } = scene(['a'])
   writeFileSync(paths[0]!, 'one')
   const changed = Promise.withResolvers<string>()
@@ -185,7 +185,7 @@ test('it looks by itself until it is stopped', async () => {
   expect(await changed.promise).toBe('three')
 })
 
-test('a pipe that nobody writes to holds nobody', async () => {
+test('a pipe without a writer does not block the read', async () => {
   const { paths, start } = scene(['pipe'])
   execFileSync('mkfifo', [paths[0]!])
   expect(await start()).toEqual([NOT_A_FILE])

@@ -1,4 +1,5 @@
-// Ids are kept in data directories and known to other members: every release must make the same ones.
+// IDs are stored in data directories and known to peers, so every release must derive the same
+// ones.
 
 import { expect, test } from 'vitest'
 import { clusterIdOf, memberIdOf, restoredClusterIdOf } from '../../../lib/contracts/identity.ts'

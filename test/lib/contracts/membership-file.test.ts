@@ -1,4 +1,4 @@
-// The document operator and members share, read as the member reads it; and the identities both compute.
+// Tests how a member parses the operator's membership file, and the IDs that both derive.
 
 import { describe, expect, test } from 'vitest'
 import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/contracts/identity.ts'
@@ -55,7 +55,7 @@ describe('membership.json', () => {
     }
   })
 
-  test('is read as it was meant when a person wrote it', () => {
+  test('is read leniently when a person wrote it', () => {
     const clusterId = '00000000000000ff'
     const text = JSON.stringify(document({ phase: 'running', clusterId: clusterId.toUpperCase() }))
     const written = text
@@ -68,7 +68,7 @@ describe('membership.json', () => {
     })
   })
 
-  test('with an order to recover says all that the survivor goes by', () => {
+  test('with a recovery request must have every field that the survivor needs', () => {
     const recovery = { requestId: 'r1', survivor: 'demo-1', lastLogTerm: 2, lastIndex: 9 }
     const fence = { phase: 'Recovering', clusterId: '00000000000000ff' }
     const ordered = (changed: object) => ({ ...fence, recovery: { ...recovery, ...changed } })
@@ -94,7 +94,7 @@ describe('membership.json', () => {
     ])
   })
 
-  test('of a restored cluster has an id that does not follow from its founders', () => {
+  test('of a restored cluster has an ID that is not derived from its initial members', () => {
     expect(problemsOf(document({ restored: true, clusterId: '00000000000000ff' }))).toBe('')
     expect(problemsOf(document({ restored: 'perhaps' }))).toBe('restored: is not true or false')
   })
@@ -104,7 +104,7 @@ describe('membership.json', () => {
     expect(parse(document({ members, witness: { name: 'demo-1' } })).ok).toBe(true)
   })
 
-  test('in phase Running lists learners, and members that the cluster was not made of', () => {
+  test('in phase Running may list learners and members that joined later', () => {
     const learner = entry(3, { incarnation: 2, raftId: undefined, state: 'Learner' })
     const parsed = parse(
       document({ phase: 'Running', clusterId: '00000000000000c1', members: [entry(0), learner] }),
@@ -166,20 +166,21 @@ describe('membership.json', () => {
     expect(problemsOf(value)).toContain(problem)
   })
 
-  test('has its problems told together, a few at most', () => {
+  test('has its first few problems reported together', () => {
     const problems = problemsOf({ schema: 1, members: Array.from({ length: 30 }, () => ({})) })
     expect(problems.split('\n')).toHaveLength(8)
     expect(problems).toContain('token: is not a cluster token (missing)\nphase: ')
   })
 
-  test('larger than any cluster needs is not even parsed', () => {
+  test('is not parsed if it is larger than any cluster needs', () => {
     expect(problemsOf(' '.repeat(300_000))).toBe('the file is too large')
   })
 })
 
 describe('identity', () => {
-  test('is a function of token, name and incarnation, and the same for ever', () => {
-    // Stored in data directories and in the log: a change of these values would make every member a stranger.
+  test('is a stable function of token, name and incarnation', () => {
+    // These IDs are stored in data directories and the log. If they changed, no member would
+    // recognize another.
     const ids = [
       memberIdOf('raftbase', 'n1', 1),
       memberIdOf('raftbase', 'n1', 2),

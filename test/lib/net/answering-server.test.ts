@@ -1,4 +1,4 @@
-// One answer to each request, and an error in making it that ends nothing but that request.
+// Each request gets one response, and a failing handler ends only its own request.
 
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
@@ -39,7 +39,7 @@ async function serve(
   return { port: (server.address() as AddressInfo).port, errors, server }
 }
 
-test('what is thrown or rejected is a 500 and a line, and the next request is answered', async () => {
+test('a handler that throws or rejects causes a 500 and a log line, and the next request is served', async () => {
   const bug = new TypeError('no such thing')
   const { port, errors } = await serve(({ path }) => {
     if (path === '/throws') throw bug
@@ -53,18 +53,18 @@ test('what is thrown or rejected is a 500 and a line, and the next request is an
   expect((await send(port, 'GET', '//')).body.toString()).toBe('//')
 })
 
-test('an answer is as long as its bytes, not its characters', async () => {
+test("a response's length counts bytes, not characters", async () => {
   const { port } = await serve(() => plain(200, 'Zürich'))
   expect((await send(port, 'GET', '/')).body.toString()).toBe('Zürich')
 })
 
-test('an answer that HTTP cannot carry is a 500 too', async () => {
+test('a response with an invalid header becomes a 500 too', async () => {
   const { port, errors } = await serve(() => ({ status: 200, headers: { a: 'b\nc' }, body: '' }))
   expect((await send(port, 'GET', '/')).status).toBe(500)
   expect(errors).toHaveLength(1)
 })
 
-test('a connection with more than 64 requests under way is cut', async () => {
+test('a connection with more than 64 pending requests is closed', async () => {
   let asked = 0
   const { port } = await serve(() => {
     asked++
@@ -92,7 +92,7 @@ test('a connection may be used for ever, one request after the other', async () 
   }
 })
 
-test('connections beyond the limit are closed without an answer', async () => {
+test('connections beyond the limit are closed without a response', async () => {
   const { port } = await serve(({ path }) => plain(200, path), { connectionsMax: 2 })
   for (const path of ['/1', '/2']) {
     const client = new RawClient(port).send(`GET ${path} HTTP/1.1\r\nhost: x\r\n\r\n`)
@@ -101,7 +101,7 @@ test('connections beyond the limit are closed without an answer', async () => {
   expect(await new RawClient(port).send('GET / HTTP/1.1\r\nhost: x\r\n\r\n').untilClosed()).toBe('')
 })
 
-test('a silent connection is closed, before a request and while it waits for an answer', async () => {
+test('a silent connection is closed, both before a request and while it waits for a response', async () => {
   const { port, server } = await serve(() => new Promise(() => undefined), { idleTimeoutMs: 50 })
   const clients = ['', 'GET / HTTP/1.1\r\nhost: x\r\n\r\n']
   await Promise.all(clients.map((text) => new RawClient(port).send(text).untilClosed()))
@@ -110,7 +110,7 @@ test('a silent connection is closed, before a request and while it waits for an 
   expect([headersTimeout, requestTimeout, keepAliveTimeout]).toEqual([5_000, 5_000, 50])
 })
 
-test('what is not HTTP behind a request is not answered in its place', async () => {
+test("garbage after a pending request gets no response in that request's place", async () => {
   const { port } = await serve(() => new Promise(() => undefined))
   const client = new RawClient(port).send('GET / HTTP/1.1\r\nhost: x\r\n\r\n\0\0')
   expect(await client.untilClosed()).toBe('')
@@ -123,7 +123,7 @@ test('headers that are too long are 431, and what is not HTTP is 400', async () 
   expect(await new RawClient(port).send('\0\0').untilClosed()).toMatch(/^HTTP\/1.1 400 /)
 })
 
-test('odd requests end as connections do', async () => {
+test('malformed requests only end their own connections', async () => {
   const { port, errors } = await serve(({ path }) => plain(200, path))
   await sendOddConnections({ port }, { seed: 7, count: 200 })
   expect((await send(port, 'GET', '/')).status).toBe(200)

@@ -1,4 +1,4 @@
-// What we issue, read back by Node.js and by openssl where the machine has it.
+// Verifies the certificates that we issue with Node.js, and with openssl if it is installed.
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -52,7 +52,7 @@ describe('issued certificates', () => {
     expect(read.validToDate.getTime()).toBe(Math.floor(VALID.notAfterMs / 1000) * 1000)
   })
 
-  test('are signed by their authority, and by no other of the same name', () => {
+  test('are signed by their CA, and by no other of the same name', () => {
     expect(readCa.ca).toBe(true)
     expect(read.checkIssued(readCa)).toBe(true)
     expect(read.verify(readCa.publicKey)).toBe(true)
@@ -74,7 +74,7 @@ describe('issued certificates', () => {
     expect(new X509Certificate(long.certificate).validToDate.getTime()).toBe(notAfterMs)
   })
 
-  test('sign themselves where there is no authority', () => {
+  test('can be self-signed', () => {
     const pair = createSelfSigned({
       commonName: 'n1',
       usages: ['server'],
@@ -105,7 +105,7 @@ describe('issued certificates', () => {
   })
 })
 
-/** Throws anything but a TypeError on. */
+/** Rethrows any error other than a TypeError. */
 function outcomeOf(file: Buffer): 'list' | 'refused' {
   try {
     return new RevocationList([file]).size >= 0 ? 'list' : 'refused'
@@ -115,8 +115,8 @@ function outcomeOf(file: Buffer): 'list' | 'refused' {
   }
 }
 
-describe.runIf(HAS_OPENSSL)('an authority with an RSA key', () => {
-  test('signs, and openssl agrees', () => {
+describe.runIf(HAS_OPENSSL)('a CA with an RSA key', () => {
+  test('signs certificates that openssl verifies', () => {
     const cwd = folder({})
     const extensions = ['basicConstraints=critical,CA:TRUE', 'keyUsage=critical,keyCertSign']
     const extended = extensions.flatMap((extension) => ['-addext', extension])
@@ -148,7 +148,7 @@ describe('revocation lists', () => {
     expect(foreign.isRevoked(new X509Certificate(bad.certificate))).toBe(false)
   })
 
-  test('of several issuers, or several of one, stand in one file and all count', () => {
+  test('all count when one file has several, from one issuer or more', () => {
     const other = authority('other')
     const [second, foreign] = [leaf(ca), leaf(other)]
     const nextUpdateMs = Date.UTC(2090, 0)
@@ -161,7 +161,7 @@ describe('revocation lists', () => {
       expect(list.isRevoked(new X509Certificate(certificate))).toBe(true)
     }
     expect(list.isRevoked(new X509Certificate(good.certificate))).toBe(false)
-    // The first that is due.
+    // The earliest next update counts.
     expect(list.nextUpdateMs).toBe(nextUpdateMs)
   })
 
@@ -199,7 +199,7 @@ describe('revocation lists', () => {
     const openssl = (...argv: string[]) =>
       execFileSync('openssl', ['ca', '-config', 'openssl.cnf', ...argv], { cwd, stdio: 'pipe' })
     openssl('-revoke', 'bad.pem')
-    // Authorities that count have serial numbers of one digit.
+    // CAs with sequential serial numbers issue some with a single digit.
     const asked = ['-newkey', 'rsa:2048', '-nodes', '-keyout', 'small.key', '-subj', '/CN=small']
     const signed = ['-x509', '-CA', 'ca.pem', '-CAkey', 'ca.key', '-set_serial', '10']
     execFileSync('openssl', ['req', ...asked, ...signed, '-out', 'small.pem'], {

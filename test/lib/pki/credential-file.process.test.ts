@@ -1,4 +1,5 @@
-// Files of certificates and keys as people, openssl and Windows leave them: each is read for what it is, or refused with what to do.
+// Credential files in the forms that users, openssl and Windows produce are either read or rejected
+// with a remedy.
 
 import { Buffer } from 'node:buffer'
 import { execFileSync } from 'node:child_process'
@@ -29,7 +30,7 @@ function read(file: string | Uint8Array) {
 const lines = (text: string, end: string) => text.replaceAll('\n', end)
 const utf16 = (text: string, mark = '\ufeff') => Buffer.from(mark + text, 'utf16le')
 
-describe('two certificates are two', () => {
+describe('both certificates of a file are read', () => {
   test.each([
     ['as they were made', BOTH],
     [
@@ -61,7 +62,7 @@ describe('two certificates are two', () => {
   })
 })
 
-test('DER is read without a word of what it is', () => {
+test('DER is recognized without a label', () => {
   const key = createPrivateKey(own.key)
   const list = revocationList(first, [own]).replace(/-----.*-----/g, '')
   expect(read(new X509Certificate(first.certificate).raw).subjects).toEqual(['CN=first'])
@@ -81,7 +82,7 @@ test('all parts of one file are found', () => {
   })
 })
 
-describe('what is damaged is named, and never left out in silence', () => {
+describe('damage is reported and never skipped silently', () => {
   test.each([
     ['nothing', '', /^is empty$/],
     ['a blank line', '\ufeff \r\n', /^is empty$/],
@@ -100,7 +101,7 @@ describe('what is damaged is named, and never left out in silence', () => {
   })
 })
 
-test('what is neither is named for what it is', () => {
+test('an unusable part is identified by its kind', () => {
   const key = createPrivateKey(own.key)
   const locked = { cipher: 'aes-256-cbc', passphrase: 'secret', format: 'pem' } as const
   const decrypt = /^has an encrypted private key.*\(openssl pkey -in my.pem -out my-open.key\)/
@@ -121,7 +122,7 @@ test('what is neither is named for what it is', () => {
   expect(read(java).reasons).toEqual([expect.stringContaining('keytool -importkeystore')])
 })
 
-test('a command that is proposed takes the name of the file as one word', () => {
+test("a suggested command quotes the file's name", () => {
   const pem =
     '-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END RSA PRIVATE KEY-----'
   const [found] = readCredentials(Buffer.from(pem), "/etc/it's here/a.b/key").others
@@ -131,7 +132,7 @@ test('a command that is proposed takes the name of the file as one word', () => 
 })
 
 test.runIf(hasPrograms('files that openssl makes of certificates', 'openssl'))(
-  'the containers of openssl and Windows are opened, or the command that opens them is said',
+  'the containers of openssl and Windows are read, or a command to convert them is suggested',
   () => {
     const cwd = mkdtempSync(join(tmpdir(), 'raftbase-credentials-'))
     onTestFinished(() => rmSync(cwd, { recursive: true }))

@@ -1,4 +1,5 @@
-// How a process of ours starts, stops and ends: in processes of their own, because signals and exit codes are the subject.
+// Tests how our processes start, stop and exit. They run as child processes, because the subject is
+// signals and exit codes.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -33,7 +34,7 @@ function programOf(start: string, stopTimeoutMs = 20_000): string {
     }))`
 }
 
-/** A process whose `start` is the given code; resolves once it has said "up" (or ended). */
+/** Starts a process whose `start` is the given code. Resolves once it prints "up" or exits. */
 async function startProcess(start: string, stopTimeoutMs?: number) {
   const program = programOf(start, stopTimeoutMs)
   const child = spawn(process.execPath, ['--input-type=module', '-e', program])
@@ -129,7 +130,7 @@ test('a stop that hangs is given up', async () => {
 })
 
 describe('a disk that hangs', () => {
-  /** Nobody ever writes into it: opening it holds a thread for good, which an exit would wait for. */
+  /** Opening a FIFO without a writer blocks a thread forever, and an exit would wait for it. */
   const HANGS = `(await import('node:fs')).open(fifo, 'r', () => undefined)`
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-lifecycle-'))
   const fifo = join(directory, 'fifo')
@@ -170,7 +171,7 @@ test('a signal during the start waits for the start and stops', async () => {
   })
 })
 
-test('a start that waits for something gives up when it is told of a signal', async () => {
+test('a waiting start is aborted by a signal', async () => {
   const { child, ended } = await startProcess(
     `console.log('up'); return new Promise((_, reject) => signal.addEventListener('abort', () =>
        reject(new RaftbaseError('SHUTTING_DOWN', 'no more'))))`,
@@ -183,7 +184,7 @@ test('a start that waits for something gives up when it is told of a signal', as
   })
 })
 
-test('a failure that has a code says where to read on', async () => {
+test('a failure with a code links to the manual', async () => {
   const start = `throw new RaftbaseError('DATA_DIR_LOCKED', 'in use')`
   const { lines } = await (await startProcess(start)).ended
   expect(lines.at(-1)!['see']).toBe('docs/errors.md#data_dir_locked')
@@ -246,7 +247,7 @@ describe('parts', () => {
     expect(seen.slice(3)).toEqual(['close c', 'close b', 'close a'])
   })
 
-  test('that fail to stop do not keep the others; the first error is told', async () => {
+  test('that fail to stop do not block the others, and the first error is thrown', async () => {
     const [lifecycle, seen] = [quiet(), [] as string[]]
     await lifecycle.start(part('a', seen))
     await lifecycle.start(part('b', seen, () => Promise.reject(new Error('b'))))

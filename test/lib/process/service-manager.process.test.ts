@@ -1,4 +1,4 @@
-// What systemd is told, and when. A small program stands in for systemd's own, which sends the message.
+// Tests the notifications to systemd. A shell script stands in for systemd-notify.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,7 +21,7 @@ function manager(program = 'printf "%s\\n" "$NOTIFY_SOCKET $*" >>"$TOLD"') {
     wake?.()
   }
   const log = { info: write('info'), warn: write('warn') }
-  /** Once `count` messages have been sent, or could not be. */
+  /** Resolves once `count` messages have been sent or have failed. */
   const after = async (count: number): Promise<void> => {
     while (logged.length < count) await new Promise<void>((resolve) => (wake = resolve))
   }
@@ -29,7 +29,7 @@ function manager(program = 'printf "%s\\n" "$NOTIFY_SOCKET $*" >>"$TOLD"') {
   return { started, timers, logged, after, told: () => readFileSync(told, 'utf8') }
 }
 
-test('systemd is told when it serves, and when it stops', async () => {
+test('systemd is notified when the process serves and when it stops', async () => {
   const { started, timers, after, told } = manager()
   const serving = Promise.withResolvers<void>()
   started.starting(serving.promise)
@@ -41,7 +41,7 @@ test('systemd is told when it serves, and when it stops', async () => {
   expect(told()).toBe('@systemd READY=1\n@systemd STOPPING=1\n')
 })
 
-test('one that waits for a majority counts as started before systemd ends it', async () => {
+test('a member that waits for a majority reports readiness before systemd would kill it', async () => {
   const { started, timers, after, told } = manager()
   started.starting(new Promise(() => undefined))
   timers.advance(30_000)
@@ -49,7 +49,7 @@ test('one that waits for a majority counts as started before systemd ends it', a
   expect(told()).toBe('@systemd READY=1\n')
 })
 
-test('a start that fails, or a stop before its end, is never called ready', async () => {
+test('a start that fails or is stopped early never reports readiness', async () => {
   const { started, timers, after, told } = manager()
   started.starting(Promise.reject(new Error('refused')))
   started.starting(new Promise(() => undefined))
@@ -57,20 +57,20 @@ test('a start that fails, or a stop before its end, is never called ready', asyn
   started.stopping()
   timers.advance(60_000)
   await after(1)
-  // Behind whatever was told meanwhile.
+  // This message follows any that were sent in the meantime.
   started.stopping()
   await after(2)
   expect(told()).toBe('@systemd STOPPING=1\n@systemd STOPPING=1\n')
 })
 
-test('where the message cannot be sent, the log says why and what to do', async () => {
+test('a failed notification is logged with its reason', async () => {
   const { started, logged, after } = manager('echo "Failed to notify: refused" >&2; exit 1')
   started.stopping()
   await after(1)
   expect(logged).toMatchObject([{ level: 'warn', fields: { reason: 'Failed to notify: refused' } }])
 })
 
-test('nobody is told where no service manager asks', () => {
+test('nothing is sent without a service manager', () => {
   const log = { info: () => undefined, warn: () => undefined }
   const options = { timers: new ManualTimers(), log }
   expect(ServiceManager.of({ environment: {}, ...options })).toBeUndefined()

@@ -1,4 +1,5 @@
-// A log that cannot be written: nothing ends or waits for it, memory has a bound, and the gap is reported.
+// An unwritable log neither blocks nor ends the process. Its memory is bounded, and the gap is
+// reported.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,7 +8,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { LogWriter } from '../../../lib/telemetry/log-writer.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-/** Standard error that takes as many bytes as there is room for. */
+/** A standard error that accepts only as many bytes as the test allows. */
 function sink() {
   const state = { room: 0, code: 'EAGAIN', text: '' }
   const timers = new ManualTimers()
@@ -28,7 +29,7 @@ const parse = (text: string) =>
     .split('\n')
     .map((one) => JSON.parse(one) as { n?: number; droppedCount?: number; msg?: string })
 
-describe('a log that takes nothing for a while', () => {
+describe('a log that is unwritable for a while', () => {
   test.each(['EAGAIN', 'ENOSPC', 'EPIPE', 'EIO'])('%s: lines follow in their order', (code) => {
     const { state, timers, writer } = sink()
     state.code = code
@@ -44,10 +45,10 @@ describe('a log that takes nothing for a while', () => {
     expect(timers.count).toBe(0)
   })
 
-  test('memory has a bound, and what was dropped is said once, in its place', () => {
+  test('memory is bounded, and dropped lines are reported once, at their position', () => {
     const { state, timers, writer } = sink()
     for (let n = 0; n < 999; n++) writer.write(line(n))
-    // There would be room for a short one, but not in its place.
+    // A short line would fit, but would be out of order.
     writer.write('{"n":999}\n')
     state.room = Number.MAX_SAFE_INTEGER
     writer.write(line(1000))
@@ -61,7 +62,7 @@ describe('a log that takes nothing for a while', () => {
     expect(lines.slice(gap + 1).map(({ n }) => n)).toEqual([1001])
   })
 
-  test('what has been written takes no room from what waits', () => {
+  test('written lines do not count against the buffer', () => {
     const { state, timers, writer } = sink()
     state.room = Number.MAX_SAFE_INTEGER
     for (let n = 0; n < 1000; n++) writer.write(line(n))
@@ -72,13 +73,13 @@ describe('a log that takes nothing for a while', () => {
     expect(parse(state.text).map(({ n }) => n)).toEqual(Array.from({ length: 1010 }, (_, n) => n))
   })
 
-  test('whoever takes nothing without a reason is not asked for ever', () => {
+  test('a write of zero bytes is retried later instead of in a loop', () => {
     const timers = new ManualTimers()
     new LogWriter(() => 0, timers).write('line\n')
     expect(timers.count).toBe(1)
   })
 
-  test('a line above the bound is written where there is room', () => {
+  test('a line above the limit is written if the reader accepts it', () => {
     const { state, writer } = sink()
     state.room = Number.MAX_SAFE_INTEGER
     writer.write(`${'x'.repeat(1_000_000)}\n`)
@@ -87,7 +88,7 @@ describe('a log that takes nothing for a while', () => {
   })
 })
 
-/** Logs 780 KB, more than a pipe and the waiting lines hold together; says "done" after that. */
+/** Logs 780 KB, which is more than a pipe and the buffer hold together, and then prints "done". */
 const MANY_LINES = `
   import { createLogger } from '${new URL('../../../lib/telemetry/logger.ts', import.meta.url).href}'
   const log = createLogger({ level: 'info' })
@@ -118,7 +119,7 @@ describe('a process goes on', () => {
     expect((await exited)[0]).toBe(3)
   })
 
-  test('when the reader of its log has stopped reading, and tells what is missing when it goes on', async () => {
+  test('when the reader of its log stalls, and reports the dropped lines once it resumes', async () => {
     const { child, exited } = start('')
     await once(child.stdout, 'data')
     const lines: { msg: string; droppedCount?: number }[] = []

@@ -72,7 +72,7 @@ describe('values', () => {
     ])
   })
 
-  test('what is read when it is scraped has as many series at most', async () => {
+  test('a metric that is read at a scrape has the same limit on series', async () => {
     const registry = new Registry()
     const samples = Array.from({ length: 1000 }, (_, i) => ({ labels: [`${i}`], value: i }))
     const options = { name: 'raftbase_test_level_ratio', help: 'Level.', labelNames: ['z'] }
@@ -217,7 +217,7 @@ describe('process metrics', () => {
     })
   })
 
-  test('how busy the event loop was is told since the last question', async () => {
+  test('event loop utilization is measured since the previous call', async () => {
     const share = busyShareMeter()
     share()
     block(300)

@@ -1,4 +1,5 @@
-// What is shown in a handshake, and who is trusted, from files in any order; and what will keep it from being believed.
+// Tests reading the presented chain and the trusted CAs from files in any order, and the warnings
+// about certificates that peers will reject.
 
 import { Buffer } from 'node:buffer'
 import { X509Certificate } from 'node:crypto'
@@ -40,7 +41,7 @@ const subjectsIn = (pem: string) =>
     .map((part) => new X509Certificate(part).subject)
 
 test.runIf(hasPrograms('the order of a chain', 'openssl'))(
-  'a chain is shown from the certificate upwards, whatever the order of its file, and without strangers',
+  'a chain is presented from the leaf upwards, in any file order, and without unrelated certificates',
   () => {
     const { root, middle, leaf: end } = makeChain(['localhost'])
     const parts = [end.certificate, middle, root, authority('stranger').certificate, end.key]
@@ -68,13 +69,13 @@ test('one file with everything serves as certificate and as key', () => {
   expect(server?.leaf.subject).toBe('CN=member')
 })
 
-test('of two certificates for one key the first is shown, and of others the one that fits', () => {
+test('among several certificates, the one that matches the key is presented', () => {
   const other = leaf(ca, { commonName: 'other' })
   const both = other.certificate + own.certificate
   expect(mustRead({ ...pairFiles(own), 'tls.crt': both }).server?.leaf.subject).toBe('CN=member')
 })
 
-test('every authority of a file is trusted by what OpenSSL is given, or the file is refused', () => {
+test('every CA in a file is passed to OpenSSL, or the file is rejected', () => {
   const second = authority('second').certificate
   const joined = ca.certificate.trimEnd() + second
   const { authorities } = mustRead({ ...pairFiles(own), 'ca.crt': joined })
@@ -90,7 +91,7 @@ function weak(contents: Readonly<Record<string, string>>, nowMs = Date.now()) {
   return weaknessesOf(material, { files: readAll(contents).files, isMutual: true, nowMs })
 }
 
-test('what others will not believe is said by file, with dates and what to do', () => {
+test('reasons for peers to reject a certificate are reported by file, with dates and a remedy', () => {
   const sound = { ...pairFiles(own), crl: revocationList(ca, []) }
   expect(weak(sound)).toEqual([])
   expect(weak(sound, Date.now() + 25 * HOUR_MS)).toEqual([

@@ -1,4 +1,4 @@
-// What connections are charged, and which of them are closed when their memory runs out.
+// Tests how connections are charged, and which are closed when their memory runs out.
 
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
@@ -11,7 +11,7 @@ import { ConnectionLimit } from '../../../member/src/listener/connection-limit.t
 import { ConnectionMemory } from '../../../member/src/listener/connection-memory.ts'
 import { listenOnLoopback } from './support.ts'
 
-test('a shrinking room closes the connections that hold most, and then the newest', () => {
+test('a shrinking capacity closes the connections that hold most, and then the newest', () => {
   const sockets = Array.from({ length: 5 }, () => new Socket())
   const closed: number[] = []
   const memory = new ConnectionMemory((socket) => closed.push(sockets.indexOf(socket)))

@@ -106,7 +106,7 @@ describe.each([
   })
 })
 
-test('the oldest handshake makes room for a new one, on a Unix socket too', async () => {
+test('the oldest handshake is aborted for a new one, on a Unix socket too', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-listener-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'socket')

@@ -1,4 +1,4 @@
-// The warning about ports at which anybody can write, and the flags that it recommends.
+// Tests the warning about ports that allow unauthenticated writes, and the flags that it suggests.
 
 import { expect, test } from 'vitest'
 import { warnOfOpenWrites } from '../../../member/src/boot/open-writes.ts'

@@ -20,7 +20,7 @@ export async function listenOnLoopback(service: Service, changed: Partial<HostPo
   return { listener, port: listener.address()?.port ?? 0 }
 }
 
-/** The server shows `own`, requires a certificate under `trusted`, and records its refusals. */
+/** The server presents `own`, requires a certificate under `trusted`, and records its refusals. */
 export function secureServer(changed: Partial<SecureServerOptions> = {}, trusted = ca.certificate) {
   const shown = new X509Certificate(own.certificate)
   const server = { pem: own.certificate, keyPem: own.key, leaf: shown, chain: [shown] }

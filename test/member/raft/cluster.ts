@@ -1,6 +1,6 @@
-// A cluster of cores in one process: a network that a test controls message by message, and a disk for each member that
-// keeps what is flushed apart from what is not. A crash loses the latter. Every step checks every invariant, and the
-// cluster checks what no member can see alone (Figure 3 of the paper).
+// A cluster of cores in one process. Tests control its network message by message. Each member's
+// disk separates fsynced from unsynced state, and a crash loses the latter. Every step checks every
+// invariant, and the cluster checks the properties that span members (Figure 3 of the paper).
 
 import { invariant } from '../../../lib/assert.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -55,10 +55,10 @@ const DEFAULTS: Omit<RaftConfig, 'id'> = {
   maxPendingReads: 100,
 }
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 export interface Disk {
   hardState: HardState
-  /** As of the newest Ready that asked for a flush: a crash goes back to it. */
+  /** The hard state of the last Ready with `mustSync`. A crash reverts to it. */
   flushed: HardState
   snapshot: SnapshotMeta
   entries: Entry[]
@@ -68,7 +68,7 @@ export interface ClusterOptions {
   readonly voters?: number
   readonly seed?: number
   readonly config?: Partial<Omit<RaftConfig, 'id'>>
-  /** Called with everything a member hands out, before it is acted on. */
+  /** Called with each Ready before it is processed. */
   readonly onReady?: (member: Member, ready: Ready) => void
 }
 
@@ -78,7 +78,7 @@ export class Member {
   readonly disk: Disk
   node: RawNode
   running = true
-  /** Readies that are not flushed yet, oldest first. */
+  /** Readies that are not fsynced yet, oldest first. */
   writes: Ready[] = []
   /** Committed entries that are not applied yet. */
   toApply: Entry[] = []
@@ -97,14 +97,14 @@ export class Member {
 
 export class Cluster {
   readonly members = new Map<number, Member>()
-  /** Messages on their way, oldest first. */
+  /** Messages in flight, oldest first. */
   readonly network: PeerMessage[] = []
-  /** Whether flushes, applies and snapshot transfers finish at once. */
+  /** If true, fsyncs, applies and snapshot transfers finish immediately. */
   autoPersist = true
   autoApply = true
   readonly #options: ClusterOptions
   readonly #prng: SeededPrng
-  /** Members that nothing reaches and nothing leaves. */
+  /** Members that can neither send nor receive. */
   readonly isolated = new Set<number>()
   /** One-way cuts, as `from>to`. */
   readonly cuts = new Set<string>()
@@ -162,7 +162,7 @@ export class Cluster {
     return this.leaders.toSorted((a, b) => b.node.status().term - a.node.status().term)[0]
   }
 
-  /** Loses what is not flushed, and what is in memory. */
+  /** Discards the member's memory and unsynced writes. */
   crash(number: number): void {
     const member = this.member(number)
     member.running = false
@@ -208,16 +208,18 @@ export class Cluster {
     return result
   }
 
-  /** Makes a member the leader: the others lose their leader, it campaigns, and what follows is delivered. */
+  /**
+   * Makes a member the leader: the others time out, it campaigns, and all messages are delivered.
+   */
   elect(number: number): void {
-    // What is on its way already stays there: it arrives after the election.
+    // Messages that are already in flight arrive after the election.
     const old = this.network.splice(0)
     for (let i = 0; i < 20 && this.node(number).role !== 'leader'; i++) this.letCampaign(number)
     this.network.push(...old)
     if (this.node(number).role !== 'leader') throw new Error(`${number} cannot be elected`)
   }
 
-  /** One attempt: every other member that is not isolated hears nothing for a timeout, then this one campaigns. */
+  /** Makes one attempt: all other connected members time out, and then this one campaigns. */
   letCampaign(number: number): void {
     for (const other of this.running) {
       if (other.number === number || this.isolated.has(other.number)) continue
@@ -228,7 +230,7 @@ export class Cluster {
     this.deliverAll()
   }
 
-  /** Ticks a member until it asks for pre-votes, or leads alone; the others lose no time. */
+  /** Ticks one member until it requests pre-votes or leads. The others' clocks stand still. */
   campaign(number: number): void {
     const { node, id } = this.member(number)
     const old = this.network.length
@@ -237,7 +239,7 @@ export class Cluster {
     for (let i = 0; i < 1000 && node.role !== 'leader' && !asks(); i++) this.tick(number)
   }
 
-  /** Hands everything a member has to say to its disk, the network and its state machine. */
+  /** Passes a member's Readies to its disk, the network and its state machine. */
   settle(member: Member): void {
     while (member.running && member.node.hasReady()) {
       const ready = member.node.ready()
@@ -255,7 +257,7 @@ export class Cluster {
     if (member.running) member.node.verify()
   }
 
-  /** Finishes the oldest `count` flushes. */
+  /** Completes the oldest `count` fsyncs. */
   persist(number: number, count = Infinity): void {
     const member = this.member(number)
     for (let i = 0; i < count && member.writes.length > 0; i++) {
@@ -271,7 +273,7 @@ export class Cluster {
   /** Applies the oldest `count` committed entries. */
   apply(number: number, count = Infinity): void {
     const member = this.member(number)
-    // A snapshot replaces the state: what follows it waits.
+    // Entries after a snapshot wait until it has replaced the state.
     if (member.writes.some((ready) => ready.snapshot !== undefined)) return
     const entries = member.toApply.splice(0, Math.min(count, member.toApply.length))
     if (entries.length === 0) return
@@ -286,7 +288,7 @@ export class Cluster {
     if (member.node.status().firstIndex <= member.applied) this.#noteConfState(member)
   }
 
-  /** Stores a snapshot of the applied state and forgets the log, but for the newest `keep` entries in memory. */
+  /** Snapshots the applied state and compacts the log, keeping `keep` entries in memory. */
   snapshot(number: number, keep = 0): void {
     const member = this.member(number)
     const index = member.applied
@@ -307,7 +309,7 @@ export class Cluster {
     }
   }
 
-  /** Delivers one message, unless its way is cut. A snapshot's fate is told to its sender. */
+  /** Delivers one message unless its link is cut. A snapshot's sender gets a MsgSnapStatus. */
   deliver(message: PeerMessage): void {
     const from = memberNumber(message.from)
     const to = memberNumber(message.to)
@@ -337,7 +339,7 @@ export class Cluster {
     if (member.running && member.node.hasReady()) this.settle(member)
   }
 
-  /** What no member can see alone, over the logs in memory. */
+  /** Checks Log Matching and Leader Completeness across the logs in memory. */
   checkLogs(): void {
     const members = this.running
     for (const a of members) {
@@ -370,13 +372,13 @@ export class Cluster {
   }
 
   #install(member: Member, snapshot: SnapshotMeta): void {
-    // What waited to be applied and is part of the snapshot.
+    // Drop the unapplied entries that the snapshot covers.
     member.toApply = member.toApply.filter((entry) => entry.index > snapshot.index)
     member.applied = snapshot.index
     this.advance(member, { applied: snapshot.index })
   }
 
-  /** Only the leader of a term speaks as one. */
+  /** Only a term's leader may send appends, heartbeats and snapshots. */
   #checkSender({ number }: Member, { type, term }: PeerMessage): void {
     if (type !== 'MsgApp' && type !== 'MsgHeartbeat' && type !== 'MsgSnap') return
     const leader = this.#leaders.get(term)

@@ -1,4 +1,4 @@
-// The algebra of membership against a naive model: a map from member to what it is in each half.
+// Checks configuration changes against a naive model, which maps each member to its role.
 
 import assert from 'node:assert/strict'
 import { describe, expect, test } from 'vitest'
@@ -21,7 +21,7 @@ import { confStateOf, memberId, memberNumber } from './cluster.ts'
 
 type Kind = 'voter' | 'learner'
 
-/** What each member is, before and after: two maps while joint, one otherwise. */
+/** Each member's role. `old` is set only in a joint configuration. */
 interface Model {
   readonly old: ReadonlyMap<number, Kind> | undefined
   readonly now: ReadonlyMap<number, Kind>
@@ -58,7 +58,7 @@ function ids(numbers: readonly number[]): readonly MemberId[] {
   return numbers.map(memberId).toSorted()
 }
 
-/** The configuration that the model means. */
+/** Converts the model to a ConfState. */
 function toConfState({ old, now }: Model, autoLeave: boolean): ConfState {
   const votersOutgoing = old === undefined ? [] : votersOf(old)
   const learners = [...now].filter(([, kind]) => kind === 'learner').map(([number]) => number)
@@ -87,8 +87,8 @@ const change = (changes: readonly ConfChangeSingle[]): ConfChange => ({
   context: new Uint8Array(0),
 })
 
-describe('changes of membership', () => {
-  test('random sequences agree with the model, and never leave the algebra', () => {
+describe('configuration changes', () => {
+  test('random sequences agree with the model and produce only valid configurations', () => {
     let applied = 0
     for (let seed = 1; seed <= 300; seed++) {
       const prng = new SeededPrng(seed)
@@ -125,13 +125,13 @@ describe('changes of membership', () => {
     }
   })
 
-  test('the arguments stay as they are', () => {
+  test('a change does not modify its arguments', () => {
     const before = Object.freeze(confStateOf([1, 2, 3]))
     applyConfChange(before, change([{ type: 'remove', memberId: memberId(3) }]))
     expect(before).toEqual(confStateOf([1, 2, 3]))
   })
 
-  test('adding a voter that votes already changes nothing', () => {
+  test('adding an existing voter changes nothing', () => {
     const before = confStateOf([1, 2, 3], [4])
     const again = change([{ type: 'addVoter', memberId: memberId(2) }])
     expect(applyConfChange(before, again)).toEqual(before)
@@ -153,7 +153,7 @@ describe('changes of membership', () => {
       { ...confStateOf([1, 2]), votersOutgoing: [memberId(1), memberId(3)] },
       [{ type: 'addVoter', memberId: memberId(4) }],
     ],
-  ] as const)('%s is found', (problem, confState, changes) => {
+  ] as const)('validation reports %s', (problem, confState, changes) => {
     expect(confChangeProblem(confState, change(changes))).toBe(problem)
   })
 })

@@ -1,5 +1,5 @@
-// How soon a member asks for votes once its leader is gone, or an election has come to nothing: sooner than its timeout, and never
-// against a leader that lives (docs/testing.md, F1, F17, F23).
+// A member campaigns before its timeout when its leader is lost or an election has failed, but
+// never against a live leader (docs/testing.md, F1, F17, F23).
 
 import { beforeEach, describe, expect, test } from 'vitest'
 import { heartbeat, lone, type LoneNode, vote, voteResp } from './builders.ts'
@@ -15,7 +15,7 @@ beforeEach(() => {
   member = lone({ terms: [1], config: { ...config, electionJitterTicks: 50 } })
 })
 
-/** Ticks until it asks for votes, up to `most`. */
+/** Returns the ticks until the member campaigns, up to `most`. */
 function ticksToCampaign(most: number): number {
   for (let ticks = 0; ticks < most; ticks++) {
     if (member.node.role !== 'follower') return ticks
@@ -44,21 +44,21 @@ describe('a member whose leader is gone', () => {
     expect(ticksToCampaign(ELECTION_TICKS)).toBeLessThanOrEqual(HEARTBEAT_TICKS / 2)
   })
 
-  test.each([1, 3])('is not misled by %i words that were still on their way', (count) => {
+  test.each([1, 3])('is not misled by %i messages that were still in flight', (count) => {
     for (let i = 0; i < count; i++) hearLeader()
     const ticks = ticksToCampaign(ELECTION_TICKS)
     expect(ticks).toBeGreaterThan(HEARTBEAT_TICKS)
     expect(ticks).toBeLessThanOrEqual(2 * HEARTBEAT_TICKS)
   })
 
-  test('follows it again when it has something to say later on', () => {
+  test('follows the leader again after a later second message', () => {
     hearLeader()
     member.node.tick(HEARTBEAT_TICKS)
     hearLeader()
     expect(ticksToCampaign(ELECTION_TICKS)).toBe(ELECTION_TICKS)
   })
 
-  test('leaves another that asks first the time to win', () => {
+  test('gives another member that campaigns first the time to win', () => {
     hearLeader()
     member.node.tick(HEARTBEAT_TICKS)
     loseLeader()
@@ -69,7 +69,7 @@ describe('a member whose leader is gone', () => {
 })
 
 describe('a candidate', () => {
-  test('that got no majority asks again sooner than a follower would', () => {
+  test('that lost the vote retries sooner than a follower would', () => {
     ticksToCampaign(2 * ELECTION_TICKS)
     member.step(voteResp({ from: 2, term: 2, type: 'MsgPreVoteResp' }))
     expect(member.node.role).toBe('candidate')
@@ -78,7 +78,7 @@ describe('a candidate', () => {
     expect(ticksToCampaign(ELECTION_TICKS)).toBeLessThan(ELECTION_TICKS)
   })
 
-  test('that made way for one that asked at the same time does so too', () => {
+  test('that yielded to a simultaneous pre-vote retries sooner than a follower would', () => {
     ticksToCampaign(2 * ELECTION_TICKS)
     member.step(vote({ from: 3, term: 2, last: [1, 1], type: 'MsgPreVote' }))
     expect(member.node.role).toBe('follower')

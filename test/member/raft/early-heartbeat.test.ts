@@ -1,4 +1,4 @@
-// Heartbeats before their time, for a peer that has just connected.
+// Tests the heartbeats that a leader sends early when a peer has just connected.
 
 import { expect, test } from 'vitest'
 import { lone } from './builders.ts'

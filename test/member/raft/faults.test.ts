@@ -1,5 +1,5 @@
-// The faults of docs/testing.md that the core survives alone, by their numbers. What they promise in milliseconds is shown
-// here in ticks; scripts in testdata tell the same faults message by message.
+// Tests the numbered faults of docs/testing.md that the core handles by itself. Their time limits
+// are checked in ticks. The scripts in testdata show the same faults message by message.
 
 import { describe, expect, test } from 'vitest'
 import { Cluster } from './cluster.ts'
@@ -21,7 +21,7 @@ function elected(voters: number, seed: number, delayTicks = 1): TimedCluster {
 
 describe('elections', () => {
   test.each([3, 4, 5])(
-    'F17: %i candidates start together, p99 of 1,000 seeds within 3 ET',
+    'F17: %i simultaneous candidates elect a leader within 3 ET, at p99 of 1,000 seeds',
     (voters) => {
       const ticks: number[] = []
       for (let seed = 1; seed <= 1000; seed++) {
@@ -33,7 +33,7 @@ describe('elections', () => {
     },
   )
 
-  test('F17: candidates that have split the vote already, p99 of 1,000 seeds within 3 ET', () => {
+  test('F17: a split vote is resolved within 3 ET, at p99 of 1,000 seeds', () => {
     const ticks: number[] = []
     for (let seed = 1; seed <= 1000; seed++) {
       const timed = elected(3, seed)
@@ -41,7 +41,7 @@ describe('elections', () => {
       const { number, id } = cluster.leader!
       cluster.crash(number)
       for (const { number: told, id: to, node } of cluster.running) {
-        // Both are told to campaign, so that no pre-vote sorts them out.
+        // MsgTimeoutNow skips the pre-vote, which would prevent the split.
         cluster.step(told, { type: 'MsgTimeoutNow', from: id, to, term: node.status().term })
       }
       expect(cluster.running.map(({ node }) => node.role)).toEqual(['candidate', 'candidate'])
@@ -50,7 +50,7 @@ describe('elections', () => {
     expect(percentile(ticks, 0.99)).toBeLessThanOrEqual(3 * ELECTION_TICKS)
   })
 
-  test('F1: members told that their leader is gone elect another within 30 ticks, 500 seeds', () => {
+  test("F1: members that lose their leader's connection elect another within 30 ticks, over 500 seeds", () => {
     const ticks: number[] = []
     for (let seed = 1; seed <= 500; seed++) {
       const timed = elected(3, seed)
@@ -76,7 +76,7 @@ describe('elections', () => {
     }
   })
 
-  test('F13: a follower cut off for a minute disturbs nobody when it returns', () => {
+  test('F13: a follower that was isolated for a minute causes no election when it returns', () => {
     for (let seed = 1; seed <= 10; seed++) {
       const timed = elected(3, seed)
       const { cluster } = timed
@@ -90,7 +90,7 @@ describe('elections', () => {
     }
   })
 
-  test('F14: a member that sends but does not receive, for ever, disturbs nobody', () => {
+  test('F14: a follower that can send but never receives causes no election', () => {
     for (let seed = 1; seed <= 10; seed++) {
       const timed = elected(3, seed)
       const { cluster } = timed
@@ -122,7 +122,7 @@ describe('elections', () => {
     [1, 2],
     [1, 3],
     [2, 3],
-  ])('F16: members %i and %i cannot talk, both reach the third: a stable leader', (a, b) => {
+  ])('F16: the leader is stable when members %i and %i reach only the third', (a, b) => {
     for (let seed = 1; seed <= 8; seed++) {
       const timed = elected(3, seed)
       timed.cluster.cuts.add(`${a}>${b}`).add(`${b}>${a}`)
@@ -135,7 +135,7 @@ describe('elections', () => {
     }
   })
 
-  test('F19: whatever a crash around the flush of a vote leaves, no member votes twice in a term', () => {
+  test('F19: no member votes twice in a term, even if it crashes around the fsync of its vote', () => {
     for (let seed = 1; seed <= 300; seed++) {
       const given = new Map<string, string>()
       const cluster = new Cluster({
@@ -153,7 +153,7 @@ describe('elections', () => {
         for (const { number } of cluster.running) cluster.campaign(number)
         cluster.deliverAll()
         for (const { number } of cluster.running) {
-          // Some flushes finish, some die with the process.
+          // Some fsyncs complete, and some are lost in a crash.
           if ((i + number) % 7 !== crashAt) cluster.persist(number)
           else cluster.restart(number)
         }
@@ -168,7 +168,7 @@ describe('elections', () => {
     }
   })
 
-  test('F20: a hand-over to a dead target is given up within 1 ET, and proposals go on', () => {
+  test('F20: a leadership transfer to a dead target is aborted within 1 ET, and proposals resume', () => {
     const timed = elected(3, 1)
     const { cluster } = timed
     const leader = cluster.leader!
@@ -200,7 +200,7 @@ describe('elections', () => {
     }
   })
 
-  test('F23: a connection that resets again and again costs nothing while the leader is fine', () => {
+  test('F23: repeated connection resets cause no election while the leader is healthy', () => {
     for (let seed = 1; seed <= 10; seed++) {
       const timed = elected(3, seed)
       const { cluster } = timed
@@ -214,13 +214,13 @@ describe('elections', () => {
         timed.run(20)
       }
       expect(timed.elections).toBe(0)
-      // Each reset may ask once; nothing multiplies.
+      // Each reset may cause one pre-vote, but no more.
       expect(sent).toBeLessThanOrEqual(2 * 200)
     }
   })
 })
 
-/** The cluster beside its clock. */
+/** Returns the cluster and its `runUntil`, for destructuring. */
 function withCluster(timed: TimedCluster): Pick<TimedCluster, 'cluster'> & {
   runUntil: TimedCluster['runUntil']
 } {

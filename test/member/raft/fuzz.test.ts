@@ -1,5 +1,6 @@
-// No message that a peer can send trips an invariant, whatever it claims: a member that ends because another one is broken is
-// a cluster that ends. Everything is allowed that the codec lets through (entries are consecutive, their terms never fall).
+// No peer message may violate an invariant, or one broken member could bring down the cluster. The
+// fuzzer sends anything that the codec accepts: entries are consecutive, and their terms never
+// decrease.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -9,7 +10,7 @@ import { entry, lone, type LoneNode, voteResp } from './builders.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 
 const SEEDS = 800
-/** It computes all the time: on a busy machine that takes long. */
+/** The test is CPU-bound, and takes long on a busy machine. */
 const TIMEOUT_MS = 180_000
 const STEPS = 300
 const TYPES = [
@@ -30,7 +31,7 @@ const TYPES = [
   'MsgSnapStatus',
 ] as const
 
-/** Numbers close to what the member has, so that most of them matter. */
+/** Generates messages with values close to the member's own, so that most have an effect. */
 class Liar {
   readonly #prng: SeededPrng
   readonly #member: LoneNode
@@ -45,7 +46,7 @@ class Liar {
     for (const message of messages) if ('context' in message) this.#contexts.push(message.context)
   }
 
-  /** Mostly the member's own: all others end a leadership or are refused. */
+  /** Usually returns the member's term, because any other deposes a leader or is rejected. */
   term(): number {
     const { term } = this.#member.node.status()
     return this.#prng.next(6) > 0 ? term : Math.max(0, term + this.#prng.next(5) - 2)
@@ -75,7 +76,7 @@ class Liar {
     return entries
   }
 
-  /** What makes it the leader, if it asks to be. */
+  /** Returns the vote that the member needs next, if it is campaigning. */
   grant(): PeerMessage | undefined {
     const { role, term } = this.#member.node.status()
     if (role === 'preCandidate')
@@ -90,7 +91,7 @@ class Liar {
     switch (type) {
       case 'MsgApp': {
         const prevIndex = this.index()
-        // Mostly what is there, so that it is taken.
+        // Often use the matching term, so that the append is accepted.
         const prevTerm = this.flag() ? (this.#member.node.termAt(prevIndex) ?? 0) : this.term()
         const entries = this.entries(prevIndex, prevTerm, head.term)
         return { type, ...head, prevIndex, prevTerm, entries, commit: this.index() }
@@ -146,7 +147,10 @@ class Liar {
   }
 }
 
-/** Takes a Ready and reports some of what is open, in order, as a driver with slow disk and state machine does. */
+/**
+ * Takes Readies and completes only some of them, in order, like a driver with a slow disk and state
+ * machine.
+ */
 class LazyDriver {
   readonly #member: LoneNode
   #unpersisted: { readonly number: number; readonly snapshotIndex: number | undefined }[] = []
@@ -218,7 +222,7 @@ function run(seed: number): number {
 }
 
 test(
-  'a member believes no lie that breaks it, over 800 random conversations (X2, X6)',
+  'arbitrary messages violate no invariant, over 800 random conversations (X2, X6)',
   () => {
     let led = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -228,7 +232,7 @@ test(
         throw new Error(`seed ${seed}`, { cause: error })
       }
     }
-    // The lies are good enough to make it a leader now and then.
+    // The messages are plausible enough to make the member a leader now and then.
     expect(led).toBeGreaterThan((SEEDS * STEPS) / 40)
   },
   TIMEOUT_MS,

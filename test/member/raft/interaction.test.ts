@@ -1,4 +1,5 @@
-// The interaction scripts: what a cluster of cores visibly does, one story a file. RAFTBASE_REWRITE=1 writes them anew.
+// Runs the interaction scripts, each of which shows one scenario in a cluster of cores.
+// RAFTBASE_REWRITE=1 regenerates their expected output.
 
 import { join } from 'node:path'
 import { testScripts } from '../../support/datadriven.ts'

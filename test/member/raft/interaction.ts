@@ -1,5 +1,5 @@
-// The commands of the interaction scripts (testdata/*.txt) over one cluster, and what each of them shows: one line for
-// each thing that a member decides, stores, sends or applies, as far as `show` asks for it.
+// Implements the commands of the interaction scripts (testdata/*.txt). The output has one line for
+// each thing that a member decides, stores, sends or applies, as selected by `show`.
 
 import {
   describeConfState,
@@ -87,7 +87,7 @@ class Interaction {
     }
   }
 
-  /** What happens to messages, disks and processes. */
+  /** Runs the commands that affect messages, disks and processes. */
   #executeWorld({ name, arguments: words, options }: Command): void {
     const cluster = this.#members
     const [first = ''] = words
@@ -175,7 +175,7 @@ class Interaction {
     })
   }
 
-  /** The election itself is another script's matter. */
+  /** Elects a member silently, because other scripts cover the election itself. */
   #elect(number: number): void {
     this.#silently(() => this.#members.elect(number))
     const { role, term } = this.#members.node(number).status()
@@ -241,7 +241,10 @@ class Interaction {
     this.#members.step(number, message as { type: 'MsgUnreachable' } & typeof message)
   }
 
-  /** `deliver` everything until nothing is left; `deliver 1>2 MsgApp` those on their way now that match every word. */
+  /**
+   * `deliver` runs until the network is empty. `deliver 1>2 MsgApp` delivers only the messages now
+   * in flight that match every word.
+   */
   #deliver(words: readonly string[], count: number): void {
     const cluster = this.#members
     if (words.length > 0) {
@@ -328,7 +331,7 @@ class Interaction {
   }
 }
 
-/** Whether every word is the way (`1>2`), the sender (`1>`), the receiver (`>2`) or the type of the message. */
+/** True if every word matches the route (`1>2`), sender (`1>`), receiver (`>2`) or message type. */
 function matches(message: PeerMessage, words: readonly string[]): boolean {
   const way = `${memberNumber(message.from)}>${memberNumber(message.to)}`
   return words.every((word) => {

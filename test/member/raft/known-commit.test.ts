@@ -1,4 +1,4 @@
-// What is committed is known beyond its leader: votes carry it along, and heartbeats tell a member that its disk has lost some of it.
+// Vote messages spread the commit index, and heartbeats reveal a log that has lost its tail.
 
 import { expect, test } from 'vitest'
 import type { MsgVoteResp } from '../../../member/src/raft/message.ts'
@@ -7,13 +7,13 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { ELECTION_TICKS, entry, heartbeat, lone, vote, voteResp } from './builders.ts'
 import { confStateOf, memberId } from './cluster.ts'
 
-/** The answer of a voter that knows `commit` to be committed. */
+/** Returns the response of a voter that knows `commit` to be committed. */
 function answer(commit: number, commitTerm: number): MsgVoteResp {
   const refused = voteResp({ from: 2, term: 1, type: 'MsgPreVoteResp', reject: true })
   return { ...refused, commit, commitTerm }
 }
 
-/** Member 1 of {1, 2, 3}, whose log ends with a change that adds 4; nobody has told it yet that this is committed. */
+/** Returns member 1 of {1, 2, 3}. Its last entry adds voter 4, and is not known to be committed. */
 function withUncommittedChange(): RawNode {
   const change = {
     changes: [{ type: 'addVoter', memberId: memberId(4) }],
@@ -45,13 +45,13 @@ function withUncommittedChange(): RawNode {
   })
 }
 
-test('a candidate that learns of a committed change of membership asks the new members, and soon', () => {
+test('a candidate that learns of a committed configuration change soon campaigns among the new voters', () => {
   const node = withUncommittedChange()
   for (let i = 0; i < 2 * ELECTION_TICKS && node.role === 'follower'; i++) node.tick()
   expect(node.ready().messages.map(({ to }) => to)).toEqual([memberId(2), memberId(3)])
   node.step(answer(2, 1))
   expect([node.role, node.status().committed]).toEqual(['follower', 2])
-  // Not before the change is in force here, and then sooner than a follower would.
+  // It waits until the change is applied, and then campaigns sooner than a follower would.
   for (let i = 0; i < 3 * ELECTION_TICKS; i++) node.tick()
   expect(node.role).toBe('follower')
   const stored = node.ready()
@@ -63,7 +63,7 @@ test('a candidate that learns of a committed change of membership asks the new m
   expect(node.ready().messages.map(({ to }) => to)).toEqual([2, 3, 4].map(memberId))
 })
 
-test('what is said to be committed counts where the log has that very entry, and for a leader never', () => {
+test('the commit index in a vote counts only if the log has that entry, and never for a leader', () => {
   const member = lone({ terms: [1, 1, 2] })
   member.campaign()
   member.step(answer(3, 1))
@@ -76,7 +76,7 @@ test('what is said to be committed counts where the log has that very entry, and
   expect(leader.node.status().committed).toBe(0)
 })
 
-test('a member that hears of more than its log holds says that it has lost some, and commits what is there', () => {
+test('a follower reports a lost log if a heartbeat commits beyond it, and commits what it has', () => {
   const member = lone({ terms: [1, 1] })
   member.step(heartbeat({ from: 2, term: 1, commit: 2 }))
   const traces = (): unknown[] => member.readies.flatMap(({ trace }) => trace)

@@ -1,17 +1,17 @@
-// A leader of any membership, and the words of its peers in its present term.
+// Helpers that create a leader of any configuration, and send it responses in its current term.
 
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
 import type { ConfChange, ConfState } from '../../../member/src/raft/types.ts'
 import { appendResp, lone, type LoneNode, type LoneOptions, voteResp } from './builders.ts'
 import { confStateOf, memberId, memberNumber } from './cluster.ts'
 
-/** On its way from the voters {1, 2, 3} to {1, 4, 5}, with the learner 6. */
+/** A joint configuration from the voters {1, 2, 3} to {1, 4, 5}, with the learner 6. */
 export const JOINT: ConfState = {
   ...confStateOf([1, 4, 5], [6]),
   votersOutgoing: [1, 2, 3].map(memberId),
 }
 
-/** Member 1 gets every vote that it asks for. */
+/** Grants member 1 every vote that it requests. */
 export function elect(member: LoneNode): LoneNode {
   const asked = receivers(member.campaign(), 'MsgPreVote')
   const term = member.node.term + 1
@@ -46,7 +46,7 @@ export function answerHeartbeat(
   return member.step({ type: 'MsgHeartbeatResp', ...way(member, from), context })
 }
 
-/** Time passes, and these peers answer in each tick. Returns what was sent. */
+/** Ticks while the `heard` peers respond to heartbeats, and returns the messages sent. */
 export function pass(member: LoneNode, ticks: number, heard: readonly number[]): PeerMessage[] {
   const sent: PeerMessage[] = []
   for (let i = 0; i < ticks; i++) {
@@ -65,7 +65,7 @@ export function changeOf(type: ConfChange['changes'][number]['type'], id: number
   return { changes, transition: 'auto', context: new Uint8Array(0) }
 }
 
-/** Asks for a read; returns the name of the round that is to confirm it. */
+/** Requests a read, and returns the context of the round that confirms it. */
 export function read(member: LoneNode, context: string): string {
   member.node.readIndex(context)
   return member.flush().find((message) => message.type === 'MsgHeartbeat')!.context

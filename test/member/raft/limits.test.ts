@@ -1,4 +1,4 @@
-// The bounds of the core after any amount of traffic: what was answered, lost or refused takes up no room of what comes later.
+// The core's limits must not leak: completed, lost and rejected work frees its capacity.
 
 import { expect, test } from 'vitest'
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
@@ -13,7 +13,7 @@ import {
 } from './builders.ts'
 import { bytesOf, memberId } from './cluster.ts'
 
-/** Proposes until it is refused, a hundred times at most; returns how many were taken. */
+/** Proposes until the leader rejects, at most 100 times, and returns the number accepted. */
 function fill(leader: LoneNode): number {
   let count = 0
   for (; count < 100; count++) {
@@ -31,7 +31,7 @@ function acknowledge(leader: LoneNode, from = 2): void {
   leader.step(appendResp({ from, term, index: lastIndex }))
 }
 
-/** Another leads the next term for a moment, and has the entries of this one or replaces what is not committed. */
+/** Another member leads the next term, and either keeps or replaces the uncommitted entries. */
 function depose(member: LoneNode, replaces: boolean): void {
   const { term, committed, lastIndex } = member.node.status()
   const index = replaces ? committed : lastIndex
@@ -40,7 +40,7 @@ function depose(member: LoneNode, replaces: boolean): void {
   expect(member.node.role).toBe('follower')
 }
 
-test('a leader takes as much before its commit as at first, however much was committed, inherited or replaced', () => {
+test("a leader's capacity for uncommitted entries stays the same after commits, elections and truncations", () => {
   const member = lone({ config: { maxUncommittedBytes: 500 } })
   member.lead()
   acknowledge(member)
@@ -53,16 +53,16 @@ test('a leader takes as much before its commit as at first, however much was com
     depose(member, round % 10 === 4)
     member.node.tick(2 * ELECTION_TICKS)
     member.lead()
-    // What it found in its log counts for nothing, and is committed with its own first entry.
+    // Inherited entries do not count, and commit with the leader's first entry.
     acknowledge(member)
     expect(fill(member)).toBe(first)
   }
-  // One that is larger than all of it is taken when nothing else waits.
+  // An entry above the limit is accepted if nothing else is uncommitted.
   acknowledge(member)
   expect(member.node.propose([new Uint8Array(1000)]).accepted).toBe(true)
 })
 
-/** Asks for ten reads in one turn; returns how many wait, and what was sent. */
+/** Requests ten reads in one turn, and returns how many were accepted and the messages sent. */
 function ask(
   member: LoneNode,
   name: string,
@@ -74,7 +74,7 @@ function ask(
   return { count: 10 - refused.length, sent }
 }
 
-test('as many reads may wait as at first, whatever became of those before', () => {
+test('the capacity for pending reads stays the same however earlier reads ended', () => {
   const member = lone({ config: { maxPendingReads: 4 } })
   for (let round = 0; round < 4; round++) {
     member.lead()
@@ -82,13 +82,14 @@ test('as many reads may wait as at first, whatever became of those before', () =
     for (let i = 0; i < 5; i++) {
       const { count, sent } = ask(member, `leader ${round}.${i}`)
       expect(count).toBe(4)
-      // The confirmation of the last round answers all of them.
+      // Confirming the last round completes all of them.
       const last = sent.findLast((message) => message.type === 'MsgHeartbeat')!
       const { term, context } = last as PeerMessage & { readonly context: string }
       const way = { from: memberId(2), to: memberId(1), term }
       member.step({ type: 'MsgHeartbeatResp', ...way, context })
     }
-    // Those that wait when it is deposed are refused, and so are those it has asked of its leader once that is silent.
+    // Pending reads are rejected when the leader is deposed, and forwarded ones when they get no
+    // response.
     expect(ask(member, `deposed ${round}`).count).toBe(4)
     depose(member, false)
     for (let i = 0; i < 3; i++) {
@@ -120,11 +121,11 @@ test('as many reads may wait as at first, whatever became of those before', () =
   expect(answered.length).toBe(4 * (5 * 4 + 4))
 })
 
-test('whoever gives its vote waits for a whole timeout before it asks for one (§5.2)', () => {
+test('a member that grants a vote waits a whole timeout before it campaigns (§5.2)', () => {
   const member = lone({ terms: [1, 1] })
   member.step(appendResp({ from: 3, term: 2, index: 0 }))
   member.node.tick(ELECTION_TICKS - 1)
-  // Its log is longer than that of the first who asks: it would ask soon.
+  // The first candidate's log is shorter, which schedules an early campaign.
   member.step(vote({ from: 3, term: 2, last: [1, 1] }))
   const granted = member.step(vote({ from: 2, term: 2, last: [2, 1] }))
   expect(granted).toMatchObject([{ type: 'MsgVoteResp', reject: false }])

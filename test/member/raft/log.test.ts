@@ -1,4 +1,4 @@
-// RaftLog and the views of a peer, against naive models and at their edges.
+// Tests RaftLog, Inflights and Progress against naive models and at their boundaries.
 
 import { strictEqual } from 'node:assert'
 import { describe, expect, test } from 'vitest'
@@ -34,7 +34,7 @@ describe('the log', () => {
         const conflict = entries.findIndex((one) => model[one.index - 1]?.term !== one.term)
         log.merge(entries)
         if (conflict !== -1) model.splice(prev + conflict, Infinity, ...entries.slice(conflict))
-        // Node.js' assertions: 200,000 of `expect` take seconds.
+        // This uses Node.js' assertions, because 200,000 calls of `expect` take seconds.
         strictEqual(log.lastIndex, model.length)
         strictEqual(log.lastTerm, model.at(-1)?.term ?? 0)
         log.takeUnstored(++ready)
@@ -51,7 +51,7 @@ describe('the log', () => {
     }
   })
 
-  test('the last position with a term of at most t is what a scan finds', () => {
+  test('lastWithTermAtMost agrees with a linear scan', () => {
     const prng = new SeededPrng(5)
     for (let i = 0; i < 500; i++) {
       let term = 1
@@ -65,7 +65,7 @@ describe('the log', () => {
     }
   })
 
-  test('a slice is cut at its bytes, yet holds at least one entry', () => {
+  test('a slice respects its byte limit but has at least one entry', () => {
     const log = logOf([1, 1, 1, 1])
     const size = entryBytes(entry(1, 1))
     expect(log.slice(1, 5, 3 * size)).toHaveLength(3)
@@ -84,13 +84,13 @@ describe('the log', () => {
     expect(() => log.merge([entry(2, 2)])).toThrow(InvariantViolation)
   })
 
-  test('a gap or a falling term is refused', () => {
+  test('a gap or a decreasing term is rejected', () => {
     const log = logOf([1, 2])
     expect(() => log.append(entry(4, 2))).toThrow(InvariantViolation)
     expect(() => log.append(entry(3, 1))).toThrow(InvariantViolation)
   })
 
-  test('only what is applied is forgotten', () => {
+  test('only applied entries can be compacted', () => {
     const log = logOf([1, 1, 1], 3)
     log.takeCommitted(Infinity)
     log.appliedTo(2)
@@ -101,7 +101,7 @@ describe('the log', () => {
     expect(log.firstIndex).toBe(3)
   })
 
-  test('a restored snapshot is durable with its Ready, what was under way before is not', () => {
+  test('a restored snapshot is durable with its Ready, and earlier pending writes no longer count', () => {
     const log = logOf([1], 1)
     log.merge([entry(2, 1), entry(3, 1)])
     log.takeUnstored(1)
@@ -129,7 +129,7 @@ describe('the log', () => {
   })
 })
 
-describe('the window of a peer', () => {
+describe("a peer's flow control window", () => {
   test('is full at its count or its bytes, and freed in order', () => {
     const window = new Inflights({ countMax: 3, bytesMax: 100 })
     window.add(1, 10)
@@ -168,8 +168,8 @@ function create(): Progress {
   return new Progress({ id: memberId(2), next: 11, now: 0, countMax: 4, bytesMax: 1000 })
 }
 
-describe('progress of a peer', () => {
-  test('a probe is refused: next falls to the hint, and an old refusal changes nothing', () => {
+describe("a peer's progress", () => {
+  test('a rejected probe lowers next to the hint, and a stale rejection changes nothing', () => {
     const progress = create()
     progress.probeSent = true
     expect(progress.maybeDecrease(7, 3)).toBe(false)
@@ -186,7 +186,7 @@ describe('progress of a peer', () => {
     expect([progress.state, progress.next]).toEqual(['probe', 6])
   })
 
-  test('after a snapshot it is probed behind it', () => {
+  test('probing resumes after the snapshot', () => {
     const progress = create()
     progress.becomeSnapshot(20)
     expect(progress.isPaused).toBe(true)

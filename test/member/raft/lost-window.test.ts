@@ -1,4 +1,4 @@
-// A leader whose whole window of appends is lost gets the window back, however it learns of the loss and however often.
+// A leader recovers its whole window after losing it, however and how often it learns of the loss.
 
 import { expect, test } from 'vitest'
 import type { Message, PeerMessage } from '../../../member/src/raft/message.ts'

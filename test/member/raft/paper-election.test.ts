@@ -1,11 +1,11 @@
-// What the Raft paper and the dissertation promise about terms and elections, one test a sentence.
+// Tests the statements of the Raft paper and dissertation about terms and elections, one each.
 
 import { describe, expect, test } from 'vitest'
 import { ELECTION_TICKS, append, appendResp, heartbeat, lone, vote, voteResp } from './builders.ts'
 import { Cluster, bytesOf, confStateOf, memberId } from './cluster.ts'
 
 describe('terms (§5.1)', () => {
-  test('a member that sees a larger term takes it over (§5.1)', () => {
+  test('a member that sees a larger term adopts it (§5.1)', () => {
     const member = lone({ terms: [1] })
     member.step(append({ from: 2, term: 4, prev: [1, 1] }))
     expect(member.node.status()).toMatchObject({ term: 4, role: 'follower', leader: memberId(2) })
@@ -26,7 +26,7 @@ describe('terms (§5.1)', () => {
     },
   )
 
-  test('a request with an old term is refused, and the answer carries the new one (§5.1)', () => {
+  test('a request with an old term is rejected, and the response carries the new one (§5.1)', () => {
     const member = lone({ terms: [1, 3] })
     const answers = [
       ...member.step(vote({ from: 2, term: 2, last: [9, 2] })),
@@ -42,7 +42,7 @@ describe('terms (§5.1)', () => {
     expect(member.node.status().committed).toBe(0)
   })
 
-  test('a leader tells its term to a member by heartbeats: a notice would say that it leads no more', () => {
+  test('a leader sends its peers no term notice, which they would take for a resignation', () => {
     const leader = lone({ terms: [1] })
     leader.lead()
     const { term } = leader.node
@@ -68,7 +68,7 @@ describe('leader election (§5.2)', () => {
     expect(lone().node.role).toBe('follower')
   })
 
-  test('a follower stays one as long as it hears a leader (§5.2)', () => {
+  test('a follower remains a follower while it hears a leader (§5.2)', () => {
     const member = lone({ terms: [1] })
     for (let i = 0; i < 100; i++) {
       member.step(heartbeat({ from: 2, term: 1 }))
@@ -86,7 +86,7 @@ describe('leader election (§5.2)', () => {
     expect(member.node.role).toBe('preCandidate')
   })
 
-  test('a candidate takes the next term, votes for itself and asks every voter (§5.2)', () => {
+  test('a candidate increments its term, votes for itself and requests every vote (§5.2)', () => {
     const member = lone({ terms: [1, 2] })
     member.campaign()
     const sent = member.step(voteResp({ from: 3, term: 3, type: 'MsgPreVoteResp' }))
@@ -106,25 +106,22 @@ describe('leader election (§5.2)', () => {
     { voters: 4, grants: 2 },
     { voters: 5, grants: 2 },
     { voters: 7, grants: 3 },
-  ])(
-    'of $voters voters, itself and $grants more elect a leader, one less does not (§5.2)',
-    (row) => {
-      const numbers = Array.from({ length: row.voters }, (_, i) => i + 1)
-      const member = lone({ confState: confStateOf(numbers) })
-      member.campaign()
-      for (let i = 0; i < row.grants; i++) {
-        expect(member.node.role).toBe('preCandidate')
-        member.step(voteResp({ from: i + 2, term: 1, type: 'MsgPreVoteResp' }))
-      }
-      for (let i = 0; i < row.grants; i++) {
-        expect(member.node.role).toBe('candidate')
-        member.step(voteResp({ from: i + 2, term: 1 }))
-      }
-      expect(member.node.role).toBe('leader')
-    },
-  )
+  ])('among $voters voters, a candidate needs exactly $grants other votes (§5.2)', (row) => {
+    const numbers = Array.from({ length: row.voters }, (_, i) => i + 1)
+    const member = lone({ confState: confStateOf(numbers) })
+    member.campaign()
+    for (let i = 0; i < row.grants; i++) {
+      expect(member.node.role).toBe('preCandidate')
+      member.step(voteResp({ from: i + 2, term: 1, type: 'MsgPreVoteResp' }))
+    }
+    for (let i = 0; i < row.grants; i++) {
+      expect(member.node.role).toBe('candidate')
+      member.step(voteResp({ from: i + 2, term: 1 }))
+    }
+    expect(member.node.role).toBe('leader')
+  })
 
-  test('one voter counts once, however often its answer arrives (§5.2)', () => {
+  test('duplicate responses from one voter count once (§5.2)', () => {
     const member = lone({ confState: confStateOf([1, 2, 3, 4, 5]) })
     member.campaign()
     for (const from of [2, 2, 2]) {
@@ -136,7 +133,7 @@ describe('leader election (§5.2)', () => {
     expect(member.node.role).toBe('candidate')
   })
 
-  test('votes that nobody was asked for do not count: the own vote is not on disk yet (§5.2)', () => {
+  test("votes do not count until the candidate's own vote is on disk (§5.2)", () => {
     const member = lone()
     member.campaign()
     member.node.step(voteResp({ from: 2, term: 1, type: 'MsgPreVoteResp' }))
@@ -150,7 +147,7 @@ describe('leader election (§5.2)', () => {
     expect(member.node.role).toBe('leader')
   })
 
-  test('a vote of somebody who has none does not count (§5.2)', () => {
+  test('a vote from a non-voter does not count (§5.2)', () => {
     const member = lone({ confState: confStateOf([1, 2, 3], [4]) })
     member.campaign()
     member.step(voteResp({ from: 4, term: 1, type: 'MsgPreVoteResp' }))
@@ -205,7 +202,7 @@ describe('leader election (§5.2)', () => {
     expect(member.node.status()).toMatchObject({ role: 'candidate', term: 2 })
   })
 
-  test('timeouts are drawn anew for each election and member, over the whole range (§5.2)', () => {
+  test('election timeouts are randomized over their whole range (§5.2)', () => {
     const seen = new Set<number>()
     for (let seed = 1; seed <= 200; seed++) {
       const member = lone({ terms: [1], seed })
@@ -217,7 +214,7 @@ describe('leader election (§5.2)', () => {
     expect([...seen].toSorted((a, b) => a - b)).toEqual([10, 11, 12, 13, 14, 15, 16, 17, 18, 19])
   })
 
-  test('a member that just started waits for a leader no longer than for a few heartbeats', () => {
+  test('a member that has just started campaigns within one election timeout', () => {
     for (let seed = 1; seed <= 200; seed++) {
       const member = lone({ seed })
       member.node.tick(ELECTION_TICKS)
@@ -225,7 +222,7 @@ describe('leader election (§5.2)', () => {
     }
   })
 
-  test('a leader keeps its authority by heartbeats to everyone, in every interval (§5.2)', () => {
+  test('a leader sends every peer a heartbeat in each interval (§5.2)', () => {
     const member = lone({ config: { heartbeatTicks: 3 } })
     member.lead()
     member.node.tick(2)
@@ -271,7 +268,7 @@ describe('election restriction (§5.4.1)', () => {
 })
 
 describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
-  test('a pre-vote changes neither the term nor the vote of anybody (§9.6)', () => {
+  test("a pre-vote changes no member's term or vote (§9.6)", () => {
     const member = lone({ terms: [1] })
     const sent = member.campaign()
     expect(sent).toMatchObject([
@@ -284,7 +281,7 @@ describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
     expect(member.readies.every((ready) => ready.hardState === undefined)).toBe(true)
   })
 
-  test('a pre-vote answer never counts as a vote (F19)', () => {
+  test('a pre-vote response never counts as a vote (F19)', () => {
     const member = lone()
     member.campaign()
     member.step(voteResp({ from: 2, term: 1, type: 'MsgPreVoteResp' }))
@@ -292,7 +289,7 @@ describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
     expect(member.node.role).toBe('candidate')
   })
 
-  test('a member may grant pre-votes to many, and still has its vote (§9.6)', () => {
+  test('a member may grant many pre-votes and can still vote (§9.6)', () => {
     const member = lone({ confState: confStateOf([1, 2, 3, 4, 5]) })
     for (const from of [2, 3, 4]) {
       const message = vote({ from, term: 1, last: [0, 0], type: 'MsgPreVote' })
@@ -301,7 +298,7 @@ describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
     expect(member.step(vote({ from: 4, term: 1, last: [0, 0] }))).toMatchObject([{ reject: false }])
   })
 
-  test('a member that heard a leader within the minimum timeout does not vote nor take the term over (§4.2.3)', () => {
+  test('a member that heard a leader within the minimum timeout neither votes nor adopts the term (§4.2.3)', () => {
     const member = lone({ terms: [1] })
     member.step(heartbeat({ from: 2, term: 1 }))
     member.node.tick(ELECTION_TICKS - 1)
@@ -322,14 +319,14 @@ describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
     expect(member.node.status()).toMatchObject({ role: 'leader', term: 1 })
   })
 
-  test('a request that the leader asked for is heeded all the same (§3.10, §4.2.3)', () => {
+  test('a vote request for a leadership transfer is granted although a leader is heard (§3.10, §4.2.3)', () => {
     const member = lone({ terms: [1] })
     member.step(heartbeat({ from: 2, term: 1 }))
     const message = vote({ from: 3, term: 2, last: [1, 1], transfer: true })
     expect(member.step(message)).toMatchObject([{ type: 'MsgVoteResp', term: 2, reject: false }])
   })
 
-  test('whoever is to lead is told to campaign once it has every entry, committed or not (§3.10)', () => {
+  test('a transfer target gets MsgTimeoutNow once it has every entry, committed or not (§3.10)', () => {
     const member = lone()
     member.lead()
     member.step(appendResp({ from: 2, term: 1, index: 1 }))
@@ -365,7 +362,7 @@ describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
     expect(member.node.status()).toMatchObject({ role: 'follower', leader: undefined, term: 1 })
   })
 
-  test('a leader whose process slept finds out before it acts as one (F6)', () => {
+  test('a leader whose process was paused steps down before it accepts proposals (F6)', () => {
     const member = lone()
     member.lead()
     member.node.tick(5 * ELECTION_TICKS)

@@ -1,5 +1,6 @@
-// What the Raft paper and the dissertation promise about changes of membership (§4, §6), one test a sentence. Scripts of whole
-// conversations are in testdata/, the algebra in conf-change.prop.test.ts.
+// Tests the statements of the Raft paper and dissertation about membership changes (§4, §6), one
+// each. testdata/ has whole scenarios, and conf-change.prop.test.ts tests the resulting
+// configurations.
 
 import { describe, expect, test } from 'vitest'
 import type { ConfChange } from '../../../member/src/raft/types.ts'
@@ -31,7 +32,7 @@ function acknowledge(member: LoneNode, from: readonly number[], index: number): 
   for (const peer of from) member.step(appendResp({ from: peer, term: 1, index }))
 }
 
-describe('a change of membership (§4)', () => {
+describe('a configuration change (§4)', () => {
   test('is refused before the leader has committed an entry of its term (raft-dev, 10 July 2015)', () => {
     const member = leader()
     expect(member.node.proposeConfChange(change(['addVoter', 4]))).toMatchObject({
@@ -42,7 +43,7 @@ describe('a change of membership (§4)', () => {
     expect(member.node.proposeConfChange(change(['addVoter', 4]))).toMatchObject({ accepted: true })
   })
 
-  test('is refused while the one before is not applied (§4.1)', () => {
+  test('is refused until the previous one is applied (§4.1)', () => {
     const member = leader()
     acknowledge(member, [2], 1)
     member.node.proposeConfChange(change(['addLearner', 4]))
@@ -62,13 +63,13 @@ describe('a change of membership (§4)', () => {
     member.node.propose([bytesOf('x')])
     member.flush()
     acknowledge(member, [2], 3)
-    // Two of four are no majority.
+    // Two of four are not a majority.
     expect(member.node.status().committed).toBe(2)
     acknowledge(member, [4], 3)
     expect(member.node.status().committed).toBe(3)
   })
 
-  test('that takes a voter away commits what the smaller majority has already (§4.1)', () => {
+  test('that removes a voter commits what the smaller majority already has (§4.1)', () => {
     const member = leader(confStateOf([1, 2, 3, 4]))
     acknowledge(member, [2, 3], 1)
     member.node.proposeConfChange(change(['remove', 4]))
@@ -76,7 +77,7 @@ describe('a change of membership (§4)', () => {
     member.flush()
     acknowledge(member, [2], 3)
     expect(member.node.status().committed).toBe(1)
-    // Two of four have the entry behind the change, and two of three are enough.
+    // Two of four have the entry after the change, and two of three are enough.
     acknowledge(member, [3], 2)
     expect(member.node.status().committed).toBe(3)
   })
@@ -89,7 +90,7 @@ describe('a change of membership (§4)', () => {
     acknowledge(member, [2], 2)
     const { voters, votersOutgoing } = member.node.confState
     expect([voters, votersOutgoing].map((ids) => ids.length)).toEqual([3, 3])
-    // The leader leaves it by itself; that entry needs a majority of {1, 2, 4} and of {1, 2, 3}.
+    // The leader leaves it automatically. That entry needs majorities of {1, 2, 4} and {1, 2, 3}.
     expect(member.node.status().lastIndex).toBe(3)
     acknowledge(member, [3], 3)
     expect(member.node.status().committed).toBe(2)
@@ -98,7 +99,7 @@ describe('a change of membership (§4)', () => {
     expect(member.node.confState).toEqual(confStateOf([1, 2, 4]))
   })
 
-  test('does not count the leader itself while it removes itself, and ends its leadership (§4.2.2)', () => {
+  test('that removes the leader makes it step down and stop campaigning (§4.2.2)', () => {
     const member = leader()
     acknowledge(member, [2], 1)
     member.node.proposeConfChange(change(['remove', 1]))
@@ -110,7 +111,7 @@ describe('a change of membership (§4)', () => {
     expect(member.node.status()).toMatchObject({ role: 'follower', term: 1 })
   })
 
-  test('is undone in the log of a follower whose leader could not commit it', () => {
+  test('that is truncated before its commit never takes effect', () => {
     const member = lone({ terms: [1] })
     const uncommitted = { ...change(['addVoter', 4]) }
     const message = append({ from: 2, term: 2, prev: [1, 1], terms: [2] })
@@ -131,7 +132,7 @@ describe('a change of membership (§4)', () => {
 })
 
 describe('a new member (§4.2.1)', () => {
-  test('has no vote while it catches up: its acknowledgements commit nothing, and nobody asks it', () => {
+  test('is a learner whose acknowledgements commit nothing and whose vote is not requested', () => {
     const member = leader(confStateOf([1, 2, 3], [4]))
     acknowledge(member, [2], 1)
     member.node.propose([bytesOf('x')])
@@ -143,13 +144,13 @@ describe('a new member (§4.2.1)', () => {
     expect(asked).toEqual([memberId(2), memberId(3)])
   })
 
-  test('does not campaign, however long it hears nobody', () => {
+  test('never campaigns, even without a leader', () => {
     const learner = lone({ id: 4, confState: confStateOf([1, 2, 3], [4]) })
     for (let i = 0; i < 10 * ELECTION_TICKS; i++) learner.node.tick()
     expect(learner.node.status()).toMatchObject({ role: 'follower', term: 0 })
   })
 
-  test('without a membership starts from a snapshot, not from entries', () => {
+  test('without a configuration starts from a snapshot, not from entries', () => {
     const blank = lone({ id: 4, confState: confStateOf([]) })
     const answer = blank.step(append({ from: 1, to: 4, term: 1, prev: [0, 0], terms: [1, 1] }))
     expect(answer).toMatchObject([{ type: 'MsgAppResp', index: 0, reject: true }])
@@ -157,7 +158,7 @@ describe('a new member (§4.2.1)', () => {
 })
 
 describe('a removed member (§4.2.3)', () => {
-  test('that does not know it cannot disturb the others, however often it tries (F51)', () => {
+  test('that is unaware of its removal cannot disrupt the cluster (F51)', () => {
     const cluster = new Cluster()
     cluster.elect(1)
     cluster.deliverAll()
@@ -172,7 +173,7 @@ describe('a removed member (§4.2.3)', () => {
     cluster.tickAll(100)
     cluster.heal()
     cluster.tickAll(200)
-    // It asks for pre-votes again and again: nobody grants one, and no term moves.
+    // It keeps requesting pre-votes, but none is granted and no term changes.
     expect(removed.node.role).not.toBe('leader')
     expect(leading.node.status()).toMatchObject({ role: 'leader', term })
     expect(cluster.node(2).status().term).toBe(term)

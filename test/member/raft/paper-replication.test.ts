@@ -1,4 +1,4 @@
-// What the Raft paper and the dissertation promise about the log and its replication, one test a sentence.
+// Tests the statements of the Raft paper and dissertation about log replication, one each.
 
 import { describe, expect, test } from 'vitest'
 import { ELECTION_TICKS, append, appendResp, heartbeat, lone, vote, voteResp } from './builders.ts'
@@ -41,7 +41,7 @@ describe('log replication (§5.3)', () => {
     expect(committed.map(({ index }) => index)).toEqual([1, 2, 3, 4])
   })
 
-  test('a leader tells the highest index it knows to be committed, at once (§5.3)', () => {
+  test('a leader announces a new commit index immediately (§5.3)', () => {
     const member = lone()
     member.lead()
     member.step(appendResp({ from: 3, term: 1, index: 1 }))
@@ -61,7 +61,7 @@ describe('log replication (§5.3)', () => {
     expect(committed.map(({ index }) => index)).toEqual([1, 2, 3])
   })
 
-  test('a follower commits no further than what this append shows it to have (Figure 2)', () => {
+  test("a follower commits no further than the append's last entry (Figure 2)", () => {
     const member = lone({ terms: [1, 1, 1] })
     member.step(append({ from: 2, term: 2, prev: [1, 1], terms: [1], commit: 9 }))
     expect(member.node.status().committed).toBe(2)
@@ -121,7 +121,7 @@ describe('log replication (§5.3)', () => {
     expect(member.terms).toEqual([1, 1, 1])
   })
 
-  // Figure 7 of the paper: what followers of the leader of term 8 may look like.
+  // Figure 7 of the paper shows the possible follower logs for the leader of term 8.
   test.each([
     { name: 'a', log: [1, 1, 1, 4, 4, 5, 5, 6, 6] },
     { name: 'b', log: [1, 1, 1, 4] },
@@ -141,11 +141,12 @@ describe('log replication (§5.3)', () => {
         .filter(({ to }) => to === memberId(2))
     }
     expect(follower.terms).toEqual(leader.terms)
-    // Whole terms are skipped: two terms apart at most, so three probes and a commit notice.
+    // Rejections skip whole terms. The logs differ by at most two, so three probes and a commit
+    // notice suffice.
     expect(rounds).toBeLessThanOrEqual(4)
   })
 
-  test('a refusal skips a term at a time, whichever side has the longer one (§5.3)', () => {
+  test('a rejection skips a whole term, whichever log is longer (§5.3)', () => {
     const leaderTerms = [1, ...Array.from({ length: 500 }, () => 2)]
     const leader = lone({ terms: leaderTerms, hardState: { term: 3 } })
     const follower = lone({ id: 2, terms: [1, ...Array.from({ length: 500 }, () => 3)] })
@@ -171,7 +172,7 @@ describe('log replication (§5.3)', () => {
 })
 
 describe('committing entries of earlier terms (§5.4.2)', () => {
-  test('they are not counted, wherever they are stored (§5.4.2, F18)', () => {
+  test('entries of earlier terms do not commit by counting replicas (§5.4.2, F18)', () => {
     const member = lone({ terms: [1, 2], config: { maxBytesPerMessage: 1 } })
     member.lead()
     for (const from of [2, 3]) member.step(appendResp({ from, term: 3, index: 2 }))
@@ -187,7 +188,7 @@ describe('committing entries of earlier terms (§5.4.2)', () => {
     for (const number of [3, 4, 5]) cluster.isolated.add(number)
     cluster.propose(1, 'a')
     cluster.deliverAll()
-    // (b) 5 is elected by 3 and 4 and writes another index 2, which reaches nobody.
+    // (b) 5 is elected by 3 and 4, and writes another index 2 that reaches no other member.
     cluster.heal()
     cluster.isolated.add(1)
     cluster.isolated.add(2)
@@ -200,7 +201,7 @@ describe('committing entries of earlier terms (§5.4.2)', () => {
     const { term } = cluster.node(5).status()
     expect(cluster.node(5).termAt(2)).toBe(term)
     cluster.network.length = 0
-    // (c) What is replicated is only counted with an entry of the new leader’s term; so (d) never undoes a commit.
+    // (c) Replicas count only with an entry of the new leader’s term, so (d) never undoes a commit.
     cluster.crash(5)
     cluster.heal()
     cluster.tickAll(5 * ELECTION_TICKS)
@@ -223,7 +224,7 @@ describe('committing entries of earlier terms (§5.4.2)', () => {
 })
 
 describe('durability (Figure 2: persistent state is updated before responding)', () => {
-  test('an acknowledgement waits for the flush of the entries it covers', () => {
+  test('an acknowledgement waits for the fsync of the entries that it covers', () => {
     const member = lone()
     member.node.step(append({ from: 2, term: 1, prev: [0, 0], terms: [1] }))
     const ready = member.ready()
@@ -232,7 +233,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(ready.messagesAfterPersist).toMatchObject([{ type: 'MsgAppResp', index: 1 }])
   })
 
-  test('an acknowledgement of what is durable leaves at once', () => {
+  test('an acknowledgement of durable entries is sent immediately', () => {
     const member = lone({ terms: [1] })
     member.node.step(append({ from: 2, term: 1, prev: [1, 1] }))
     const ready = member.ready()
@@ -240,7 +241,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(ready.messages).toMatchObject([{ type: 'MsgAppResp', index: 1, reject: false }])
   })
 
-  test('whatever carries a term that is not durable waits for it', () => {
+  test('a message waits until its term is durable', () => {
     const member = lone({ terms: [1] })
     member.node.step(heartbeat({ from: 2, term: 4 }))
     const ready = member.ready()
@@ -254,7 +255,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(member.ready().messages).toMatchObject([{ type: 'MsgHeartbeatResp', term: 4 }])
   })
 
-  test('a vote waits for its flush, also in a term that is on disk already (F19)', () => {
+  test('a vote waits for its fsync, even if the term is already on disk (F19)', () => {
     const member = lone({ hardState: { term: 2 } })
     member.node.step(vote({ from: 2, term: 2, last: [0, 0] }))
     const ready = member.ready()
@@ -263,7 +264,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(ready.messagesAfterPersist).toMatchObject([{ type: 'MsgVoteResp', reject: false }])
   })
 
-  test('the own entries of a leader count once they are flushed, in parallel with the others’', () => {
+  test('a leader fsyncs in parallel with replication, and counts its own entries only afterwards', () => {
     const member = lone()
     member.lead()
     member.step(appendResp({ from: 2, term: 1, index: 1 }))
@@ -276,7 +277,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(member.node.status().committed).toBe(2)
   })
 
-  test('heartbeats and step-down wait for no disk (F33)', () => {
+  test('heartbeats and stepping down do not wait for the disk (F33)', () => {
     const member = lone()
     member.lead()
     member.node.propose([bytesOf('a')])
@@ -290,7 +291,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(member.node.role).not.toBe('leader')
   })
 
-  test('a flush of entries that were replaced meanwhile acknowledges nothing, even when they come back', () => {
+  test('an fsync of entries that were replaced meanwhile does not count, even if they return', () => {
     const member = lone({ terms: [1] })
     member.node.step(append({ from: 2, term: 2, prev: [1, 1], terms: [2, 2] }))
     const first = member.ready()
@@ -307,7 +308,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
     expect(member.node.status().persistedIndex).toBe(3)
   })
 
-  test('a change of membership takes effect once its commit is on the own disk', () => {
+  test("a configuration change takes effect once its commit index is on the member's disk", () => {
     const member = lone({ confState: confStateOf([1]) })
     member.campaign()
     expect(member.node.role).toBe('leader')
@@ -324,7 +325,7 @@ describe('durability (Figure 2: persistent state is updated before responding)',
 })
 
 describe('read index (§6.4)', () => {
-  test('a round begun before the read does not answer it (§6.4)', () => {
+  test('a round that began before a read does not confirm it (§6.4)', () => {
     const member = lone()
     member.lead()
     member.step(appendResp({ from: 2, term: 1, index: 1 }))
@@ -339,14 +340,14 @@ describe('read index (§6.4)', () => {
     expect(reads).toEqual([{ context: 'r1', index: 1 }])
   })
 
-  test('reads beyond the bound are refused', () => {
+  test('reads beyond the limit are rejected', () => {
     const member = lone()
     member.lead()
     for (const context of ['a', 'b', 'c', 'd', 'e']) member.node.readIndex(context)
     expect(member.ready().refusedReads).toEqual(['d', 'e'])
   })
 
-  test('a member without a leader refuses, and one asked without being the leader says so', () => {
+  test('a member without a leader rejects both local and forwarded reads', () => {
     const member = lone({ terms: [1] })
     member.node.readIndex('a')
     expect(member.ready().refusedReads).toEqual(['a'])

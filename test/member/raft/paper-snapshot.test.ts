@@ -1,4 +1,4 @@
-// What the Raft paper promises about log compaction and snapshots (§7, Figure 13), one test a sentence.
+// Tests the Raft paper's statements about compaction and snapshots (§7, Figure 13), one each.
 
 import { describe, expect, test } from 'vitest'
 import type { MsgSnap } from '../../../member/src/raft/message.ts'
@@ -45,7 +45,7 @@ describe('a leader (§7)', () => {
     ])
   })
 
-  test('describes in it the last entry it replaces, with the term, and the latest configuration', () => {
+  test('includes the last index, its term and the latest configuration in a snapshot', () => {
     const confState = confStateOf([1, 2, 3], [4])
     const next = lone({ terms: [1, 1, 1], applied: 3, hardState: { commit: 3 }, confState })
     next.node.advance({ compacted: 3 })
@@ -54,12 +54,12 @@ describe('a leader (§7)', () => {
     expect(answer).toMatchObject([{ snapshot: { index: 3, term: 1, confState } }])
   })
 
-  test('forgets only what is applied', () => {
+  test('compacts only applied entries', () => {
     const member = lone({ terms: [1, 1, 1], applied: 1, hardState: { commit: 1 } })
     expect(() => member.node.advance({ compacted: 2 })).toThrow('forgets what is not applied')
   })
 
-  test('sends nothing else until it hears how the snapshot has fared, though a connection may close', () => {
+  test('pauses replication until the snapshot transfer ends, even if a connection closes', () => {
     const next = lone({ terms: [1, 1, 1], applied: 3, hardState: { commit: 3 } })
     next.node.advance({ compacted: 3 })
     next.lead()
@@ -72,13 +72,13 @@ describe('a leader (§7)', () => {
     expect(toPeer({ type: 'MsgUnreachable', ...way })).toEqual([])
     next.node.propose([new Uint8Array(1)])
     expect(toPeer({ type: 'MsgUnreachable', ...way })).toEqual([])
-    // It answers the next heartbeat, and is found where the snapshot ends.
+    // After its next heartbeat response, the follower is probed at the snapshot's index.
     expect(toPeer({ type: 'MsgSnapStatus', ...way, reject: false })).toEqual([])
     const beat = { ...way, term: 2, context: '' }
     expect(toPeer({ type: 'MsgHeartbeatResp', ...beat })).toMatchObject([{ prevIndex: 3 }])
   })
 
-  test('goes on with entries behind the snapshot once it is there', () => {
+  test('resumes with the entries after a snapshot once it is acknowledged', () => {
     const next = lone({ terms: [1, 1, 1, 1, 1], applied: 5, hardState: { commit: 5 } })
     next.node.advance({ compacted: 5 })
     next.lead()
@@ -89,14 +89,14 @@ describe('a leader (§7)', () => {
 })
 
 describe('a follower (§7, Figure 13)', () => {
-  test('answers a snapshot of an old term with its own term and keeps its log', () => {
+  test('responds to a snapshot of an old term with its own term, and keeps its log', () => {
     const member = lone({ terms: [1, 3] })
     const sent = install(member, snap({ from: 2, term: 2, last: [9, 2] }))
     expect(sent).toMatchObject([{ type: 'MsgTermNotice', term: 3 }])
     expect(member.terms).toEqual([1, 3])
   })
 
-  test('discards its entire log when the snapshot holds what its log does not', () => {
+  test('discards its entire log for a snapshot that goes beyond it', () => {
     const member = lone({ terms: [1, 1, 2, 2] })
     install(member, snap({ from: 2, term: 3, last: [9, 3] }))
     const { firstIndex, lastIndex, committed, applied } = member.node.status()
@@ -108,37 +108,37 @@ describe('a follower (§7, Figure 13)', () => {
     })
   })
 
-  test('discards also what conflicts with it, however long', () => {
+  test('discards a longer log that conflicts with the snapshot', () => {
     const member = lone({ terms: [1, 1, 1, 1, 1, 1] })
     install(member, snap({ from: 2, term: 3, last: [4, 2] }))
     expect(member.node.status()).toMatchObject({ firstIndex: 5, lastIndex: 4, committed: 4 })
   })
 
-  test('retains the entries behind it when it describes a prefix of its log', () => {
+  test('retains the later entries if the snapshot is a prefix of its log', () => {
     const member = lone({ terms: [1, 1, 2, 2] })
     const sent = install(member, snap({ from: 2, term: 2, last: [2, 1] }))
     expect(member.terms).toEqual([1, 1, 2, 2])
     expect(member.readies.every(({ snapshot }) => snapshot === undefined)).toBe(true)
-    // It is as good as being told that the prefix is committed.
+    // The snapshot only shows that the prefix is committed.
     expect(member.node.status().committed).toBe(2)
     expect(sent).toMatchObject([{ type: 'MsgAppResp', index: 2, reject: false }])
   })
 
-  test('ignores one that is older than what it knows to be committed', () => {
+  test('ignores a snapshot below its commit index', () => {
     const member = lone({ terms: [1, 1, 1], hardState: { commit: 3 } })
     const sent = install(member, snap({ from: 2, term: 2, last: [2, 1] }))
     expect(member.terms).toEqual([1, 1, 1])
     expect(sent).toMatchObject([{ type: 'MsgAppResp', index: 3, reject: false }])
   })
 
-  test('ignores one that claims a term its sender is not in', () => {
+  test("ignores a snapshot with a later term than its sender's", () => {
     const member = lone({ terms: [1] })
     install(member, snap({ from: 2, term: 2, last: [5, 3] }))
     expect(member.terms).toEqual([1])
     expect(member.node.status()).toMatchObject({ term: 2, committed: 0 })
   })
 
-  test('ignores one whose configuration it does not belong to', () => {
+  test('ignores a snapshot whose configuration excludes it', () => {
     const member = lone({ terms: [1] })
     install(member, snap({ from: 2, term: 2, last: [5, 2], confState: confStateOf([2, 3]) }))
     expect(member.terms).toEqual([1])
@@ -152,13 +152,13 @@ describe('a follower (§7, Figure 13)', () => {
     expect(member.node.confState).toEqual(confState)
   })
 
-  test('acknowledges it only once it is durable, with all before it', () => {
+  test('acknowledges a snapshot only once it and all earlier writes are durable', () => {
     const member = lone({ terms: [1], hardState: { term: 2 } })
     member.node.step(snap({ from: 2, term: 2, last: [5, 2] }))
     const ready = member.ready()
     expect(ready).toMatchObject({ mustSync: true, messages: [], snapshot: { index: 5 } })
     expect(ready.messagesAfterPersist).toMatchObject([{ type: 'MsgAppResp', index: 5 }])
-    // What follows the snapshot waits for it as well.
+    // Acknowledgements of later entries also wait for the snapshot.
     member.node.step(append({ from: 2, term: 2, prev: [5, 2], terms: [2] }))
     const next = member.ready()
     expect(next.messages).toEqual([])
@@ -166,7 +166,7 @@ describe('a follower (§7, Figure 13)', () => {
     expect(next.entries).toMatchObject([{ index: 6 }])
   })
 
-  test('checks the first entry behind it against its last one', () => {
+  test("checks the next append against the snapshot's last entry", () => {
     const member = lone()
     install(member, snap({ from: 2, term: 3, last: [5, 2] }))
     const refused = member.step(append({ from: 2, term: 3, prev: [6, 3], terms: [3] }))
@@ -175,7 +175,7 @@ describe('a follower (§7, Figure 13)', () => {
     expect(taken).toMatchObject([{ type: 'MsgAppResp', index: 6, reject: false }])
   })
 
-  test('judges candidates by its last one', () => {
+  test("compares candidates' logs with the snapshot's last entry", () => {
     const member = lone()
     install(member, snap({ from: 2, term: 3, last: [5, 3] }))
     for (let i = 0; i < 2 * ELECTION_TICKS && member.node.role === 'follower'; i++) {
@@ -201,7 +201,7 @@ describe('a follower (§7, Figure 13)', () => {
     expect(member.node.role).toBe('preCandidate')
   })
 
-  test('installs one at a time', () => {
+  test('installs one snapshot at a time', () => {
     const member = lone()
     member.node.step(snap({ from: 2, term: 2, last: [5, 2] }))
     const first = member.ready()
@@ -210,7 +210,7 @@ describe('a follower (§7, Figure 13)', () => {
     expect([first.snapshot?.index, second.snapshot]).toEqual([5, undefined])
   })
 
-  test('hears the leader in it', () => {
+  test("recognizes a snapshot's sender as the leader", () => {
     const member = lone({ terms: [1] })
     install(member, snap({ from: 3, term: 2, last: [4, 2] }))
     expect(member.node.status().leader).toBe(memberId(3))

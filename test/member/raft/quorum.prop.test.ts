@@ -1,4 +1,4 @@
-// Majorities against brute force: every subset of the voters is tried.
+// Checks quorums against brute force over every subset of the voters.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -13,7 +13,7 @@ import { Tracker } from '../../../member/src/raft/tracker.ts'
 import type { ConfState, MemberId } from '../../../member/src/raft/types.ts'
 import { memberId } from './cluster.ts'
 
-/** Whether some set of more than half of `values` has all reached `value`. */
+/** True if more than half of `values` have reached `value`. */
 function someMajorityReached(values: readonly number[], value: number): boolean {
   for (let subset = 0; subset < 2 ** values.length; subset++) {
     const chosen = values.filter((_, i) => (subset & (1 << i)) !== 0)
@@ -27,7 +27,7 @@ function bruteForceValue(values: readonly number[]): number {
   return Math.max(...values.filter((value) => someMajorityReached(values, value)))
 }
 
-/** Whether each way of casting the missing votes ends in a majority (won), none does (lost), or some do. */
+/** Tries every way to cast the missing votes: all win (won), none does (lost), or some do. */
 function bruteForceVotes(
   voters: readonly MemberId[],
   votes: ReadonlyMap<MemberId, boolean>,
@@ -72,7 +72,7 @@ describe('quorums', () => {
     for (let count = 1; count <= 20; count++) expect(majority(count) * 2).toBeGreaterThan(count)
   })
 
-  test('the value of a majority is what brute force finds', () => {
+  test('the majority value agrees with brute force', () => {
     const prng = new SeededPrng(1)
     for (let i = 0; i < 3000; i++) {
       const values = Array.from({ length: prng.next(8) }, () => prng.next(6))
@@ -80,7 +80,7 @@ describe('quorums', () => {
     }
   })
 
-  test('a vote stands as brute force finds', () => {
+  test('the result of a vote agrees with brute force', () => {
     const prng = new SeededPrng(2)
     for (let i = 0; i < 3000; i++) {
       const voters = randomMembers(prng, 6)
@@ -102,7 +102,7 @@ describe('quorums', () => {
     }
   })
 
-  test('what a joint configuration has on disk is what both halves have (§6)', () => {
+  test("a joint quorum's match is the lower one of the two halves (§6)", () => {
     const prng = new SeededPrng(4)
     for (let i = 0; i < 2000; i++) {
       const confState: ConfState = {

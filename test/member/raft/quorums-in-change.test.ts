@@ -1,4 +1,5 @@
-// Whose word counts while the membership changes: for votes, commits, reads and for staying the leader (§4, §6).
+// Tests which members count for votes, commits, reads and leadership during a configuration change
+// (§4, §6).
 
 import { describe, expect, test } from 'vitest'
 import { append, appendResp, ELECTION_TICKS, lone, voteResp } from './builders.ts'
@@ -23,7 +24,7 @@ describe.each([
   { what: 'the old voters and a learner', heard: [2, 3, 6], isQuorum: false },
   { what: 'the new voters and a learner', heard: [4, 5, 6], isQuorum: false },
   { what: 'a voter of each half', heard: [3, 5], isQuorum: true },
-])('in a joint membership it is $isQuorum that $what', ({ heard, isQuorum }) => {
+])('in a joint configuration it is $isQuorum that $what', ({ heard, isQuorum }) => {
   test('win a pre-vote', () => {
     const member = lone({ confState: JOINT })
     expect(receivers(member.campaign(), 'MsgPreVote').toSorted((a, b) => a - b)).toEqual([
@@ -40,7 +41,7 @@ describe.each([
     expect(answeredReads(leader)).toEqual(isQuorum ? ['r'] : [])
   })
 
-  test('keep a leader in office', () => {
+  test('keep a leader from stepping down', () => {
     const leader = settledLeader({ confState: JOINT })
     pass(leader, ELECTION_TICKS, heard)
     expect(leader.node.role === 'leader').toBe(isQuorum)
@@ -48,7 +49,7 @@ describe.each([
 })
 
 test.each([true, false])(
-  'a new leader leaves the joint membership that it finds: %s',
+  'a new leader leaves an inherited joint configuration only with autoLeave: %s',
   (autoLeave) => {
     const leader = elect(lone({ confState: { ...JOINT, autoLeave } }))
     for (const from of [2, 4, 2, 4]) acknowledge(leader, from)
@@ -56,7 +57,7 @@ test.each([true, false])(
   },
 )
 
-test('a read that waits is answered as soon as a smaller membership has confirmed it', () => {
+test('a pending read completes as soon as a smaller configuration has confirmed it', () => {
   const leader = settledLeader({ confState: confStateOf([1, 2, 3, 4]) })
   leader.node.proposeConfChange(changeOf('remove', 4))
   answerHeartbeat(leader, 2, read(leader, 'r'))
@@ -65,7 +66,7 @@ test('a read that waits is answered as soon as a smaller membership has confirme
   expect(answeredReads(leader)).toEqual(['r'])
 })
 
-test('a new voter has a whole timeout to answer, however long the leader has led', () => {
+test('a new voter has a whole timeout to respond, however long the leader has led', () => {
   const leader = settledLeader({ confState: confStateOf([1]) })
   pass(leader, 3 * ELECTION_TICKS, [])
   leader.node.proposeConfChange(changeOf('addVoter', 2))
@@ -76,7 +77,7 @@ test('a new voter has a whole timeout to answer, however long the leader has led
   expect(leader.node.role).toBe('follower')
 })
 
-test('a learner that is promoted keeps its progress, and is a learner no more', () => {
+test('a promoted learner keeps its progress', () => {
   const leader = settledLeader({ confState: confStateOf([1, 2], [3]) })
   const third = (): unknown => leader.node.status().progress.at(-1)
   expect(third()).toMatchObject({ learner: true, match: 1 })
@@ -86,7 +87,7 @@ test('a learner that is promoted keeps its progress, and is a learner no more', 
   expect(third()).toMatchObject({ learner: false, match: 1, state: 'replicate' })
 })
 
-test('a peer is active from its first answer until it has been silent for a timeout', () => {
+test('a peer is active from its first response until it has been silent for a timeout', () => {
   const leader = elect(lone())
   const isActive = (): boolean => leader.node.status().progress.at(-1)!.recentlyActive
   for (const speak of [acknowledge, answerHeartbeat]) {
@@ -98,7 +99,7 @@ test('a peer is active from its first answer until it has been silent for a time
   }
 })
 
-test('a leader tells nobody that a change is committed before its own disk says so', () => {
+test('a leader announces the commit of a configuration change only once that is on its disk', () => {
   const leader = settledLeader()
   const { node } = leader
   node.proposeConfChange(changeOf('addLearner', 4))
@@ -125,7 +126,7 @@ const PRE_VOTE = {
   commitTerm: 0,
 } as const
 
-test('a member that is removed hears of the commit that removes it', () => {
+test('a removed member receives the commit index of its removal', () => {
   const leader = settledLeader()
   leader.node.proposeConfChange(changeOf('remove', 3))
   leader.flush()
@@ -134,7 +135,7 @@ test('a member that is removed hears of the commit that removes it', () => {
   expect(receivers(pass(leader, 1, [2]), 'MsgHeartbeat')).toEqual([2])
 })
 
-test('changes that are applied in one go all take effect, in their order', () => {
+test('changes that are applied together all take effect in order', () => {
   const member = lone()
   const changes = [changeOf('addLearner', 4), changeOf('addVoter', 4), changeOf('remove', 3)]
   const data = new Uint8Array(0)
@@ -145,7 +146,7 @@ test('changes that are applied in one go all take effect, in their order', () =>
   expect(member.node.confState).toEqual(confStateOf([1, 2, 4]))
 })
 
-test('a change that a snapshot has replaced holds nothing up', () => {
+test('a change that a snapshot has replaced does not block later entries', () => {
   const member = lone()
   const change = changeOf('addVoter', 4)
   const entry = { index: 1, term: 1, type: 'confChange', data: new Uint8Array(0), change } as const

@@ -1,5 +1,5 @@
-// What the core does the second and the third time: hand-overs, snapshots, lost leaders and terms of office leave nothing behind
-// that spoils the next one.
+// Repeats leadership transfers, snapshots, lost leaders and leaderships, to check that none leaves
+// state behind that breaks the next.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -38,8 +38,8 @@ const roleAfter = (from: number, confState = confStateOf([1, 2, 3])): string => 
   return member.node.role
 }
 
-describe('a hand-over (§3.10)', () => {
-  test('has one timeout each time, which asking again does not prolong', () => {
+describe('a leadership transfer (§3.10)', () => {
+  test('gets one timeout each time, which a repeated request does not extend', () => {
     const leader = settledLeader()
     for (const _ of ROUNDS) {
       leader.node.transferLeader(memberId(3))
@@ -52,7 +52,7 @@ describe('a hand-over (§3.10)', () => {
     }
   })
 
-  test('to another member replaces the one before, and has a timeout of its own', () => {
+  test('to another member replaces the previous one and gets its own timeout', () => {
     const leader = settledLeader()
     leader.node.propose([bytesOf('a')])
     leader.node.transferLeader(memberId(3))
@@ -76,7 +76,7 @@ describe('a hand-over (§3.10)', () => {
     },
   )
 
-  test('holds changes of membership back, and ends with the term of office', () => {
+  test('blocks configuration changes, and ends when the leader steps down', () => {
     const leader = settledLeader()
     const change = changeOf('addLearner', 4)
     leader.node.transferLeader(memberId(2))
@@ -86,21 +86,21 @@ describe('a hand-over (§3.10)', () => {
     expect(leader.node.proposeConfChange(change).accepted).toBe(true)
   })
 
-  test('is heeded from the leader alone, and by voters alone', () => {
+  test('is accepted only from the leader, and only by voters', () => {
     const roles = [roleAfter(3), roleAfter(2), roleAfter(3, confStateOf([2, 3], [1]))]
     expect(roles).toEqual(['candidate', 'follower', 'follower'])
   })
 })
 
 describe('a member that leads again', () => {
-  test('knows nothing of the logs of its peers', () => {
+  test('starts with fresh progress for its peers', () => {
     const leader = settledLeader()
     depose(leader)
     const fresh = { match: 0, state: 'probe', recentlyActive: false }
     expect(elect(leader).node.status().progress).toMatchObject([fresh, fresh])
   })
 
-  test('is not held up by a change of its own that was cut from its log', () => {
+  test('is not blocked by its own truncated configuration change', () => {
     const leader = settledLeader()
     leader.node.propose(ROUNDS.map(() => bytesOf('a')))
     leader.node.proposeConfChange(changeOf('addLearner', 4))
@@ -110,7 +110,7 @@ describe('a member that leads again', () => {
     expect(leader.node.proposeConfChange(changeOf('addLearner', 5)).accepted).toBe(true)
   })
 
-  test('answers no read before an entry of this term is committed, nor by an old round (§6.4)', () => {
+  test('confirms no read before it commits in this term, or with an old round (§6.4)', () => {
     const leader = settledLeader()
     const old = read(leader, 'old')
     depose(leader)
@@ -138,7 +138,7 @@ describe('a read (§6.4)', () => {
     expect(answeredReads(leader)).toEqual(['0', '1', '2'])
   })
 
-  test('is confirmed although an older answer of a peer comes after its newer one', () => {
+  test("is confirmed even if a peer's responses arrive out of order", () => {
     const leader = settledLeader({ confState: confStateOf([1, 2, 3, 4, 5]) })
     const [first, second] = [read(leader, 'a'), read(leader, 'b')]
     for (const round of [second, first]) answerHeartbeat(leader, 2, round)
@@ -146,7 +146,7 @@ describe('a read (§6.4)', () => {
     expect(answeredReads(leader)).toEqual(['a', 'b'])
   })
 
-  test('is refused at once when the term of its leader ends, whoever leads the next', () => {
+  test('is rejected as soon as the term ends, even if the leader stays the same', () => {
     const member = lone()
     depose(member)
     for (const from of [3, 2]) {
@@ -156,7 +156,7 @@ describe('a read (§6.4)', () => {
     }
   })
 
-  test('of a peer is refused when its leader steps down, is in a later term or has no room', () => {
+  test('from a peer is rejected if the leader steps down, is in a later term or is at its limit', () => {
     const leader = settledLeader({ config: { maxPendingReads: 1 } })
     const ask = (context: string) =>
       leader.step({ type: 'MsgReadIndex', ...way(leader, 2), term: 1, context })
@@ -167,7 +167,7 @@ describe('a read (§6.4)', () => {
   })
 })
 
-/** Member 3 lacks entries that the leader has forgotten, and has just been offered a snapshot. */
+/** Returns a leader that has just offered a snapshot to member 3, which needs compacted entries. */
 function offeringLeader(): LoneNode {
   const member = lone({ terms: [1, 1, 1], applied: 3, hardState: { commit: 3 } })
   member.node.advance({ compacted: 3 })
@@ -180,7 +180,7 @@ function endSnapshot(leader: LoneNode, reject: boolean): void {
 }
 
 describe('a snapshot (§7)', () => {
-  test('that fails again and again is offered once in each timeout', () => {
+  test('that fails repeatedly is offered once per timeout', () => {
     const leader = offeringLeader()
     for (const _ of ROUNDS) {
       endSnapshot(leader, true)
@@ -190,7 +190,7 @@ describe('a snapshot (§7)', () => {
     }
   })
 
-  test('is offered to no peer that is silent, and at once when it is back', () => {
+  test('is not offered to a silent peer until it responds again', () => {
     const leader = offeringLeader()
     endSnapshot(leader, true)
     answerHeartbeat(leader, 3)
@@ -198,7 +198,7 @@ describe('a snapshot (§7)', () => {
     expect(receivers(answerHeartbeat(leader, 3), 'MsgSnap')).toEqual([3])
   })
 
-  test('is waited for, whatever old answers arrive and however long it takes', () => {
+  test('stays pending despite stale responses, however long it takes', () => {
     const leader = offeringLeader()
     leader.step(appendResp({ from: 3, term: 2, index: 1 }))
     leader.step(appendResp({ from: 3, term: 2, index: 3, hint: [1, 1] }))
@@ -215,7 +215,7 @@ describe('a snapshot (§7)', () => {
     expect(offers).toMatchObject([{ snapshot: { index: 4, term: 2 } }])
   })
 
-  test('whose end is told after its acknowledgement holds no entries up', () => {
+  test('whose status arrives after its acknowledgement does not pause replication', () => {
     const leader = offeringLeader()
     leader.step(appendResp({ from: 3, term: 2, index: 3 }))
     endSnapshot(leader, false)
@@ -223,7 +223,7 @@ describe('a snapshot (§7)', () => {
     expect(receivers(leader.flush(), 'MsgApp')).toContain(3)
   })
 
-  test('is sent once to a member without a membership', () => {
+  test('is sent once to a member without a configuration', () => {
     const leader = elect(lone())
     acknowledge(leader, 2)
     const blank = appendResp({ from: 3, term: 1, index: 0, hint: [0, 0] })
@@ -234,7 +234,7 @@ describe('a snapshot (§7)', () => {
     expect(receivers(pass(leader, 2 * ELECTION_TICKS, [2, 3]), 'MsgSnap')).toEqual([])
   })
 
-  test('is installed after another one, also when entries behind that were applied with it', () => {
+  test('is installed after an earlier one that was applied together with later entries', () => {
     const member = lone({ hardState: { term: 1 } })
     for (const index of [10, 20, 30]) {
       const snapshot = { index, term: 1, confState: confStateOf([1, 2, 3]) }
@@ -259,7 +259,7 @@ describe.each([1, 2, 3, 4, 5, 6])('a follower whose connections close (F23, seed
     }
   }
 
-  test('campaigns early each time, is not misled by a late word, and defends a leader that is back', () => {
+  test('campaigns early each time, is not misled by a late message, and stays with a leader that returns', () => {
     const member = lone({ terms: [1], seed, config })
     for (const _ of ROUNDS) {
       hear(member, 2)
@@ -278,7 +278,7 @@ describe.each([1, 2, 3, 4, 5, 6])('a follower whose connections close (F23, seed
     }
   })
 
-  test('minds no other peer, and does not suspect the leader of the next term', () => {
+  test("ignores the loss of other peers, and does not suspect the next term's leader", () => {
     const member = lone({ terms: [1], seed, config })
     hear(member, 1)
     lose(member, 3)
@@ -291,7 +291,7 @@ describe.each([1, 2, 3, 4, 5, 6])('a follower whose connections close (F23, seed
   })
 })
 
-test('a candidate asks again whoever shows that it hears no leader any more', () => {
+test('a candidate repeats its request to a peer that has started its own pre-vote', () => {
   const member = lone({ terms: [1, 1] })
   const ask = vote({ from: 2, term: 2, last: [1, 1], type: 'MsgPreVote' })
   member.campaign()
@@ -301,8 +301,8 @@ test('a candidate asks again whoever shows that it hears no leader any more', ()
   expect(receivers(member.step(ask), 'MsgVote')).toEqual([2])
 })
 
-describe('what is seen of a disk', () => {
-  test('outlasts the term of office in which nobody asked for it, and never falls', () => {
+describe("a peer's watermark", () => {
+  test('survives the leadership in which it was recorded, and never decreases', () => {
     const member = settledLeader()
     depose(member)
     expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 1, index: 1 })
@@ -310,7 +310,7 @@ describe('what is seen of a disk', () => {
     expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 3, index: 1 })
   })
 
-  test('of a leader is the most that it said it holds, in any term', () => {
+  test('is the highest index that it reported as a leader, in any term', () => {
     const member = lone()
     const seen = [
       [2, 5],
@@ -325,7 +325,7 @@ describe('what is seen of a disk', () => {
     expect(seen).toEqual(['2,5', '2,7', '3,7', '3,8'])
   })
 
-  test('is no more than what is both committed and flushed there', () => {
+  test('covers only the entries that a leader has both committed and fsynced', () => {
     const leader = settledLeader()
     const held = (): unknown => {
       leader.node.tick()
@@ -340,7 +340,7 @@ describe('what is seen of a disk', () => {
     expect(held()).toBe(2)
   })
 
-  test('is held by a member whose term and log both reach that far', () => {
+  test('is reached only if both term and log are at least as high', () => {
     const { node } = lone({ terms: [1, 2, 2] })
     const seen = [
       { term: 2, index: 3 },
@@ -351,7 +351,7 @@ describe('what is seen of a disk', () => {
   })
 })
 
-test('a start hands out what is committed in bounded parts, and no more than its log holds', () => {
+test('a restarted member returns its committed entries in bounded batches, up to the end of its log', () => {
   const config = { maxCommittedBytesPerReady: 70 }
   const member = lone({ terms: [1, 1, 1, 1, 1], hardState: { commit: 9 }, config })
   member.flush()
@@ -359,7 +359,7 @@ test('a start hands out what is committed in bounded parts, and no more than its
   expect(parts).toEqual([2, 2, 1])
 })
 
-test('one report of a flush counts for all terms and entries before it, and for none behind', () => {
+test('one fsync report covers all earlier terms and entries, and no later ones', () => {
   const member = lone()
   const numbers = [1, 2, 3, 4].map((term) => {
     member.node.step(append({ from: 2, term, prev: [term - 1, term - 1], terms: [term] }))
@@ -374,7 +374,7 @@ test('one report of a flush counts for all terms and entries before it, and for 
   expect(isAnsweredAtOnce(numbers[3]!)).toEqual([4, true])
 })
 
-test('a window gives back the bytes of each message, also when it has grown around its end', () => {
+test('a window frees the bytes of each message, even after its ring buffer wraps and grows', () => {
   for (let seed = 1; seed <= 20; seed++) {
     const prng = new SeededPrng(seed)
     const window = new Inflights({ countMax: 100, bytesMax: 3000 })

@@ -1,5 +1,5 @@
-// A cluster whose messages take time: each is delivered some ticks after it was sent, in any order. For what the core
-// promises within a bound of time.
+// A cluster that delivers messages after a random delay and in any order, for testing the core's
+// time bounds.
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
@@ -12,7 +12,7 @@ export interface TimedOptions extends ClusterOptions {
   readonly delayTicks: number
 }
 
-/** Ticks of an election timeout in these tests, as on a real member: 10 ms each, a heartbeat every 10. */
+/** The election timeout in ticks. As on a real member, a tick is 10 ms and a heartbeat 10 ticks. */
 export const ELECTION_TICKS = 100
 
 export class TimedCluster {
@@ -56,7 +56,7 @@ export class TimedCluster {
     return this.now - start
   }
 
-  /** A leader whose term a majority is in, so that it can commit. */
+  /** True if a majority follows the leader, so that it can commit. */
   get hasLeader(): boolean {
     const { leader, running, members } = this.cluster
     if (leader === undefined) return false
@@ -68,7 +68,7 @@ export class TimedCluster {
     this.now++
     for (const { number } of this.cluster.running) this.cluster.tick(number)
     this.#collect()
-    // What arrives may be answered within the same tick.
+    // A response may arrive within the same tick.
     for (;;) {
       const due = this.#underWay.filter(({ at }) => at <= this.now)
       if (due.length === 0) return

@@ -1,11 +1,11 @@
-// What a member has seen of the disks of others. Whoever holds less later is taken for one whose disk was put back, so nothing
-// may count that a healthy member can lose.
+// Tests peer watermarks. A member that falls below its watermark counts as rolled back, so a
+// watermark must exclude anything that a healthy member can lose.
 
 import { expect, test } from 'vitest'
 import { appendResp, lone, vote, voteResp } from './builders.ts'
 import { confStateOf, memberId } from './cluster.ts'
 
-test('an acknowledged entry counts once it is committed: others may be cut from the log (§5.3)', () => {
+test('an acknowledged entry counts only once it is committed, because others may be truncated (§5.3)', () => {
   const member = lone({ confState: confStateOf([1, 2, 3, 4, 5]) })
   member.campaign()
   for (const type of ['MsgPreVoteResp', 'MsgVoteResp'] as const) {
@@ -17,7 +17,7 @@ test('an acknowledged entry counts once it is committed: others may be cut from 
   expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 1, index: 1 })
 })
 
-test('a vote is cast in a term that is on the disk, a pre-vote speaks of one that nobody is in (§9.6)', () => {
+test('the term of a vote request counts, but the future term of a pre-vote does not (§9.6)', () => {
   const member = lone({ terms: [1] })
   member.step(vote({ from: 3, term: 9, last: [1, 1], type: 'MsgPreVote' }))
   expect(member.node.watermarkOf(memberId(3))).toEqual({ term: 0, index: 0 })

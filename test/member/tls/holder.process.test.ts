@@ -1,5 +1,5 @@
-// Certificates that are exchanged under their holder: taken when they fit together, and otherwise left, whatever is wrong with
-// them.
+// Rotated certificates take effect only when their files are consistent. Otherwise the old ones
+// stay.
 
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -50,7 +50,7 @@ async function open() {
   return { folder, holder, path, write, warnings }
 }
 
-test('a certificate comes into force with its key, and not before', async () => {
+test('a new certificate takes effect only together with its key', async () => {
   const { holder, write, warnings } = await open()
   const before = holder.status.certificate
   const [told, toldNoMore]: unknown[][] = [[], []]
@@ -71,37 +71,43 @@ test.each([
   ['ca.crt', 'not PEM', 'has no certificate (PEM or DER)'],
   ['crl.pem', 'not a list', 'has no revocation list (PEM or DER)'],
   ['tls.key', 'no key', 'has no private key (PEM or DER)'],
-])('damage in %s is said once and leaves what is in force', async (name, text, problem) => {
-  const { holder, path, write, warnings } = await open()
-  const good = readFileSync(path(name), 'utf8')
-  const { material } = holder
-  write(name, text)
-  await eventually('the problem', () => holder.status.problem)
-  expect(holder.status.problem).toContain(problem)
-  expect(holder.material).toBe(material)
-  write(name, good)
-  await eventually('as before', () => (holder.status.problem === undefined ? true : undefined))
-  expect(warnings).toHaveLength(1)
-})
+])(
+  'damage in %s is logged once, and the previous material stays in use',
+  async (name, text, problem) => {
+    const { holder, path, write, warnings } = await open()
+    const good = readFileSync(path(name), 'utf8')
+    const { material } = holder
+    write(name, text)
+    await eventually('the problem', () => holder.status.problem)
+    expect(holder.status.problem).toContain(problem)
+    expect(holder.material).toBe(material)
+    write(name, good)
+    await eventually('as before', () => (holder.status.problem === undefined ? true : undefined))
+    expect(warnings).toHaveLength(1)
+  },
+)
 
 const HAS_OPENSSL = hasPrograms('a key that is too short', 'openssl')
 
-test.runIf(HAS_OPENSSL)('a key that OpenSSL finds too short ends nothing', async () => {
-  const { folder, holder, path, write } = await open()
-  const short = ['-newkey', 'rsa:512', '-nodes', '-subj', '/CN=short', '-days', '1']
-  const files = ['-keyout', 'short.key', '-out', 'short.crt']
-  const made = spawnSync('openssl', ['req', '-x509', ...short, ...files], { cwd: folder })
-  expect(made.status).toBe(0)
-  const { material } = holder
-  write('tls.key', readFileSync(path('short.key'), 'utf8'))
-  write('tls.crt', readFileSync(path('short.crt'), 'utf8'))
-  await eventually('the problem', () =>
-    holder.status.problem?.includes('has a key that is too short') === true ? true : undefined,
-  )
-  expect(holder.material).toBe(material)
-})
+test.runIf(HAS_OPENSSL)(
+  'a key that OpenSSL finds too short leaves the previous material in use',
+  async () => {
+    const { folder, holder, path, write } = await open()
+    const short = ['-newkey', 'rsa:512', '-nodes', '-subj', '/CN=short', '-days', '1']
+    const files = ['-keyout', 'short.key', '-out', 'short.crt']
+    const made = spawnSync('openssl', ['req', '-x509', ...short, ...files], { cwd: folder })
+    expect(made.status).toBe(0)
+    const { material } = holder
+    write('tls.key', readFileSync(path('short.key'), 'utf8'))
+    write('tls.crt', readFileSync(path('short.crt'), 'utf8'))
+    await eventually('the problem', () =>
+      holder.status.problem?.includes('has a key that is too short') === true ? true : undefined,
+    )
+    expect(holder.material).toBe(material)
+  },
+)
 
-test('what cannot be used at the start is refused with every problem', async () => {
+test('unusable files at startup are rejected with every problem', async () => {
   const files = {
     certificate: '/none.crt',
     key: '/none.key',

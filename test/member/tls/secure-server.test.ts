@@ -1,5 +1,5 @@
-// What stands in front of an HTTP server with TLS: whoever may not come in reaches nothing behind it, whatever that is. A
-// route that is added tomorrow is closed because no request gets as far as routes (X1).
+// A refused client must reach nothing in the HTTP server behind TLS. Future routes are protected
+// too, because no request gets as far as routing (X1).
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -8,7 +8,7 @@ import { connect } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
 import { ca, listenOnLoopback, own, secureServer } from '../listener/support.ts'
 
-/** A server that does whatever anybody asks, and tells which of its doors was used. */
+/** Starts a server that accepts every request, and records which of its events fired. */
 async function obliging(): Promise<{ port: number; used: string[] }> {
   const used: string[] = []
   const server = createServer()
@@ -55,7 +55,7 @@ const REQUESTS = {
   clientError: 'no HTTP at all\r\n\r\n',
 }
 
-test('X1: without a certificate no door of a server is reached, with one each is', async () => {
+test('X1: no server event fires without a certificate, and each one fires with it', async () => {
   const { port, used } = await obliging()
   for (const text of Object.values(REQUESTS)) {
     expect(await send(port, text, {})).toBe('HTTP/1.1 403 Forbidden')
@@ -67,7 +67,7 @@ test('X1: without a certificate no door of a server is reached, with one each is
   expect(used).toEqual(Object.keys(REQUESTS))
 })
 
-test('a refused web client gets the reason as an answer over HTTP/2 too', async () => {
+test('a refused web client gets the reason in an HTTP/2 response too', async () => {
   const { tls } = secureServer({
     protocols: ['h2', 'http/1.1'],
     refusalText: ({ detail }) => Buffer.from(`HTTP/1.1 403 Forbidden\r\n\r\n${detail}`),

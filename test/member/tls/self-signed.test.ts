@@ -1,4 +1,5 @@
-// Certificates that sign themselves: used as long as they are good for the hosts they are for, made anew otherwise.
+// Self-signed certificates are reused while they are valid for their hosts, and otherwise
+// recreated.
 
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -12,7 +13,7 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 const YEAR_MS = 365 * 24 * 3_600_000
 const START_MS = Date.UTC(2026, 0)
 
-test('a certificate is kept until a third of its life is left, its hosts change, or it is damaged', async () => {
+test('a certificate is kept until a third of its lifetime is left, its hosts change, or it is damaged', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'raftbase-self-signed-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const [certificatePath, keyPath] = [
@@ -26,7 +27,7 @@ test('a certificate is kept until a third of its life is left, its hosts change,
   expect(await ensure('n1', '127.0.0.1')).toBe(true)
   expect(statSync(keyPath).mode & 0o777).toBe(0o600)
   const first = new X509Certificate(readFileSync(certificatePath))
-  // Clocks of others may be behind.
+  // Other machines' clocks may be behind.
   expect(first.validFromDate.getTime()).toBeLessThan(START_MS)
   expect(await ensure('n1')).toBe(false)
   nowMs = START_MS + 1.9 * YEAR_MS

@@ -1,4 +1,4 @@
-// A host with several addresses, of which not all lead to it.
+// Tests dialling a host with several addresses, of which some are dead.
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
@@ -10,7 +10,7 @@ const A = { address: '2001:db8::1', family: 6 }
 const B = { address: '192.0.2.1', family: 4 }
 const C = { address: '192.0.2.2', family: 4 }
 
-/** Nobody listens on the first. */
+/** Nothing listens on the first address. */
 const BOTH = [
   { address: '127.0.0.2', family: 4 },
   { address: '127.0.0.1', family: 4 },
@@ -30,14 +30,14 @@ test('addresses that failed come last, until all of them have', () => {
   expect(order.sort('n1', [A, B, C])).toEqual([A, B, C])
 })
 
-test('what a name no longer means is forgotten', () => {
+test('a failed address is forgotten once the name no longer resolves to it', () => {
   const order = new AddressOrder()
   order.failed('n1', A.address)
   expect(order.sort('n1', [B, C])).toEqual([B, C])
   expect(order.sort('n1', [A, B])).toEqual([A, B])
 })
 
-test('a dial begins with the address that answered the one before', async () => {
+test('a dial begins with the address that worked last time', async () => {
   const server = createServer((socket) => socket.on('error', () => {}).resume())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())

@@ -1,5 +1,5 @@
-// A frame that arrives in several chunks is put together before it is checked. Large frames always arrive so, and damage in
-// them must be found as surely as in a frame that arrives at once.
+// A frame that arrives in several chunks is reassembled before it is checked. Large frames always
+// arrive that way, so damage must be detected there as reliably as in a single chunk.
 
 import { Buffer } from 'node:buffer'
 import { expect, test } from 'vitest'

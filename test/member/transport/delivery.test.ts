@@ -1,4 +1,4 @@
-// Messages between real transports on loopback: order, batching, bounds.
+// Tests ordering, batching and limits between real transports on loopback.
 
 import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
@@ -23,7 +23,7 @@ test('messages arrive once each, in the order sent, with the identity of the con
   const [a, b] = await startCluster(2)
   const count = 2000
   for (let i = 0; i < count; i++) {
-    // A claimed sender is not believed.
+    // The transport ignores the claimed sender.
     a!.transport.send([heartbeat({ from: memberId(9), to: b!.id }, i)])
     if (i % 100 === 0) await new Promise((resolve) => setImmediate(resolve))
   }
@@ -77,7 +77,7 @@ test('everything queued for a peer in one turn leaves in one write', async () =>
   expect(writes).toBe(1)
 })
 
-test('a peer that introduces itself as 0.2.0 does is not sent clock readings', async () => {
+test('a peer without a hash scheme, like 0.2.0, is not sent clock readings', async () => {
   const [a, b] = await startCluster(2)
   const reading = { type: 'ClockReading', question: 1, echo: 0, wallMs: 1, agreedMs: 0 } as const
   expect(a!.transport.sendToNode(b!.id, reading)).toBe(false)
@@ -113,13 +113,13 @@ test('an append of a megabyte reaches two peers byte for byte', async () => {
   expect(second.type === 'MsgApp' && [second.entries.length, second.commit]).toEqual([1, 1])
 })
 
-test('appends that differ in one thing only are not taken for the same', async () => {
+test('appends that differ in one field do not share a frame', async () => {
   const [a, b] = await startCluster(2)
   const to = { type: 'MsgApp', from: a!.id, to: b!.id } as const
   const [one, two] = entriesOf(2, 10) as [Entry, Entry]
   const base = { ...to, term: 2, prevIndex: 0, prevTerm: 0, commit: 0, entries: [one] }
   const sent = [
-    // Each against the one before it.
+    // Each append is compared with the previous one.
     base,
     { ...base, entries: [{ ...one, data: two.data }] },
     base,
@@ -163,7 +163,7 @@ test('a handler is never called from inside send', async () => {
   expect(reentered).toBe(false)
 })
 
-test('what is sent to a peer that is not connected, or to a stranger, is dropped at once', async () => {
+test('a message to a disconnected or unknown peer is dropped immediately', async () => {
   const a = await startMember({ number: 1 })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: ['http://127.0.0.1:1'] }])
   a.transport.send([
@@ -209,7 +209,7 @@ test('a peer that stops reading fills its queue and no more; the others are not 
   await b.close()
 })
 
-test('the queue is bounded in number as well', async () => {
+test('the send queue also limits the number of frames', async () => {
   const [a, b] = await startCluster(2, { limits: { sendQueueCount: 10 } })
   const messages = Array.from({ length: 25 }, (_, i) => heartbeat({ from: a!.id, to: b!.id }, i))
   a!.transport.send(messages)
@@ -217,7 +217,7 @@ test('the queue is bounded in number as well', async () => {
   await eventually('those that fitted', () => b!.handler.messages.length === 10)
 })
 
-test('a message that no frame can hold is dropped with one line in the log (X5)', async () => {
+test('an oversized message is dropped and logged once (X5)', async () => {
   const [a, b] = await startCluster(2, { limits: { maxFrameBytes: 10_000 } })
   const append = {
     type: 'MsgApp',

@@ -1,4 +1,4 @@
-// Which messages are worth a write of their own, between real transports on loopback.
+// Tests which messages cause their own write, between real transports on loopback.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -21,7 +21,7 @@ test.each<[string, readonly Answer[], readonly boolean[]]>([
     [ACK, REFUSAL, REFUSAL, ACK],
     [true, true, true, true],
   ],
-])('of answers to appends, %s', async (_, answers, expected) => {
+])('among append responses, %s', async (_, answers, expected) => {
   const inner = tcpNetwork()
   const sockets: ReturnType<typeof inner.connect>[] = []
   const [a, b] = await startCluster(2, {

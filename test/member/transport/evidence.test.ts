@@ -1,4 +1,5 @@
-// What members tell each other about their disks when a connection opens, and that nothing passes on one that is not admitted.
+// Members exchange evidence about their disks in the handshake, and a rejected connection carries
+// no messages.
 
 import { expect, test } from 'vitest'
 import {
@@ -14,20 +15,20 @@ import { identityOf, rawHello } from './raw-peer.ts'
 const SEEN: Evidence = { life: '00000000000000aa', term: 7, index: 41 }
 
 test.each<Evidence>([SEEN, { term: 7, index: 0 }, { life: '00000000000000aa', term: 0, index: 0 }])(
-  'what was seen of a disk arrives as it was told: %j',
+  'evidence survives encoding and decoding: %j',
   (evidence) => {
     expect(decodeEvidence(encodeEvidence(evidence))).toEqual(evidence)
   },
 )
 
 test.each([undefined, '', '- 1', '- -1 2', '- 1 2 3', 'AA 1 2', `- 1 ${'9'.repeat(16)}`])(
-  'what is left out or malformed says nothing: %s',
+  'missing or malformed evidence decodes to undefined: %s',
   (text) => {
     expect(decodeEvidence(text)).toBeUndefined()
   },
 )
 
-test('dialler and acceptor are told what the other has seen, before any message', async () => {
+test("dialler and acceptor receive each other's evidence before any message", async () => {
   const met: PeerIdentity[][] = [[], []]
   const start = (number: 1 | 2): ReturnType<typeof startMember> =>
     startMember({
@@ -46,7 +47,7 @@ test('dialler and acceptor are told what the other has seen, before any message'
   expect(a.transport.peerStatus(b.id).life).toBe('0000000000000002')
 })
 
-test('nothing passes between two of whom one does not deal with the other', async () => {
+test('no message passes while one side rejects the contact', async () => {
   let isAdmitted = false
   let asked = 0
   const a = await startMember({
@@ -66,7 +67,7 @@ test('nothing passes between two of whom one does not deal with the other', asyn
   await eventually('up', () => a.handler.events.length > 0)
 })
 
-test('a member of 0.1.0 tells nothing about disks, and is let in', async () => {
+test('a member of 0.1.0 sends no evidence and is accepted', async () => {
   const met: PeerIdentity[] = []
   const a = await startMember({ number: 1, onContact: (peer) => met.push(peer) > 0 })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [] }])

@@ -1,4 +1,4 @@
-// Framing: what is packed comes out again however it is cut, and nothing else does.
+// Packed frames must parse back however the stream is split, and damaged ones must not.
 
 import { Buffer } from 'node:buffer'
 import { expect, test } from 'vitest'
@@ -121,7 +121,7 @@ test('large payloads are handed on without a copy, small ones share one buffer',
   expect(chunks[1]).toBe(large)
 })
 
-test('parsing stops where the consumer says so', () => {
+test('parsing stops when the consumer returns false', () => {
   const seen: number[] = []
   const parser = new FrameParser({
     maxFrameBytes: 1000,

@@ -1,5 +1,6 @@
-// Members that were away when others joined or moved: who of the same cluster calls is let in and answered, the removed
-// and strangers stay out (docs/architecture.md, promise 6; docs/testing.md, F38, F52, X2).
+// Tests members that were offline while others joined or moved. They admit unknown members of their
+// cluster, but reject removed and foreign ones (docs/architecture.md, guarantee 6; docs/testing.md,
+// F38, F52, X2).
 
 import { expect, test } from 'vitest'
 import type { PeerIdentity } from '../../../member/src/transport/options.ts'
@@ -14,7 +15,7 @@ import {
 } from './harness.ts'
 import { identityOf, rawHello } from './raw-peer.ts'
 
-/** As a cluster would judge it whose members are n1, n2, … */
+/** Recognizes the IDs of a cluster whose members are n1, n2, and so on. */
 const isOneOfOurs = ({ memberId: id, name }: PeerIdentity): boolean =>
   id === memberId(Number(name.slice(1)))
 
@@ -28,7 +29,7 @@ function start(number: number, options: object = {}): Promise<TestMember> {
   return startMember({ number, isOneOfOurs, limits: KEEP_ALIVE, ...options })
 }
 
-test('a caller that joined while this member was away is let in and answered', async () => {
+test('a member that joined while this one was offline is admitted and can be reached', async () => {
   const [away, leader] = [await start(1), await start(4)]
   leader.transport.setPeers([addressOf(away)])
   await eventually('up on the one that was away', () => away.handler.events.length === 1)
@@ -41,7 +42,7 @@ test('a caller that joined while this member was away is let in and answered', a
   expect(away.log.warnings).toEqual([])
 })
 
-test('a guest stays while the membership that is catching up does not tell of it, and then is a peer', async () => {
+test('a guest stays connected while the membership catches up, and then becomes a peer', async () => {
   const removed = new Set<string>()
   const isRemoved = (id: string): boolean => removed.has(id)
   const [away, leader, other] = [await start(1, { isRemoved }), await start(4), await start(2)]
@@ -97,7 +98,7 @@ test.each([
     identity: { peerUrls: Array.from({ length: 9 }, (_, i) => `http://127.0.0.1:${i + 1}`) },
     status: 400,
   },
-])('a caller nobody has heard of, $what, stays out (X2, X9)', async ({ identity, status }) => {
+])('an unknown caller is rejected (X2, X9): a caller $what', async ({ identity, status }) => {
   const a = await start(1, { isRemoved: (id: string) => id === memberId(8) })
   const stranger = { peerUrls: ['http://127.0.0.1:9'], ...identity }
   const answer = await rawHello(a, identityOf(7, stranger))
@@ -105,7 +106,7 @@ test.each([
   expect(a.handler.events).toEqual([])
 })
 
-test('only so many callers nobody has heard of are let in at once, and those who leave make room', async () => {
+test('the number of guests is limited, and a guest that leaves frees its place', async () => {
   const a = await start(1, { limits: { ...KEEP_ALIVE, maxGuests: 2 } })
   const stated = { peerUrls: ['http://127.0.0.1:9'] }
   const hello = (number: number): ReturnType<typeof rawHello> =>
@@ -113,12 +114,12 @@ test('only so many callers nobody has heard of are let in at once, and those who
   const [first, second] = [await hello(2), await hello(3)]
   expect([first.status, second.status]).toEqual([101, 101])
   expect((await hello(4)).status).toBe(403)
-  // One of them that calls again is no further one.
+  // A guest that reconnects does not count twice.
   const again = await hello(3)
   expect(again.status).toBe(101)
   first.socket.destroy()
   await eventually('room for another', async () => (await hello(4)).status === 101)
-  // A guest that is gone is not dialled for ever.
+  // A guest that has left is not dialled forever.
   for (const { socket } of [second, again]) socket.destroy()
 })
 
@@ -126,7 +127,7 @@ test('members that all moved while one was away find it, and it finds them (F38)
   const members = [await start(1), await start(2), await start(3)]
   const nowhere = 'http://127.0.0.1:1'
   const [away, ...moved] = members as [TestMember, TestMember, TestMember]
-  // It knows where they were.
+  // The offline member knows only the old addresses.
   away.transport.setPeers(moved.map((member) => addressOf(member, nowhere)))
   await eventually('nobody is there', () => away.log.lines.some((line) => line.level === 'info'))
   for (const member of moved) {
@@ -140,12 +141,12 @@ test('members that all moved while one was away find it, and it finds them (F38)
   await eventually('a message to a member that moved', () => moved[0].handler.messages.length === 1)
 })
 
-/** Eight others in each round; nobody is there. */
+/** Returns eight new dead URLs for each round. */
 function urlsOf(round: number): string[] {
   return Array.from({ length: 8 }, (_, i) => `http://127.0.1.${8 * round + i + 1}:1`)
 }
 
-test('a caller that says ever new URLs costs bounded memory (promise 8)', async () => {
+test('a peer that keeps advertising new URLs uses bounded memory (guarantee 8)', async () => {
   const a = await start(1)
   const id = memberId(2)
   a.transport.setPeers([{ id, name: 'n2', peerUrls: ['http://127.0.0.1:1'] }])
@@ -160,25 +161,25 @@ test('a caller that says ever new URLs costs bounded memory (promise 8)', async 
   }
   for (let round = 0; round < 9; round++) await call(round, 1)
   expect(lines(urlsOf(0)[0]!)).toBe(1)
-  // What was said of the first is forgotten by now, and so it is said again.
+  // The first URL's failure has been forgotten, so it is logged again.
   await call(0, 2)
   expect(lines(urlsOf(0)[0]!)).toBe(2)
 })
 
-test('a snapshot goes where the open connection leads, whatever URLs are told meanwhile (F38)', async () => {
+test("a snapshot uses the open connection's URL, even if the URLs have changed (F38)", async () => {
   const [leader, moved] = [await start(1), await start(2)]
   const nowhere = 'http://127.0.0.1:1'
   leader.transport.setPeers([addressOf(moved, nowhere)])
   await eventually('nobody is there', () => leader.log.lines.some((line) => line.level === 'info'))
   moved.transport.setPeers([addressOf(leader)])
   await eventually('up, where it said that it is', () => leader.handler.events.length === 1)
-  // The list of URLs changes under the open connection: what was the second of it is the first now.
+  // The URLs change while the connection is open: the second one becomes the first.
   leader.transport.setPeers([{ ...addressOf(moved), peerUrls: [moved.url, nowhere] }])
   const sent = leader.transport.sendSnapshot(moved.id, chunks(), new AbortController().signal)
   await expect(sent).resolves.toBeUndefined()
 })
 
-test('a snapshot of a leader nobody has heard of is taken', async () => {
+test('a snapshot from an unknown leader is accepted', async () => {
   const [away, leader] = [await start(1), await start(4)]
   const taken: number[] = []
   away.handler.takeSnapshot = async (_from, chunks) => {
@@ -190,7 +191,7 @@ test('a snapshot of a leader nobody has heard of is taken', async () => {
   expect(taken.reduce((sum, length) => sum + length, 0)).toBe(10)
 })
 
-test('of callers that were refused the last 64 are not told of again', async () => {
+test('refusals of the last 64 callers are not logged again', async () => {
   const a = await start(1)
   const linesAfter = async (number: number): Promise<number> => {
     const { socket } = await rawHello(a, identityOf(number, { clusterId: '00000000000000ff' }))

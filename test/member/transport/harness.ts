@@ -1,5 +1,4 @@
-// Real transports on loopback for the tests of this folder: identities, a log that remembers, a handler that records, and
-// waiting for a condition with a deadline.
+// Starts real transports on loopback, with a log and a handler that record what they receive.
 
 import { afterEach } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
@@ -52,7 +51,7 @@ export class RecordingLog implements TransportLog {
     this.lines.push({ level: 'error', fields: { ...fields }, message })
   }
 
-  /** The lines a person would look at. */
+  /** The warnings and errors. */
   get warnings(): LogLine[] {
     return this.lines.filter((line) => line.level === 'warn' || line.level === 'error')
   }
@@ -127,7 +126,7 @@ export interface MemberOptions {
   readonly timers?: Timers
   readonly isSecure?: boolean
   readonly port?: number
-  /** In place of one port, those of several addresses. */
+  /** Ports for several listen addresses, in place of `port`. */
   readonly ports?: readonly number[]
   readonly isRemoved?: (member: MemberId) => boolean
   readonly hasTakenPart?: (member: MemberId) => boolean
@@ -153,7 +152,7 @@ export async function startMember(options: MemberOptions): Promise<TestMember> {
   const drops: DropReason[] = []
   const refusals: string[] = []
   let sent = 0
-  // Known once it listens, which is before it calls anybody.
+  // The URL is known once the member listens, which is before it dials.
   const peerUrls: string[] = []
   const transport = new PeerTransport({
     identity: {
@@ -223,7 +222,7 @@ export async function startCluster(
   return members
 }
 
-/** Tells each of the members about all others. */
+/** Makes all members peers of each other. */
 export function introduce(members: readonly TestMember[]): void {
   for (const member of members) {
     member.transport.setPeers(members.filter((m) => m !== member).map((m) => addressOf(m)))

@@ -1,4 +1,5 @@
-// Garbage, lies and slowness on the peer port: the connection is closed, the state untouched (F41, X2, X3, X5).
+// Garbage, false claims and slow clients on the peer port only get their connection closed (F41,
+// X2, X3, X5).
 
 import { Buffer } from 'node:buffer'
 import type { Socket } from 'node:net'
@@ -35,7 +36,7 @@ const MESSAGE = rawFrame(
 const BAD_CRC = Buffer.from(MESSAGE)
 BAD_CRC[5]! ^= 1
 
-test('frames that come right behind the handshake are not lost', async () => {
+test('frames that directly follow the handshake are not lost', async () => {
   const a = await startVictim()
   const { socket } = await rawHello(a, identityOf(2), { tail: Buffer.concat([MESSAGE, MESSAGE]) })
   await eventually('both', () => a.handler.messages.length === 2)
@@ -78,7 +79,7 @@ test.each([
   { what: 'an empty message', bytes: rawFrame(FRAME_TYPE.node, Buffer.alloc(0)), fault: 'message' },
   { what: 'HTTP', bytes: Buffer.from('GET / HTTP/1.1\r\n\r\n'), fault: 'frameLength' },
 ])(
-  '$what closes the connection with one line, and what came before counts (F41)',
+  '$what closes the connection with one log line, and earlier frames are delivered (F41)',
   async ({ bytes, fault }) => {
     const a = await startVictim()
     const socket = await rawLink(a)
@@ -97,7 +98,7 @@ test.each([
   },
 )
 
-test('a truncated frame at the end of a connection is no message and no fault (F41)', async () => {
+test('a truncated frame at the end of a connection is silently dropped (F41)', async () => {
   const a = await startVictim()
   const socket = await rawLink(a)
   socket.end(Buffer.concat([MESSAGE, MESSAGE.subarray(0, MESSAGE.length - 1)]))
@@ -159,19 +160,19 @@ test('a handshake that does not end is closed at its deadline (X3)', async () =>
   await eventually('both are accepted', () => timers.count === timersBefore + 2)
   timers.advance(50)
   dribbling.write('GET /raftbase/peer HTTP/1.1\r\nRaftbase-')
-  // What was sent later has arrived, so those bytes have been read. They put nothing off.
+  // A later message has arrived, so those bytes have been read. They do not extend the deadline.
   link.write(MESSAGE)
   await eventually('a real peer', () => a.handler.messages.length === 1)
   timers.advance(50)
   await Promise.all([closed(silent), closed(dribbling)])
-  // It came first, but its handshake has ended.
+  // This link is the oldest connection, but its handshake is complete.
   link.write(MESSAGE)
   await eventually('that peer again', () => a.handler.messages.length === 2)
   expect(link.destroyed).toBe(false)
   link.destroy()
 })
 
-test('idle connections beyond the bound make room for a peer, oldest first (X3)', async () => {
+test('idle connections above the limit are closed for a peer, oldest first (X3)', async () => {
   const a = await startVictim({
     maxPendingHandshakes: 4,
     maxConnections: 8,
@@ -206,13 +207,13 @@ test('a peer that floods with pings and reads no pong costs a bounded amount', a
   socket.write(pings)
   socket.write(MESSAGE)
   await eventually('the message behind them', () => a.handler.messages.length === 1)
-  // A few for each piece that was read, not one for each ping.
+  // It sends a few pongs per chunk read, not one per ping.
   expect(a.sentFrames()).toBeLessThan(2000)
   expect(a.log.warnings).toEqual([])
   socket.destroy()
 })
 
-test('an error in answering ends that connection alone, with a 500 and a line', async () => {
+test('a failing handler ends only its connection, with a 500 and a log line', async () => {
   const bug = new TypeError('no such thing')
   const a = await startMember({
     number: 1,

@@ -1,4 +1,5 @@
-// Who is let in and what both sides say about it (docs/architecture.md, promise 6; docs/testing.md, X2).
+// Tests which peers are accepted, and what both sides log (docs/architecture.md, guarantee 6;
+// docs/testing.md, X2).
 
 import { expect, test } from 'vitest'
 import { diffInitialClusters } from '../../../member/src/transport/other-cluster.ts'
@@ -21,13 +22,13 @@ function lineOf(member: TestMember, message: string): LogLine | undefined {
   return member.log.lines.find((line) => line.message === message)
 }
 
-/** Several rounds of dialling, as seen by the one who is dialled. */
+/** Waits until the member has refused `count` more dials. */
 async function rounds(member: TestMember, count: number): Promise<void> {
   const before = member.refusals.length
   await eventually(`${count} refusals`, () => member.refusals.length >= before + count)
 }
 
-test('two clusters do not mix, and both sides say once which entry differs', async () => {
+test('two clusters do not mix, and both sides log once which entry differs', async () => {
   const a = await startMember({ number: 1, identity: { initialCluster: N1 } })
   const other = { clusterId: '00000000000000c2', initialCluster: N2 }
   const b = await startMember({ number: 2, identity: other })
@@ -41,7 +42,7 @@ test('two clusters do not mix, and both sides say once which entry differs', asy
     [a, 'http://127.0.0.1:2382', 'http://127.0.0.1:2383'],
     [b, 'http://127.0.0.1:2383', 'http://127.0.0.1:2382'],
   ] as const) {
-    // As dialler and as acceptor, whatever the number of attempts.
+    // Each logs once as dialler and once as acceptor, however many attempts there were.
     expect(member.log.warnings.map((line) => line.message).toSorted()).toEqual([
       'peer connection refused',
       'refused a peer connection',
@@ -54,7 +55,7 @@ test('two clusters do not mix, and both sides say once which entry differs', asy
   }
 })
 
-test('of two clusters with the same members, both say that their tokens differ', async () => {
+test('two clusters with the same members both log that their tokens differ', async () => {
   const a = await startMember({ number: 1, identity: { initialCluster: N1 } })
   const other = { clusterId: '00000000000000c2', initialCluster: N1 }
   const b = await startMember({ number: 2, identity: other })
@@ -67,7 +68,7 @@ test('of two clusters with the same members, both say that their tokens differ',
   }
 })
 
-test('a refusal is a problem document that names what was expected and what was got', async () => {
+test('a refusal is a problem document with the expected and actual values', async () => {
   const a = await startMember({ number: 1, identity: { initialCluster: N1 } })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [] }])
   const answer = await rawHello(a, identityOf(2, { clusterId: 'ffffffffffffffff' }))
@@ -151,7 +152,7 @@ test('the same id with another incarnation is refused', async () => {
   expect(first.status).toBe(101)
   const second = await rawHello(a, identityOf(2, { incarnation: 2 }))
   expect(second.problem).toMatchObject({ reason: 'incarnation', expected: '1', got: '2' })
-  // Nor is it let in where it is dialled.
+  // The dialling side rejects it too.
   const next = identityOf(2, { incarnation: 2 })
   const acceptor = await startAcceptor({ answer: welcome(next), reads: true })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
@@ -170,7 +171,7 @@ test.each([
     code: 'CLUSTER_MISMATCH',
   },
   { what: 'another protocol', identity: { protocolVersion: 9 }, code: 'PROTOCOL_MISMATCH' },
-])('the dialler closes when the one who accepts is $what', async ({ identity, code }) => {
+])('the dialler closes the connection if the acceptor is $what', async ({ identity, code }) => {
   const a = await startMember({ number: 1 })
   const acceptor = await startAcceptor({ answer: welcome(identityOf(2, identity)), reads: true })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
@@ -192,7 +193,7 @@ test('a refusal that never ends is not read to its end', async () => {
   await acceptor.close()
 })
 
-test('a member that a peer refuses as removed is told so', async () => {
+test('a member is notified when a peer refuses it as removed', async () => {
   let told = 0
   const a = await startMember({ number: 1, onRemoved: () => told++ })
   const b = await startMember({ number: 2, isRemoved: (id) => id === a.id })
@@ -205,7 +206,7 @@ test('a member that a peer refuses as removed is told so', async () => {
   expect(told).toBe(before)
 })
 
-test('a member that dials itself says so', async () => {
+test('a member that dials itself logs that', async () => {
   const a = await startMember({ number: 1 })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [a.url] }])
   await rounds(a, 2)
@@ -215,7 +216,7 @@ test('a member that dials itself says so', async () => {
   ])
 })
 
-test('a member without the other in its set refuses it until it learns of it', async () => {
+test('a member refuses an unknown peer until it learns of it', async () => {
   let told = 0
   const a = await startMember({ number: 1, onRemoved: () => told++ })
   const b = await startMember({ number: 2 })

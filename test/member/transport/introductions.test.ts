@@ -1,5 +1,5 @@
-// What a member says of itself arrives as it is, whatever its names and addresses look like; and names that cannot be resolved
-// keep no others from it.
+// A member's identity must survive the handshake with any name and URLs, and failed lookups must
+// not block others.
 
 import { expect, test } from 'vitest'
 import {
@@ -23,7 +23,7 @@ const KNOWN: KnownMembers = {
   evidenceOf: () => undefined,
 }
 
-/** As HTTP delivers them; it carries visible ASCII alone. */
+/** Converts headers as HTTP would, and checks that they are printable ASCII. */
 function delivered(fields: Record<string, string>): Record<string, string> {
   expect(Object.values(fields).join('')).toMatch(/^[ -~]*$/)
   return Object.fromEntries(
@@ -46,7 +46,7 @@ test.each<[string, Partial<PeerIdentity>, Partial<PeerIdentity>?]>([
   ['an initial cluster', { initialCluster: 'né=http://[::1]:2380,100%=unix:///a b' }],
   ['addresses that are too long to tell', { peerUrls: urls(8, 'n'.repeat(250)) }, { peerUrls: [] }],
   ['an initial cluster that is too long to tell', { initialCluster: 'n'.repeat(5000) }, {}],
-])('a member with %s is let in, whoever calls', (_, told, heard = told) => {
+])('a member with %s is accepted as dialler and as acceptor', (_, told, heard = told) => {
   const other = identityOf(2, told)
   const judged = [
     judgeHello(SELF, delivered(helloFields(other, SELF.memberId)), KNOWN),
@@ -56,13 +56,13 @@ test.each<[string, Partial<PeerIdentity>, Partial<PeerIdentity>?]>([
   expect(judged).toEqual([accepted, accepted])
 })
 
-test('a member that was removed is told so, also while it is among the peers', () => {
+test('a removed member is refused as removed, even while it is still a peer', () => {
   const fields = delivered(helloFields(identityOf(2), SELF.memberId))
   const judged = judgeHello(SELF, fields, { ...KNOWN, isRemoved: () => true })
   expect(judged).toMatchObject({ refusal: { code: 'MEMBER_REMOVED' } })
 })
 
-test('lookups that fail tell all who wait, give their place back, and are made anew', () => {
+test('a failed lookup notifies all waiters, frees its slot, and is retried', () => {
   const running: Parameters<Lookup>[2][] = []
   const lookup = sharedLookup((_name, _options, answer) => void running.push(answer))
   const failure = new Error('no such name')

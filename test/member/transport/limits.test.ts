@@ -1,4 +1,4 @@
-// Limits and times between members are those that docs/protocol.md gives: whoever changes one of them meets the other here.
+// Keeps the transport's limits and timeouts in step with docs/protocol.md.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -14,7 +14,7 @@ const WORDS = new Map([
   [8, 'eight'],
   [10, 'ten'],
 ])
-/** As the page writes a small number. */
+/** Spells a small number as that page does. */
 const word = (count: number): string => WORDS.get(count) ?? String(count)
 
 test.each([

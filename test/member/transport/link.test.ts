@@ -1,4 +1,4 @@
-// One connection on a socket that the test moves: what waits, what counts as silence, and how it ends.
+// Tests queueing, keep-alive and closing of one link, on a socket that the test controls.
 
 import { Buffer } from 'node:buffer'
 import { EventEmitter } from 'node:events'
@@ -14,7 +14,7 @@ import {
 import type { Socket } from '../../../member/src/transport/socket.ts'
 import { rawFrame } from './raw-peer.ts'
 
-/** Keeps what it is given until `take`, and says that it is full above `roomBytes`. */
+/** Buffers writes until `take`, and reports backpressure above `capacityBytes`. */
 class SlowSocket extends EventEmitter {
   readonly writes: Buffer[] = []
   roomBytes = Infinity
@@ -30,7 +30,7 @@ class SlowSocket extends EventEmitter {
     return this.writableLength <= this.roomBytes
   }
 
-  /** The other side reads. */
+  /** Simulates the other side reading. */
   take(bytes = this.writableLength): void {
     this.writableLength -= bytes
     if (this.writableLength === 0) this.emit('drain')
@@ -98,14 +98,14 @@ describe('silence', () => {
     { keepAliveMs: 500, keepAliveTimeoutMs: 1100, periods: 3 },
     { keepAliveMs: 500, keepAliveTimeoutMs: 500, periods: 2 },
   ]
-  // Pings go out on a dialled one: that they leave for the network, or wait in the socket, says nothing of the peer.
+  // A dialled link sends pings. Whether they are sent or stuck proves nothing about the peer.
   const KINDS = [
     { what: 'an accepted connection', direction: 'accepted', leaves: false },
     { what: 'a dialled one whose pings leave', direction: 'dialled', leaves: true },
     { what: 'a dialled one whose pings are stuck', direction: 'dialled', leaves: false },
   ] as const
 
-  test.each(KINDS)('closes $what after the periods that its limit has', async (kind) => {
+  test.each(KINDS)('closes $what after the configured periods', async (kind) => {
     for (const limits of LIMITS) {
       const { socket, link, closures } = open(kind.direction, limits)
       const pass = async (periods: number): Promise<void> => {
@@ -116,7 +116,7 @@ describe('silence', () => {
         }
       }
       await pass(limits.periods - 1)
-      // A byte is enough: a large frame may take longer than silence may last.
+      // One byte is enough, because a large frame may take longer than the timeout.
       socket.emit('data', Buffer.alloc(1))
       await pass(limits.periods - 1)
       expect(closures).toEqual([])
@@ -125,7 +125,7 @@ describe('silence', () => {
     }
   })
 
-  test('is none while what waits is read, however slowly, and is one when that stops', async () => {
+  test('does not count while the backlog drains, however slowly', async () => {
     const { socket, link, closures } = open('dialled', { writeBytes: 1000 })
     socket.roomBytes = 1000
     for (let i = 0; i < 100; i++) link.maybeSend(message(900))
@@ -155,7 +155,7 @@ test.each([
 })
 
 describe('a queue', () => {
-  test('counts what the socket still holds, and has room again when that has left', async () => {
+  test("counts the socket's buffer, and accepts frames again once that drains", async () => {
     const { socket, link } = open('dialled', { sendQueueBytes: 10_000 })
     const fill = (): number => {
       let count = 0
@@ -169,7 +169,7 @@ describe('a queue', () => {
     expect(fill()).toBe(10)
   })
 
-  test('waits for a full socket and leaves in its order, the goodbye last', async () => {
+  test('waits for a full socket and is sent in order, with the goodbye last', async () => {
     const { socket, link } = open('dialled', { writeBytes: 1000 })
     socket.roomBytes = 0
     for (const bytes of [10, 2500, 20, 30]) link.maybeSend(message(bytes))
@@ -186,7 +186,7 @@ describe('a queue', () => {
   })
 })
 
-test('of many pings at once a few are answered, and none while nobody reads the answers', async () => {
+test('a burst of pings gets a few pongs, and none while the peer does not read', async () => {
   const { socket } = open('accepted')
   const pings = Buffer.concat(
     Array.from({ length: 100 }, () => rawFrame(FRAME_TYPE.ping, Buffer.alloc(4))),
@@ -202,7 +202,7 @@ test('of many pings at once a few are answered, and none while nobody reads the 
   expect(socket.frames.length).toBeLessThanOrEqual(32)
 })
 
-test('what arrives after the end is not delivered, and nothing is reported', async () => {
+test('frames that arrive after `end` are not delivered, and nothing is reported', async () => {
   const { socket, link, closures, messages } = open('accepted')
   const frame = rawFrame(FRAME_TYPE.raft, Buffer.alloc(5))
   socket.emit('data', frame)
@@ -213,7 +213,7 @@ test('what arrives after the end is not delivered, and nothing is reported', asy
   expect([messages, closures, socket.isEnded]).toEqual([[5], [], true])
 })
 
-test('a connection that fails says why, once', () => {
+test('a failed connection reports its cause once', () => {
   const { socket, closures } = open('dialled')
   const cause = new Error('reset')
   socket.emit('error', cause)

@@ -1,4 +1,5 @@
-// Connections that close, come back, hang and die: when a peer counts as lost (docs/testing.md, F1, F23, F38).
+// Tests when a peer counts as lost, with connections that close, return, hang and die
+// (docs/testing.md, F1, F23, F38).
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -49,7 +50,7 @@ async function startChild(
   return { child, url: `http://127.0.0.1:${Number(String(line))}` }
 }
 
-/** When `member` last heard `peer`; 0 before. */
+/** Returns when `member` last heard `peer`, or 0. */
 function heardMs(member: TestMember, peer: TestMember): number {
   return member.transport.peerStatus(peer.id).lastHeardMs ?? 0
 }
@@ -71,7 +72,7 @@ async function startBehindProxies(
 }
 
 test('a killed process is lost within milliseconds, once (F1)', async () => {
-  // Long enough that only the refused dial can be what tells.
+  // The timeout is so long that only the refused dial can reveal the loss.
   const a = await startMember({ number: 1, limits: { peerLostMs: 4000 } })
   const { child, url } = await startChild(2, a)
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [url] }])
@@ -88,7 +89,7 @@ test('a killed process is lost within milliseconds, once (F1)', async () => {
   expect(lost.length).toBe(1)
 })
 
-test('a stopped process keeps its sockets and is found by keep-alive; continued, it is back', async () => {
+test('keep-alive detects a process after SIGSTOP, and it returns after SIGCONT', async () => {
   const limits = { keepAliveMs: 50, keepAliveTimeoutMs: 1500 }
   const a = await startMember({ number: 1, limits })
   const { child, url } = await startChild(2, a)
@@ -121,7 +122,7 @@ test('a peer that vanished without closing is found silent and reached again at 
   await eventually('a message', () => b.handler.messages.length === 1)
 })
 
-test('connections that are reset while the peer lives open again, and nobody is lost (F23)', async () => {
+test('reset connections to a live peer reopen without the peer being lost (F23)', async () => {
   const timers = new ManualTimers()
   const peerLostMs = 3000
   const limits = { peerLostMs, keepAliveMs: 1e9, keepAliveTimeoutMs: 2e9 }
@@ -142,7 +143,7 @@ test('connections that are reset while the peer lives open again, and nobody is 
   expect([a.handler.reconnected, b.handler.reconnected]).toEqual([[b.id], [a.id]])
 })
 
-test('a peer that is away for long is dialled again and again, at the longest delay', async () => {
+test('a peer that stays down is redialled at the maximum backoff', async () => {
   const inner = tcpNetwork()
   const timers = new ManualTimers()
   const dialsMs: number[] = []
@@ -167,7 +168,7 @@ test('a peer that is away for long is dialled again and again, at the longest de
   expect(Math.min(...delays)).toBeGreaterThanOrEqual(50)
 })
 
-test('a peer that calls is dialled at once, however long the next attempt was to wait', async () => {
+test('a peer that connects is dialled back immediately, despite the backoff', async () => {
   const limits = { redialMinMs: 600_000, redialMaxMs: 600_000 }
   const gone = await startMember({ number: 2 })
   await gone.transport.stop(0)
@@ -180,7 +181,7 @@ test('a peer that calls is dialled at once, however long the next attempt was to
   expect(a.handler.events).toEqual(['up 2'])
 })
 
-test('a new URL is dialled at once, whatever became of the one before', async () => {
+test('a new URL is dialled immediately, even while a dial to the old one hangs', async () => {
   const a = await startMember({ number: 1, limits: { handshakeTimeoutMs: 600_000 } })
   const b = await startMember({ number: 2 })
   b.transport.setPeers([addressOf(a)])
@@ -190,7 +191,7 @@ test('a new URL is dialled at once, whatever became of the one before', async ()
   a.transport.setPeers([addressOf(b)])
   await eventually('up', () => a.handler.events.length === 1)
   await closed(deaf.sockets[0]!)
-  // Nor does a dial outlive its peer.
+  // Removing a peer cancels its dial too.
   a.transport.setPeers([addressOf(b), { id: memberId(3), name: 'n3', peerUrls: [deaf.url] }])
   await eventually('another one', () => deaf.sockets.length === 2)
   a.transport.setPeers([addressOf(b)])
@@ -264,7 +265,7 @@ test('a peer with several URLs is reached at whichever answers', async () => {
   expect(b.handler.events).toEqual(['up 1'])
 })
 
-test('a peer URL that cannot be dialled is said once and tried again later', async () => {
+test('an unusable peer URL is logged once and retried', async () => {
   const inner = tcpNetwork()
   let dials = 0
   const network: PeerNetwork = {
@@ -290,12 +291,12 @@ test('a peer that accepts and closes at once is dialled with growing delays, not
   const startMs = performance.now()
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [acceptor.url] }])
   await eventually('six dials', () => acceptor.sockets.length >= 6)
-  // The second at once, then at least half of 20, 40, 80 and 160 ms.
+  // The second dial is immediate, and the next wait at least half of 20, 40, 80 and 160 ms.
   expect(performance.now() - startMs).toBeGreaterThan(140)
   await acceptor.close()
 })
 
-test('a clean stop of a peer is news, not a warning', async () => {
+test("a peer's clean stop is logged without a warning", async () => {
   const [a, b] = await startCluster(2)
   await b!.transport.stop(DEADLINE_MS)
   await eventually('down', () => a!.handler.events.length === 2)

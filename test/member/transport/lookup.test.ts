@@ -1,4 +1,4 @@
-// Names are resolved by threads that the disk needs too: how many at a time, and who gets the answer.
+// DNS lookups use threads that the disk also needs. These tests cover their limit and sharing.
 
 import { expect, test } from 'vitest'
 import { type Lookup, sharedLookup } from '../../../member/src/transport/socket.ts'
@@ -17,7 +17,7 @@ function harness() {
   return { asked, answers, ask }
 }
 
-test('two names at a time, the others when one is answered, in their order', () => {
+test('two names are resolved at a time, and the others wait in order', () => {
   const { asked, answers, ask } = harness()
   for (const name of ['a', 'b', 'c', 'd']) ask(name)
   expect(asked.map(({ name }) => name)).toEqual(['a', 'b'])
@@ -29,7 +29,7 @@ test('two names at a time, the others when one is answered, in their order', () 
   expect(answers).toEqual(['b 10.0.0.2', 'a 10.0.0.1', 'c 10.0.0.3', 'd 10.0.0.4'])
 })
 
-test('a name is looked up once however often it is asked for, and again after its answer', () => {
+test('concurrent lookups of a name are shared, and a later one is new', () => {
   const { asked, answers, ask } = harness()
   for (let i = 0; i < 3; i++) ask('a')
   expect(asked).toHaveLength(1)
@@ -39,7 +39,7 @@ test('a name is looked up once however often it is asked for, and again after it
   expect(asked).toHaveLength(2)
 })
 
-test('of those who ask for a name that is not answered the oldest are forgotten', () => {
+test('the oldest waiters for an unresolved name are dropped', () => {
   const { asked, answers, ask } = harness()
   for (let i = 0; i < 40; i++) ask('a')
   asked[0]!.answer('10.0.0.1')

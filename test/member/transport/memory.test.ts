@@ -1,4 +1,4 @@
-// The transport in memory keeps the same promises as the real one, on a schedule that the test owns.
+// The in-memory transport gives the real one's guarantees, on a schedule that the test controls.
 
 import { expect, test } from 'vitest'
 import type { MemberId } from '../../../member/src/raft/types.ts'
@@ -61,7 +61,7 @@ test.each([{ encoded: true }, { encoded: false }])(
   },
 )
 
-test('a cut loses one direction without a word, and the filter what it names', async () => {
+test('a cut silently drops one direction, and a filter drops the messages that it matches', async () => {
   const { network, members, handlers, run } = await startNetwork(2)
   const [a, b] = members
   network.cut(a!.id, b!.id)
@@ -78,7 +78,7 @@ test('a cut loses one direction without a word, and the filter what it names', a
   expect(handlers[0]!.events).toEqual(['up 2'])
 })
 
-test('a crash loses what waits and is reported once; a restart is reported again', async () => {
+test('a crash loses queued messages and is reported once, and so is the restart', async () => {
   const { network, members, handlers, run } = await startNetwork(3)
   const [a, b] = members
   a!.send([heartbeat({ from: a!.id, to: b!.id }, 1)])

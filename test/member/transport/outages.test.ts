@@ -1,5 +1,5 @@
-// A peer that goes and comes more than once: each outage is noticed, told and ended as the first was. Time stands still unless a
-// test moves it, and every URL leads to a gate of the test.
+// Tests a peer with repeated outages, each of which must be detected, reported and ended like the
+// first. Time advances only when a test moves it, and every URL leads to a test proxy.
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
@@ -33,7 +33,7 @@ const SIGNAL = new AbortController().signal
 
 const wait = (condition: () => boolean, what: string) => eventually(what, condition)
 
-/** A member with a clock of its own. `dials` has the URL of each connection that it began; `open` counts those not closed. */
+/** Starts a member with its own clock. `dials` has each dial's URL, and `open` the open sockets. */
 async function start(number: number, options: Partial<PeerTransportOptions> = {}) {
   const [timers, handler, log] = [new ManualTimers(), new RecordingHandler(), new RecordingLog()]
   const dials: string[] = []
@@ -74,7 +74,7 @@ async function start(number: number, options: Partial<PeerTransportOptions> = {}
 }
 type Member = Awaited<ReturnType<typeof start>>
 
-/** Passes connections on to a member, resets them, or leaves them without an answer. */
+/** Starts a proxy that forwards connections to a member, resets them, or never responds. */
 async function startGate(first: Member | 'shut' | 'deaf') {
   let behind = first
   const sockets = new Set<Socket>()
@@ -90,7 +90,7 @@ async function startGate(first: Member | 'shut' | 'deaf') {
     near.pipe(far).pipe(near)
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  /** Cuts what is open. */
+  /** Switches the target and closes the open connections. */
   const lead = (next: typeof first): void => {
     behind = next
     for (const socket of sockets) socket.destroy()
@@ -125,7 +125,7 @@ async function passUntil(members: Member[], condition: () => boolean, what: stri
   }, what)
 }
 
-test('each outage is told once, with its problem, and the peer is up since the last one ended', async () => {
+test("each outage is logged once with its problem, and the peer's uptime restarts after it", async () => {
   const { a, b, gate } = await startPair()
   for (const round of ROUNDS) {
     gate.lead('shut')
@@ -140,7 +140,7 @@ test('each outage is told once, with its problem, and the peer is up since the l
     const { upSinceMs, problem } = a.transport.peerStatus(TWO)
     expect([upSinceMs! >= downMs, problem]).toEqual([true, undefined])
 
-    // A connection that opens again at once is no outage.
+    // A connection that reopens immediately is not an outage.
     a.timers.advance(LIMITS.redialMaxMs)
     gate.lead(b)
     await wait(() => a.handler.reconnected.length === round, 'a new connection, without delay')
@@ -148,7 +148,7 @@ test('each outage is told once, with its problem, and the peer is up since the l
   }
 })
 
-test('the delays between dials begin anew with each outage', async () => {
+test('the backoff restarts with each outage', async () => {
   const { a, b, gate } = await startPair()
   for (const round of ROUNDS) {
     a.timers.advance(LIMITS.redialMaxMs)
@@ -167,7 +167,7 @@ test('a peer that once stopped on purpose is lost, not stopped, when it fails la
   const [a, b] = [await start(1, { limits: { ...LIMITS, peerLostMs: 1 } }), await start(2)]
   b.know(1)
   a.know(2, b.url)
-  // Only the end of its own connection tells of the peer, and that comes behind the goodbye.
+  // Only the end of the peer's own connection signals the loss, and that follows the goodbye.
   for (const isClean of [true, false, true, false]) {
     const { socket } = await rawHello(a, identityOf(2))
     await wait(() => isUp(a), 'up')
@@ -179,7 +179,7 @@ test('a peer that once stopped on purpose is lost, not stopped, when it fails la
   expect(ends).toEqual(['peer stopped', 'peer lost', 'peer stopped', 'peer lost'])
 })
 
-test('of several URLs any is enough, in whatever order they fail', async () => {
+test('any one of several URLs is enough, in whatever order they fail', async () => {
   const { a, b, gate } = await startPair()
   const gates = [gate, await startGate('shut'), await startGate('shut')]
   a.know(2, ...gates.map(({ url }) => url))
@@ -192,7 +192,7 @@ test('of several URLs any is enough, in whatever order they fail', async () => {
       'up',
     )
     expect(a.dials.at(-1)).toBe(gates[working]!.url)
-    // As long as a URL is left to try, nobody is lost.
+    // The peer is not lost while a URL remains to be tried.
     expect(a.handler.events.includes('down 2')).toBe(round >= 2)
   }
 })
@@ -206,7 +206,7 @@ test('a URL that changed under an open connection is used when that closes', asy
   expect(a.dials.at(-1)).toBe(next.url)
 })
 
-test('a dial that hangs is given up each time, and being told the same peers neither ends nor hurries it', async () => {
+test('a hung dial times out each time, and setting the same peers again does not affect it', async () => {
   const a = await start(1, { limits: { ...LIMITS, handshakeTimeoutMs: 1000 } })
   const gate = await startGate('deaf')
   for (const round of ROUNDS) {
@@ -217,7 +217,7 @@ test('a dial that hangs is given up each time, and being told the same peers nei
   }
 })
 
-test('a caller that falls silent is lost each time, although it answers where it is dialled', async () => {
+test('a peer whose incoming link falls silent is lost each time, although it responds to pings', async () => {
   const limits = { ...LIMITS, keepAliveMs: 100, keepAliveTimeoutMs: 400 }
   const [a, b] = [await start(1, { limits }), await start(2)]
   b.know(1)
@@ -236,7 +236,7 @@ test('a caller that falls silent is lost each time, although it answers where it
 })
 
 describe('a caller', () => {
-  test('that was let in is complained of again when it is refused again', async () => {
+  test('that was accepted in between has its next refusal logged again', async () => {
     const a = await start(1)
     a.know(2)
     for (const round of ROUNDS) {
@@ -246,7 +246,7 @@ describe('a caller', () => {
     }
   })
 
-  test('whose disk is not accepted takes nothing from the connection that is open', async () => {
+  test('whose disk is rejected does not affect the open connection', async () => {
     const [life, other] = ['00000000000000a1', '00000000000000a2']
     const a = await start(1, { onContact: (peer) => peer.life !== other })
     a.know(2)
@@ -261,7 +261,7 @@ describe('a caller', () => {
     expect(a.transport.peerStatus(TWO).life).toBe('00000000000000a3')
   })
 
-  test('of another origin is reported if it is a peer and names the same members, and no other', async () => {
+  test('of another origin is reported only if it is a peer with the same initial cluster', async () => {
     const told: string[] = []
     const initialCluster = 'n1=http://n1:2380,n2=http://n2:2380'
     const identity = identityOf(1, { initialCluster })
@@ -278,7 +278,7 @@ describe('a caller', () => {
     expect(told).toEqual(['n2'])
   })
 
-  test('that was a guest and has become a peer leaves its place to another, and is dialled when it goes', async () => {
+  test('that was a guest and became a peer frees its guest slot, and is still dialled after it leaves', async () => {
     const limits = { ...LIMITS, maxGuests: 1, keepAliveMs: 100 }
     const a = await start(1, { limits, isOneOfOurs: () => true })
     const [first, second] = [await startGate('shut'), await startGate('shut')]
@@ -293,7 +293,7 @@ describe('a caller', () => {
   })
 })
 
-test('figures arrive with their sender, and all that concerns a peer is counted for that peer', async () => {
+test('console statistics arrive with their sender, and metrics are counted per peer', async () => {
   const counted: string[] = []
   const count = (what: string) => (): void => void counted.push(what)
   const ofPeer = (id: string) => ({
@@ -343,7 +343,7 @@ async function* oneChunk(): AsyncGenerator<Uint8Array> {
   yield new Uint8Array(10)
 }
 
-test('a snapshot that arrives keeps all others out, and makes way when it stands still (F39)', async () => {
+test('an incoming snapshot excludes all others until it stalls (F39)', async () => {
   const { a, b } = await startPair()
   for (const round of ROUNDS) {
     let isReading = false
@@ -370,14 +370,14 @@ test('a snapshot that arrives keeps all others out, and makes way when it stands
   }
 })
 
-test('the token of a cluster reaches whoever is told it', async () => {
+test('a cluster query returns the token if the member provides it', async () => {
   const view = { epoch: 1, members: [], token: 'secret' }
   const a = await start(1, { hasTakenPart: () => false, describeCluster: () => view })
   const asked = { url: a.url, network: tcpNetwork(), timers: a.timers, timeoutMs: NEVER_MS }
   expect(await askCluster(asked)).toMatchObject(view)
 })
 
-test('a certificate is judged for a snapshot as for a link, by the URLs that are known of its owner (X2)', async () => {
+test("snapshots and links validate a certificate against its owner's known URLs (X2)", async () => {
   const [known, stated] = [await startGate('deaf'), await startGate('deaf')]
   const judged: unknown[] = []
   const judgePeer = (_socket: Socket, peerUrls: readonly string[]) => {

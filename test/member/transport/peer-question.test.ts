@@ -1,4 +1,4 @@
-// The question of a blank member, asked of a real transport and of everything else that may listen on a peer URL.
+// Sends bootstrap requests to a real transport, and to other things that may listen on a peer URL.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -35,7 +35,7 @@ function answering(body: string, status = 200): Promise<string> {
 }
 
 test.each([true, false])(
-  'a member says who it is, and whether it knows the one asked about',
+  'a member reports its identity, and whether the queried member has participated',
   async (takenPart) => {
     const asked: string[] = []
     const a = await startMember({
@@ -56,12 +56,12 @@ test.each([true, false])(
   },
 )
 
-test('a member says whether its log is as empty as that of a new cluster', async () => {
+test('a member reports whether its log is as empty as that of a new cluster', async () => {
   const a = await startMember({ number: 1, hasTakenPart: () => false, isBlank: () => true })
   expect(await ask(a.url)).toMatchObject({ takenPart: false, isBlank: true })
 })
 
-test('a member says who belongs to the cluster, once it knows', async () => {
+test('a member reports the membership once it knows it', async () => {
   const member = {
     id: ABOUT,
     name: 'n7',
@@ -87,7 +87,7 @@ test.each([
   { clusterId: CLUSTER_ID, epoch: '1', members: [] },
   { clusterId: CLUSTER_ID, epoch: 1, members: [{ id: ABOUT, name: 'n7', peerUrls: [1] }] },
   { clusterId: CLUSTER_ID, epoch: 1, members: [null] },
-])('what is no description of a cluster is no answer: %j', async (body) => {
+])('an invalid cluster description counts as no response: %j', async (body) => {
   const url = await answering(JSON.stringify(body))
   const network = tcpNetwork()
   expect(
@@ -95,7 +95,7 @@ test.each([
   ).toBeUndefined()
 })
 
-test('a question that is none is refused as anything else on this port', async () => {
+test('a malformed query is rejected like any other request on this port', async () => {
   const a = await startMember({ number: 1, hasTakenPart: () => true })
   for (const target of [
     '/raftbase/member',
@@ -122,11 +122,11 @@ test.each([
   ['a peer that closes', () => urlOf(createTcpServer((socket) => socket.destroy()))],
   ['a name that does not resolve', () => Promise.resolve('http://nobody.invalid:2380')],
   ['nobody', () => Promise.resolve('http://127.0.0.1:1')],
-])('%s is no answer', async (_what, peer) => {
+])('%s counts as no response', async (_what, peer) => {
   expect(await ask(await peer(), 1000)).toBeUndefined()
 })
 
-test('a silent peer has its time and no more, and its connection is closed', async () => {
+test('a query to a silent peer times out and closes its connection', async () => {
   const closed = Promise.withResolvers<void>()
   const server = createTcpServer((socket) => socket.resume().once('close', () => closed.resolve()))
   const url = await urlOf(server)

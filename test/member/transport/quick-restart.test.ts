@@ -1,10 +1,10 @@
-// A member that is back within the back-off of the others does not wait for it.
+// A member that restarts during its peers' backoff does not have to wait for it.
 
 import { expect, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf, memberId, startMember } from './harness.ts'
 
-test('a peer that restarts at once is dialled when it calls, although its end has just caused a dial', async () => {
+test('a peer that restarts immediately is dialled when it connects, although its stop just caused a dial', async () => {
   const a = await startMember({ number: 1, limits: { redialMinMs: 600_000, redialMaxMs: 600_000 } })
   const gone = await startMember({ number: 2 })
   a.transport.setPeers([addressOf(gone)])

@@ -1,5 +1,5 @@
-// The other end of a peer connection written by hand, for what a real transport never does: wrong identities, garbage,
-// silence, half a frame; and a proxy that can stop forwarding.
+// A raw end of a peer connection, for what a real transport never sends: wrong identities, garbage,
+// silence and partial frames. It also has a proxy that can stop forwarding.
 
 import { Buffer } from 'node:buffer'
 import { once } from 'node:events'
@@ -30,7 +30,7 @@ export interface RawAnswer {
   readonly socket: Socket
   readonly status: number
   readonly head: string
-  /** Of a refusal. */
+  /** The problem document of a refusal. */
   readonly problem: Record<string, unknown> | undefined
 }
 
@@ -42,7 +42,7 @@ export async function rawConnect(port: number): Promise<Socket> {
   return socket
 }
 
-/** Opens a peer link to `target` by hand and waits for the answer. */
+/** Opens a raw peer link to `target` and waits for the response. */
 export async function rawHello(
   target: TestMember,
   identity: PeerIdentity,
@@ -69,7 +69,7 @@ export async function rawHello(
   return { socket, status, head, problem }
 }
 
-/** Up to the end of the header of a 101, or everything until the connection closes. */
+/** Reads the headers of a 101 response, or any other response until the connection closes. */
 async function readAnswer(socket: Socket): Promise<string> {
   let received = ''
   for await (const chunk of socket.iterator({ destroyOnReturn: false })) {
@@ -79,7 +79,7 @@ async function readAnswer(socket: Socket): Promise<string> {
   return received
 }
 
-/** A frame of any type, made by hand. */
+/** Encodes a frame of any type, independently of frame.ts. */
 export function rawFrame(type: number, payload: Uint8Array): Buffer {
   const body = Buffer.concat([Buffer.from([type]), payload])
   const prefix = Buffer.alloc(8)
@@ -152,7 +152,7 @@ export async function startProxy(port: number): Promise<Proxy> {
   }
 }
 
-/** The answer of an acceptor that says it is `identity`. */
+/** Returns the handshake response of an acceptor that claims to be `identity`. */
 export function welcome(identity: PeerIdentity): string {
   const fields = { Connection: 'Upgrade', Upgrade: UPGRADE_TOKEN, ...welcomeFields(identity) }
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
@@ -166,7 +166,9 @@ export interface Acceptor {
   close(): Promise<void>
 }
 
-/** Answers every connection with `answer`, whatever it asks, and then reads on or not, or ends it. */
+/**
+ * Responds to every connection with `answer`. The options decide whether it then reads or closes.
+ */
 export async function startAcceptor(options: {
   answer: string
   reads: boolean

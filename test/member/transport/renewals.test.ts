@@ -1,4 +1,5 @@
-// Certificates are renewed again and again while a member runs: each listener and each dial shows the newest (F44).
+// Certificates are rotated repeatedly while a member runs. Every listener and dial must present the
+// newest (F44).
 
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
@@ -11,7 +12,7 @@ import { peerSecurity } from '../../../member/src/transport/tls.ts'
 import { authority, leaf } from '../../support/certificates.ts'
 import { RecordingLog, startMember } from './harness.ts'
 
-/** Of an authority of its own, which trusts no other. */
+/** Returns material under a new CA, which trusts no other. */
 function newMaterial(): TlsMaterial {
   const signer = authority()
   const { certificate, key } = leaf(signer)

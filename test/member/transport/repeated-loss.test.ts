@@ -11,7 +11,7 @@ const NEVER_MS = 1e9
 
 test('a peer whose connections came back twice is lost when they do not come back', async () => {
   const timers = new ManualTimers()
-  // Nothing but the time for a loss can give the peer up.
+  // Only `peerLostMs` can make the peer count as lost.
   const limits = {
     peerLostMs: PEER_LOST_MS,
     handshakeTimeoutMs: NEVER_MS,

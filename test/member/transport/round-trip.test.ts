@@ -1,10 +1,10 @@
-// What counts as the time to a peer and back.
+// Tests the measurement of a peer's round-trip time.
 
 import { expect, test } from 'vitest'
 import { RoundTrip } from '../../../member/src/transport/round-trip.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-test('a pong counts from its own ping, however late it is, and a missing one stops nothing', () => {
+test('a pong is timed from its own ping however late it is, and a missing one does not stop the timing', () => {
   const clock = new ManualTimers()
   const trip = new RoundTrip(clock)
   const ping = (...numbers: readonly number[]): void => {

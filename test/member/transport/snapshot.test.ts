@@ -1,4 +1,5 @@
-// Snapshots on a connection of their own: whole or not at all, one at a time, at the receiver's pace (F39).
+// Snapshots use a separate connection, and arrive completely or not at all, one at a time, and with
+// backpressure (F39).
 
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
@@ -85,7 +86,7 @@ test('a receiver that is slow holds the sender back, and messages pass meanwhile
     a!.transport.send([heartbeat({ from: a!.id, to: b!.id }, i)])
     await eventually('a heartbeat', () => b!.handler.messages.length === i)
   }
-  // Buffers of two sockets, not 100 MB.
+  // Only two sockets' buffers have filled, not 100 MB.
   expect(produced).toBeLessThan(200)
   release()
   await sending
@@ -117,7 +118,7 @@ test.each([
   { when: 'before the first byte', pieces: 400, read: 0 },
   { when: 'half-way', pieces: 400, read: 20 },
   { when: 'at the end', pieces: 3, read: 3 },
-])('a receiver that fails $when says why', async ({ pieces: count, read }) => {
+])('a receiver that fails $when reports why', async ({ pieces: count, read }) => {
   const [a, b] = await startCluster(2)
   b!.handler.takeSnapshot = async (_from, chunks) => {
     let pending = read * CHUNK_BYTES
@@ -131,7 +132,7 @@ test.each([
   }
   const error = await failure(a!.transport.sendSnapshot(b!.id, pieces(count), NEVER))
   expect([error.code, error.details['detail']]).toEqual(['NO_SPACE', 'disk is full'])
-  // And the next one is not refused for it.
+  // The failure does not block the next snapshot.
   b!.handler.takeSnapshot = async (_from, chunks) => void (await drain(chunks))
   await a!.transport.sendSnapshot(b!.id, pieces(1), NEVER)
 })
@@ -223,7 +224,7 @@ test('a transfer that stops moving is given up on both sides at their idle limit
   await proxy.close()
 })
 
-test('each wait of a snapshot has its own limit: who is at work is waited for (F39)', async () => {
+test('each wait of a snapshot has its own limit, and a busy side is waited for (F39)', async () => {
   const { snapshotIdleMs, snapshotInstallMs } = DEFAULT_TRANSPORT_LIMITS
   // Longer than a handshake may take, too.
   const pauseMs = snapshotIdleMs + 1
@@ -276,7 +277,7 @@ test('a snapshot is refused for a wrong identity before a byte of it is sent (X2
   expect(produced).toBe(0)
 })
 
-test('to whom there is no way, nothing is sent', async () => {
+test('a snapshot to an unreachable or unknown peer fails', async () => {
   const a = await startMember({ number: 1, limits: { handshakeTimeoutMs: 200 } })
   const deaf = await startAcceptor({ answer: welcome(identityOf(3)), reads: true })
   a.transport.setPeers([
@@ -295,7 +296,7 @@ test('to whom there is no way, nothing is sent', async () => {
 test.each([
   { what: 'a body that ends without its last chunk', ends: true, reason: 'closed' },
   { what: 'a body that stops arriving', ends: false, reason: 'timeout' },
-])('$what is no snapshot', async ({ ends, reason }) => {
+])('$what fails the snapshot', async ({ ends, reason }) => {
   const b = await startMember({ number: 2, limits: { snapshotIdleMs: ends ? 20_000 : 100 } })
   b.transport.setPeers([{ id: memberId(1), name: 'n1', peerUrls: [] }])
   let outcome: unknown

@@ -1,4 +1,5 @@
-// Start and stop: what is queued leaves, every socket closes, nothing keeps the process alive.
+// Stopping sends what is queued, closes every socket, and leaves nothing that keeps the process
+// alive.
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -53,7 +54,7 @@ test('a caller that never ends its request, or its connection, does not hold up 
   const a = await startMember({ number: 1, limits: { handshakeTimeoutMs: 600_000 } })
   const slow = await rawConnect(a.port)
   slow.write('GET /raftbase/peer HTTP/1.1\r\n')
-  // Refused, and deaf to that.
+  // This client is refused, but keeps its side open.
   const deaf = connect({ host: '127.0.0.1', port: a.port, allowHalfOpen: true })
   deaf.on('error', () => undefined)
   deaf.write('GET / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n')
@@ -115,7 +116,7 @@ test('a stopped member can be followed by another on the same port', async () =>
   expect(a!.handler.events).toEqual(['up 2', 'down 2', 'up 2'])
 })
 
-test('limits that do not fit each other are refused together', async () => {
+test('inconsistent limits are reported together', async () => {
   const limits = { redialMinMs: 900, maxGuests: 0, keepAliveTimeoutMs: 500 }
   const sizes = { maxPendingHandshakes: 256, sendQueueBytes: 1024 * 1024 }
   await expect(startMember({ number: 1, limits: { ...limits, ...sizes } })).rejects.toMatchObject({

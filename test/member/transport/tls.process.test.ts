@@ -1,5 +1,5 @@
-// Members that know each other by certificates: who is let in, what both logs say, and certificates that change meanwhile
-// (X2, the peer side of F44).
+// Tests mutual TLS between members: which peers are accepted, what both sides log, and certificate
+// rotation (X2, the peer side of F44).
 
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
@@ -73,7 +73,7 @@ function revokedBy(signer: CertificatePair, ...revoked: readonly CertificatePair
 type SecurityChanges = Partial<PeerTlsOptions> & {
   readonly pair?: CertificatePair
   readonly trusts?: readonly CertificatePair[]
-  /** Without it there is no list at all. */
+  /** Without this, there is no revocation list. */
   readonly revoked?: readonly CertificatePair[]
 }
 
@@ -131,7 +131,7 @@ function rejections(member: TestMember) {
 const HAS_OPENSSL = hasPrograms('peers under an intermediate authority', 'openssl')
 
 test.runIf(HAS_OPENSSL)(
-  'members meet under an authority that another one has signed, whose root nobody names',
+  'members connect under an intermediate CA whose root is not configured',
   async () => {
     const chain = makeChain(['localhost', '127.0.0.1', '::1'])
     const middle = { certificate: chain.middle, key: '' }
@@ -142,7 +142,7 @@ test.runIf(HAS_OPENSSL)(
       await secureMember({ number: 3 }),
     ]
     await introduce(a, b)
-    // The same with files that come later.
+    // The same works after a rotation to those files.
     const meets = { ...shown(pair), ...trusted(middle) }
     c.tls.change(meets)
     await introduce(a, c)
@@ -150,7 +150,7 @@ test.runIf(HAS_OPENSSL)(
   },
 )
 
-test('members with certificates of one authority meet, and what they send is encrypted', async () => {
+test('members with certificates from one CA connect over TLS', async () => {
   const a = await secureMember({ number: 1 })
   const b = await secureMember({ number: 2 })
   await introduce(a, b)
@@ -172,7 +172,7 @@ test.each([
   },
   { what: 'for servers only', reason: 'usage', pair: leaf(CA, { usages: ['server'] }) },
 ])(
-  'X2: a peer with a certificate $what is refused, and both say why once',
+  'X2: a peer with a certificate $what is refused, and both sides log why once',
   async ({ pair, reason }) => {
     const a = await secureMember({ number: 1 })
     const b = await secureMember({ number: 2 }, { pair })
@@ -187,7 +187,7 @@ test.each([
   },
 )
 
-test('X2: a revoked certificate is refused, and a connection that has it is cut when the list comes', async () => {
+test('X2: a revoked certificate is refused, and its connection is closed when the list arrives', async () => {
   const pair = leaf(CA)
   const a = await secureMember({ number: 1 }, { revoked: [] })
   const b = await secureMember({ number: 2 }, { pair })
@@ -202,7 +202,7 @@ test('X2: a revoked certificate is refused, and a connection that has it is cut 
   expect(dialled?.fields['reason']).toBe('revoked')
 })
 
-test('X2: a connection that was dialled is cut as well, by whichever list names its certificate', async () => {
+test('X2: a dialled connection is closed too when a later list revokes its certificate', async () => {
   const [pair, other] = [leaf(CA), leaf(CA)]
   const called = createServer({ cert: pair.certificate, key: pair.key }, (socket) => {
     socket.on('error', () => {}).resume()
@@ -225,7 +225,7 @@ test('X2: a connection that was dialled is cut as well, by whichever list names 
 })
 
 test.runIf(HAS_OPENSSL)(
-  'X2: a member below a revoked authority is refused, whoever calls, and cut when the list comes',
+  'X2: a member under a revoked CA is disconnected, and refused in both directions',
   async () => {
     const chain = makeChain(['localhost', '127.0.0.1', '::1'])
     const root = { certificate: chain.root, key: chain.leaf.key }
@@ -264,9 +264,9 @@ test('X2: a certificate for other hosts is refused by both sides', async () => {
   expect(a.handler.events).toEqual([])
 })
 
-test('X2: a member cannot take the name of another with a certificate of its own', async () => {
+test('X2: a member cannot impersonate another with its own certificate', async () => {
   const a = await secureMember({ number: 1 })
-  // The real member 2 is elsewhere; this one has a sound certificate, for loopback, and claims to be it.
+  // The real member 2 is elsewhere. This one claims its ID with a valid certificate for loopback.
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: ['https://n2.example:2380'] }])
   const impostor = await secureMember({ number: 2 })
   impostor.transport.setPeers([addressOf(a)])
@@ -278,7 +278,7 @@ test('X2: a member cannot take the name of another with a certificate of its own
 const onLoopback: LookupFunction = (_host, _options, answer) =>
   answer(null, [{ address: '127.0.0.1', family: 4 }])
 
-test('a host name with a final dot is the same host, whoever calls', async () => {
+test('a host name with a final dot is the same host in both directions', async () => {
   const { certificate: cert, key } = leaf(CA, { hosts: ['n1.example.com'] })
   const called = createServer({ cert, key }, (socket) => socket.on('error', () => {}).resume())
   called.listen(0, '127.0.0.1')
@@ -291,7 +291,7 @@ test('a host name with a final dot is the same host, whoever calls', async () =>
   onTestFinished(() => void socket.destroy())
   await once(socket, 'secureConnect')
   expect((await accepted)[0].servername).toBe('n1.example.com')
-  // What an accepting member judges a caller by.
+  // This is the check that an acceptor applies to a caller.
   expect(judgeHosts(new X509Certificate(cert), ['n1.example.com.'])).toBeUndefined()
   expect(judgeHosts(new X509Certificate(cert), ['n2.example.com.'])?.reason).toBe('hostName')
 })
@@ -302,7 +302,7 @@ test('the check of the host can be switched off', async () => {
   const b = await secureMember({ number: 2 }, { pair })
   a.transport.setPeers([addressOf(b)])
   b.transport.setPeers([addressOf(a)])
-  // It may come; it still is not found at an address that its certificate does not have.
+  // It may connect, but cannot be dialled at an address that its certificate lacks.
   await eventually('the connection', () => b.transport.peerStatus(a.id).lastHeardMs !== undefined)
   expect(a.log.warnings.map(({ fields }) => fields['reason'])).toEqual(['hostName'])
 })
@@ -310,7 +310,7 @@ test('the check of the host can be switched off', async () => {
 test.each([
   { allowed: { commonNames: ['someone'], hostNames: [] }, reason: 'commonName' },
   { allowed: { commonNames: [], hostNames: ['peer.example'] }, reason: 'hostName' },
-])('only allowed names come in ($reason)', async ({ allowed, reason }) => {
+])('a peer without an allowed name is refused ($reason)', async ({ allowed, reason }) => {
   const a = await secureMember({ number: 1 }, { allowed })
   const b = await secureMember({ number: 2 })
   b.transport.setPeers([addressOf(a)])
@@ -318,7 +318,7 @@ test.each([
   expect(rejections(a)[0]?.fields['reason']).toBe(reason)
 })
 
-test('allowed names let those in who have them', async () => {
+test('a peer with an allowed name is accepted', async () => {
   const allowed = { commonNames: ['someone', 'member'], hostNames: [] }
   const a = await secureMember({ number: 1 }, { allowed })
   const b = await secureMember({ number: 2 }, { allowed })
@@ -326,7 +326,7 @@ test('allowed names let those in who have them', async () => {
   expect(a.log.warnings).toEqual([])
 })
 
-test('X2: without a certificate, or without TLS, nobody gets a word in', async () => {
+test('X2: no request is served without a certificate or without TLS', async () => {
   const a = await secureMember({ number: 1 })
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [] }])
   const hello = `GET /raftbase/member?id=${memberId(2)} HTTP/1.1\r\nHost: x\r\n\r\n`
@@ -353,7 +353,7 @@ test('a member that speaks no TLS is not reached at an https URL, nor the revers
   expect(plain.handler.events).toEqual([])
 })
 
-test('sessions are not resumed: each handshake is judged by the rules of its time', async () => {
+test('sessions are not resumed, so each handshake is validated under the current rules', async () => {
   const a = await secureMember({ number: 1 })
   const pair = leaf(CA)
   const options = { port: a.port, ca: CA.certificate, cert: pair.certificate, key: pair.key }
@@ -370,7 +370,7 @@ test('sessions are not resumed: each handshake is judged by the rules of its tim
   expect(await reused).toBe(false)
 })
 
-test('authority and certificates change under an open connection, which stays, and new ones go on', async () => {
+test('rotating the CA and certificates keeps open connections and applies to new ones', async () => {
   const a = await secureMember({ number: 1 })
   const b = await secureMember({ number: 2 })
   await introduce(a, b)
@@ -389,7 +389,7 @@ test('authority and certificates change under an open connection, which stays, a
   expect(old.log.warnings[0]?.fields['reason']).toBe('authority')
 })
 
-test('X3: handshakes that do not go on are cut, the oldest first, and keep no peer out', async () => {
+test('X3: stalled handshakes are closed, oldest first, and do not lock out a peer', async () => {
   const limits = { handshakeTimeoutMs: 3000, maxPendingHandshakes: 8 }
   const a = await secureMember({ number: 1, limits })
   const silent = Array.from({ length: 40 }, () => connectPlain(a.port))
@@ -406,7 +406,7 @@ test('X3: handshakes that do not go on are cut, the oldest first, and keep no pe
   expect(isUp(a, b)).toBe(true)
 })
 
-test('self-signed certificates encrypt and check nobody', async () => {
+test('self-signed certificates encrypt without verifying the peer', async () => {
   const options = { isSelfSigned: true, requiresCertificate: false, trusts: [] }
   const a = await secureMember({ number: 1 }, { ...options, pair: leaf(authority('a')) })
   const b = await secureMember({ number: 2 }, { ...options, pair: leaf(authority('b')) })

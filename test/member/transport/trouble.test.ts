@@ -1,4 +1,4 @@
-// What a member says of a peer that it cannot reach.
+// Tests how a member describes a peer that it cannot reach.
 
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -15,7 +15,7 @@ function unreachable(reason: string): string {
   return troubleText(new RaftbaseError('PEER_UNREACHABLE', 'peer cannot be reached', { details }))
 }
 
-test('each cause is told with the name or address that it is about', () => {
+test('each cause is described with the name or address that it concerns', () => {
   const name = 'demo-1.demo-peer.prod.svc.cluster.local'
   expect(['ENOTFOUND', 'EAI_AGAIN', 'ECONNREFUSED', 'timeout', 'EPIPE'].map(unreachable)).toEqual([
     `the name ${name} cannot be resolved: DNS does not know it (ENOTFOUND)`,
@@ -29,7 +29,7 @@ test('each cause is told with the name or address that it is about', () => {
 test.each([
   ['another program', 'Not found'],
   ['another port of a member', '{"code":"ROUTE_NOT_FOUND","detail":"no such path"}'],
-])('%s at the address of a peer is told from a peer, with the port to give', async (_, body) => {
+])("%s at a peer's address is recognized, and the right port is suggested", async (_, body) => {
   const server = createServer((_request, response) => response.writeHead(404).end(body))
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
   onTestFinished(() => void server.close())
@@ -48,7 +48,7 @@ test.each([
   expect(a.transport.peerStatus(b.id).problem).toContain('(-peer-url, port 2380 by default)')
 })
 
-test('it is told as long as there is no connection, and no longer', async () => {
+test('the problem is reported only while there is no connection', async () => {
   const a = await startMember({ number: 1 })
   const b = await startMember({ number: 2 })
   const nobody = await startMember({ number: 3 })

@@ -1,4 +1,4 @@
-// The real file system: what the memory one models, on this machine's disk, with real processes.
+// Tests the behaviour that the in-memory file system models, on a real disk with real processes.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -62,7 +62,7 @@ const real = () => ({
   directory: join(directory, 'wal'),
 })
 
-/** A process that locks the directory, says so or why not, and waits to be ended. */
+/** Starts a process that tries to lock the directory, prints the result, and waits to be killed. */
 async function locker(): Promise<{ child: ChildProcess; answer: string; stderr: () => string }> {
   const script = `
     const { DiskFileSystem } = await import(${JSON.stringify(DISK.href)})
@@ -85,7 +85,7 @@ async function locker(): Promise<{ child: ChildProcess; answer: string; stderr: 
 
 type Done = (error: { readonly code: string } | null, count?: number) => void
 
-/** Calls of the system, as they are made here. */
+/** The node:fs functions, with the signatures that disk.ts uses. */
 interface System {
   readonly open: (path: string, flags: number, ...rest: unknown[]) => void
   readonly read: (
@@ -103,7 +103,7 @@ interface System {
   readonly fsync: (fd: number, done: Done) => void
 }
 
-/** Some of them do something else until the test ends. */
+/** Replaces some of those functions until the test ends. */
 function replaceInSystem(replace: (system: System) => Partial<System>): void {
   const system = process.getBuiltinModule('node:fs')
   const replaced = replace({ ...system } as unknown as System)
@@ -117,7 +117,7 @@ function replaceInSystem(replace: (system: System) => Partial<System>): void {
   })
 }
 
-/** Whether each write to it is durable when it returns, as Linux tells. */
+/** True if Linux reports that the descriptor was opened with O_DSYNC. */
 async function writesThrough(descriptor: number): Promise<boolean> {
   const info = await readFile(`/proc/self/fdinfo/${descriptor}`, 'utf8')
   const flags = Number.parseInt(/^flags:\s*([0-7]+)$/m.exec(info)![1]!, 8)
@@ -131,7 +131,7 @@ function outcomeOf(operation: Promise<void>): Promise<string> {
   )
 }
 
-describe('with the answers of another system injected', () => {
+describe("with another platform's errors injected", () => {
   test.each([
     ['win32', 'EPERM', 'done'],
     ['win32', 'EIO', 'DISK_FAILED'],
@@ -202,7 +202,7 @@ describe('files', () => {
     expect((await stat(join(directory, 'a'))).mode & 0o777).toBe(0o600)
   })
 
-  test('that are flushed are flushed by the system, which nobody could tell before the power fails (F26)', async () => {
+  test('are fsynced by a real system call, which only a power failure would otherwise reveal (F26)', async () => {
     const system = process.getBuiltinModule('node:fs')
     const [write, fdatasync, fsync] = [
       vi.spyOn(system, 'write'),
@@ -230,7 +230,7 @@ describe('files', () => {
     expect(fsync).toHaveBeenCalledOnce()
   })
 
-  test('are read and written whole where the system does it in parts, which is no error to it', async () => {
+  test('are read and written completely despite short reads and writes', async () => {
     const most = 700
     replaceInSystem(({ read, write, writev }) => ({
       read: (fd, bytes, from, length, ...rest) =>
@@ -253,7 +253,7 @@ describe('files', () => {
     await file.close()
   })
 
-  test('that take nothing of a write fail it: it would never end', async () => {
+  test('fail a write that stores no bytes instead of looping', async () => {
     replaceInSystem(() => ({
       write: (...args) => void setImmediate(() => (args.at(-1) as Done)(null, 0)),
     }))
@@ -262,19 +262,16 @@ describe('files', () => {
     await file.close()
   })
 
-  test.each(['ENOSPC', 'EDQUOT'])(
-    'that find no room say so, whoever limits it: %s',
-    async (code) => {
-      replaceInSystem(() => ({
-        write: (...args) => void setImmediate(() => (args.at(-1) as Done)({ code })),
-      }))
-      const file = await new DiskFileSystem().open(join(directory, 'a'), 'create')
-      await expect(file.write([new Uint8Array(1)], 0)).rejects.toMatchObject({ code: 'NO_SPACE' })
-      await file.close()
-    },
-  )
+  test.each(['ENOSPC', 'EDQUOT'])('report NO_SPACE for %s', async (code) => {
+    replaceInSystem(() => ({
+      write: (...args) => void setImmediate(() => (args.at(-1) as Done)({ code })),
+    }))
+    const file = await new DiskFileSystem().open(join(directory, 'a'), 'create')
+    await expect(file.write([new Uint8Array(1)], 0)).rejects.toMatchObject({ code: 'NO_SPACE' })
+    await file.close()
+  })
 
-  test.runIf(process.platform === 'linux')('are given back, whatever fails', async () => {
+  test.runIf(process.platform === 'linux')('are closed after any failure', async () => {
     const fs = new DiskFileSystem()
     const path = join(directory, 'a')
     await (await fs.open(path, 'create')).close()
@@ -282,7 +279,7 @@ describe('files', () => {
     const lock = await fs.lock(directory)
     await expect(fs.lock(directory)).rejects.toMatchObject({ code: 'DATA_DIR_LOCKED' })
     await lock.release()
-    // The second descriptor of a file is one too many.
+    // Opening a file's second descriptor exceeds the limit.
     replaceInSystem(({ open }) => ({
       open: (name, flags, ...rest) => {
         if ((flags & constants.O_DSYNC) === 0) open(name, flags, ...rest)
@@ -295,7 +292,7 @@ describe('files', () => {
     expect(openFilesIn(directory)).toEqual([])
   })
 
-  test('answer what goes wrong with a code', async () => {
+  test('report failures with an error code', async () => {
     const fs = new DiskFileSystem()
     const path = join(directory, 'a')
     await expect(fs.open(path, 'readWrite')).rejects.toMatchObject({ code: 'NOT_FOUND' })
@@ -331,7 +328,7 @@ describe('files', () => {
       [link, 'dangling link'],
       [join(link, 'n1'), 'dangling link'],
       [join(directory, 'file', 'n1'), 'is a file'],
-      // Node.js tries for ever there.
+      // Node.js' recursive mkdir never returns there.
       ...(process.platform === 'linux' ? [['/proc/n1/data', 'cannot create files in /proc']] : []),
     ]
     for (const [path, reason] of expected) {
@@ -347,7 +344,7 @@ describe('files', () => {
         flushed.push(path)
       }
     })()
-    // Killed right after mkdir(2): nothing tells whether its entries in its parents were flushed.
+    // A process was killed right after mkdir(2), so the parents may not have been fsynced.
     const path = join(directory, 'a', 'b')
     await mkdir(path, { recursive: true })
     const parents = expect.arrayContaining([join(directory, 'a'), directory, dirname(directory)])
@@ -357,7 +354,7 @@ describe('files', () => {
     await rmdir(path)
     await fs.makeDirectory(path)
     expect(flushed).toEqual(parents)
-    // Whoever put something into it went on behind that flush.
+    // A directory with content was fsynced before that content was created.
     await writeFile(join(path, 'member.json'), '')
     flushed.length = 0
     await fs.makeDirectory(path)
@@ -371,7 +368,7 @@ describe('files', () => {
 })
 
 describe('the log on a real disk', () => {
-  test('keeps what it stored over restarts, cuts and releases', async () => {
+  test('keeps its entries across restarts, rollovers and releases', async () => {
     const first = await openLog(real().fs, real())
     for (let i = 1; i <= 60; i++) {
       await first.wal.save(batch([entry(i, 1, 1500)], hardState(1, i - 1)))
@@ -385,7 +382,7 @@ describe('the log on a real disk', () => {
     await second.wal.close()
   })
 
-  test('a torn end is cut once, a damaged one refused', async () => {
+  test('a torn tail is removed, and a damaged record is rejected', async () => {
     const { wal } = await openLog(real().fs, real())
     await wal.save(batch(entries(1, 3)))
     await wal.save(batch(entries(4, 1, 1, 2000)))
@@ -398,7 +395,7 @@ describe('the log on a real disk', () => {
     await second.wal.save(batch(entries(4, 2)))
     await second.wal.close()
     await wal.close().catch(() => undefined)
-    // In the middle of the first record, which was flushed, whichever of the two marks is the newest.
+    // Truncate within the first record, which was fsynced according to either mark.
     await truncate(path, 12_320)
     await expect(openLog(real().fs, real())).rejects.toMatchObject({ code: 'WAL_CORRUPT' })
   })
@@ -417,7 +414,7 @@ describe('the log on a real disk', () => {
 })
 
 describe('the lock of a data directory (F9)', () => {
-  test('keeps a second process out, without a word on stderr', async () => {
+  test('keeps a second process out, and writes nothing to stderr', async () => {
     const first = await locker()
     const second = await locker()
     await once(second.child, 'exit')
@@ -437,7 +434,7 @@ describe('the lock of a data directory (F9)', () => {
     await lock.release()
   })
 
-  test('keeps a second taker in the same process out until it is released', async () => {
+  test('cannot be taken again in the same process until it is released', async () => {
     const fs = new DiskFileSystem()
     const lock = await fs.lock(directory)
     await expect(fs.lock(directory)).rejects.toMatchObject({ code: 'DATA_DIR_LOCKED' })
@@ -447,7 +444,7 @@ describe('the lock of a data directory (F9)', () => {
     await again.release()
   })
 
-  test('of a directory that is not there is refused with the reason', async () => {
+  test('fails with DATA_DIR_UNUSABLE for a missing directory', async () => {
     const lock = new DiskFileSystem().lock(join(directory, 'missing'))
     await expect(lock).rejects.toMatchObject({ code: 'DATA_DIR_UNUSABLE' })
   })

@@ -1,4 +1,4 @@
-// Reading entries back from the segments, and holding segments for an archiver.
+// Tests reading entries back from the segments, and holding segments for an archiver.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'

@@ -1,4 +1,4 @@
-// The identity file: atomic replacement under any crash, and damage of any byte.
+// Tests the identity file: its atomic replacement under any crash, and damage to any byte.
 
 import { createHash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
@@ -49,7 +49,7 @@ async function rewrite(fs: MemoryFileSystem, text: string): Promise<void> {
 }
 
 describe('the identity of a data directory', () => {
-  test('is absent in a blank one', async () => {
+  test('is absent in an empty directory', async () => {
     const fs = new MemoryFileSystem()
     await fs.makeDirectory(DIRECTORY)
     expect(await readMetadata(fs, DIRECTORY)).toBeUndefined()
@@ -98,7 +98,7 @@ describe('the identity of a data directory', () => {
     expect(await readMetadata(fs, DIRECTORY)).toMatchObject({ incarnation: 2 })
   })
 
-  test('damaged in any byte is refused with the file named (F25)', async () => {
+  test("is rejected with the file's name if any byte is damaged (F25)", async () => {
     const fs = await stored()
     const { length } = fs.contents(PATH)
     for (let at = 0; at < length; at++) {
@@ -112,7 +112,7 @@ describe('the identity of a data directory', () => {
     }
   })
 
-  test('in a newer format is left alone', async () => {
+  test('is rejected as unusable if its format is newer', async () => {
     const fs = await stored()
     const { checksum: _, ...fields } = JSON.parse(Buffer.from(fs.contents(PATH)).toString())
     const newer = { ...fields, formatVersion: 2, notKnownYet: 1 }
@@ -124,7 +124,7 @@ describe('the identity of a data directory', () => {
     })
   })
 
-  test('with a damaged version is damaged, not newer (F25)', async () => {
+  test('counts as damaged, not newer, if its version is damaged (F25)', async () => {
     const fs = await stored()
     const text = Buffer.from(fs.contents(PATH)).toString()
     await rewrite(fs, text.replace('"formatVersion": 1', '"formatVersion": 9'))
@@ -135,7 +135,7 @@ describe('the identity of a data directory', () => {
 describe('the other files of a data directory', () => {
   const LIVES = { life: '00000000000000f1', met: {}, seen: {} }
 
-  test('have changed for good when their change resolves', async () => {
+  test('are durable when their update resolves', async () => {
     const fs = await stored()
     const held = async (): Promise<unknown[]> => {
       fs.losePower('none')
@@ -159,7 +159,7 @@ describe('the other files of a data directory', () => {
     expect(await held()).toEqual([LIVES.life, true, undefined, 'n1'])
   })
 
-  test('a life that a start has read is not forgotten, and a damaged one is none', async () => {
+  test('a directory ID that a start has read is durable, and a damaged one is ignored', async () => {
     const fs = await stored()
     fs.losePower('none')
     fs.fault = ({ kind }) => (kind === 'flushDirectory' ? { type: 'crash' } : undefined)

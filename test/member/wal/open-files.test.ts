@@ -1,4 +1,4 @@
-// No file stays open, whatever operation of the disk fails: a member may run in a program that goes on without it.
+// No disk failure may leak an open file, because a program that embeds the member keeps running.
 
 import { expect, test } from 'vitest'
 import { readDirectoryIds, readMetadata, writeMetadata } from '../../../member/src/wal/metadata.ts'
@@ -28,7 +28,7 @@ const DIRECTORY = '/data'
 const { clusterId } = IDENTITY
 const FILE = await fileOf(stateOf([['k', 'a']]))
 
-/** Cuts, a release, marks, and a second start that reads several segments. */
+/** Exercises rollovers, a release, marks, and a restart that reads several segments. */
 async function useLog(fs: MemoryFileSystem): Promise<void> {
   for (const [first, after] of [[1], [5, snapshotAt(2, 1)]] as const) {
     const { wal, timers } = await openLog(fs, { after })
@@ -42,7 +42,7 @@ async function useLog(fs: MemoryFileSystem): Promise<void> {
     } finally {
       await wal.close()
     }
-    // As a segment that was being made at a crash.
+    // This imitates a segment that a crash left unfinished.
     await (await fs.open(`${LOG_DIRECTORY}/unfinished.tmp`, 'create')).close()
   }
 }
@@ -80,14 +80,14 @@ test.each([
   ['snapshots', useSnapshots],
   ['a backup', useBackup],
   ['the identity', useIdentity],
-])('%s', async (_, use) => {
+])('no failure leaves a file of %s open', async (_, use) => {
   const operations: Operation[] = []
   const calm = new MemoryFileSystem({ fault: (operation) => void operations.push(operation) })
   await use(calm)
   expect(calm.openPaths).toEqual([])
   const seen = new Map<string, number>()
   for (const { kind, path, number } of operations) {
-    // The third of a kind on one file fails as the second does.
+    // A third operation of one kind on one file would fail like the second.
     const count = (seen.get(`${kind} ${path}`) ?? 0) + 1
     seen.set(`${kind} ${path}`, count)
     if (count > 2) continue

@@ -1,5 +1,5 @@
-// The file of a snapshot that a user keeps (docs/testing.md, F25, F54, X19): its shape, every kind of damage, and saving one on a
-// disk that crashes, fills up or is written to by another.
+// Tests the snapshot file that users save (docs/testing.md, F25, F54, X19): its layout, every kind
+// of damage, and saving during a crash, on a full disk, or with a concurrent writer.
 
 import { createHash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
@@ -29,7 +29,7 @@ function inPieces(bytes: Buffer, size: number): Uint8Array[] {
   )
 }
 
-/** The code with which the bytes are refused; undefined: they are not. */
+/** Returns the error code for these bytes, or undefined if they are valid. */
 function refusal(bytes: Buffer, size = 1000): unknown {
   const decoder = new PortableSnapshotDecoder()
   try {
@@ -47,7 +47,7 @@ async function blankDisk(): Promise<MemoryFileSystem> {
   return fs
 }
 
-/** A save that can remove its temporary file leaves nothing. */
+/** Fails the test, because a save that can remove its temporary file must leave nothing. */
 function mustNot(error: unknown): never {
   throw error
 }
@@ -98,7 +98,7 @@ describe('a snapshot file', () => {
     }
   })
 
-  test('is refused when it is cut short anywhere, or goes on behind its end', () => {
+  test('is rejected if it is truncated anywhere or has trailing bytes', () => {
     for (let length = 0; length < FILE.length; length++) {
       expect(refusal(FILE.subarray(0, length))).toBe('SNAPSHOT_CORRUPT')
     }
@@ -106,13 +106,13 @@ describe('a snapshot file', () => {
     expect(refusal(Buffer.concat([FILE, FILE]))).toBe('SNAPSHOT_CORRUPT')
   })
 
-  test('that goes on for ever is refused as soon as it is too long', () => {
+  test('that never ends is rejected as soon as it is too long', () => {
     const decoder = new PortableSnapshotDecoder()
     decoder.push(FILE)
     expect(() => decoder.push(Buffer.alloc(1))).toThrow('trailing bytes')
   })
 
-  test('is handed on piece by piece, each when the one before has been taken', async () => {
+  test('is passed on one chunk at a time, with backpressure', async () => {
     const fs = await blankDisk()
     let isBusy = false
     let count = 0
@@ -133,7 +133,7 @@ describe('a snapshot file', () => {
     expect([saved > 1, count]).toEqual([true, 2 * saved])
   })
 
-  test('of a newer format is told apart from a damaged one', () => {
+  test('of a newer format is distinguished from a damaged one', () => {
     const newer = Buffer.from(FILE)
     newer.writeUInt32LE(2, 8)
     expect(refusal(newer)).toBe('SNAPSHOT_REFUSED')
@@ -150,8 +150,8 @@ describe('a snapshot file', () => {
   })
 })
 
-describe('saving one', () => {
-  test('leaves the whole file or none, whichever operation the machine stops in (F54)', async () => {
+describe('saving a snapshot file', () => {
+  test('leaves the whole file or none after a crash at any operation (F54)', async () => {
     const count = await operationsOf(() => undefined)
     for (let number = 1; number <= count; number++) {
       for (const survival of ['all', 'none'] as const) {
@@ -169,7 +169,7 @@ describe('saving one', () => {
   })
 
   test.each([false, true])(
-    'that fails leaves what was there before, or says that the whole file is there; replacing: %s',
+    'either fails without a change or reports that the file is complete; replacing: %s',
     async (replaces) => {
       const before = replaces ? ['older'] : []
       const told: string[] = []
@@ -194,7 +194,7 @@ describe('saving one', () => {
     },
   )
 
-  test('says what failed first, and that its temporary file is left behind where it cannot be removed', async () => {
+  test('reports the first failure, and a temporary file that it cannot remove', async () => {
     let told = 0
     for (let number = 1; ; number++) {
       const fs = await blankDisk()
@@ -214,7 +214,7 @@ describe('saving one', () => {
       told++
       expect(leftovers).toMatchObject([{ details: { operation: 'unlink' } }])
     }
-    // Written, closed, looked at again, renamed.
+    // The save can fail in the write, the close, the second existence check and the rename.
     expect(told).toBeGreaterThan(3)
   })
 
@@ -226,7 +226,7 @@ describe('saving one', () => {
     expect(Buffer.from(fs.contents(PATH)).equals(FILE)).toBe(true)
   })
 
-  test('leaves nothing behind on a disk that fills up, nor of what arrives damaged or cut short', async () => {
+  test('leaves nothing behind on a full disk, or for damaged or truncated input', async () => {
     const full = await blankDisk()
     full.capacityBytes = 700
     await expect(save(full)).rejects.toMatchObject({ code: 'NO_SPACE' })
@@ -240,7 +240,7 @@ describe('saving one', () => {
     }
   })
 
-  test('never replaces a file unless it is told to, not even one that came while it was arriving', async () => {
+  test('replaces a file only on request, even one that appeared during the save', async () => {
     const fs = await blankDisk()
     await place(fs, PATH, Buffer.from('mine'))
     await expect(save(fs)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
@@ -269,7 +269,7 @@ describe('saving one', () => {
   })
 })
 
-/** What the files there hold, whatever their names are. */
+/** Returns the contents of all files in the directory. */
 function filesOf(fs: MemoryFileSystem): string[] {
   return fs.names('/backups').map((name) => Buffer.from(fs.contents(`/backups/${name}`)).toString())
 }

@@ -1,4 +1,4 @@
-// One record by itself: what it gives back, and that it validates in its own place only.
+// Tests that a single record decodes to what was stored, and is valid only at its own position.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -38,7 +38,7 @@ function validates(record: Buffer, place: RecordPlace): boolean {
 }
 
 describe('a record', () => {
-  test('gives back what was stored in it', () => {
+  test('decodes to what was stored in it', () => {
     const record = sealed(PLACE)
     const header = readRecordHeader(record, 0, PLACE)
     expect(header).toMatchObject({ flushedThrough: PLACE.offset })
@@ -49,7 +49,7 @@ describe('a record', () => {
     })
   })
 
-  test('validates in its own place only: this segment, this file, this offset', () => {
+  test('is valid only with its own sequence, salt and offset', () => {
     const record = sealed(PLACE)
     expect(validates(record, PLACE)).toBe(true)
     expect(validates(record, { ...PLACE, sequence: 8 })).toBe(false)
@@ -66,9 +66,9 @@ describe('a record', () => {
     }
   })
 
-  test('encoded into the memory of others before it holds nothing of them', () => {
+  test('keeps no bytes of earlier records in the reused buffer', () => {
     const encoder = new RecordEncoder()
-    // Of every remainder modulo 8, around the memory kept at first and around all that is ever kept.
+    // These sizes cover every remainder modulo 8, and both limits of the reused buffer.
     const sizes = [900_000, 1, 2, 3, 4, 5, 6, 7, 8, 16_300, 16_400, 16_777_100, 16_777_300, 9]
     for (const [i, size] of sizes.entries()) {
       const entry = { index: i + 1, term: 1, type: 'normal', change: undefined } as const
@@ -81,7 +81,7 @@ describe('a record', () => {
     }
   })
 
-  test('zeros are none, whatever the salt', () => {
+  test('never consists of zeros, whatever the salt', () => {
     const zeros = Buffer.alloc(64)
     for (let salt = 0; salt < 1000; salt++) {
       expect(readRecordHeader(zeros, 0, { ...PLACE, salt })).toBeUndefined()

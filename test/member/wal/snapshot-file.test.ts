@@ -1,4 +1,5 @@
-// Snapshots as files and as streams: crashes at every stage, and streams that are damaged, cut short or not ours.
+// Tests snapshot files and streams with crashes at every stage, damage, truncation and foreign
+// clusters.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -54,7 +55,7 @@ async function trial(number: number, act: (store: SnapshotStore) => Promise<unkn
 }
 
 describe('a saved snapshot', () => {
-  test('is there with its state as soon as save resolves', async () => {
+  test('is durable as soon as save resolves', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     expect(await store.newest()).toBeUndefined()
@@ -89,7 +90,7 @@ describe('a saved snapshot', () => {
     expect(fs.names(DIRECTORY)).toEqual([])
   })
 
-  test('is not there when its flush failed (F26)', async () => {
+  test('is removed if its fsync failed (F26)', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     fs.fault = ({ kind }) => (kind === 'flush' ? { type: 'error', code: 'NO_SPACE' } : undefined)
@@ -97,7 +98,7 @@ describe('a saved snapshot', () => {
     expect(fs.names(DIRECTORY)).toEqual([])
   })
 
-  test('is written in large pieces and flushed as it grows, lest the log wait behind it', async () => {
+  test('is written in large chunks and fsynced as it grows, so that it does not stall the WAL', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     const writes: number[] = []
@@ -120,7 +121,7 @@ describe('a saved snapshot', () => {
     expect((await store.newest())?.meta.index).toBe(5)
   })
 
-  test('may be made while another one arrives', async () => {
+  test('may be written while another one is received', async () => {
     const store = await open(new MemoryFileSystem())
     const bytes = await stream(7)
     const [staged] = await Promise.all([
@@ -132,7 +133,7 @@ describe('a saved snapshot', () => {
     expect((await contents(store, await staged.commit())).equals(state(7))).toBe(true)
   })
 
-  test('makes older ones superfluous, never itself', async () => {
+  test('lets older ones be purged, but never the newest', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     for (const index of [3, 5, 9]) await store.save(header(index), [state(index)])
@@ -172,7 +173,7 @@ describe('a crash (F34)', () => {
     },
   )
 
-  test('does not unname a snapshot that a start has seen', async () => {
+  test('does not undo the rename of a snapshot that a start has seen', async () => {
     for (let number = 1; number < 12; number++) {
       const { fs } = await trial(number, acts.save)
       fs.kill()
@@ -184,7 +185,7 @@ describe('a crash (F34)', () => {
 })
 
 describe('a staged snapshot', () => {
-  test('is verified in pieces of any size, and is one of ours once committed', async () => {
+  test('is verified in chunks of any size, and is adopted when it is committed', async () => {
     const bytes = await stream(7, 2_500_000)
     for (const size of [1000, 65_536, bytes.length]) {
       const fs = new MemoryFileSystem()
@@ -206,7 +207,7 @@ describe('a staged snapshot', () => {
     expect(fs.names(DIRECTORY)).toEqual([])
   })
 
-  test('cut short anywhere is refused', async () => {
+  test('is rejected if it is truncated anywhere', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     const bytes = await stream(7)
@@ -217,7 +218,7 @@ describe('a staged snapshot', () => {
     expect(fs.names(DIRECTORY)).toEqual([])
   })
 
-  test('with any damaged byte, or bytes behind its end, is refused', async () => {
+  test('is rejected with any damaged or trailing byte', async () => {
     const store = await open(new MemoryFileSystem())
     const bytes = await stream(7)
     for (let at = 0; at < bytes.length; at++) {
@@ -232,9 +233,9 @@ describe('a staged snapshot', () => {
     await expect(store.stage([longer])).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' })
   })
 
-  test('with a frame longer than any is refused before anything is kept of it', async () => {
+  test('is rejected before an oversized frame is buffered', async () => {
     const bytes = await stream(7)
-    // The header's, and that of the first data.
+    // Damage the header frame, and then the first data frame.
     for (const at of [16, 28 + bytes.readUInt32LE(20)]) {
       const long = Buffer.from(bytes)
       long.writeUInt32LE(2 ** 30, at + 4)
@@ -273,7 +274,7 @@ describe('a staged snapshot', () => {
 })
 
 describe('a snapshot on disk that is damaged (F25)', () => {
-  test('is reported with file and offset when it is looked for or read, never passed over', async () => {
+  test('is reported with file and offset when it is opened or read, and never skipped', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     await store.save(header(3), [state(3)])
@@ -294,7 +295,7 @@ describe('a snapshot on disk that is damaged (F25)', () => {
     }
   })
 
-  test('does not matter once a newer one is there', async () => {
+  test('does not matter once a newer one exists', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     const { path } = await store.save(header(3), [state(3)])
@@ -310,7 +311,7 @@ describe('a snapshot on disk that is damaged (F25)', () => {
     await expect(foreign.newest()).rejects.toMatchObject({ code: 'DATA_DIR_FOREIGN' })
   })
 
-  test('or lacks a piece in its middle is refused before anybody reads it', async () => {
+  test('or lacks bytes in its middle is rejected before it is read', async () => {
     const fs = new MemoryFileSystem()
     const store = await open(fs)
     const { path } = await store.save(header(3), [state(3, 9000)])

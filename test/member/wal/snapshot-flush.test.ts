@@ -1,4 +1,5 @@
-// A flush of a snapshot that fails for want of space is a failed disk: NO_SPACE would have the member go on and try again.
+// A snapshot fsync that fails on a full disk must be DISK_FAILED. After NO_SPACE, the member would
+// continue and retry.
 
 import { describe, expect, test } from 'vitest'
 import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
@@ -20,19 +21,19 @@ async function storeWithoutSpaceFor(failing: OperationKind): Promise<SnapshotSto
 }
 
 describe.each(['flush', 'flushDirectory'] as const)('no space at a %s (F26)', (kind) => {
-  test('of a snapshot that is saved is a failed disk', async () => {
+  test('fails a saved snapshot with DISK_FAILED', async () => {
     const store = await storeWithoutSpaceFor(kind)
     await expect(store.save(HEADER, CHUNKS)).rejects.toMatchObject({ code: 'DISK_FAILED' })
   })
 
-  test('of a snapshot that is received is a failed disk', async () => {
+  test('fails a received snapshot with DISK_FAILED', async () => {
     const store = await storeWithoutSpaceFor(kind)
     const received = store.stage(encodeSnapshotStream(HEADER, CHUNKS)).then((one) => one.commit())
     await expect(received).rejects.toMatchObject({ code: 'DISK_FAILED' })
   })
 })
 
-test('a snapshot without room for its name leaves no file behind', async () => {
+test('a snapshot whose rename finds the disk full leaves no file behind', async () => {
   const fs = new MemoryFileSystem()
   const store = await SnapshotStore.open({ fs, directory: '/data/snap', clusterId })
   fs.fault = ({ kind }) => (kind === 'rename' ? { type: 'error', code: 'NO_SPACE' } : undefined)

@@ -1,4 +1,5 @@
-// The log in its later lives and segments: what a restart must take over, and what must work again after a want of space.
+// Tests the state that the log carries across restarts and segments, and its recovery from a full
+// disk.
 
 import { describe, expect, test } from 'vitest'
 import { readDirectoryIds, writeDirectoryIds } from '../../../member/src/wal/metadata.ts'
@@ -24,7 +25,7 @@ import {
 } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
 const MIB = 1024 * 1024
-/** Of an entry that needs a segment of its own. */
+/** The size of an entry that needs its own segment. */
 const LARGE = 3000
 const CORRUPT = { code: 'WAL_CORRUPT' }
 
@@ -46,7 +47,7 @@ function lastSegment(fs: MemoryFileSystem): string {
   return `${LOG_DIRECTORY}/${fs.names(LOG_DIRECTORY).findLast((name) => name.endsWith('.wal'))}`
 }
 
-/** What a start would find if the power failed now. */
+/** Returns a copy of the disk as a power failure would leave it now. */
 function afterOutage(fs: MemoryFileSystem): MemoryFileSystem {
   const copy = fs.clone()
   copy.losePower('none')
@@ -54,7 +55,7 @@ function afterOutage(fs: MemoryFileSystem): MemoryFileSystem {
 }
 
 describe('after a restart', () => {
-  test('segments of earlier lives are released, and their spares are used and stay few', async () => {
+  test('earlier segments are released, and a bounded number of spares is reused', async () => {
     const fs = new MemoryFileSystem()
     await saveLarge(await openLog(fs), 1, 6)
     for (let last = 6; last < 24; last += 6) {
@@ -70,7 +71,7 @@ describe('after a restart', () => {
   })
 
   test.each([MEMBER, undefined])(
-    'a vote for %s outlives the segments of the life that cast it (§5.2)',
+    'a vote for %s outlives the segment in which it was stored (§5.2)',
     async (vote) => {
       const fs = new MemoryFileSystem()
       const state = { term: 2 ** 40, vote, commit: 2 ** 33 }
@@ -88,7 +89,7 @@ describe('after a restart', () => {
   )
 
   test.each(['a restart', 'a snapshot', 'a vote'])(
-    'a segment that is begun right behind %s knows the term before it',
+    'a segment that begins right after %s records the preceding term',
     async (what) => {
       const fs = new MemoryFileSystem()
       const after = snapshotAt(5, 3)
@@ -108,7 +109,7 @@ describe('after a restart', () => {
     },
   )
 
-  test('a segment that a crash left unfinished is not in the way of the next', async () => {
+  test('a segment that a crash left unfinished does not block the next one', async () => {
     const fs = new MemoryFileSystem()
     const log = await openLog(fs)
     fs.fault = ({ kind }) => (kind === 'rename' ? { type: 'crash', keptBytes: 0 } : undefined)
@@ -121,12 +122,12 @@ describe('after a restart', () => {
   })
 })
 
-test('damage to the last record is found after each idle moment, in any segment and life (F25)', async () => {
+test('damage to the last record is detected after every idle period, across segments and restarts (F25)', async () => {
   const fs = new MemoryFileSystem()
   let log = await openLog(fs)
   for (let index = 1; index <= 24; index++) {
     await log.wal.save(batch([entry(index, 1, 500)]))
-    // The timer that the save has set finds another one, and is set anew.
+    // The idle timer notices the second save and restarts.
     if (index % 2 === 0) await log.wal.save(batch([entry(index, 1, 500)]))
     await idle(log)
     const copy = afterOutage(fs)
@@ -143,7 +144,7 @@ describe('a record of several megabytes', () => {
   const options = { segmentBytes: 4 * MIB }
   const large = { ...entry(1, 1), data: new Uint8Array(2.5 * MIB).fill(7) }
 
-  test('that is damaged is told from a torn one by the record behind it (F25)', async () => {
+  test('that is damaged is distinguished from a torn one by the next record (F25)', async () => {
     const fs = new MemoryFileSystem()
     const { wal } = await openLog(fs, options)
     for (const one of [large, entry(2, 1)]) await wal.save(batch([one]))
@@ -169,12 +170,12 @@ describe('a record of several megabytes', () => {
   })
 })
 
-describe('a disk that is full again and again (F27)', () => {
-  test('loses no commit index, and takes nothing over of a save that it refused', async () => {
+describe('a disk that fills up repeatedly (F27)', () => {
+  test('loses no commit index, and keeps nothing of a rejected save', async () => {
     const fs = new MemoryFileSystem()
     const log = await openLog(fs)
     for (let index = 1; index <= 6; index += 2) {
-      // It leaves no room in its segment.
+      // This entry fills its segment.
       await log.wal.save(batch([entry(index, 1, 4040)], hardState(1, index - 1)))
       await settle()
       fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'NO_SPACE' } : undefined)
@@ -191,7 +192,7 @@ describe('a disk that is full again and again (F27)', () => {
     }
   })
 
-  test('gets room made ahead again once there is space', async () => {
+  test('is preallocated again once there is space', async () => {
     const fs = new MemoryFileSystem({ capacityBytes: 100_000 })
     const log = await openLog(fs, { segmentBytes: 4 * MIB })
     for (const index of [1, 2, 3]) {
@@ -204,7 +205,7 @@ describe('a disk that is full again and again (F27)', () => {
   })
 })
 
-test('a release that overlaps with new segments takes none that is needed', async () => {
+test('a release during rollovers removes no needed segment', async () => {
   const fs = new MemoryFileSystem()
   const log = await openLog(fs)
   await saveLarge(log, 1, 5)
@@ -218,7 +219,7 @@ test('a release that overlaps with new segments takes none that is needed', asyn
 })
 
 test.each(['rename', 'flushDirectory'])(
-  'a release whose %s fails ends the log (F26)',
+  'a release whose %s fails makes the log unusable (F26)',
   async (failing) => {
     const fs = new MemoryFileSystem()
     const log = await openLog(fs)
@@ -236,7 +237,7 @@ describe('snapshots', () => {
   const { clusterId } = IDENTITY
   const header = (index: number, term = 1) => ({ clusterId, meta: snapshotAt(index, term) })
 
-  test('are ordered by their index, however many digits it has, and one that arrives is not purged', async () => {
+  test('are ordered by index at any magnitude, and a staged one is not purged', async () => {
     const fs = new MemoryFileSystem()
     const store = await SnapshotStore.open({ fs, directory: '/snap', clusterId })
     let before = 0
@@ -251,7 +252,7 @@ describe('snapshots', () => {
     }
   })
 
-  test('that leave a cluster are as long as was said before', async () => {
+  test('that are exported have the predicted size', async () => {
     const sizes = [0, MIB, MIB + 1, ...Array.from({ length: 512 }, (_, i) => i + 1)]
     for (const size of sizes) {
       const data = [new Uint8Array(size), new Uint8Array(0), new Uint8Array(3)]
@@ -263,7 +264,7 @@ describe('snapshots', () => {
 })
 
 test.each(['00000000000000f1', undefined])(
-  'whom a member of life %s has met is read back',
+  'the peer records of a member with directory ID %s are read back',
   async (life) => {
     const fs = new MemoryFileSystem()
     await fs.makeDirectory('/data')

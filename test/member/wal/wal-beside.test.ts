@@ -1,4 +1,5 @@
-// What the log does beside its saves (room ahead, marks, releases) when that fails, is slow, or ends with the log.
+// Tests the log's background work (preallocation, marks, releases) when it fails, is slow, or
+// overlaps with closing.
 
 import { describe, expect, test } from 'vitest'
 import type { Wal } from '../../../member/src/wal/wal.ts'
@@ -21,7 +22,7 @@ const DISK_FAILED = { type: 'error', code: 'DISK_FAILED' } as const
 const MIB = 1024 * 1024
 const FIRST = `${LOG_DIRECTORY}/0000000000000001.wal`
 
-/** Holds operations of one kind until they are let go. */
+/** Delays operations of one kind until `letGo` is called. */
 function hold(fs: MemoryFileSystem, kind: Operation['kind']): { letGo: () => Promise<void> } {
   const held = Promise.withResolvers<void>()
   fs.delay = (operation) => (operation.kind === kind ? held.promise : Promise.resolve())
@@ -34,7 +35,7 @@ function hold(fs: MemoryFileSystem, kind: Operation['kind']): { letGo: () => Pro
   }
 }
 
-/** What the disk is asked to do from now on. */
+/** Records the kinds of all disk operations from now on. */
 function record(fs: MemoryFileSystem): Operation['kind'][] {
   const kinds: Operation['kind'][] = []
   fs.fault = ({ kind }) => {
@@ -48,8 +49,8 @@ async function saveTen(wal: Wal): Promise<void> {
   for (let i = 1; i <= 10; i++) await wal.save(batch([entry(i, 1, 3000)], hardState(1, i)))
 }
 
-describe('a failure beside a save (F26)', () => {
-  test('of the mark that it waits for refuses it, and leaves the disk alone', async () => {
+describe('a background failure (F26)', () => {
+  test('of a mark fails the save that waits for it, and nothing more is written', async () => {
     const fs = new MemoryFileSystem()
     const { wal, timers } = await openLog(fs)
     await wal.save(batch(entries(1, 3), hardState(1, 0)))
@@ -65,7 +66,7 @@ describe('a failure beside a save (F26)', () => {
     expect(kinds).toEqual(['close'])
   })
 
-  test('of the room ahead may have taken its bytes along: it is refused', async () => {
+  test('of preallocation fails a concurrent save, whose bytes may be lost too', async () => {
     const fs = new MemoryFileSystem()
     fs.delay = (operation) => (operation.kind === 'flush' ? flushing.promise : Promise.resolve())
     const flushing = Promise.withResolvers<void>()
@@ -81,13 +82,13 @@ describe('a failure beside a save (F26)', () => {
     await wal.close()
   })
 
-  test('while the log is being opened refuses the opening', async () => {
+  test('during recovery makes opening the log fail', async () => {
     const fs = new MemoryFileSystem()
     await fs.makeDirectory(LOG_DIRECTORY)
     await (await fs.open(`${LOG_DIRECTORY}/leftover.tmp`, 'create')).close()
-    // Whatever it failed for: what the flush was to make durable may be lost.
+    // Whatever its cause, a failed fsync may have lost data.
     fs.fault = ({ kind }) => (kind === 'flush' ? { type: 'error', code: 'NO_SPACE' } : undefined)
-    // The leftover is removed after the room ahead has failed.
+    // The leftover is removed after preallocation has failed.
     fs.delay = ({ kind }) => (kind === 'unlink' ? settle() : Promise.resolve())
     await expect(openLog(fs, { segmentBytes: MIB })).rejects.toMatchObject({ code: 'DISK_FAILED' })
     expect(fs.openPaths).toEqual([])
@@ -106,8 +107,8 @@ describe('a failure beside a save (F26)', () => {
   })
 })
 
-describe('the room ahead', () => {
-  test('is made to the end of the segment and no further, and a closed log makes none', async () => {
+describe('preallocation', () => {
+  test('stops at the end of the segment, and when the log is closed', async () => {
     const fs = new MemoryFileSystem()
     const reported: unknown[] = []
     const segmentBytes = 2.5 * MIB
@@ -116,7 +117,7 @@ describe('the room ahead', () => {
     await settle()
     expect(fs.contents(FIRST)).toHaveLength(segmentBytes)
     await wal.close()
-    // Of a segment as it is by default only the next few steps are made.
+    // A segment of the default size is preallocated only a few steps ahead.
     const large = new MemoryFileSystem()
     const log = await openLog(large, { segmentBytes: undefined } as object)
     await settle()
@@ -133,7 +134,7 @@ describe('the room ahead', () => {
     expect([kinds.at(-1), kinds.includes('write'), reported]).toEqual(['close', false, []])
   })
 
-  test('is not made for large records, which are durable after one fsync all the same', async () => {
+  test('is skipped for large records, which still need only one fsync', async () => {
     const fs = new MemoryFileSystem()
     const options = { segmentBytes: 64 * MIB }
     const { wal } = await openLog(fs, options)
@@ -145,14 +146,14 @@ describe('the room ahead', () => {
     const crashed = fs.clone()
     crashed.losePower('none')
     expect((await openLog(crashed, options)).lastIndex).toBe(1)
-    // Small records get their room again.
+    // Small records turn preallocation on again.
     for (let i = 2; i <= 40; i++) await wal.save(batch([entry(i, 1)]))
     await settle()
     expect(fs.contents(FIRST).length).toBeGreaterThan(11 * MIB)
     await wal.close()
   })
 
-  test('may wait for space on the disk: what there is room for is saved (F27)', async () => {
+  test('may fail on a full disk while records that fit are still saved (F27)', async () => {
     const fs = new MemoryFileSystem({ capacityBytes: 100_000 })
     const reported: unknown[] = []
     const { wal } = await openLog(fs, {
@@ -188,7 +189,7 @@ describe('the mark', () => {
     expect(timers.count).toBe(0)
   })
 
-  test('covers what a start has read, so that damage to it is told from a torn write (F25)', async () => {
+  test('covers the replayed records, so that damage is distinguished from a torn write (F25)', async () => {
     const fs = new MemoryFileSystem()
     const { wal } = await openLog(fs)
     await wal.save(batch([entry(1, 1, 3000)]))
@@ -202,7 +203,7 @@ describe('the mark', () => {
   })
 })
 
-test('a start makes all of a long record durable that a killed process wrote (F26)', async () => {
+test('a start fsyncs all of a long record that a killed process wrote (F26)', async () => {
   const fs = new MemoryFileSystem()
   const options = { segmentBytes: 4 * MIB }
   const { wal } = await openLog(fs, options)
@@ -220,7 +221,7 @@ test('a start makes all of a long record durable that a killed process wrote (F2
   await last.wal.close()
 })
 
-test('releases at the same time follow one another', async () => {
+test('concurrent releases run one after another', async () => {
   const fs = new MemoryFileSystem()
   const { wal } = await openLog(fs)
   await saveTen(wal)
@@ -256,7 +257,7 @@ test.each([
   await reopened.wal.close()
 })
 
-test('each synced save tells how long it took and how large it was', async () => {
+test('each synced save reports its duration and size', async () => {
   const fs = new MemoryFileSystem()
   const told: number[][] = []
   const { wal, timers } = await openLog(fs, { onFsync: (...flush) => told.push(flush) })
@@ -270,12 +271,12 @@ test('each synced save tells how long it took and how large it was', async () =>
   await wal.close()
 })
 
-test('what is written in idle moments waits for a save, however long that takes', async () => {
+test('idle writes wait for a save in progress, however long it takes', async () => {
   const fs = new MemoryFileSystem()
   const { wal, timers } = await openLog(fs)
   await wal.save(batch(entries(1, 3), hardState(1, 0)))
   await settle()
-  // A commit index alone is written when there is time, or with the next save.
+  // A commit index alone is written when the log is idle, or with the next save.
   await wal.save({ entries: [], hardState: hardState(1, 3), sync: false })
   const held = hold(fs, 'writeAndFlush')
   const saving = wal.save(batch([entry(4, 1)]))

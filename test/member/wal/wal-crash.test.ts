@@ -1,5 +1,5 @@
-// The log stopped at every operation and at every byte of a write, with any part of the unflushed surviving: what was
-// acknowledged is there afterwards, and nothing that was never saved.
+// Crashes the log at every operation and every byte of a write, with any part of the unsynced data
+// surviving. Acknowledged saves must remain, and nothing may appear that was never saved.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -25,12 +25,12 @@ import {
 } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import type { Survival } from '../../../member/src/simulator/environment/memory-inode.ts'
 
-/** Everything a run has done so far, as seen from outside. */
+/** The externally visible results of a run so far. */
 interface Run {
   after: SnapshotMeta | undefined
-  /** What is acknowledged as durable. */
+  /** The state that was acknowledged as durable. */
   readonly stored: LogModel
-  /** As `stored`, with what may or may not be durable: a deferred commit index, the save under way. */
+  /** The states that may be on disk, given a deferred commit index or a save in progress. */
   possible: LogModel[]
 }
 
@@ -41,12 +41,12 @@ type Step =
   | { readonly restart: true }
 
 const FIRST = `${LOG_DIRECTORY}/0000000000000001.wal`
-/** Many cuts. */
+/** This segment size causes many rollovers. */
 const SMALL = 16 * 1024
-/** No cut, but room that is made step by step. */
+/** This segment size causes preallocation in steps instead of rollovers. */
 const LARGE = 80 * 1024
 
-/** Cuts, conflicts, deferred commits, marks, releases, recycled segments, an installed snapshot. */
+/** Covers rollovers, conflicts, deferred commits, marks, releases, recycling and a snapshot. */
 const STEPS: readonly Step[] = [
   { save: batch(entries(1, 3), hardState(1, 0)) },
   { save: { entries: [], hardState: hardState(1, 2), sync: false } },
@@ -121,7 +121,7 @@ async function play(fs: MemoryFileSystem, segmentBytes: number): Promise<Run> {
   } catch (error) {
     if (!(error instanceof SimulatedCrash) && !(await isDead(fs))) throw error
   }
-  // What still runs beside has met the crash by now.
+  // Let the background work reach the crash too.
   await settle()
   return run
 }
@@ -142,7 +142,7 @@ function crashAt(number: number, keptBytes?: number) {
       : undefined
 }
 
-/** All operations of an undisturbed run that change something. */
+/** Returns the mutating operations of a run without faults. */
 async function changesOf(segmentBytes: number): Promise<Operation[]> {
   const changes: Operation[] = []
   const fault = (operation: Operation) => {
@@ -153,16 +153,16 @@ async function changesOf(segmentBytes: number): Promise<Operation[]> {
   return changes
 }
 
-/** Opens what a crash left; the log must be one of the possible ones. Returns it as text. */
+/** Opens the log after a crash, checks that its state is possible, and returns it as text. */
 async function check(fs: MemoryFileSystem, run: Run, what: string): Promise<string> {
   const log = await openLog(fs, { after: run.after, seed: 3 })
   const found = log.model.describe()
   const possible = run.possible.map((model) => model.from(run.after).describe())
-  // Thousands of times: `expect` spells out its long texts even when they fit.
+  // This runs thousands of times, and `expect` formats its long texts even when they match.
   if (!possible.includes(found)) {
     throw new Error(`after ${what} the log is\n${found}\nand none of\n${possible.join('\nor\n')}`)
   }
-  // It takes new entries, and shows those and no others at the next start.
+  // The log must accept a new entry, and replay exactly that at the next start.
   const next = batch([entry(log.lastIndex + 1, 9, 50)], hardState(9, 0))
   await log.wal.save(next)
   log.model.apply(next)
@@ -219,7 +219,7 @@ describe.each([SMALL, LARGE])('a crash at any operation, segments of %i bytes', 
     }
   })
 
-  test('what a start has read is durable, whatever follows it', async () => {
+  test('cannot undo what a later start has read', async () => {
     for (const change of await changesOf(segmentBytes)) {
       const fs = new MemoryFileSystem({ fault: crashAt(change.number) })
       const run = await play(fs, segmentBytes)
@@ -232,7 +232,7 @@ describe.each([SMALL, LARGE])('a crash at any operation, segments of %i bytes', 
     }
   })
 
-  test('is survived again when the repair itself is cut short', async () => {
+  test('is survived even if the repair crashes too', async () => {
     const prng = new SeededPrng(42)
     let interrupted = 0
     for (const change of await changesOf(segmentBytes)) {
@@ -293,7 +293,7 @@ describe('the last write torn at every byte (F24)', () => {
       const { wal: reopened, model, repaired } = await openLog(fs)
       const isStored = model.entries.length > before.length
       expect(model.entries).toEqual(isStored ? [...before, ...list] : before)
-      // What is not there of a stored one is padding: zeros where there were zeros.
+      // A stored record may lack only its padding, which is zeros over zeros.
       expect(isStored ? size - kept : 0).toBeLessThan(8)
       expect(kept === size && !isStored).toBe(false)
       expect(repaired?.offset).toBe(isStored || kept === 0 ? undefined : tail)
@@ -304,7 +304,7 @@ describe('the last write torn at every byte (F24)', () => {
     }
   })
 
-  test('in any order of its sectors, in a recycled segment too', async () => {
+  test('is handled in any order of its sectors, also in a recycled segment', async () => {
     const base = new MemoryFileSystem()
     const { wal } = await openLog(base)
     for (let i = 1; i <= 60; i++) {

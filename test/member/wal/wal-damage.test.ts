@@ -1,4 +1,5 @@
-// Damage at rest, byte by byte: either the log refuses to open and names the file and the offset, or nothing is lost.
+// Damages the log at rest, byte by byte. Either opening fails with the file and offset, or nothing
+// is lost.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -62,13 +63,13 @@ describe('one damaged byte of a closed log (F25)', () => {
     }
   })
 
-  test('of a mark, or of room that holds nothing, loses nothing', async () => {
+  test('of a mark or of unused space loses nothing', async () => {
     const { fs, wal, model, offsets } = await flushedLog()
     await wal.close()
     const end = offsets.at(-1)!
     for (let at = 4096; at < end + 64; at++) {
       if (at === RECORDS_AT) at = end
-      // Behind the marks their pages hold nothing: a few bytes of them stand for all.
+      // The rest of a mark's page is unused, so a sample of its bytes is enough.
       if (at < RECORDS_AT && at % 4096 >= 64 && at % 61 > 0) continue
       const copy = fs.clone()
       copy.damage(FIRST, at, 1 << (at % 8))
@@ -78,7 +79,7 @@ describe('one damaged byte of a closed log (F25)', () => {
     }
   })
 
-  test('in a segment that others follow is damage whatever the marks say', async () => {
+  test('in a segment with a successor is damage regardless of the marks', async () => {
     const fs = new MemoryFileSystem()
     const { wal } = await openLog(fs)
     for (let i = 1; i <= 12; i++) await wal.save(batch([entry(i, 1, 1000)]))
@@ -99,7 +100,7 @@ describe('one damaged byte of a closed log (F25)', () => {
   })
 })
 
-describe('damage told from a torn write by what stands elsewhere', () => {
+describe('damage is distinguished from a torn write', () => {
   test('by a later record, without any mark', async () => {
     const { fs, offsets } = await flushedLog()
     fs.losePower('none')
@@ -136,7 +137,7 @@ describe('damage told from a torn write by what stands elsewhere', () => {
     const copy = fs.clone()
     const opened = await openLog(copy)
     expect(opened.lastIndex).toBe(7)
-    // Without the later record, the first mark is all that tells.
+    // Without the later record, the first mark is the only evidence.
     const bytes = fs.contents(FIRST)
     for (let at = offsets[3]!; at < bytes.length; at++) fs.damage(FIRST, at, bytes[at]!)
     fs.damage(FIRST, offsets[2]! + 30, 1)
@@ -146,7 +147,7 @@ describe('damage told from a torn write by what stands elsewhere', () => {
     })
   })
 
-  test('flushed records that the disk forgot are missed (F29)', async () => {
+  test('by a mark when the disk has lost fsynced records (F29)', async () => {
     const { fs, wal, offsets } = await flushedLog()
     await wal.close()
     const bytes = fs.contents(FIRST)
@@ -157,7 +158,7 @@ describe('damage told from a torn write by what stands elsewhere', () => {
     })
   })
 
-  test('a segment cut short by the disk is damage', async () => {
+  test('by a mark when the disk has truncated the segment', async () => {
     const { fs, wal, offsets } = await flushedLog()
     await wal.close()
     const file = await fs.open(FIRST, 'readWrite')

@@ -1,4 +1,5 @@
-// The disk refuses: what was acknowledged stays, what was not is reported, and nothing that failed is tried again.
+// When the disk fails, acknowledged saves remain, the others are reported, and no failed operation
+// is retried.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -19,7 +20,7 @@ import {
 
 const DISK_FAILED = { type: 'error', code: 'DISK_FAILED' } as const
 
-/** Saves entries 1 to 12, on and on when one is refused; returns the acknowledged ones. */
+/** Saves entries 1 to 12, continuing after failures, and returns the acknowledged ones. */
 async function saveTwelve(fs: MemoryFileSystem) {
   const { wal, timers } = await openLog(fs)
   const acknowledged: number[] = []
@@ -38,7 +39,7 @@ async function saveTwelve(fs: MemoryFileSystem) {
   return acknowledged
 }
 
-/** Entries 1 to 3 are stored; the save of entry 4 met `fault`. */
+/** Stores entries 1 to 3, and injects `fault` into the save of entry 4. */
 async function failingSave(fault: Fault): Promise<MemoryFileSystem> {
   const fs = new MemoryFileSystem()
   const { wal } = await openLog(fs)
@@ -50,7 +51,7 @@ async function failingSave(fault: Fault): Promise<MemoryFileSystem> {
   return fs
 }
 
-/** A start shows entry 4, which is still there when the power has gone, with what was saved after it. */
+/** Expects a start to replay entry 4, and that it and later saves survive a power failure. */
 async function expectStored(fs: MemoryFileSystem): Promise<void> {
   fs.kill()
   fs.fault = undefined
@@ -63,7 +64,7 @@ async function expectStored(fs: MemoryFileSystem): Promise<void> {
   await second.wal.close()
 }
 
-/** Whether a save went through; there may be no space for it, but nothing else may be wrong. */
+/** Returns whether a save succeeded. The only failure allowed is NO_SPACE. */
 async function isSaved(saving: Promise<void>): Promise<boolean> {
   try {
     await saving
@@ -74,7 +75,7 @@ async function isSaved(saving: Promise<void>): Promise<boolean> {
   }
 }
 
-describe('a failed flush (F26)', () => {
+describe('a failed fsync (F26)', () => {
   test('of a save rejects it and every later call, and the disk is left alone', async () => {
     const fs = new MemoryFileSystem()
     const { wal, timers } = await openLog(fs)
@@ -98,12 +99,12 @@ describe('a failed flush (F26)', () => {
     await reopened.wal.close()
   })
 
-  test('that left its bytes in the memory of the system: what the next start reads outlives the power', async () => {
+  test('may leave bytes in the page cache, which the next start makes durable', async () => {
     const fs = await failingSave({ ...DISK_FAILED, keptBytes: 4096 })
     await expectStored(fs)
   })
 
-  test('of a start that has read what a killed process left: what the next start reads outlives the power', async () => {
+  test('during recovery leaves the following start to make the replayed records durable', async () => {
     const fs = await failingSave({ type: 'crash' })
     fs.fault = ({ kind }) => (kind.toLowerCase().includes('flush') ? DISK_FAILED : undefined)
     await expect(openLog(fs)).rejects.toMatchObject({ code: 'DISK_FAILED' })
@@ -138,7 +139,7 @@ describe('a failed flush (F26)', () => {
         return []
       })
       const stored = acknowledged.length
-      // None after the first that was refused.
+      // No save succeeds after the first failure.
       expect(acknowledged.at(-1) ?? 0).toBe(stored)
       fs.fault = undefined
       fs.losePower('none')
@@ -150,7 +151,7 @@ describe('a failed flush (F26)', () => {
     }
   })
 
-  test('beside the saves is reported at once', async () => {
+  test('in the background is reported immediately', async () => {
     const fs = new MemoryFileSystem()
     const reported: unknown[] = []
     const { wal, timers } = await openLog(fs, { onFailure: (error) => reported.push(error) })
@@ -165,10 +166,10 @@ describe('a failed flush (F26)', () => {
     await wal.close()
   })
 
-  test('while room is made ahead is not hidden by the save that needs the room', async () => {
+  test('during preallocation is not hidden by the save that needs the space', async () => {
     const fs = new MemoryFileSystem()
     const reported: unknown[] = []
-    // The first flush of a fresh log is the one of the room ahead.
+    // A new log's first fsync belongs to preallocation.
     fs.fault = ({ kind }) => (kind === 'flush' ? DISK_FAILED : undefined)
     const { wal } = await openLog(fs, {
       segmentBytes: 1024 * 1024,
@@ -182,7 +183,7 @@ describe('a failed flush (F26)', () => {
   })
 })
 
-/** Holds operations of one kind until they are let go. */
+/** Delays operations of one kind until `letGo` is called. */
 function hold(fs: MemoryFileSystem, kind: Operation['kind']) {
   const waiting: (() => void)[] = []
   fs.delay = (operation) =>
@@ -196,7 +197,7 @@ function hold(fs: MemoryFileSystem, kind: Operation['kind']) {
   }
 }
 
-describe('work beside a save', () => {
+describe('background work', () => {
   test('has the file to itself while it stores a deferred commit index', async () => {
     const fs = new MemoryFileSystem()
     const { wal, timers } = await openLog(fs)
@@ -216,7 +217,7 @@ describe('work beside a save', () => {
     await reopened.wal.close()
   })
 
-  test('that fails while a save waits for its room fails the save, and is not done again', async () => {
+  test('that fails while a save waits for its space fails the save, and is not retried', async () => {
     const fs = new MemoryFileSystem()
     const held = hold(fs, 'flush')
     fs.fault = ({ kind }) => (kind === 'flush' ? DISK_FAILED : undefined)
@@ -244,7 +245,7 @@ describe('a full disk (F27)', () => {
     await expect(wal.save(batch([entry(index + 1, 1, 3000)]))).rejects.toMatchObject({
       code: 'NO_SPACE',
     })
-    // Whoever frees a little by compaction may go on.
+    // Saving resumes once space is freed, for example by compaction.
     fs.capacityBytes = 10_000_000
     await wal.save(batch([entry(index + 1, 1, 3000)], hardState(1, index)))
     await wal.close()

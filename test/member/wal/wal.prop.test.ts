@@ -1,4 +1,4 @@
-// Random saves, cuts, releases, snapshots, restarts and crashes against a plain array.
+// Checks random saves, truncations, releases, snapshots, restarts and crashes against an array.
 
 import { expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
@@ -40,7 +40,7 @@ async function snapshot(world: World): Promise<void> {
   const { prng, model, log } = world
   const candidates = model.entries.filter(({ index }) => index > (world.after?.index ?? 0))
   if (prng.next(3) > 0 && candidates.length > 0) {
-    // Of the own log: the snapshot file, then the release.
+    // A snapshot of the member's own log: first the file, and then the release.
     const { index, term } = candidates[prng.next(candidates.length)]!
     world.after = snapshotAt(index, term)
     await log.wal.release(index)
@@ -67,21 +67,24 @@ async function expectAfterRestart(world: World): Promise<void> {
   expect(world.log.repaired).toBeUndefined()
 }
 
-test.each(Array.from({ length: 40 }, (_, seed) => seed))('seed %i', async (seed) => {
-  const fs = new MemoryFileSystem()
-  const prng = new SeededPrng(seed)
-  const log = await openLog(fs)
-  const world: World = { fs, prng, log, model: new LogModel(), after: undefined, term: 1 }
-  for (let step = 0; step < 120; step++) {
-    const dice = prng.next(20)
-    if (dice < 14) await saveEntries(world)
-    else if (dice < 16) await snapshot(world)
-    else if (dice < 18) await expectAfterRestart(world)
-    else {
-      world.log.timers.advance(prng.next(300))
-      await settle()
+test.each(Array.from({ length: 40 }, (_, seed) => seed))(
+  'the log agrees with the model for seed %i',
+  async (seed) => {
+    const fs = new MemoryFileSystem()
+    const prng = new SeededPrng(seed)
+    const log = await openLog(fs)
+    const world: World = { fs, prng, log, model: new LogModel(), after: undefined, term: 1 }
+    for (let step = 0; step < 120; step++) {
+      const dice = prng.next(20)
+      if (dice < 14) await saveEntries(world)
+      else if (dice < 16) await snapshot(world)
+      else if (dice < 18) await expectAfterRestart(world)
+      else {
+        world.log.timers.advance(prng.next(300))
+        await settle()
+      }
     }
-  }
-  await expectAfterRestart(world)
-  expect(world.log.lastIndex).toBe(world.model.lastIndex)
-})
+    await expectAfterRestart(world)
+    expect(world.log.lastIndex).toBe(world.model.lastIndex)
+  },
+)

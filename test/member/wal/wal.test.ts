@@ -1,4 +1,4 @@
-// The log when nothing goes wrong: what is replayed after which saves, cuts, snapshots and releases.
+// Tests what the log replays after saves, truncations, snapshots and releases, without faults.
 
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
@@ -28,14 +28,14 @@ async function filled(fs: MemoryFileSystem, count: number) {
   return log
 }
 
-describe('what was saved', () => {
+describe('saving and replaying', () => {
   test('a fresh log is empty', async () => {
     const { wal, hardState, lastIndex, repaired, model } = await openLog(new MemoryFileSystem())
     expect([hardState, lastIndex, repaired, model.entries]).toEqual([undefined, 0, undefined, []])
     await wal.close()
   })
 
-  test('a log that must exist is not begun anew', async () => {
+  test('a log that must exist is not recreated', async () => {
     const fs = new MemoryFileSystem()
     await expect(openLog(fs, { mustExist: true })).rejects.toMatchObject({ code: 'WAL_CORRUPT' })
     expect(segments(fs)).toEqual([])
@@ -64,7 +64,7 @@ describe('what was saved', () => {
     await second.wal.close()
   })
 
-  test('a later entry at the same index cuts the log there (§5.3)', async () => {
+  test('a later entry at the same index truncates the log there (§5.3)', async () => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs)
     await first.wal.save(batch(entries(1, 10), hardState(1, 0)))
@@ -96,7 +96,7 @@ describe('what was saved', () => {
   test.each([
     ['each in a segment of its own', 16 * 1024],
     ['one after the other', 8 * 1024 * 1024],
-  ])('records longer than what is read at once come back whole, %s', async (_, segmentBytes) => {
+  ])('records longer than one read are replayed completely, %s', async (_, segmentBytes) => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs, { segmentBytes })
     const sizes = [10, 300_000, 20, 1_000_000, 255_000, 30, 700_000]
@@ -114,7 +114,7 @@ describe('what was saved', () => {
     await second.wal.close()
   })
 
-  test('the consumer is waited for', async () => {
+  test('replay waits for the consumer', async () => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs)
     for (let i = 1; i <= 5; i++) await first.wal.save(batch([entry(i, 1)]))
@@ -134,7 +134,7 @@ describe('what was saved', () => {
     await second.wal.close()
   })
 
-  test('a second save before the first has ended is a bug of the caller', async () => {
+  test('overlapping saves violate an invariant', async () => {
     const { wal } = await openLog(new MemoryFileSystem())
     const first = wal.save(batch([entry(1, 1)]))
     await expect(wal.save(batch([entry(2, 1)]))).rejects.toThrow('a save is under way already')
@@ -177,7 +177,7 @@ describe('a commit index alone', () => {
     await third.wal.close()
   })
 
-  test('one that comes while the one before is being stored is stored as well', async () => {
+  test('is stored even if it arrives while the previous one is being stored', async () => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs)
     await first.wal.save(batch(entries(1, 3), hardState(1, 0)))
@@ -204,7 +204,7 @@ describe('a commit index alone', () => {
     await second.wal.close()
   })
 
-  test('a new term or vote is flushed even if the caller says it need not be (§5.2)', async () => {
+  test('a new term or vote is fsynced even without `sync` (§5.2)', async () => {
     const fs = new MemoryFileSystem()
     let { wal } = await openLog(fs)
     const other = '00000000000000a2' as typeof MEMBER
@@ -251,7 +251,7 @@ describe('snapshots', () => {
     }
   })
 
-  test('a cut below the snapshot takes the entries behind it with it', async () => {
+  test('a truncation below the snapshot also removes the entries after it', async () => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs)
     await first.wal.save(batch(entries(1, 12)))
@@ -272,7 +272,7 @@ describe('snapshots', () => {
     const first = await openLog(fs)
     await first.wal.save(batch(entries(1, 12), hardState(1, 5)))
     await first.wal.close()
-    // Entry 10 of the log has term 1: it and what follows it are of another branch.
+    // Entry 10 has term 1, so it and its successors conflict with the snapshot.
     for (let round = 0; round < 2; round++) {
       const { wal, model, lastIndex } = await openLog(fs, { after: snapshotAt(10, 3) })
       expect([model.entries, lastIndex]).toEqual([[], 10])
@@ -286,7 +286,7 @@ describe('snapshots', () => {
     await last.wal.close()
   })
 
-  test('a snapshot beyond the end of the log is followed', async () => {
+  test('the log restarts after a snapshot beyond its end', async () => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs)
     await first.wal.save(batch(entries(1, 5), hardState(1, 5)))
@@ -297,14 +297,14 @@ describe('snapshots', () => {
     await second.wal.close()
   })
 
-  test('a snapshot beyond one that the log follows is followed, of whatever term', async () => {
+  test('the log restarts after a snapshot that is newer than its recorded one, in any term', async () => {
     for (const term of [4, 5]) {
       const fs = new MemoryFileSystem()
       const first = await openLog(fs)
       const saved = { snapshot: snapshotAt(100, 4), entries: [], hardState: hardState(4, 100) }
       await first.wal.save({ ...saved, sync: true })
       await first.wal.close()
-      // Killed when the next one was stored, and before the log had heard of it.
+      // The process was killed after it stored the next snapshot, but before the log recorded it.
       const second = await openLog(fs, { after: snapshotAt(200, term) })
       expect(second.lastIndex).toBe(200)
       await second.wal.save(batch([entry(201, term)]))
@@ -312,7 +312,7 @@ describe('snapshots', () => {
     }
   })
 
-  test('an installed snapshot makes the log go on behind it', async () => {
+  test('the log continues after an installed snapshot', async () => {
     const fs = new MemoryFileSystem()
     const first = await openLog(fs)
     await first.wal.save(batch(entries(1, 5), hardState(1, 5)))
@@ -361,7 +361,7 @@ describe('segments that are no longer needed', () => {
     await reopened.wal.close()
   })
 
-  test('a log that starts behind the snapshot is damage, not a gap', async () => {
+  test('a gap between the snapshot and the log is reported as damage', async () => {
     const fs = new MemoryFileSystem()
     const { wal } = await filled(fs, 40)
     await wal.release(25)
@@ -377,7 +377,7 @@ describe('segments that are no longer needed', () => {
     await log.wal.close()
   })
 
-  test('a log of which only released files are left is damage, and not a new one', async () => {
+  test('a log with only spare files left counts as damaged, not as new', async () => {
     const fs = new MemoryFileSystem()
     const { wal } = await filled(fs, 40)
     await wal.release(40)
@@ -403,14 +403,14 @@ describe('segments that are no longer needed', () => {
     await reopened.wal.close()
   })
 
-  test('records of an earlier life of a recycled file are never replayed', async () => {
+  test('the old records in a recycled file are never replayed', async () => {
     const fs = new MemoryFileSystem()
     let log = await openLog(fs)
     for (let i = 1; i <= 200; i++) {
       await log.wal.save(batch([entry(i, 1, 900)]))
       await log.wal.release(i - 1)
       if (i % 7 !== 0) continue
-      // Each restart ends its segment early, with whole records of the same sizes behind it.
+      // Each restart ends its segment early, before complete old records of the same sizes.
       fs.losePower('none')
       log = await openLog(fs, { after: snapshotAt(i - 1, 1), seed: i })
       expect([log.lastIndex, log.repaired]).toEqual([i, undefined])
@@ -420,7 +420,7 @@ describe('segments that are no longer needed', () => {
   })
 })
 
-describe('a directory that is not this log', () => {
+describe('a directory with the wrong log', () => {
   test('of another cluster or member is refused (F30)', async () => {
     const fs = new MemoryFileSystem()
     const { wal } = await openLog(fs)
@@ -483,7 +483,7 @@ describe('a directory that is not this log', () => {
   })
 })
 
-test('each flush is reported with its size', async () => {
+test('each fsync is reported with its size', async () => {
   const sizes: number[] = []
   const { wal } = await openLog(new MemoryFileSystem(), {
     onFsync: (_durationMs, bytes) => sizes.push(bytes),
