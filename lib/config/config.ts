@@ -196,7 +196,7 @@ function readFlags(
       continue
     }
     const [, name = '', , attached] = match
-    const setting = names.findAsMeant(name)
+    const setting = names.findLeniently(name)
     const field = `-${name}`
     if (setting === undefined) {
       problems.push(unknownFlag(name, names))
@@ -235,7 +235,7 @@ function isValue(argument: string | undefined): boolean {
 
 function isFlag(argument: string, names: SpelledNames): boolean {
   const name = /^--?([^-=][^=]*)/.exec(argument)?.[1]
-  return name !== undefined && names.findAsMeant(name) !== undefined
+  return name !== undefined && names.findLeniently(name) !== undefined
 }
 
 function unknownFlag(name: string, names: SpelledNames): ConfigProblem {
@@ -336,7 +336,7 @@ function readFileSettings(
       else problems.push({ kind: 'refused', field, reason: 'is not an epoch', accepted: EPOCHS })
       continue
     }
-    const setting = names.findAsMeant(key)
+    const setting = names.findLeniently(key)
     const isElsewhere = setting?.isSwitch === true || setting?.name === options.fileSetting
     if (setting === undefined || isElsewhere) {
       const reason = isElsewhere ? 'cannot be set in the file' : unknownKey(key, names)

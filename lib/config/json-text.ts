@@ -22,7 +22,7 @@ function withoutFence(text: string): string {
   return inner ?? text
 }
 
-class JsonMistake extends Error {}
+class JsonSyntaxError extends Error {}
 
 /** A lenient parser for text that JSON.parse rejects. If it fails too, it explains why. */
 class JsonReader {
@@ -37,16 +37,18 @@ class JsonReader {
   read(): ParsedJson {
     try {
       if (OTHER_FORMAT.test(this.#text)) {
-        throw new JsonMistake('it looks like YAML or like a file of variables; JSON begins with {')
+        throw new JsonSyntaxError(
+          'it looks like YAML or like a file of variables; JSON begins with {',
+        )
       }
       this.#skipSpace()
-      if (this.#next === '') throw new JsonMistake('it is empty')
+      if (this.#next === '') throw new JsonSyntaxError('it is empty')
       const value = this.#value()
       this.#skipSpace()
-      if (this.#next !== '') this.#fail(`has ${this.#shown()} after the end`)
+      if (this.#next !== '') this.#fail(`has ${this.#currentWord()} after the end`)
       return { ok: true, value }
     } catch (error) {
-      if (!(error instanceof JsonMistake)) throw error
+      if (!(error instanceof JsonSyntaxError)) throw error
       return { ok: false, reason: `is not JSON: ${error.message}` }
     }
   }
@@ -64,14 +66,16 @@ class JsonReader {
     if (literal !== undefined) return literal.value
     if (/^-?(0|[1-9][0-9]*)(\.[0-9]+)?(e[-+]?[0-9]+)?$/i.test(word)) return Number(word)
     this.#position -= word.length
-    return this.#fail(`has ${this.#shown()} where a value is expected: put strings in "quotes"`)
+    return this.#fail(
+      `has ${this.#currentWord()} where a value is expected: put strings in "quotes"`,
+    )
   }
 
   #object(): unknown {
     const entries = new Map<string, unknown>()
     this.#items('}', () => {
       if (!isQuote(this.#next)) {
-        this.#fail(`has ${this.#shown()} where a name in "quotes" is expected`)
+        this.#fail(`has ${this.#currentWord()} where a name in "quotes" is expected`)
       }
       const key = this.#string()
       this.#skipSpace()
@@ -98,14 +102,14 @@ class JsonReader {
     this.#skipSpace()
     while (this.#next !== end) {
       if (this.#next === '')
-        throw new JsonMistake(`the ${end} for line ${this.#lineOf(start)} is missing`)
+        throw new JsonSyntaxError(`the ${end} for line ${this.#lineOf(start)} is missing`)
       readItem()
       this.#skipSpace()
       if (this.#next === ',') {
         this.#position++
         this.#skipSpace()
       } else if (this.#next !== end && this.#next !== '') {
-        this.#fail(`has no comma before ${this.#shown()}`)
+        this.#fail(`has no comma before ${this.#currentWord()}`)
       }
     }
     this.#position++
@@ -139,7 +143,7 @@ class JsonReader {
   }
 
   /** Returns the word at the current position, for an error message. */
-  #shown(): string {
+  #currentWord(): string {
     const rest = this.#text.slice(this.#position, this.#position + 32)
     return /^[^\s,:{}[\]]+|^./.exec(rest)?.[0] ?? 'nothing'
   }
@@ -149,7 +153,7 @@ class JsonReader {
   }
 
   #fail(what: string): never {
-    throw new JsonMistake(`line ${this.#lineOf(this.#position)} ${what}`)
+    throw new JsonSyntaxError(`line ${this.#lineOf(this.#position)} ${what}`)
   }
 }
 

@@ -36,7 +36,7 @@ export class SpelledNames {
   }
 
   /** Like `find`, but also accepts spellings such as `data_dir`, `dataDir` and `DATA-DIR`. */
-  findAsMeant(name: string): SettingNames | undefined {
+  findLeniently(name: string): SettingNames | undefined {
     return this.find(name) ?? this.#squashed.get(squash(name))
   }
 

@@ -54,7 +54,7 @@ export function plainText(text: string): string {
  * `plainText`. If both fail, it reports the first failure, unless the only problem is a trailing
  * comment, which env files do not support.
  */
-export function parseAsMeant<T>(text: string, parse: (text: string) => Parsed<T>): Parsed<T> {
+export function parseLeniently<T>(text: string, parse: (text: string) => Parsed<T>): Parsed<T> {
   const parsed = parse(text)
   if (parsed.ok) return parsed
   const plain = unwrap(plainText(text))

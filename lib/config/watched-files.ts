@@ -51,7 +51,7 @@ export class WatchedFiles {
    */
   #stamp: string | undefined
   #timer: TimerHandle | undefined
-  #isLooking = false
+  #isPolling = false
   #isStopped = false
 
   constructor(options: WatchedFilesOptions) {
@@ -70,7 +70,7 @@ export class WatchedFiles {
     const { timers, periodMs = WATCH_PERIOD_MS } = this.#options
     this.#timer = timers.every(periodMs, () => {
       // A hung volume then blocks one poll, instead of another one every second.
-      if (!this.#isLooking) void this.look()
+      if (!this.#isPolling) void this.look()
     })
     return this.#contents
   }
@@ -82,14 +82,14 @@ export class WatchedFiles {
 
   /** Polls now. If a file has changed, `onChange` is called before this resolves. */
   async look(): Promise<void> {
-    this.#isLooking = true
+    this.#isPolling = true
     try {
       const stamp = await this.#stampNow()
       if (stamp.text === this.#stamp) return
       const isChanged = await this.#read()
       if (isChanged && !this.#isStopped) this.#options.onChange(this.#contents)
     } finally {
-      this.#isLooking = false
+      this.#isPolling = false
     }
   }
 

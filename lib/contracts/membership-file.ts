@@ -12,7 +12,7 @@ import { clusterIdOf, describeInitialCluster, memberIdOf } from './identity.ts'
 import { parseJson } from '../config/json-text.ts'
 import {
   type Parsed,
-  parseAsMeant,
+  parseLeniently,
   parseBoolean,
   parseInteger,
   parseWord,
@@ -114,7 +114,7 @@ export function parseMembership(text: string): ParsedMembership {
   // The file is truncated or not JSON. The member retries when the file changes.
   if (!json.ok) return refused([`the file ${json.reason}`])
   if (!isObject(json.value)) return refused(['the file is not a JSON object'])
-  const value = asMeant(json.value)
+  const value = normalize(json.value)
   if (value['schema'] !== MEMBERSHIP_SCHEMA) {
     return refused([`schema: is ${describe(value['schema'])}, this version reads 1`])
   }
@@ -141,20 +141,20 @@ export function splitInitialCluster(
 }
 
 /** Normalizes phases, states, IDs and counts that have capitals, quotes or stray spaces. */
-function asMeant(value: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+function normalize(value: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const { members, recovery } = value
-  if (!Array.isArray(members)) return spell(value)
+  if (!Array.isArray(members)) return normalizeFields(value)
   return {
-    ...spell(value),
-    ...(isObject(recovery) ? { recovery: spell(recovery) } : {}),
-    members: members.map((entry) => (isObject(entry) ? spell(entry) : entry)),
+    ...normalizeFields(value),
+    ...(isObject(recovery) ? { recovery: normalizeFields(recovery) } : {}),
+    members: members.map((entry) => (isObject(entry) ? normalizeFields(entry) : entry)),
   }
 }
 
-function spell(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
+function normalizeFields(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
   const entries = Object.entries(fields).map(([name, given]) => {
     const parse = typeof given === 'string' ? SPELLINGS[name] : undefined
-    const parsed = parse === undefined ? undefined : parseAsMeant(String(given), parse)
+    const parsed = parse === undefined ? undefined : parseLeniently(String(given), parse)
     return [name, parsed?.ok === true ? parsed.value : given]
   })
   return Object.fromEntries(entries) as Record<string, unknown>
@@ -177,29 +177,30 @@ const SPELLINGS: Readonly<Record<string, (text: string) => Parsed<string | numbe
   state: parseWord(MEMBERSHIP_STATES),
 }
 
-const FIELDS: Readonly<Record<string, { readonly is: (value: unknown) => boolean; says: string }>> =
-  {
-    cluster: { is: isText(512), says: 'is not a name' },
-    token: { is: isMatch(/^[\x21-\x7e]{1,128}$/), says: 'is not a cluster token' },
-    phase: { is: isOneOf(MEMBERSHIP_PHASES), says: `is none of ${MEMBERSHIP_PHASES.join(', ')}` },
-    epoch: { is: isCount, says: 'is not a count' },
-    initialCluster: { is: isText(64 * 1024), says: 'is not a string NAME=URL,…' },
-    members: { is: Array.isArray, says: 'is not a list' },
-  }
+const FIELDS: Readonly<
+  Record<string, { readonly is: (value: unknown) => boolean; problem: string }>
+> = {
+  cluster: { is: isText(512), problem: 'is not a name' },
+  token: { is: isMatch(/^[\x21-\x7e]{1,128}$/), problem: 'is not a cluster token' },
+  phase: { is: isOneOf(MEMBERSHIP_PHASES), problem: `is none of ${MEMBERSHIP_PHASES.join(', ')}` },
+  epoch: { is: isCount, problem: 'is not a count' },
+  initialCluster: { is: isText(64 * 1024), problem: 'is not a string NAME=URL,…' },
+  members: { is: Array.isArray, problem: 'is not a list' },
+}
 
 const ENTRY_FIELDS: typeof FIELDS = {
-  name: { is: isMatch(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/), says: 'is not a member name' },
-  ordinal: { is: isCount, says: 'is not an ordinal' },
-  incarnation: { is: (value) => isCount(value) && value !== 0, says: 'is not 1 or more' },
-  state: { is: isOneOf(MEMBERSHIP_STATES), says: `is none of ${MEMBERSHIP_STATES.join(', ')}` },
-  peerUrl: { is: isPeerUrl, says: 'is not http://HOST:PORT or https://HOST:PORT' },
+  name: { is: isMatch(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/), problem: 'is not a member name' },
+  ordinal: { is: isCount, problem: 'is not an ordinal' },
+  incarnation: { is: (value) => isCount(value) && value !== 0, problem: 'is not 1 or more' },
+  state: { is: isOneOf(MEMBERSHIP_STATES), problem: `is none of ${MEMBERSHIP_STATES.join(', ')}` },
+  peerUrl: { is: isPeerUrl, problem: 'is not http://HOST:PORT or https://HOST:PORT' },
 }
 
 const RECOVERY_FIELDS: typeof FIELDS = {
-  requestId: { is: isText(256), says: 'is not a string of 1 to 256 characters' },
+  requestId: { is: isText(256), problem: 'is not a string of 1 to 256 characters' },
   survivor: ENTRY_FIELDS['name']!,
-  lastLogTerm: { is: isCount, says: 'is not a term' },
-  lastIndex: { is: isCount, says: 'is not an index' },
+  lastLogTerm: { is: isCount, problem: 'is not a term' },
+  lastIndex: { is: isCount, problem: 'is not an index' },
 }
 
 function problemsOfDocument(value: Readonly<Record<string, unknown>>): string[] {
@@ -289,7 +290,7 @@ function problemsOf(
 ): string[] {
   return Object.entries(fields)
     .filter(([name, { is }]) => !is(value[name]))
-    .map(([name, { says }]) => `${prefix}${name}: ${says} (${describe(value[name])})`)
+    .map(([name, { problem }]) => `${prefix}${name}: ${problem} (${describe(value[name])})`)
 }
 
 function refused(problems: readonly string[]): ParsedMembership {

@@ -16,15 +16,15 @@ import type { Logger } from '../telemetry/logger.ts'
 import { parseTarget, type Target } from './request-target.ts'
 
 /** Header names are lower-case. */
-export interface ShortAnswer {
+export interface ShortResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: string | Uint8Array
 }
 
-interface AnsweringOptions {
+interface SimpleServerOptions {
   /** Handles a request. If it throws or rejects, `failure` is sent. */
-  readonly answer: (request: Question) => ShortAnswer | Promise<ShortAnswer>
+  readonly handle: (request: SimpleRequest) => ShortResponse | Promise<ShortResponse>
   /**
    * Returns true if it serves the request itself, including the body. It may throw until it has
    * begun to respond.
@@ -37,8 +37,8 @@ interface AnsweringOptions {
     serve(request: IncomingMessage, head: Buffer): void
   }
   /** This is called once the result of `answer` is written. The client may not have read it. */
-  readonly onAnswered?: (response: ServerResponse) => void
-  readonly failure: ShortAnswer
+  readonly onResponded?: (response: ServerResponse) => void
+  readonly failure: ShortResponse
   /** Called when a client starts to speak HTTP/2, which is rejected. */
   readonly onHttp2?: (remoteAddress: string | undefined) => void
   readonly log: Pick<Logger, 'error'>
@@ -51,7 +51,7 @@ interface AnsweringOptions {
   readonly idleTimeoutMs: number
 }
 
-export interface Question extends Target {
+export interface SimpleRequest extends Target {
   readonly method: string
 }
 
@@ -60,7 +60,7 @@ const TIMEOUT_CHECK_MS = 1_000
 /** A connection with more pending requests than this is closed. */
 const PIPELINED_MAX = 64
 
-export function answeringServer(options: AnsweringOptions): Server {
+export function simpleServer(options: SimpleServerOptions): Server {
   const { requestTimeoutMs, idleTimeoutMs, headerBytesMax, connectionsMax, upgrades } = options
   const waiting = new WeakMap<Socket, number>()
   const server = createServer(
@@ -118,7 +118,7 @@ function refusal(code: string | undefined): string {
 async function respond(
   request: IncomingMessage,
   response: ServerResponse,
-  { answer, takeOver, onAnswered, failure, log }: AnsweringOptions,
+  { handle, takeOver, onResponded, failure, log }: SimpleServerOptions,
 ): Promise<void> {
   const { method = '', url = '/' } = request
   // A pipelined request waits for its turn. Its response could not be sent yet, and would take
@@ -127,8 +127,8 @@ async function respond(
   try {
     if (takeOver?.(request, response) === true) return
     request.resume()
-    write(response, method, await answer({ method, ...parseTarget(url) }))
-    onAnswered?.(response)
+    write(response, method, await handle({ method, ...parseTarget(url) }))
+    onResponded?.(response)
   } catch (err) {
     log.error({ err, method }, 'request failed')
     if (response.headersSent) response.destroy()
@@ -136,7 +136,7 @@ async function respond(
   }
 }
 
-function write(response: ServerResponse, method: string, answer: ShortAnswer): void {
+function write(response: ServerResponse, method: string, answer: ShortResponse): void {
   const { status, headers, body } = answer
   response.writeHead(status, {
     ...headers,

@@ -8,6 +8,6 @@ import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 export const ADDRESS_TIMEOUT_MS = 700
 
 /** Applies the timeout to all later connections of this thread, including those of libraries. */
-export function reachFarHosts(): void {
+export function raiseAddressTimeout(): void {
   setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_TIMEOUT_MS)
 }

@@ -13,17 +13,17 @@ const HEADERS = 1
 const SETTINGS = 4
 const GOAWAY = 7
 /** The error code INADEQUATE_SECURITY. None of the client's requests was processed. */
-export const NOT_LET_IN = 12
+export const INADEQUATE_SECURITY = 12
 const STREAM_MAX = 2 ** 31 - 1
 
 /** The server's SETTINGS frame. It comes first, because clients send no request before it. */
-export const GREETING = frame(SETTINGS, Buffer.alloc(0))
+export const SERVER_PREFACE = frame(SETTINGS, Buffer.alloc(0))
 
-export function farewell(reason: string): Buffer {
+export function goAway(reason: string): Buffer {
   const head = Buffer.alloc(8)
   // Clients silently retry streams above this ID elsewhere, which would hide the reason.
   head.writeUInt32BE(STREAM_MAX)
-  head.writeUInt32BE(NOT_LET_IN, 4)
+  head.writeUInt32BE(INADEQUATE_SECURITY, 4)
   return frame(GOAWAY, Buffer.concat([head, Buffer.from(reason)]))
 }
 

@@ -70,31 +70,29 @@ const SIGNATURE_ALGORITHMS: Readonly<Record<string, Buffer | undefined>> = {
 }
 const KEY_USAGE_SIGN = bits(0x80, 7)
 /** keyCertSign and cRLSign. */
-const KEY_USAGE_AUTHORITY = bits(0x06, 1)
+const KEY_USAGE_CA = bits(0x06, 1)
 /** X.520's bound of a common name. */
 const COMMON_NAME_MAX = 64
 
 /** Creates a CA that may sign leaf certificates but no further CAs. */
-export function createAuthority(
-  request: Validity & { readonly commonName: string },
-): CertificatePair {
-  return selfSignedAuthority(request, nameOf(request.commonName), newKey())
+export function createCa(request: Validity & { readonly commonName: string }): CertificatePair {
+  return selfSignedCa(request, nameOf(request.commonName), newKey())
 }
 
 /**
  * Reissues a CA with other dates. It keeps its name and key, so the old and the new certificate
  * both verify everything that either has signed.
  */
-export function redateAuthority(authority: CertificatePair, validity: Validity): CertificatePair {
-  const { name, keyId, privateKey } = readIssuer(authority)
+export function redateCa(ca: CertificatePair, validity: Validity): CertificatePair {
+  const { name, keyId, privateKey } = readIssuer(ca)
   const spki = createPublicKey(privateKey).export({ type: 'spki', format: 'der' })
-  return selfSignedAuthority(validity, name, { privateKey, spki, keyId })
+  return selfSignedCa(validity, name, { privateKey, spki, keyId })
 }
 
-function selfSignedAuthority(request: Validity, subject: Buffer, key: KeyPair): CertificatePair {
+function selfSignedCa(request: Validity, subject: Buffer, key: KeyPair): CertificatePair {
   const extensions = [
     extension(OID.basicConstraints, sequence(TRUE, unsigned(Buffer.alloc(1))), 'critical'),
-    extension(OID.keyUsage, KEY_USAGE_AUTHORITY, 'critical'),
+    extension(OID.keyUsage, KEY_USAGE_CA, 'critical'),
   ]
   return issue({ request, subject, extensions, key, issuer: { name: subject, ...key } })
 }
@@ -102,9 +100,9 @@ function selfSignedAuthority(request: Validity, subject: Buffer, key: KeyPair): 
 /** Issues a certificate with a new key, signed by `ca`, whose key must be EC or RSA. */
 export function issueCertificate(
   request: CertificateRequest,
-  authority: CertificatePair,
+  ca: CertificatePair,
 ): CertificatePair {
-  const issuer = readIssuer(authority)
+  const issuer = readIssuer(ca)
   const key = newKey()
   return issue({
     request,

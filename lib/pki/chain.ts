@@ -3,8 +3,8 @@
 
 import type { KeyObject, X509Certificate } from 'node:crypto'
 
-export function hasSigned(authority: X509Certificate, certificate: X509Certificate): boolean {
-  return certificate.checkIssued(authority) && certificate.verify(authority.publicKey)
+export function hasSigned(ca: X509Certificate, certificate: X509Certificate): boolean {
+  return certificate.checkIssued(ca) && certificate.verify(ca.publicKey)
 }
 
 type KeyMatch =
@@ -25,8 +25,8 @@ export function certificateOf(key: KeyObject, certificates: readonly X509Certifi
     .filter((one) => one.checkPrivateKey(key))
     .toSorted((a, b) => b.validToDate.getTime() - a.validToDate.getTime())
   if (leaf === undefined) return { kind: 'none' }
-  const isAuthority = certificates.some((one) => !one.checkPrivateKey(key) && hasSigned(leaf, one))
-  return isAuthority ? { kind: 'authority', authority: leaf } : { kind: 'found', leaf }
+  const isCa = certificates.some((one) => !one.checkPrivateKey(key) && hasSigned(leaf, one))
+  return isCa ? { kind: 'authority', authority: leaf } : { kind: 'found', leaf }
 }
 
 /**

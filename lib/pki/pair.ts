@@ -48,8 +48,8 @@ export function readPair(
     )
   }
   if (found.kind === 'authority') {
-    const authority = nameOf(found.authority)
-    const reason = `is the key of the CA ${authority}, not of the certificate that it signed: use that certificate's key`
+    const caName = nameOf(found.authority)
+    const reason = `is the key of the CA ${caName}, not of the certificate that it signed: use that certificate's key`
     return refused('key', reason)
   }
   const keyPem = found.key.export({ type: 'pkcs8', format: 'pem' }) as string

@@ -9,7 +9,7 @@ import type { Timers } from '../clock.ts'
 const STDERR_FD = 2
 /** A healthy disk finishes its pending work within this time. */
 const POOL_GRACE_MS = 300
-const POOL_LOOK_MS = 20
+const POOL_POLL_MS = 20
 
 /**
  * Kills the process without writing anything more. The exit status is 137, as after SIGKILL, or 134
@@ -40,9 +40,9 @@ export function exitAtOnce(code: number): never {
  * soon. Use it when an exit code is preferable but not worth hanging for.
  */
 export async function readyToExit(timers: Timers): Promise<void> {
-  for (let waitedMs = 0; isPoolBusy(); waitedMs += POOL_LOOK_MS) {
+  for (let waitedMs = 0; isPoolBusy(); waitedMs += POOL_POLL_MS) {
     if (waitedMs >= POOL_GRACE_MS) endAtOnce()
-    await new Promise<void>((resolve) => timers.after(POOL_LOOK_MS, resolve))
+    await new Promise<void>((resolve) => timers.after(POOL_POLL_MS, resolve))
   }
 }
 

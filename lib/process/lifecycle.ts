@@ -114,14 +114,14 @@ export async function runProcess(options: RunOptions): Promise<number> {
   exitOnUncaught(options)
   keepDebuggerClosed(log)
   outliveTerminal(log)
-  const wishes = [
+  const stopRequests = [
     stopSignal((exitCode) => {
       log.warn('second signal received, exiting immediately')
       void readyToExit(options.timers).then(() => process.exit(exitCode))
     }),
   ]
-  if (options.stopRequested !== undefined) wishes.push(options.stopRequested)
-  const stopWanted = Promise.race(wishes)
+  if (options.stopRequested !== undefined) stopRequests.push(options.stopRequested)
+  const stopWanted = Promise.race(stopRequests)
   const stopping = new AbortController()
   const starting = options.start(stopping.signal)
   const manager = ServiceManager.of({ environment: process.env, timers: options.timers, log })

@@ -50,24 +50,25 @@ export class ServiceManager {
 
   stopping(): void {
     this.#isStopping = true
-    this.#tell('STOPPING=1')
+    this.#notify('STOPPING=1')
   }
 
   #ready(): void {
-    if (!this.#isStopping) this.#tell('READY=1')
+    if (!this.#isStopping) this.#notify('READY=1')
   }
 
-  #tell(message: string): void {
+  #notify(message: string): void {
     const { environment, log } = this.#options
     const options = { env: { ...environment }, timeout: PROGRAM_TIMEOUT_MS }
     execFile(PROGRAM, [message], options, (error, _stdout, stderr) => {
       if (error === null) log.info({ message }, 'told systemd')
-      else log.warn({ message, program: PROGRAM, reason: reasonOf(error, stderr) }, NOT_TOLD)
+      else log.warn({ message, program: PROGRAM, reason: reasonOf(error, stderr) }, NOTIFY_FAILED)
     })
   }
 }
 
-const NOT_TOLD = 'systemd was not told: the unit needs Type=exec where this program does not work'
+const NOTIFY_FAILED =
+  'systemd was not told: the unit needs Type=exec where this program does not work'
 
 function reasonOf(error: Error & { code?: unknown }, stderr: string): unknown {
   return stderr.trim() || (error.code ?? error.message)

@@ -13,7 +13,7 @@ const WAITING_BYTES_MAX = 256 * 1024
 const RETRY_MS = 100
 /** The time that a slow reader gets for the last lines at exit. */
 const FLUSH_MS = 250
-const FLUSH_LOOK_MS = 10
+const FLUSH_POLL_MS = 10
 
 /**
  * Writes some of the bytes and returns their count. Throws if it writes none, with EAGAIN if a
@@ -59,8 +59,8 @@ export class LogWriter {
   flushSync(): void {
     this.#writeWaiting()
     const cell = new Int32Array(new SharedArrayBuffer(4))
-    for (let waitedMs = 0; this.#isSlow && waitedMs < FLUSH_MS; waitedMs += FLUSH_LOOK_MS) {
-      Atomics.wait(cell, 0, 0, FLUSH_LOOK_MS)
+    for (let waitedMs = 0; this.#isSlow && waitedMs < FLUSH_MS; waitedMs += FLUSH_POLL_MS) {
+      Atomics.wait(cell, 0, 0, FLUSH_POLL_MS)
       this.#writeWaiting()
     }
   }

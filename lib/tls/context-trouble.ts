@@ -14,7 +14,7 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 /** Returns text that follows the file's name, or undefined if OpenSSL accepts the options. */
-export function troubleOfContext(options: SecureContextOptions): string | undefined {
+export function contextProblem(options: SecureContextOptions): string | undefined {
   try {
     createSecureContext(options)
     return undefined

@@ -11,7 +11,7 @@ interface Dialler {
 }
 
 /** Returns text that follows the server's address. */
-export function whyNotBelieved(
+export function whyUntrusted(
   { reason, detail, expected, got }: CertificateRefusal,
   { nowMs, trusted, cure }: Dialler,
 ): string {

@@ -36,7 +36,7 @@ export function whyNoHandshake(code: string): string {
 }
 
 /** Explains a dial that failed in the TLS handshake, or returns undefined for other failures. */
-export function troubleOfDial(error: unknown): string | undefined {
+export function dialProblem(error: unknown): string | undefined {
   const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: string }
   if (typeof code !== 'string') return undefined
   if (code.startsWith('ERR_SSL_')) return whyNoHandshake(code)
@@ -48,7 +48,7 @@ export function troubleOfDial(error: unknown): string | undefined {
  * Returns the raw HTTP response for a user who typed http:// on a TLS port, and would otherwise see
  * only a closed connection.
  */
-export function answerWithoutTls(): string {
+export function plainHttpResponse(): string {
   const code = 'INVALID_ARGUMENT'
   const detail = 'this port speaks TLS: the URL has to begin with https://'
   const head = { type: `urn:raftbase:error:${code}`, title: 'Invalid argument', status: 400 }

@@ -3,7 +3,7 @@
 
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import type { ShownCertificates } from './shown.ts'
+import type { PresentedCertificates } from './shown.ts'
 
 export type CertificateFault =
   | 'missing'
@@ -42,7 +42,7 @@ export class CertificateError extends Error {
 }
 
 /** Matches OpenSSL's certificate verification errors in the `code` of a failed dial. */
-const VERDICT =
+const VERIFICATION_ERROR =
   /^(UNABLE_TO_(GET|VERIFY|DECRYPT|DECODE)_|CERT_|DEPTH_ZERO_|SELF_SIGNED_|INVALID_(CA|PURPOSE)|PATH_LENGTH_|AKID_|HOSTNAME_|ERR_TLS_CERT_)/
 
 /**
@@ -56,8 +56,8 @@ export function refusalOf(error: unknown): CertificateRefusal | undefined {
     readonly host?: string
     readonly cert?: { readonly subjectaltname?: string }
   }
-  if (typeof code !== 'string' || !VERDICT.test(code)) return undefined
-  const refusal = judgeVerification(code, 'server')
+  if (typeof code !== 'string' || !VERIFICATION_ERROR.test(code)) return undefined
+  const refusal = explainVerificationError(code, 'server')
   if (refusal.reason !== 'hostName' || host === undefined) return refusal
   return { ...refusal, expected: host, got: cert?.subjectaltname || 'no names' }
 }
@@ -66,19 +66,19 @@ export function refusalOf(error: unknown): CertificateRefusal | undefined {
  * Turns OpenSSL's result for a client certificate into a rejection for that client, with details
  * from the certificate. Returns undefined if OpenSSL accepted it.
  */
-export function judgeCaller(
+export function validateClient(
   code: string | undefined,
-  shown: ShownCertificates | undefined,
+  presented: PresentedCertificates | undefined,
   nowMs: number,
 ): CertificateRefusal | undefined {
-  if (shown === undefined) return MISSING
+  if (presented === undefined) return MISSING
   if (code === undefined) return undefined
-  const refusal = judgeVerification(code, 'client')
+  const refusal = explainVerificationError(code, 'client')
   if (refusal.reason === 'authority') {
-    return { ...refusal, got: `signed by ${namesIn(shown.leaf.issuer)}` }
+    return { ...refusal, got: `signed by ${namesIn(presented.leaf.issuer)}` }
   }
   if (refusal.reason !== 'expired' && refusal.reason !== 'notYetValid') return refusal
-  const wrong = [shown.leaf, ...shown.above].find(
+  const wrong = [presented.leaf, ...presented.issuers].find(
     ({ validFromDate, validToDate }) =>
       nowMs < validFromDate.getTime() || validToDate.getTime() <= nowMs,
   )
@@ -90,7 +90,10 @@ export function judgeCaller(
 }
 
 /** Translates one of OpenSSL's verification errors. */
-function judgeVerification(code: string, shownBy: 'client' | 'server'): CertificateRefusal {
+function explainVerificationError(
+  code: string,
+  presentedBy: 'client' | 'server',
+): CertificateRefusal {
   switch (code) {
     case 'CERT_HAS_EXPIRED':
       return {
@@ -104,7 +107,7 @@ function judgeVerification(code: string, shownBy: 'client' | 'server'): Certific
           'the certificate, or one in its chain, is not valid yet according to the local clock',
       }
     case 'INVALID_PURPOSE': {
-      const detail = `the certificate is not valid for ${shownBy}s (extended key usage ${shownBy}Auth)`
+      const detail = `the certificate is not valid for ${presentedBy}s (extended key usage ${presentedBy}Auth)`
       return { reason: 'usage', detail }
     }
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
@@ -135,7 +138,7 @@ function namesIn(name: string): string {
 }
 
 /** Returns a rejection unless the certificate has an allowed common name and host name. */
-export function judgeNames(
+export function validateNames(
   certificate: X509Certificate,
   { commonNames, hostNames }: AllowedCertificates,
 ): CertificateRefusal | undefined {
@@ -144,11 +147,11 @@ export function judgeNames(
     const detail = 'the common name of the certificate is not allowed'
     return { reason: 'commonName', detail, expected: commonNames.join(', '), got: commonName }
   }
-  return hostNames.length === 0 ? undefined : judgeHosts(certificate, hostNames)
+  return hostNames.length === 0 ? undefined : validateHosts(certificate, hostNames)
 }
 
 /** Returns a rejection unless the certificate is valid for one of these names or addresses. */
-export function judgeHosts(
+export function validateHosts(
   certificate: X509Certificate,
   hosts: readonly string[],
 ): CertificateRefusal | undefined {

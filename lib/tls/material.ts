@@ -8,7 +8,7 @@ import { pemOf, readPair, whyWithout } from '../pki/pair.ts'
 import { RevocationList } from '../pki/revocation.ts'
 import { whyUnreadable } from '../config/text-file.ts'
 import { type FileContent, NOT_A_FILE } from '../config/watched-files.ts'
-import { troubleOfContext } from './context-trouble.ts'
+import { contextProblem } from './context-trouble.ts'
 
 /** Absolute paths. Certificate and key come in pairs. */
 export interface TlsFiles {
@@ -84,9 +84,9 @@ class MaterialReader {
   }
 
   pair(certificateRole: Role, keyRole: Role): CertificateWithKey | undefined {
-    const [shown, secret] = [this.#open(certificateRole), this.#open(keyRole)]
-    if (shown === undefined || secret === undefined) return undefined
-    const read = readPair({ file: shown, name: this.#files[certificateRole]! }, secret)
+    const [certificateFile, keyFile] = [this.#open(certificateRole), this.#open(keyRole)]
+    if (certificateFile === undefined || keyFile === undefined) return undefined
+    const read = readPair({ file: certificateFile, name: this.#files[certificateRole]! }, keyFile)
     if (!read.ok) {
       for (const { part, reason } of read.problems) {
         this.#refuse(part === 'key' ? keyRole : certificateRole, reason)
@@ -95,8 +95,8 @@ class MaterialReader {
     }
     const { chain, keyPem } = read.pair
     const pem = pemOf(chain)
-    const trouble = troubleOfContext({ cert: pem, key: keyPem })
-    if (trouble !== undefined) return this.#refuse(certificateRole, trouble)
+    const problem = contextProblem({ cert: pem, key: keyPem })
+    if (problem !== undefined) return this.#refuse(certificateRole, problem)
     return { pem, keyPem, leaf: chain[0], chain }
   }
 
@@ -105,8 +105,8 @@ class MaterialReader {
     if (file === undefined || !this.#has('certificate', file, 'authorities')) return undefined
     const { certificates } = file
     const pem = pemOf(certificates)
-    const trouble = troubleOfContext({ ca: pem })
-    if (trouble !== undefined) return this.#refuse('authorities', trouble)
+    const problem = contextProblem({ ca: pem })
+    if (problem !== undefined) return this.#refuse('authorities', problem)
     return { pem, certificates }
   }
 

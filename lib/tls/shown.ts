@@ -5,33 +5,33 @@ import { X509Certificate } from 'node:crypto'
 import type { DetailedPeerCertificate, PeerCertificate } from 'node:tls'
 import { hasSigned } from '../pki/chain.ts'
 
-export interface ShownCertificates {
+export interface PresentedCertificates {
   readonly leaf: X509Certificate
   /** The leaf's issuers, as far as they were presented or are trusted, in no reliable order. */
-  readonly above: readonly X509Certificate[]
+  readonly issuers: readonly X509Certificate[]
 }
 
 /** No real chain is longer. Further certificates are ignored. */
-const ABOVE_MAX = 16
+const ISSUERS_MAX = 16
 
 /**
  * Takes the result of `getPeerCertificate(true)`, or the argument of `checkServerIdentity`. Returns
  * undefined if no certificate was presented.
  */
-export function readShown(
-  shown: PeerCertificate | DetailedPeerCertificate | null,
-): ShownCertificates | undefined {
-  if (!shown?.raw) return undefined
+export function readPresented(
+  presented: PeerCertificate | DetailedPeerCertificate | null,
+): PresentedCertificates | undefined {
+  if (!presented?.raw) return undefined
   const above = new Set<X509Certificate>()
-  let current: PeerCertificate | DetailedPeerCertificate = shown
-  while (above.size < ABOVE_MAX && 'issuerCertificate' in current) {
+  let current: PeerCertificate | DetailedPeerCertificate = presented
+  while (above.size < ISSUERS_MAX && 'issuerCertificate' in current) {
     const next: DetailedPeerCertificate | undefined = current.issuerCertificate
     // A self-signed certificate is its own issuer.
     if (!next?.raw || next === current) break
     above.add(new X509Certificate(next.raw))
     current = next
   }
-  return { leaf: new X509Certificate(shown.raw), above: [...above] }
+  return { leaf: new X509Certificate(presented.raw), issuers: [...above] }
 }
 
 /**
@@ -42,21 +42,21 @@ export function readShown(
  * certificates of one CA, one of them revoked, cannot choose which one is checked.
  */
 export function pathToTrust(
-  { leaf, above }: ShownCertificates,
+  { leaf, issuers }: PresentedCertificates,
   options: {
     readonly authorities: readonly X509Certificate[]
     readonly isAllowed: (certificate: X509Certificate) => boolean
   },
 ): readonly X509Certificate[] | undefined {
   const authorities = options.authorities.filter(options.isAllowed)
-  const left = new Set(above.filter(options.isAllowed))
+  const left = new Set(issuers.filter(options.isAllowed))
   const isTrusted = ({ fingerprint256 }: X509Certificate): boolean =>
-    authorities.some((authority) => authority.fingerprint256 === fingerprint256)
+    authorities.some((ca) => ca.fingerprint256 === fingerprint256)
   const search = (path: readonly X509Certificate[]): readonly X509Certificate[] | undefined => {
     const last = path.at(-1)!
     if (isTrusted(last)) return path
-    const authority = authorities.find((one) => hasSigned(one, last))
-    if (authority !== undefined) return [...path, authority]
+    const ca = authorities.find((one) => hasSigned(one, last))
+    if (ca !== undefined) return [...path, ca]
     for (const one of left) {
       if (!hasSigned(one, last)) continue
       // Each certificate is tried once: whether it leads to a CA does not depend on the path so

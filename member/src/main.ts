@@ -1,7 +1,7 @@
 // The command line: a member when there is no command, else the command. Loads only what is needed; returns the exit code.
 
 import { EXIT_FAILED } from '../../lib/process/exit-codes.ts'
-import { reachFarHosts } from '../../lib/net/far-hosts.ts'
+import { raiseAddressTimeout } from '../../lib/net/far-hosts.ts'
 import { endsWithTerminal } from '../../lib/process/hang-up.ts'
 import { plainArguments } from '../../lib/config/typed-text.ts'
 import { collectBeforeExit } from '../../lib/process/exit-collection.ts'
@@ -12,7 +12,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   // Whatever runs here goes on under nohup.
   if (!endsWithTerminal() && process.listenerCount('SIGHUP') === 0) process.on('SIGHUP', () => {})
   collectBeforeExit()
-  reachFarHosts()
+  raiseAddressTimeout()
   if (!hasDirectory()) {
     const cure = 'change to one that exists'
     printError(`raftbase: the working directory was removed: ${cure}\n`)

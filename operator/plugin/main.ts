@@ -2,7 +2,7 @@
 // one file of this, and gives it the manual's advice.
 
 import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/process/exit-codes.ts'
-import { reachFarHosts } from '../../lib/net/far-hosts.ts'
+import { raiseAddressTimeout } from '../../lib/net/far-hosts.ts'
 import { suggest } from '../../lib/config/suggest.ts'
 import { collectBeforeExit } from '../../lib/process/exit-collection.ts'
 import { VERSION } from '../src/version.ts'
@@ -42,7 +42,7 @@ const REQUEST_TIMEOUT_MS = 60_000
 
 export async function main(advice: Advice): Promise<void> {
   collectBeforeExit()
-  reachFarHosts()
+  raiseAddressTimeout()
   const output = new Output()
   // `| head` has what it wants.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {

@@ -4,7 +4,11 @@
 
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { answeringServer, type Question, type ShortAnswer } from '../../lib/net/answering-server.ts'
+import {
+  simpleServer,
+  type SimpleRequest,
+  type ShortResponse,
+} from '../../lib/net/answering-server.ts'
 import { listenError, listenHost } from '../../lib/net/listen.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
 
@@ -27,8 +31,8 @@ export class HealthServer {
   readonly #server: Server
 
   private constructor(options: HealthServerOptions) {
-    this.#server = answeringServer({
-      answer: (question) => answerTo(question, options),
+    this.#server = simpleServer({
+      handle: (question) => answerTo(question, options),
       failure: text(500, "internal error; see the operator's log\n"),
       log: options.log,
       connectionsMax: CONNECTIONS_MAX,
@@ -64,9 +68,9 @@ export class HealthServer {
 }
 
 async function answerTo(
-  { method, path }: Question,
+  { method, path }: SimpleRequest,
   { unhealthy, unready, renderMetrics }: HealthServerOptions,
-): Promise<ShortAnswer> {
+): Promise<ShortResponse> {
   if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET\n')
   switch (path) {
     case '/healthz':
@@ -80,10 +84,10 @@ async function answerTo(
   }
 }
 
-function verdict(problems: readonly string[]): ShortAnswer {
+function verdict(problems: readonly string[]): ShortResponse {
   return problems.length === 0 ? text(200, 'ok\n') : text(503, `${problems.join('\n')}\n`)
 }
 
-function text(status: number, body: string, type = 'text/plain; charset=utf-8'): ShortAnswer {
+function text(status: number, body: string, type = 'text/plain; charset=utf-8'): ShortResponse {
   return { status, headers: { 'content-type': type }, body }
 }

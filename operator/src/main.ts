@@ -5,7 +5,7 @@ import { hostname } from 'node:os'
 import { systemTimers } from '../../lib/clock.ts'
 import { type ConfigProblem, describeProblem } from '../../lib/config/config.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../lib/process/exit-codes.ts'
-import { reachFarHosts } from '../../lib/net/far-hosts.ts'
+import { raiseAddressTimeout } from '../../lib/net/far-hosts.ts'
 import { runProcess } from '../../lib/process/lifecycle.ts'
 import { createLogger } from '../../lib/telemetry/logger.ts'
 import { readTextFile } from '../../lib/config/text-file.ts'
@@ -23,7 +23,7 @@ const CONFIG_BYTES_MAX = 1024 * 1024
 /** Returns the exit code for `process.exit`. `argv` excludes the program name. */
 export async function main(argv: readonly string[]): Promise<number> {
   collectBeforeExit()
-  reachFarHosts()
+  raiseAddressTimeout()
   const loaded = loadOperatorConfig({
     argv,
     environment: process.env,

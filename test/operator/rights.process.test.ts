@@ -4,7 +4,7 @@
 
 import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
-import { createAuthority } from '../../lib/pki/certificate.ts'
+import { createCa } from '../../lib/pki/certificate.ts'
 import { type ApiAnswer, ApiServer, hasApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
 import { CHART, helm, SERVER_VALIDATES } from '../support/helm.ts'
@@ -172,7 +172,7 @@ async function playCertManager(name: string): Promise<X509Certificate> {
   const wanted = (await prod.read<Spec>('Certificate', certificate, 'spec'))!
   const now = Date.now()
   const validity = { notBeforeMs: now - DAY_MS, notAfterMs: now + 365 * DAY_MS }
-  const pair = createAuthority({ commonName: wanted.commonName, ...validity })
+  const pair = createCa({ commonName: wanted.commonName, ...validity })
   const secret = {
     apiVersion: 'v1',
     kind: 'Secret',

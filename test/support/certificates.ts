@@ -4,7 +4,7 @@ import { sign, createPrivateKey, X509Certificate } from 'node:crypto'
 import {
   type CertificatePair,
   type CertificateRequest,
-  createAuthority,
+  createCa,
   issueCertificate,
   pemOf,
 } from '../../lib/pki/certificate.ts'
@@ -29,7 +29,7 @@ export const VALID = {
 } as const
 
 export function authority(commonName = 'test authority'): CertificatePair {
-  return createAuthority({ commonName, ...VALID })
+  return createCa({ commonName, ...VALID })
 }
 
 /** For both uses and for loopback unless said otherwise. */

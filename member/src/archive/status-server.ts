@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { answeringServer, type ShortAnswer } from '../../../lib/net/answering-server.ts'
+import { simpleServer, type ShortResponse } from '../../../lib/net/answering-server.ts'
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import { listenError, listenHost } from '../../../lib/net/listen.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -34,8 +34,8 @@ export async function serveStatus(
     },
     () => report().lostFileCount ?? 0,
   )
-  const server = answeringServer({
-    answer: async ({ path }) => {
+  const server = simpleServer({
+    handle: async ({ path }) => {
       if (path === '/status')
         return answer(200, `${JSON.stringify(report())}\n`, 'application/json')
       if (path === '/metrics')
@@ -58,6 +58,6 @@ export async function serveStatus(
   }
 }
 
-function answer(status: number, body: string, type = 'text/plain'): ShortAnswer {
+function answer(status: number, body: string, type = 'text/plain'): ShortResponse {
   return { status, headers: { 'content-type': type }, body }
 }

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { answeringServer } from '../../../lib/net/answering-server.ts'
+import { simpleServer } from '../../../lib/net/answering-server.ts'
 import type { BackupProgress } from '../../../lib/contracts/backup-result.ts'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { listenError, listenHost } from '../../../lib/net/listen.ts'
@@ -37,8 +37,8 @@ export class Progress {
   /** Every other path answers 503: on the port of a member, nobody takes this for a member that is ready. */
   async listen({ host, port }: HostPort): Promise<void> {
     const unavailable = { status: 503, headers: JSON_TYPE, body: '{}\n' }
-    this.#server = answeringServer({
-      answer: ({ path }) =>
+    this.#server = simpleServer({
+      handle: ({ path }) =>
         path === '/progress'
           ? { status: 200, headers: JSON_TYPE, body: `${JSON.stringify(this.#now)}\n` }
           : unavailable,

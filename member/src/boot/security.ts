@@ -207,7 +207,7 @@ function frontSecurer(
       versions,
       requiresCertificate: use.requiresCertificate,
       ignoresCommonNames: use.ignoresCommonNames,
-      judge: (socket, shown) => gate.judge(socket, shown),
+      validate: (socket, shown) => gate.validate(socket, shown),
       refusalText,
       onRefused: (refusal, { remoteAddress, certificate }) => {
         complain({ ...refusal, remoteAddress, subject: certificate?.subject })

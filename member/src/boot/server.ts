@@ -395,7 +395,7 @@ async function openMember(
     onOtherOrigin: (peer) => member?.contacts.onOtherOrigin(peer),
     isBlank: () => member?.isBlank ?? false,
     describeCluster: () => member && describeCluster(member.stateMachine, identity.token),
-    isOneOfOurs: (peer) => isIdOf(identity.token, peer),
+    isClusterMember: (peer) => isIdOf(identity.token, peer),
     onRemoved: () => member?.removedBy(),
     onFigures: (from, payload) => view.received(from, payload),
   })

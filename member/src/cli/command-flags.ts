@@ -11,7 +11,7 @@ import {
   variable,
 } from '../../../lib/config/config.ts'
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
-import { parseAsMeant, type Parsed, unwrap } from '../../../lib/config/typed-text.ts'
+import { parseLeniently, type Parsed, unwrap } from '../../../lib/config/typed-text.ts'
 import { printError, printOut } from '../../../lib/process/terminal.ts'
 import { parseLocalPath } from '../backup/location.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
@@ -89,7 +89,7 @@ export class CommandFlags {
     const given = this.#values.get(name)
     if (given === undefined) return fallback
     const empty = { ok: false, reason: 'is empty: give a value, or leave it out' } as const
-    const parsed = given.text === '' ? empty : parseAsMeant(given.text, parse)
+    const parsed = given.text === '' ? empty : parseLeniently(given.text, parse)
     if (parsed.ok) return parsed.value
     const accepted = this.#command.settings.find((setting) => setting.name === name)!.accepted
     const { reason } = parsed

@@ -7,9 +7,9 @@ import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { DOCS_URL } from '../../../lib/addresses.ts'
 import {
-  answeringServer,
-  type Question,
-  type ShortAnswer,
+  simpleServer,
+  type SimpleRequest,
+  type ShortResponse,
 } from '../../../lib/net/answering-server.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
@@ -70,8 +70,8 @@ export function createClientServer(given: ClientServerOptions): Service {
   const options: ClientServerOptions = { ...given, lines: new WeakMap() }
   const { log, healthTimeoutMs, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
-  const http = answeringServer({
-    answer: (question) => answer(question, options),
+  const http = simpleServer({
+    handle: (question) => answer(question, options),
     takeOver: (request, response) => serveHttp1(request, response, options),
     upgrades: {
       accepts: (request) => isGatewayWebSocket(request, options),
@@ -80,7 +80,7 @@ export function createClientServer(given: ClientServerOptions): Service {
         serveWebSocket(request, head, { ...options, requestTimeoutMs })
       },
     },
-    onAnswered: (response) => chargeResponse(grpc.budget, response),
+    onResponded: (response) => chargeResponse(grpc.budget, response),
     failure: FAILURE,
     log,
     headerBytesMax: HEADER_BYTES_MAX,
@@ -154,7 +154,7 @@ async function answerHttp2(
   options: ClientServerOptions,
 ): Promise<void> {
   const method = headers[':method'] ?? ''
-  const send = ({ status, headers: fields, body }: ShortAnswer, common: object): void => {
+  const send = ({ status, headers: fields, body }: ShortResponse, common: object): void => {
     if (stream.destroyed || stream.closed) return
     stream.respond({ ':status': status, ...common, ...fields, 'cache-control': 'no-store' })
     stream.end(method === 'HEAD' ? undefined : body)
@@ -238,7 +238,10 @@ function isSecure(socket: Duplex): socket is TLSSocket {
   return 'encrypted' in socket && socket.encrypted === true
 }
 
-async function answer(question: Question, options: ClientServerOptions): Promise<ShortAnswer> {
+async function answer(
+  question: SimpleRequest,
+  options: ClientServerOptions,
+): Promise<ShortResponse> {
   if (options.only === 'grpc') return ONLY_GRPC
   // This is a CORS preflight request, whose result is in the headers that every response gets.
   if (question.method === 'OPTIONS') return { status: 200, headers: {}, body: '' }
@@ -259,7 +262,7 @@ async function answer(question: Question, options: ClientServerOptions): Promise
  * Returns a problem document as the REST API does, so that a command sent to this port by mistake
  * prints the explanation.
  */
-function problem(status: number, code: ErrorCode, detail: string): ShortAnswer {
+function problem(status: number, code: ErrorCode, detail: string): ShortResponse {
   const headers = { 'content-type': 'application/problem+json' }
   const type = `urn:raftbase:error:${code}`
   const see = `${DOCS_URL}/errors.md#${code.toLowerCase()}`

@@ -1,6 +1,6 @@
 // etcd's plain HTTP endpoints: health, probes, versions, metrics and the process's variables.
 
-import type { Question, ShortAnswer } from '../../../lib/net/answering-server.ts'
+import type { SimpleRequest, ShortResponse } from '../../../lib/net/answering-server.ts'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../config/etcd-version.ts'
 import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { failureStatus } from '../etcd-api/server.ts'
@@ -27,7 +27,7 @@ export interface EndpointOptions {
   readonly healthTimeoutMs: number
 }
 
-type Endpoint = (asked: URLSearchParams, options: EndpointOptions) => Promise<ShortAnswer>
+type Endpoint = (asked: URLSearchParams, options: EndpointOptions) => Promise<ShortResponse>
 
 /** Returns the reason for a failure, or undefined if the check passes. */
 type Check = (options: EndpointOptions) => Promise<string | undefined>
@@ -51,9 +51,9 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
 
 /** Returns undefined if no endpoint has this path. May reject. */
 export async function answerEndpoint(
-  { method, path: given, query }: Question,
+  { method, path: given, query }: SimpleRequest,
   options: EndpointOptions,
-): Promise<ShortAnswer | undefined> {
+): Promise<ShortResponse | undefined> {
   const path = unescaped(given)
   // This is the only endpoint that accepts every method.
   if (path === '/metrics') {
@@ -65,7 +65,7 @@ export async function answerEndpoint(
   return { status: 405, headers: { ...TEXT, allow: 'GET' }, body: 'Method Not Allowed\n' }
 }
 
-function json(value: unknown): ShortAnswer {
+function json(value: unknown): ShortResponse {
   return { status: 200, headers: JSON_TYPE, body: JSON.stringify(value) }
 }
 
@@ -73,7 +73,7 @@ function json(value: unknown): ShortAnswer {
  * The cluster version counts as decided once this member has applied an entry, which shows that the
  * members have agreed.
  */
-async function version(_asked: URLSearchParams, { node }: EndpointOptions): Promise<ShortAnswer> {
+async function version(_asked: URLSearchParams, { node }: EndpointOptions): Promise<ShortResponse> {
   const isDecided = node.status().applied > 0
   return json({
     etcdserver: ETCD_VERSION,
@@ -82,7 +82,7 @@ async function version(_asked: URLSearchParams, { node }: EndpointOptions): Prom
   })
 }
 
-async function health(asked: URLSearchParams, options: EndpointOptions): Promise<ShortAnswer> {
+async function health(asked: URLSearchParams, options: EndpointOptions): Promise<ShortResponse> {
   const reason = await unhealthyBecause(asked, options)
   options.probeMetrics?.health(reason === undefined)
   if (reason === undefined) return json({ health: 'true', reason: '' })
@@ -119,7 +119,7 @@ async function runChecks(
   { path, names }: { readonly path: string; readonly names: readonly string[] },
   asked: URLSearchParams,
   options: EndpointOptions,
-): Promise<ShortAnswer> {
+): Promise<ShortResponse> {
   const excluded = asked.getAll('exclude')
   const results = await Promise.all(
     names

@@ -2,7 +2,7 @@
 // client URL, so that the kubelet can request them without a certificate.
 
 import type { Server } from 'node:http'
-import { answeringServer, type ShortAnswer } from '../../../lib/net/answering-server.ts'
+import { simpleServer, type ShortResponse } from '../../../lib/net/answering-server.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { chargeResponse } from '../budget/responses.ts'
@@ -17,19 +17,19 @@ const HEADER_BYTES_MAX = 32 * 1024
 
 const SERVED = /^\/(metrics|health|livez|readyz)(\/|$)/
 const headers = { 'content-type': 'text/plain; charset=utf-8' }
-const NOT_FOUND: ShortAnswer = { status: 404, headers, body: '404 page not found\n' }
+const NOT_FOUND: ShortResponse = { status: 404, headers, body: '404 page not found\n' }
 
 /** Returns a server that is not listening yet. The caller starts and closes it. */
 export function createMetricsServer(
   options: EndpointOptions & { readonly budget: ByteBudget; readonly log: Pick<Logger, 'error'> },
 ): Server {
-  return answeringServer({
-    answer: async (question) => {
+  return simpleServer({
+    handle: async (question) => {
       if (isUntidy(question.path)) return redirectToTidy(question)
       if (!SERVED.test(unescaped(question.path))) return NOT_FOUND
       return (await answerEndpoint(question, options)) ?? NOT_FOUND
     },
-    onAnswered: (response) => chargeResponse(options.budget, response),
+    onResponded: (response) => chargeResponse(options.budget, response),
     failure: { status: 500, headers, body: 'internal error in the member; see its log\n' },
     log: options.log,
     connectionsMax: CONNECTIONS_MAX,

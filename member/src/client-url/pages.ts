@@ -2,7 +2,7 @@
 // and which host names this member accepts without TLS.
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { ShortAnswer } from '../../../lib/net/answering-server.ts'
+import type { ShortResponse } from '../../../lib/net/answering-server.ts'
 import { refuseForeignPage } from '../listener/foreign-page.ts'
 
 /** The wildcard for every origin or every host name. */
@@ -56,7 +56,7 @@ export class Pages {
   /**
    * Returns the refusal for a request without TLS whose host is not on the whitelist, or undefined.
    */
-  refusalOfHost({ host = '' }: IncomingHttpHeaders): ShortAnswer | undefined {
+  refusalOfHost({ host = '' }: IncomingHttpHeaders): ShortResponse | undefined {
     const { hostWhitelist } = this.#options
     if (hostWhitelist.includes(ANY)) return undefined
     const name = host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1')

@@ -3,7 +3,7 @@
 // allows only some paths sees the real one.
 
 import { posix } from 'node:path'
-import type { ShortAnswer } from '../../../lib/net/answering-server.ts'
+import type { ShortResponse } from '../../../lib/net/answering-server.ts'
 import type { Target } from '../../../lib/net/request-target.ts'
 
 const UNTIDY = /\/\/|\/\.\.?(\/|$)/
@@ -14,7 +14,7 @@ export function isUntidy(path: string): boolean {
 }
 
 /** Status 307 keeps the method and the body. */
-export function redirectToTidy({ path, query }: Target): ShortAnswer {
+export function redirectToTidy({ path, query }: Target): ShortResponse {
   const target = posix.normalize(`/${path}`) + (query === undefined ? '' : `?${query}`)
   // A browser would read `/\host` as the address of another host.
   const location = target.replaceAll(/[^!-~]|\\/g, (character) => encodeURIComponent(character))

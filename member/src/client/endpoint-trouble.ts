@@ -2,8 +2,8 @@
 // does no I/O.
 
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
-import { whyNotBelieved } from '../../../lib/tls/dialled-certificate.ts'
-import { SPEAKS_NO_TLS, troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
+import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
+import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 import type { Credentials } from './credentials.ts'
 
@@ -55,9 +55,9 @@ function permanentProblemOf({
       credentials.ca === undefined
         ? ['that Node.js trusts', 'pass the issuing CA as tls.ca']
         : ['in tls.ca', 'add the issuing CA']
-    return whyNotBelieved(refusal, { nowMs, trusted, cure })
+    return whyUntrusted(refusal, { nowMs, trusted, cure })
   }
-  const handshake = troubleOfDial(error)
+  const handshake = dialProblem(error)
   if (handshake === SPEAKS_NO_TLS) return `${handshake} (try http://${new URL(endpoint).host})`
   // This code means that the server does not speak HTTP/2.
   const isOther = error !== undefined && 'code' in error && error.code === 'ERR_HTTP2_ERROR'

@@ -11,7 +11,7 @@ import {
 } from 'node:http2'
 import { systemClock, type TimerHandle, type Timers } from '../../../lib/clock.ts'
 import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
-import { NOT_LET_IN } from '../../../lib/net/http2-farewell.ts'
+import { INADEQUATE_SECURITY } from '../../../lib/net/http2-farewell.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
@@ -184,7 +184,7 @@ class Connection {
       this.#session.setLocalWindowSize(4 * WINDOW_BYTES)
     })
     this.#session.once('goaway', (code, _lastStream, debugData) => {
-      if (code !== NOT_LET_IN) return
+      if (code !== INADEQUATE_SECURITY) return
       this.wasOpen = false
       this.#goawayReason = Buffer.from(debugData ?? []).toString()
     })

@@ -7,7 +7,7 @@ import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import type { ConfigProblem, GatheredSettings } from '../../../lib/config/config.ts'
 import {
-  parseAsMeant,
+  parseLeniently,
   parseBytes,
   parseDuration,
   parseInteger,
@@ -43,7 +43,7 @@ export class SettingsReader {
   read<T>(name: MemberSettingName, fallback: T, parse: (text: string) => Parsed<T>): T {
     const given = this.#gathered.values.get(name)
     if (given === undefined) return fallback
-    const parsed = given.text === '' ? refused(EMPTY) : parseAsMeant(given.text, parse)
+    const parsed = given.text === '' ? refused(EMPTY) : parseLeniently(given.text, parse)
     if (parsed.ok) return parsed.value
     this.refuse(name, parsed.reason)
     return fallback

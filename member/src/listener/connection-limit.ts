@@ -10,8 +10,8 @@ import { PORT_CONNECTIONS_MIN } from '../config/limits.ts'
 import { ConnectionMemory } from './connection-memory.ts'
 
 const LOG_PERIOD_MS = 60_000
-const MEMORY_CURE = 'give the member more memory, or set --max-client-connections'
-const PORT_CURE = 'close connections to this port, which has a limit of its own'
+const MEMORY_REMEDY = 'give the member more memory, or set --max-client-connections'
+const PORT_REMEDY = 'close connections to this port, which has a limit of its own'
 
 interface ConnectionLimitOptions {
   readonly clientsMax: number
@@ -53,7 +53,7 @@ export class ConnectionLimit {
         name: 'raftbase_listener_max_memory_bytes',
         help: 'Current memory limit for client connections.',
       },
-      () => this.memory.roomBytes,
+      () => this.memory.capacityBytes,
     )
     const closed = registry.counter({
       name: 'raftbase_listener_closed_connections_total',
@@ -64,7 +64,7 @@ export class ConnectionLimit {
       closed.increment()
       if (clock.monotonicMs() - loggedAtMs < LOG_PERIOD_MS) return
       loggedAtMs = clock.monotonicMs()
-      const fields = { remoteAddress, closedCount: closed.value, cure: MEMORY_CURE }
+      const fields = { remoteAddress, closedCount: closed.value, cure: MEMORY_REMEDY }
       log.warn(fields, 'closed a connection: connections take too much memory')
     })
   }
@@ -92,11 +92,11 @@ export class ConnectionLimit {
       loggedAtMs = clock.monotonicMs()
       const shared =
         this.#openCount < clientsMax
-          ? { limit: this.#openCount, cure: MEMORY_CURE }
+          ? { limit: this.#openCount, cure: MEMORY_REMEDY }
           : { limit: clientsMax, cure }
       const reached = dropped?.isOverSharedLimit
         ? shared
-        : { limit: http.maxConnections, cure: PORT_CURE }
+        : { limit: http.maxConnections, cure: PORT_REMEDY }
       log.warn(
         { field, remoteAddress: dropped?.remoteAddress, refusedCount: refused.value, ...reached },
         'refused a connection: too many are open',

@@ -48,7 +48,7 @@ export class ConnectionMemory {
   #idleBytes = 0
   #usedBytes = 0
   #closingBytes = 0
-  #roomBytes = Infinity
+  #capacityBytes = Infinity
 
   /** `onClose` is called before a connection is closed for lack of memory. */
   constructor(onClose: (socket: Socket) => void) {
@@ -59,16 +59,16 @@ export class ConnectionMemory {
     return this.#usedBytes
   }
 
-  get roomBytes(): number {
-    return this.#roomBytes
+  get capacityBytes(): number {
+    return this.#capacityBytes
   }
 
   get isFull(): boolean {
-    return this.#idleBytes >= IDLE_SHARE * this.#roomBytes
+    return this.#idleBytes >= IDLE_SHARE * this.#capacityBytes
   }
 
-  resize(roomBytes: number): void {
-    this.#roomBytes = roomBytes
+  resize(capacityBytes: number): void {
+    this.#capacityBytes = capacityBytes
     this.#relieve()
   }
 
@@ -144,13 +144,13 @@ export class ConnectionMemory {
 
   /** If the capacity is exceeded, closes the connections that hold most, and then the newest. */
   #relieve(): void {
-    if (this.#usedBytes <= this.#roomBytes) return
+    if (this.#usedBytes <= this.#capacityBytes) return
     const all = [...this.#held.values()]
     const heavy = all.filter(({ extraBytes }) => extraBytes >= HEAVY_BYTES)
     const light = all.filter(({ extraBytes }) => extraBytes < HEAVY_BYTES)
     heavy.sort((a, b) => b.extraBytes - a.extraBytes)
-    const isBurst = this.#closingBytes > BURST_SHARE * this.#roomBytes
-    const targetBytes = (isBurst ? SURVIVING_SHARE : RELIEVED_SHARE) * this.#roomBytes
+    const isBurst = this.#closingBytes > BURST_SHARE * this.#capacityBytes
+    const targetBytes = (isBurst ? SURVIVING_SHARE : RELIEVED_SHARE) * this.#capacityBytes
     for (const { socket, extraBytes } of [...heavy, ...light.toReversed()]) {
       if (this.#usedBytes <= targetBytes) return
       const readBytes = Math.min(extraBytes, READ_BYTES)

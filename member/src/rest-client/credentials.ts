@@ -1,8 +1,8 @@
 // Describes the certificates and the login of a command or a backup tool, and explains which flag
 // to change when they do not work. No message here ever shows a password.
 
-import { whyNotBelieved } from '../../../lib/tls/dialled-certificate.ts'
-import { SPEAKS_NO_TLS, troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
+import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
+import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 import type { Problem } from '../rest/contract.ts'
 
@@ -32,14 +32,14 @@ export function explainTls(
   }
   const refusal = refusalOf(error)
   if (refusal === undefined) {
-    const trouble = troubleOfDial(error)
+    const trouble = dialProblem(error)
     return trouble === SPEAKS_NO_TLS ? `${trouble} (try http://${url.host})` : trouble
   }
   const [trusted, cure] =
     tls?.ca === undefined
       ? ['that Node.js trusts', "pass the issuing CA's certificate with -cacert"]
       : ['in the file of -cacert', 'add the issuing CA to that file']
-  return whyNotBelieved(refusal, { nowMs, trusted, cure })
+  return whyUntrusted(refusal, { nowMs, trusted, cure })
 }
 
 const CURES: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@
 // cluster or the disk.
 
 import type { Server } from 'node:http'
-import { answeringServer, type Question } from '../../../lib/net/answering-server.ts'
+import { simpleServer, type SimpleRequest } from '../../../lib/net/answering-server.ts'
 import { APPLICATION_READY_PATH } from '../../../lib/contracts/application.ts'
 import { systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -52,9 +52,9 @@ export function createProbeServer(options: {
 }): Server {
   const { node, application, metrics, log } = options
   const services = { node, application, metrics, timers: systemTimers }
-  return answeringServer({
-    answer: (request) => respondTo(request, services),
-    onAnswered: (response) => chargeResponse(options.budget, response),
+  return simpleServer({
+    handle: (request) => respondTo(request, services),
+    onResponded: (response) => chargeResponse(options.budget, response),
     failure: problemResponse(undefined),
     log,
     connectionsMax: CONNECTIONS_MAX,
@@ -65,7 +65,7 @@ export function createProbeServer(options: {
 }
 
 function respondTo(
-  { method, path }: Question,
+  { method, path }: SimpleRequest,
   services: ProbeServices,
 ): BufferedResponse | Promise<BufferedResponse> {
   const probe = PROBES.get(path)

@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { parseAsMeant, type Parsed, splitList, unwrap } from '../../../lib/config/typed-text.ts'
+import { parseLeniently, type Parsed, splitList, unwrap } from '../../../lib/config/typed-text.ts'
 import type { Caller } from '../client/caller.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
@@ -87,7 +87,7 @@ export function urlsOf(
     .flatMap((text) => splitList(unwrap(text)))
     .map((endpoint) => {
       if (endpoint.includes('@')) throw credentialsInUrl()
-      const parsed = parseAsMeant(endpoint, (text) => urlOf(text, isSecure))
+      const parsed = parseLeniently(endpoint, (text) => urlOf(text, isSecure))
       if (!parsed.ok) throw invalid(endpoint)
       return parsed.value
     })

@@ -14,7 +14,7 @@ import type { PeerKnowledge } from '../node/start/founding.ts'
 import { type OpenMemberOptions, type StartObserver, Starter } from '../node/start/starter.ts'
 import type { NodeSettings } from '../node/settings.ts'
 import type { MemberId } from '../raft/types.ts'
-import type { Judgement } from '../transport/handshake.ts'
+import type { HandshakeResult } from '../transport/handshake.ts'
 import { PEER_PROTOCOL_VERSION } from '../transport/options.ts'
 import type { MemoryFileSystem } from './environment/memory-file-system.ts'
 import type { Survival } from './environment/memory-inode.ts'
@@ -140,7 +140,7 @@ export class SimMember {
   }
 
   /** What it answers somebody of that end who calls it under its own id; undefined while it does not listen. */
-  validateHelloOf(caller: SimMember): Judgement | undefined {
+  validateHelloOf(caller: SimMember): HandshakeResult | undefined {
     const hello = caller.#transport?.hello(this.id)
     return hello === undefined ? undefined : this.#transport?.validateHello(hello)
   }

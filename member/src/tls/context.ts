@@ -13,7 +13,7 @@ import {
 } from 'node:tls'
 import { CertificateError, type CertificateRefusal } from '../../../lib/tls/judge.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
-import { readShown, type ShownCertificates } from '../../../lib/tls/shown.ts'
+import { readPresented, type PresentedCertificates } from '../../../lib/tls/shown.ts'
 
 export interface TlsVersions {
   readonly minVersion: SecureVersion
@@ -55,20 +55,20 @@ export function clientContext(material: TlsMaterial, versions: TlsVersions): Sec
  * then `validate`.
  */
 export function serverChecks(
-  judge: (shown: ShownCertificates) => CertificateRefusal | undefined,
+  validate: (presented: PresentedCertificates) => CertificateRefusal | undefined,
 ): Pick<ConnectionOptions, 'checkServerIdentity'> {
   return {
     checkServerIdentity: (host: string, certificate: PeerCertificate) => {
       const problem = checkServerIdentity(host, certificate)
       if (problem !== undefined) return problem
-      const shown = readShown(certificate)
-      const refusal = shown === undefined ? NOTHING_SHOWN : judge(shown)
+      const presented = readPresented(certificate)
+      const refusal = presented === undefined ? NO_CERTIFICATE : validate(presented)
       return refusal === undefined ? undefined : new CertificateError(refusal)
     },
   }
 }
 
-const NOTHING_SHOWN: CertificateRefusal = {
+const NO_CERTIFICATE: CertificateRefusal = {
   reason: 'missing',
   detail: 'the other side presented no certificate',
 }

@@ -8,10 +8,10 @@ import type { RevocationList } from '../../../lib/pki/revocation.ts'
 import {
   type AllowedCertificates,
   type CertificateRefusal,
-  judgeNames,
+  validateNames,
 } from '../../../lib/tls/judge.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
-import { pathToTrust, type ShownCertificates } from '../../../lib/tls/shown.ts'
+import { pathToTrust, type PresentedCertificates } from '../../../lib/tls/shown.ts'
 
 interface CertificateGateOptions {
   readonly holder: {
@@ -43,27 +43,30 @@ export class CertificateGate {
   /**
    * Checks certificates that OpenSSL has verified. Returns undefined if the connection may stay.
    */
-  judge(socket: TLSSocket, shown: ShownCertificates): CertificateRefusal | undefined {
+  validate(socket: TLSSocket, presented: PresentedCertificates): CertificateRefusal | undefined {
     const { holder, allowed } = this.#options
     const { revocations, authorities } = holder.material
     // The settings decide whether revocation lists are used, so none can appear later.
-    if (revocations === undefined) return judgeNames(shown.leaf, allowed)
+    if (revocations === undefined) return validateNames(presented.leaf, allowed)
     const trusted = authorities?.certificates ?? []
-    const path = this.#soundPath(shown, { revocations, authorities: trusted })
-    if (path === undefined) return refusalOf(shown, { revocations, authorities: trusted })
+    const path = this.#validPath(presented, { revocations, authorities: trusted })
+    if (path === undefined) return refusalOf(presented, { revocations, authorities: trusted })
     this.#open.set(socket, path)
     socket.once('close', () => this.#open.delete(socket))
-    return judgeNames(shown.leaf, allowed)
+    return validateNames(presented.leaf, allowed)
   }
 
   /** Also checks dates, so that a CA's expired certificate cannot stand in for its revoked one. */
-  #soundPath(shown: ShownCertificates, { revocations, authorities }: Judges): Path | undefined {
+  #validPath(
+    presented: PresentedCertificates,
+    { revocations, authorities }: Trust,
+  ): Path | undefined {
     const nowMs = this.#options.clock.wallMs()
     const isAllowed = (one: X509Certificate): boolean =>
       !revocations.isRevoked(one) &&
       one.validFromDate.getTime() <= nowMs &&
       nowMs < one.validToDate.getTime()
-    return pathToTrust(shown, { authorities, isAllowed })
+    return pathToTrust(presented, { authorities, isAllowed })
   }
 
   /** Closes the revoked connections, and logs one line per certificate. */
@@ -72,40 +75,40 @@ export class CertificateGate {
     for (const [socket, path] of this.#open) {
       const revoked = path.find((one) => revocations.isRevoked(one))
       if (revoked === undefined) continue
-      const said = cut.get(revoked.fingerprint256) ?? { revoked, from: [] }
-      said.from.push(socket.remoteAddress ?? 'unknown')
-      cut.set(revoked.fingerprint256, said)
+      const closed = cut.get(revoked.fingerprint256) ?? { revoked, from: [] }
+      closed.from.push(socket.remoteAddress ?? 'unknown')
+      cut.set(revoked.fingerprint256, closed)
       socket.destroy()
     }
     const { log, cutMessage } = this.#options
     for (const { revoked, from } of cut.values()) {
       const { subject, serialNumber } = revoked
-      const remoteAddresses = [...new Set(from)].slice(0, ADDRESSES_SAID_MAX)
+      const remoteAddresses = [...new Set(from)].slice(0, LOGGED_ADDRESSES_MAX)
       log.warn({ subject, serialNumber, connections: from.length, remoteAddresses }, cutMessage)
     }
   }
 }
 
-const ADDRESSES_SAID_MAX = 8
+const LOGGED_ADDRESSES_MAX = 8
 
-interface Judges {
+interface Trust {
   readonly revocations: RevocationList
   readonly authorities: readonly X509Certificate[]
 }
 
 function refusalOf(
-  shown: ShownCertificates,
-  { revocations, authorities }: Judges,
+  presented: PresentedCertificates,
+  { revocations, authorities }: Trust,
 ): CertificateRefusal {
-  const path = pathToTrust(shown, { authorities, isAllowed: () => true })
+  const path = pathToTrust(presented, { authorities, isAllowed: () => true })
   const revoked = path?.find((one) => revocations.isRevoked(one))
   if (revoked === undefined) {
     const detail =
       'cannot check whether the certificate is revoked: the presented chain has no valid path to a trusted CA'
-    return { reason: 'authority', detail, got: shown.leaf.issuer }
+    return { reason: 'authority', detail, got: presented.leaf.issuer }
   }
   const { serialNumber, subject } = revoked
-  if (revoked === shown.leaf) {
+  if (revoked === presented.leaf) {
     return { reason: 'revoked', detail: 'the certificate is revoked', got: serialNumber }
   }
   const detail = 'a CA certificate in the presented chain is revoked'

@@ -8,14 +8,14 @@ import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import {
-  farewell,
+  goAway,
   firstRequestFinder,
   forbidden,
-  GREETING,
+  SERVER_PREFACE,
 } from '../../../lib/net/http2-farewell.ts'
-import { answerWithoutTls, whyNoHandshake } from '../../../lib/tls/handshake-failure.ts'
-import { type CertificateRefusal, judgeCaller } from '../../../lib/tls/judge.ts'
-import { readShown, type ShownCertificates } from '../../../lib/tls/shown.ts'
+import { plainHttpResponse, whyNoHandshake } from '../../../lib/tls/handshake-failure.ts'
+import { type CertificateRefusal, validateClient } from '../../../lib/tls/judge.ts'
+import { readPresented, type PresentedCertificates } from '../../../lib/tls/shown.ts'
 import { noteCommonName } from './common-name.ts'
 import { serverOptions, type TlsVersions } from './context.ts'
 import type { TlsHolder } from './holder.ts'
@@ -31,7 +31,10 @@ export interface SecureServerOptions {
   /** True if the certificate's common name must not be used as the caller's name. */
   readonly ignoresCommonNames?: boolean | undefined
   /** Runs further checks on a certificate that OpenSSL has verified. */
-  readonly judge: (socket: TLSSocket, shown: ShownCertificates) => CertificateRefusal | undefined
+  readonly validate: (
+    socket: TLSSocket,
+    presented: PresentedCertificates,
+  ) => CertificateRefusal | undefined
   /** Returns the raw response, with head and body, for a refused client. */
   readonly refusalText: (refusal: CertificateRefusal) => Uint8Array
   readonly onRefused: (refusal: CertificateRefusal | HandshakeFailure, by: RefusedCaller) => void
@@ -70,7 +73,7 @@ interface Handshake {
 }
 
 /** An HTTP/2 client gets this long to send a request, which then fails with the refusal. */
-const FAREWELL_MS = 100
+const GOAWAY_DELAY_MS = 100
 
 export class SecureServer {
   readonly #options: SecureServerOptions
@@ -142,15 +145,15 @@ export class SecureServer {
     const options = this.#options
     if (options.requiresCertificate) {
       const certificate = socket.getPeerCertificate(true)
-      const shown = readShown(certificate)
-      const refusal = judge(socket, shown, options)
+      const presented = readPresented(certificate)
+      const refusal = validate(socket, presented, options)
       if (refusal !== undefined) {
-        options.onRefused(refusal, { remoteAddress, certificate: shown?.leaf })
+        options.onRefused(refusal, { remoteAddress, certificate: presented?.leaf })
         refuse(socket, refusal, { ...options, isWebClient: this.#webClients.has(socket) })
         return
       }
       if (options.ignoresCommonNames !== true) noteCommonName(socket, certificate.subject?.CN)
-      noteNames(socket, shown!.leaf)
+      noteNames(socket, presented!.leaf)
     }
     onSecure(socket)
   }
@@ -160,7 +163,7 @@ export class SecureServer {
     // handles that case.
     const handshake = code === 'ECONNRESET' ? undefined : this.#current.getStore()
     if (handshake !== undefined && this.#end(handshake)) {
-      if (code === 'ERR_SSL_HTTP_REQUEST') handshake.accepted.write(answerWithoutTls())
+      if (code === 'ERR_SSL_HTTP_REQUEST') handshake.accepted.write(plainHttpResponse())
       this.#report(handshake, code ?? message)
     }
     socket.destroy()
@@ -183,14 +186,14 @@ export class SecureServer {
   }
 }
 
-function judge(
+function validate(
   socket: TLSSocket,
-  shown: ShownCertificates | undefined,
+  presented: PresentedCertificates | undefined,
   options: SecureServerOptions,
 ): CertificateRefusal | undefined {
   const code = socket.authorized ? undefined : String(socket.authorizationError ?? 'UNSPECIFIED')
-  const refusal = judgeCaller(code, shown, options.clock.wallMs())
-  return refusal ?? options.judge(socket, shown!)
+  const refusal = validateClient(code, presented, options.clock.wallMs())
+  return refusal ?? options.validate(socket, presented!)
 }
 
 /** Sends the refusal and closes the connection, at the latest after the handshake timeout. */
@@ -207,10 +210,10 @@ function refuse(
   if (socket.alpnProtocol === 'h2') {
     const { detail, got } = refusal
     const reason = got === undefined ? detail : `${detail} (${got})`
-    socket.write(GREETING)
+    socket.write(SERVER_PREFACE)
     if (isWebClient) forbidFirstRequest(socket, Buffer.from(refusalText(refusal)))
     else {
-      const last = timers.after(FAREWELL_MS, () => socket.end(farewell(reason)))
+      const last = timers.after(GOAWAY_DELAY_MS, () => socket.end(goAway(reason)))
       socket.once('close', () => last.cancel())
     }
   } else socket.end(refusalText(refusal))

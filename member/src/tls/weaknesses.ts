@@ -22,26 +22,28 @@ export function weaknessesOf(material: TlsMaterial, options: WeaknessOptions): r
   if (server !== undefined) {
     const usages = ['serverAuth', ...(isMutual && client === server ? ['clientAuth'] : [])]
     const about = { usages, trusted, authoritiesFile: files.authorities, nowMs }
-    found.push(...ofShown(server, about).map((reason) => `${files.certificate} ${reason}`))
+    found.push(...pairWeaknesses(server, about).map((reason) => `${files.certificate} ${reason}`))
   }
   if (client !== undefined && client !== server) {
     const about = { usages: ['clientAuth'], trusted, authoritiesFile: files.authorities, nowMs }
-    found.push(...ofShown(client, about).map((reason) => `${files.clientCertificate} ${reason}`))
+    found.push(
+      ...pairWeaknesses(client, about).map((reason) => `${files.clientCertificate} ${reason}`),
+    )
   }
-  for (const authority of authorities?.certificates ?? []) {
-    const reason = ofDates(authority, nowMs)
+  for (const ca of authorities?.certificates ?? []) {
+    const reason = validityProblem(ca, nowMs)
     if (reason === undefined) continue
-    found.push(`${files.authorities} has the CA ${nameOf(authority)}, which ${reason}`)
+    found.push(`${files.authorities} has the CA ${nameOf(ca)}, which ${reason}`)
   }
   if (revocations?.nextUpdateMs !== undefined && revocations.nextUpdateMs <= nowMs) {
     const due = new Date(revocations.nextUpdateMs).toISOString()
-    const cure = 'fetch a new list from the CA; until then the old one stays in effect'
-    found.push(`${files.revocations} was to be replaced by ${due}: ${cure}`)
+    const remedy = 'fetch a new list from the CA; until then the old one stays in effect'
+    found.push(`${files.revocations} was to be replaced by ${due}: ${remedy}`)
   }
   return found
 }
 
-function ofShown(
+function pairWeaknesses(
   { leaf, chain }: CertificateWithKey,
   about: {
     readonly usages: readonly string[]
@@ -52,7 +54,7 @@ function ofShown(
 ): string[] {
   const { usages, trusted, authoritiesFile, nowMs } = about
   const found: string[] = []
-  const dates = ofDates(leaf, nowMs)
+  const dates = validityProblem(leaf, nowMs)
   if (dates !== undefined) found.push(dates)
   // A certificate without extended key usage allows every use.
   const allowed = leaf.keyUsage as readonly string[] | undefined
@@ -62,10 +64,8 @@ function ofShown(
       `is not valid for ${usage} (extended key usage), so others reject it: reissue it with that usage`,
     )
   }
-  const isTrusted = trusted?.some((authority) =>
-    chain.some(
-      (one) => one.fingerprint256 === authority.fingerprint256 || hasSigned(authority, one),
-    ),
+  const isTrusted = trusted?.some((ca) =>
+    chain.some((one) => one.fingerprint256 === ca.fingerprint256 || hasSigned(ca, one)),
   )
   if (isTrusted === false) {
     const issuer = chain.at(-1)!.issuer.replaceAll('\n', ', ')
@@ -76,7 +76,7 @@ function ofShown(
   return found
 }
 
-function ofDates({ validFromDate, validToDate }: X509Certificate, nowMs: number) {
+function validityProblem({ validFromDate, validToDate }: X509Certificate, nowMs: number) {
   const now = new Date(nowMs).toISOString()
   if (validToDate.getTime() <= nowMs) {
     return `expired on ${validToDate.toISOString()} (it is ${now} here): renew it`

@@ -5,12 +5,12 @@
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
+import { dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 import type { MemberId } from '../raft/types.ts'
 import {
   helloFields,
-  judgeWelcome,
+  validateWelcome,
   type KnownMembers,
   PEER_PATH,
   UPGRADE_TOKEN,
@@ -93,16 +93,16 @@ export class Dial {
       this.#fail('protocol', undefined)
       return
     }
-    const judged = judgeWelcome(self, response.headers, { member: to, known })
-    if (!judged.accepted) {
-      const { code, reason, detail, expected, got } = judged.refusal
-      const initialCluster = judged.identity?.initialCluster
+    const result = validateWelcome(self, response.headers, { member: to, known })
+    if (!result.accepted) {
+      const { code, reason, detail, expected, got } = result.refusal
+      const initialCluster = result.identity?.initialCluster
       const details = { url, reason, detail, expected, got, initialCluster }
       this.#failWith(new RaftbaseError(code, 'peer is not the expected member', { details }))
       return
     }
     this.#end()
-    onOpen({ socket, head, identity: judged.identity })
+    onOpen({ socket, head, identity: result.identity })
   }
 
   #readRefusal(response: IncomingMessage): void {
@@ -129,7 +129,7 @@ export class Dial {
       return
     }
     const code = (cause as NodeJS.ErrnoException | undefined)?.code
-    const details = { url, reason: code ?? reason, detail: troubleOfDial(cause) }
+    const details = { url, reason: code ?? reason, detail: dialProblem(cause) }
     const options = cause === undefined ? { details } : { details, cause }
     this.#failWith(new RaftbaseError('PEER_UNREACHABLE', 'peer cannot be reached', options))
   }

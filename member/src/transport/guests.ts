@@ -9,7 +9,7 @@ import type { Peer } from './peer.ts'
 interface GuestsOptions {
   readonly guestsMax: number
   /** True if the peer's ID is one that this cluster issues. */
-  readonly isOneOfOurs: (identity: PeerIdentity) => boolean
+  readonly isClusterMember: (identity: PeerIdentity) => boolean
   readonly isRemoved: (member: MemberId) => boolean
 }
 
@@ -26,9 +26,9 @@ export class Guests {
    * connection back to it.
    */
   admits(identity: PeerIdentity): boolean {
-    const { guestsMax, isOneOfOurs } = this.#options
+    const { guestsMax, isClusterMember } = this.#options
     const { memberId, peerUrls = [] } = identity
-    if (peerUrls.length === 0 || !isOneOfOurs(identity)) return false
+    if (peerUrls.length === 0 || !isClusterMember(identity)) return false
     return this.#peers.has(memberId) || this.#peers.size < guestsMax
   }
 
@@ -48,6 +48,6 @@ export class Guests {
 
   /** Returns the guests that are no longer connected. */
   gone(): readonly Peer[] {
-    return [...this.#peers.values()].filter((peer) => !peer.isHere)
+    return [...this.#peers.values()].filter((peer) => !peer.isPresent)
   }
 }

@@ -69,7 +69,7 @@ export interface Refusal {
   readonly initialCluster?: string
 }
 
-export type Judgement =
+export type HandshakeResult =
   | { readonly accepted: true; readonly identity: PeerIdentity }
   | { readonly accepted: false; readonly refusal: Refusal; readonly identity?: PeerIdentity }
 
@@ -122,38 +122,42 @@ export function welcomeFields(self: PeerIdentity, evidence?: Evidence): Record<s
 }
 
 /** Validates a dialler's headers on the accepting side. */
-export function judgeHello(self: PeerIdentity, fields: Fields, known: KnownMembers): Judgement {
-  const judged = judgeIdentity(self, fields)
-  if (!judged.accepted) return judged
-  const { identity } = judged
-  const refuse = (refusal: Refusal): Judgement => ({ accepted: false, refusal, identity })
+export function validateHello(
+  self: PeerIdentity,
+  fields: Fields,
+  known: KnownMembers,
+): HandshakeResult {
+  const result = validateIdentity(self, fields)
+  if (!result.accepted) return result
+  const { identity } = result
+  const refuse = (refusal: Refusal): HandshakeResult => ({ accepted: false, refusal, identity })
   const id = identity.memberId
   if (id === self.memberId) return refuse(SELF)
   const to = one(fields[FIELD.to])
   if (to !== self.memberId) return refuse(otherMember({ expected: self.memberId, got: to }))
   if (known.isRemoved(id)) return refuse(REMOVED)
   if (!known.isPeer(id) && !known.admits(identity)) return refuse({ ...NOT_KNOWN_HERE, got: id })
-  return judgeIncarnation(identity, known) ?? judged
+  return validateIncarnation(identity, known) ?? result
 }
 
 /** Validates an acceptor's headers on the dialling side. The acceptor must be `to`. */
-export function judgeWelcome(
+export function validateWelcome(
   self: PeerIdentity,
   fields: Fields,
   to: { readonly member: MemberId; readonly known: KnownMembers },
-): Judgement {
-  const judged = judgeIdentity(self, fields)
-  if (!judged.accepted) return judged
-  const { identity } = judged
+): HandshakeResult {
+  const result = validateIdentity(self, fields)
+  if (!result.accepted) return result
+  const { identity } = result
   if (identity.memberId !== to.member) {
     const refusal = otherMember({ expected: to.member, got: identity.memberId })
     return { accepted: false, refusal, identity }
   }
-  return judgeIncarnation(identity, to.known) ?? judged
+  return validateIncarnation(identity, to.known) ?? result
 }
 
 /** Runs the checks of both sides: the headers are complete, and protocol and cluster match. */
-function judgeIdentity(self: PeerIdentity, fields: Fields): Judgement {
+function validateIdentity(self: PeerIdentity, fields: Fields): HandshakeResult {
   const version = one(fields[FIELD.version])
   // The version comes first, because the meaning of the other headers depends on it.
   if (version !== undefined && version !== String(self.protocolVersion)) {
@@ -174,7 +178,10 @@ function judgeIdentity(self: PeerIdentity, fields: Fields): Judgement {
   return { accepted: false, refusal, identity }
 }
 
-function judgeIncarnation(identity: PeerIdentity, known: KnownMembers): Judgement | undefined {
+function validateIncarnation(
+  identity: PeerIdentity,
+  known: KnownMembers,
+): HandshakeResult | undefined {
   const incarnation = known.incarnationOf(identity.memberId)
   if (incarnation === undefined || incarnation === identity.incarnation) return undefined
   const refusal: Refusal = {

@@ -9,8 +9,8 @@ import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
 import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
 import type { OpenedLink } from './dialer.ts'
 import {
-  type Judgement,
-  judgeHello,
+  type HandshakeResult,
+  validateHello,
   type KnownMembers,
   PEER_PATH,
   type Refusal,
@@ -25,8 +25,8 @@ import type {
   TransportLog,
   TransportMetrics,
 } from './options.ts'
-import { tellDifference } from './other-cluster.ts'
-import { CLUSTER_PATH, type ClusterView, questionOf, sendAnswer } from './peer-question.ts'
+import { describeDifference } from './other-cluster.ts'
+import { CLUSTER_PATH, type ClusterView, queriedMember, sendResponse } from './peer-question.ts'
 import { encodeProblem, PROBLEM_TYPE, titleOf } from './problem.ts'
 import {
   createServer,
@@ -75,7 +75,7 @@ export class PeerListener {
   /** The connections that are in a handshake, oldest first, with their deadlines. */
   readonly #pending = new Map<Socket, TimerHandle>()
   /** The last refusal logged for each claimed member, oldest first. */
-  readonly #complaints = new Map<string, string>()
+  readonly #loggedRefusals = new Map<string, string>()
   #closed = false
 
   constructor(options: PeerListenerOptions) {
@@ -119,7 +119,7 @@ export class PeerListener {
   async #listen(address: ListenAddress): Promise<void> {
     const { network, limits, log } = this.#options
     const handshakes: Handshakes = {
-      onRefused: (refusal, by) => this.#onTurnedAway(refusal, by),
+      onRefused: (refusal, by) => this.#onTlsRefused(refusal, by),
       refusalText: (refusal) => rawProblem(certificateRefusal(refusal)),
       handshakeTimeoutMs: limits.handshakeTimeoutMs,
       handshakesMax: limits.maxPendingHandshakes,
@@ -204,93 +204,93 @@ export class PeerListener {
       socket.destroy()
       return
     }
-    const judged = this.#judgeUpgrade(request)
-    if (!judged.accepted) {
-      this.#complain(request, judged)
+    const result = this.#validateUpgrade(request)
+    if (!result.accepted) {
+      this.#logRefusal(request, result)
       // Its deadline stays in force until it is closed.
-      socket.end(rawProblem(judged.refusal))
+      socket.end(rawProblem(result.refusal))
       socket.resume()
       return
     }
     this.#settle(socket)
-    this.#forgive(judged.identity.memberId, socket.remoteAddress)
+    this.#forgetRefusals(result.identity.memberId, socket.remoteAddress)
     const { self, known } = this.#options
-    const evidence = known.evidenceOf(judged.identity.memberId)
+    const evidence = known.evidenceOf(result.identity.memberId)
     const fields = { Connection: 'Upgrade', Upgrade: UPGRADE_TOKEN }
     socket.write(
       rawHead(101, 'Switching Protocols', { ...fields, ...welcomeFields(self, evidence) }),
     )
-    this.#options.onLink({ socket, head, identity: judged.identity })
+    this.#options.onLink({ socket, head, identity: result.identity })
   }
 
-  #judgeUpgrade(request: IncomingMessage): Judgement {
+  #validateUpgrade(request: IncomingMessage): HandshakeResult {
     if (request.url !== PEER_PATH || request.method !== 'GET') {
       return { accepted: false, refusal: NOT_SERVED }
     }
     if (request.headers.upgrade !== UPGRADE_TOKEN) return { accepted: false, refusal: NOT_UPGRADED }
-    return this.#judgeClaim(request)
+    return this.#validateIdentity(request)
   }
 
   /** Validates the identity in the headers, and that the certificate matches it. */
-  #judgeClaim({ headers, socket }: IncomingMessage): Judgement {
+  #validateIdentity({ headers, socket }: IncomingMessage): HandshakeResult {
     const { self, known, network } = this.#options
-    const judged = judgeHello(self, headers, known)
-    if (!judged.accepted) return judged
-    const { identity } = judged
+    const result = validateHello(self, headers, known)
+    if (!result.accepted) return result
+    const { identity } = result
     // Use the URLs from the membership. Only an unknown member's own claim is used.
     const peerUrls = known.peerUrlsOf(identity.memberId) ?? identity.peerUrls ?? []
-    const fault = network.judgePeer?.(socket, peerUrls)
-    if (fault === undefined) return judged
+    const fault = network.validatePeer?.(socket, peerUrls)
+    if (fault === undefined) return result
     return { accepted: false, refusal: certificateRefusal(fault), identity }
   }
 
   #onRequest(upload: Upload): void {
     const { request, response } = upload
-    if (this.#answerQuestion(request, response)) return
-    const judged = this.#judgeRequest(request)
-    if (!judged.accepted) {
-      this.#complain(request, judged)
-      sendProblem(response, judged.refusal)
+    if (this.#serveBootstrapRequest(request, response)) return
+    const result = this.#validateRequest(request)
+    if (!result.accepted) {
+      this.#logRefusal(request, result)
+      sendProblem(response, result.refusal)
       request.resume()
       return
     }
     this.#settle(request.socket)
-    this.#options.onSnapshot(judged.identity, upload)
+    this.#options.onSnapshot(result.identity, upload)
   }
 
   /**
    * Serves the bootstrap requests of a member with an empty disk, and returns whether it did. Any
    * caller may send them, and learns IDs, names and peer URLs.
    */
-  #answerQuestion(request: IncomingMessage, response: ServerResponse): boolean {
+  #serveBootstrapRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const { self, hasTakenPart, isBlank, describeCluster } = this.#options
     if (hasTakenPart === undefined || request.method !== 'GET') return false
     const view = request.url === CLUSTER_PATH ? describeCluster?.() : undefined
     if (view !== undefined) {
-      sendAnswer(response, { clusterId: self.clusterId, ...view })
+      sendResponse(response, { clusterId: self.clusterId, ...view })
       return true
     }
-    const about = questionOf(request.url ?? '')
+    const about = queriedMember(request.url ?? '')
     if (about === undefined) return false
     const { clusterId, memberId, name } = self
     const answer = { clusterId, memberId, name, takenPart: hasTakenPart(about) }
-    sendAnswer(response, isBlank() ? { ...answer, isBlank: true } : answer)
+    sendResponse(response, isBlank() ? { ...answer, isBlank: true } : answer)
     return true
   }
 
-  #judgeRequest(request: IncomingMessage): Judgement {
+  #validateRequest(request: IncomingMessage): HandshakeResult {
     const { url, method } = request
     if (url === PEER_PATH) return { accepted: false, refusal: NOT_UPGRADED }
     if (url !== SNAPSHOT_PATH || method !== 'POST') return { accepted: false, refusal: NOT_SERVED }
-    return this.#judgeClaim(request)
+    return this.#validateIdentity(request)
   }
 
   /**
    * Logs a refusal once per claimed member and reason. Callers that are not members are only
    * counted.
    */
-  #complain(request: IncomingMessage, judged: Judgement & { accepted: false }): void {
-    const { refusal, identity } = judged
+  #logRefusal(request: IncomingMessage, result: HandshakeResult & { accepted: false }): void {
+    const { refusal, identity } = result
     const { log, metrics, self, known, onOtherOrigin } = this.#options
     metrics.refused(refusal.code)
     const { code, reason, detail, expected, got } = refusal
@@ -303,22 +303,23 @@ export class PeerListener {
       return
     }
     const claimed = identity?.memberId ?? remoteAddress ?? ''
-    if (!this.#isNews(claimed, [code, reason, expected, got].join(' '))) return
+    if (!this.#isNewRefusal(claimed, [code, reason, expected, got].join(' '))) return
     const there = reason === 'cluster' ? identity?.initialCluster : undefined
-    const told = tellDifference(detail, self.initialCluster, there)
+    const difference = describeDifference(detail, self.initialCluster, there)
     const peer = { peer: identity?.memberId, peerName: identity?.name }
-    log.warn({ ...peer, ...fields, ...told }, 'refused a peer connection')
-    if (told.differs?.length === 0 && known.isPeer(identity!.memberId)) onOtherOrigin(identity!)
+    log.warn({ ...peer, ...fields, ...difference }, 'refused a peer connection')
+    if (difference.differs?.length === 0 && known.isPeer(identity!.memberId))
+      onOtherOrigin(identity!)
   }
 
   /** Records a message about a caller, and returns true if it differs from the last one. */
-  #isNews(about: string, complaint: string): boolean {
-    if (this.#complaints.get(about) === complaint) return false
-    this.#complaints.delete(about)
-    this.#complaints.set(about, complaint)
-    if (this.#complaints.size > COMPLAINTS_MAX) {
-      for (const oldest of this.#complaints.keys()) {
-        this.#complaints.delete(oldest)
+  #isNewRefusal(about: string, refusal: string): boolean {
+    if (this.#loggedRefusals.get(about) === refusal) return false
+    this.#loggedRefusals.delete(about)
+    this.#loggedRefusals.set(about, refusal)
+    if (this.#loggedRefusals.size > LOGGED_REFUSALS_MAX) {
+      for (const oldest of this.#loggedRefusals.keys()) {
+        this.#loggedRefusals.delete(oldest)
         break
       }
     }
@@ -326,17 +327,17 @@ export class PeerListener {
   }
 
   /** Forgets an accepted peer's refusals, so that a later one is logged again. */
-  #forgive(member: MemberId, remoteAddress: string | undefined): void {
-    this.#complaints.delete(member)
-    for (const about of this.#complaints.keys()) {
-      if (about.startsWith(`${remoteAddress} `)) this.#complaints.delete(about)
+  #forgetRefusals(member: MemberId, remoteAddress: string | undefined): void {
+    this.#loggedRefusals.delete(member)
+    for (const about of this.#loggedRefusals.keys()) {
+      if (about.startsWith(`${remoteAddress} `)) this.#loggedRefusals.delete(about)
     }
   }
 
   /**
    * Logs a connection that failed in TLS, before any HTTP. Only its address identifies the caller.
    */
-  #onTurnedAway(
+  #onTlsRefused(
     refusal: CertificateRefusal | HandshakeFailure,
     { remoteAddress, certificate }: RefusedCaller,
   ): void {
@@ -347,7 +348,7 @@ export class PeerListener {
     // A client that connects and immediately disconnects is a port probe.
     const isProbe = reason === 'handshake' && refusal.got === 'ECONNRESET'
     const about = [remoteAddress, certificate?.fingerprint256, reason, detail].join(' ')
-    if (isProbe || !this.#isNews(about, '')) {
+    if (isProbe || !this.#isNewRefusal(about, '')) {
       log.debug(fields, 'rejected connection on peer endpoint')
     } else {
       log.warn(fields, 'rejected connection on peer endpoint')
@@ -355,7 +356,7 @@ export class PeerListener {
   }
 }
 
-const COMPLAINTS_MAX = 64
+const LOGGED_REFUSALS_MAX = 64
 
 const SERVER_OPTIONS = {
   maxHeaderSize: HEADER_BYTES_MAX,

@@ -156,7 +156,7 @@ export interface PeerTransportOptions {
    * True if a caller that is neither a peer nor removed is a member that this one has not learned
    * of yet. Default: false.
    */
-  readonly isOneOfOurs?: (identity: PeerIdentity) => boolean
+  readonly isClusterMember?: (identity: PeerIdentity) => boolean
   /** A peer refused this member because it was removed from the cluster. */
   readonly onRemoved?: () => void
   /**

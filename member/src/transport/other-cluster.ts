@@ -26,7 +26,7 @@ export function diffInitialClusters(here: string, there: string): ClusterDiffere
  * Returns log fields with the differences, and with a remedy appended to `detail`. The result is
  * empty if either side's initial cluster is unknown.
  */
-export function tellDifference(
+export function describeDifference(
   detail: unknown,
   here: string | undefined,
   there: unknown,
@@ -38,8 +38,8 @@ export function tellDifference(
   const isOneMore = differs.some((one) => one.here === undefined || one.there === undefined)
   const isFromDns = differs.some(({ name }) => /^srv-\d+-/.test(name))
   if (isFromDns) return { differs, detail: `${String(detail)}; ${SAME_RECORDS}` }
-  const cure = differs.length === 0 ? SAME_TOKEN : isOneMore ? JOIN : SAME_CLUSTER
-  return { differs, detail: `${String(detail)}; ${cure}` }
+  const remedy = differs.length === 0 ? SAME_TOKEN : isOneMore ? JOIN : SAME_CLUSTER
+  return { differs, detail: `${String(detail)}; ${remedy}` }
 }
 
 /** Initial members from DNS are listed as `srv-PORT-HOST`. */

@@ -8,12 +8,12 @@ import { NAME_LENGTH_MAX } from '../config/limits.ts'
 import type { MemberId } from '../raft/types.ts'
 import { type PeerNetwork, requestOn, type ServerResponse } from './socket.ts'
 
-export const QUESTION_PATH = '/raftbase/member'
+export const MEMBER_PATH = '/raftbase/member'
 export const CLUSTER_PATH = '/raftbase/cluster'
 /** This fits the longest response: 32 members with 8 URLs each. */
-const ANSWER_BYTES_MAX = 128 * 1024
+const RESPONSE_BYTES_MAX = 128 * 1024
 
-export interface PeerAnswer {
+export interface MemberQueryResponse {
   readonly clusterId: string
   readonly memberId: MemberId
   readonly name: string
@@ -43,17 +43,20 @@ export interface ClusterView {
   readonly level?: number
 }
 
-export interface ClusterAnswer extends ClusterView {
+export interface ClusterQueryResponse extends ClusterView {
   readonly clusterId: string
 }
 
 /** Returns the member that the request is about, or undefined for another request target. */
-export function questionOf(target: string): MemberId | undefined {
+export function queriedMember(target: string): MemberId | undefined {
   const match = /^\/raftbase\/member\?id=([0-9a-f]{16})$/.exec(target)
   return match === null ? undefined : (match[1] as MemberId)
 }
 
-export function sendAnswer(response: ServerResponse, answer: PeerAnswer | ClusterAnswer): void {
+export function sendResponse(
+  response: ServerResponse,
+  answer: MemberQueryResponse | ClusterQueryResponse,
+): void {
   const body = Buffer.from(JSON.stringify(answer))
   response.writeHead(200, {
     Connection: 'close',
@@ -63,7 +66,7 @@ export function sendAnswer(response: ServerResponse, answer: PeerAnswer | Cluste
   response.end(body)
 }
 
-interface QuestionOptions {
+interface QueryOptions {
   readonly url: string
   readonly network: PeerNetwork
   readonly timers: Timers
@@ -71,19 +74,21 @@ interface QuestionOptions {
 }
 
 /** Resolves with undefined if no member responds in time, for whatever reason. Never rejects. */
-export async function askPeer(
-  options: QuestionOptions & { readonly about: MemberId },
-): Promise<PeerAnswer | undefined> {
-  return readAnswer(await get(options, `${QUESTION_PATH}?id=${options.about}`))
+export async function queryMember(
+  options: QueryOptions & { readonly about: MemberId },
+): Promise<MemberQueryResponse | undefined> {
+  return readMember(await get(options, `${MEMBER_PATH}?id=${options.about}`))
 }
 
 /** Requests the membership, and fails like {@link queryMember}. */
-export async function askCluster(options: QuestionOptions): Promise<ClusterAnswer | undefined> {
+export async function queryCluster(
+  options: QueryOptions,
+): Promise<ClusterQueryResponse | undefined> {
   return readCluster(await get(options, CLUSTER_PATH))
 }
 
 /** Resolves with the response's unvalidated JSON, or with undefined on any failure. */
-function get({ url, network, timers, timeoutMs }: QuestionOptions, path: string): Promise<unknown> {
+function get({ url, network, timers, timeoutMs }: QueryOptions, path: string): Promise<unknown> {
   return new Promise((resolve) => {
     const parsed = new URL(url)
     const socket = network.connect(parsed)
@@ -102,7 +107,7 @@ function get({ url, network, timers, timeoutMs }: QuestionOptions, path: string)
       let bytes = 0
       response.on('data', (chunk: Buffer) => {
         bytes += chunk.length
-        if (bytes > ANSWER_BYTES_MAX) end(undefined)
+        if (bytes > RESPONSE_BYTES_MAX) end(undefined)
         else chunks.push(chunk)
       })
       response.on('error', () => end(undefined))
@@ -123,7 +128,7 @@ function parse(bytes: Buffer): unknown {
   }
 }
 
-function readCluster(value: unknown): ClusterAnswer | undefined {
+function readCluster(value: unknown): ClusterQueryResponse | undefined {
   if (typeof value !== 'object' || value === null) return undefined
   const { clusterId, epoch, members, token, level } = value as Record<string, unknown>
   if (!isId(clusterId) || !Number.isSafeInteger(epoch) || !Array.isArray(members)) return undefined
@@ -145,7 +150,7 @@ function isClusterMember(value: unknown): value is ClusterView['members'][number
   return (role === 'voter' || role === 'learner') && typeof hasStarted === 'boolean'
 }
 
-function readAnswer(value: unknown): PeerAnswer | undefined {
+function readMember(value: unknown): MemberQueryResponse | undefined {
   if (typeof value !== 'object' || value === null) return undefined
   const { clusterId, memberId, name, takenPart, isBlank } = value as Record<string, unknown>
   if (!isId(clusterId) || !isId(memberId) || typeof name !== 'string') return undefined

@@ -44,11 +44,11 @@ export {
   type TransportMetrics,
 } from './options.ts'
 export {
-  askCluster,
-  askPeer,
-  type ClusterAnswer,
+  queryCluster as askCluster,
+  queryMember as askPeer,
+  type ClusterQueryResponse as ClusterAnswer,
   type ClusterView,
-  type PeerAnswer,
+  type MemberQueryResponse as PeerAnswer,
 } from './peer-question.ts'
 export { type PeerNetwork, type PeerSecurity, tcpNetwork, unixNetwork } from './socket.ts'
 export type { PeerTlsOptions } from './tls.ts'
@@ -80,7 +80,7 @@ export class PeerTransport implements Transport {
     const isRemoved = options.isRemoved ?? (() => false)
     this.#guests = new Guests({
       guestsMax: options.limits.maxGuests,
-      isOneOfOurs: options.isOneOfOurs ?? (() => false),
+      isClusterMember: options.isClusterMember ?? (() => false),
       isRemoved,
     })
     this.#known = {

@@ -11,11 +11,11 @@ import type { Frame } from './frame.ts'
 import type { KnownMembers } from './handshake.ts'
 import { Link, type LinkClosure } from './link.ts'
 import type { PeerIdentity, TransportLimits, TransportLog, TransportMetrics } from './options.ts'
-import { tellDifference } from './other-cluster.ts'
+import { describeDifference } from './other-cluster.ts'
 import { NOT_A_PEER } from './problem.ts'
 import type { Socket } from './socket.ts'
 import type { PeerAddress, PeerConnectionStatus } from './transport.ts'
-import { troubleText } from './trouble.ts'
+import { describeDialFailure } from './trouble.ts'
 
 interface PeerOptions {
   readonly self: PeerIdentity
@@ -41,7 +41,7 @@ interface PeerOptions {
   readonly onRemoved: () => void
 }
 
-const COMPLAINTS_MAX = 64
+const LOGGED_FAILURES_MAX = 64
 
 export class Peer {
   readonly #options: PeerOptions
@@ -69,9 +69,9 @@ export class Peer {
   readonly #promptDialMs: { closed?: number; called?: number } = {}
   #lastHeardMs: number | undefined
   #incarnation: number | undefined
-  #life: string | undefined
+  #directoryId: string | undefined
   /** The last logged failure for each URL. A successful dial clears it. */
-  readonly #complaints = new Map<string, string>()
+  readonly #loggedFailures = new Map<string, string>()
   /** The error of the last dial, or undefined if it succeeded. */
   #failure: RaftbaseError | undefined
   /** True if the peer has announced its shutdown since it came up. */
@@ -98,11 +98,18 @@ export class Peer {
 
   get status(): PeerConnectionStatus {
     const failure = this.#dialled === undefined ? this.#failure : undefined
-    const problem = failure === undefined ? undefined : troubleText(failure)
+    const problem = failure === undefined ? undefined : describeDialFailure(failure)
     const upSinceMs = this.#up ? this.#upSinceMs : undefined
     const lastHeardMs = this.#lastHeardMs
     const backlogBytes = this.#dialled?.backlogBytes
-    return { connected: this.#up, upSinceMs, life: this.#life, lastHeardMs, problem, backlogBytes }
+    return {
+      connected: this.#up,
+      upSinceMs,
+      life: this.#directoryId,
+      lastHeardMs,
+      problem,
+      backlogBytes,
+    }
   }
 
   /** True if the outgoing link is open. */
@@ -131,7 +138,7 @@ export class Peer {
   }
 
   /** True if the peer's incoming link is open, or the peer counts as up. */
-  get isHere(): boolean {
+  get isPresent(): boolean {
     return this.#accepted !== undefined || this.#up
   }
 
@@ -154,7 +161,7 @@ export class Peer {
     const before = this.#address.peerUrls.join(' ')
     this.#address = address
     if (address.peerUrls.join(' ') === before) return
-    this.#complaints.clear()
+    this.#loggedFailures.clear()
     if (this.#dialled !== undefined) return
     this.#dial?.cancel()
     this.#dial = undefined
@@ -176,10 +183,11 @@ export class Peer {
    * so it can wait for the next message, at the latest a heartbeat response. A second repetition is
    * sent immediately.
    */
-  isRepeated(answer: MsgAppResp): boolean {
+  isRepeated(response: MsgAppResp): boolean {
     const last = this.#acknowledged
-    const isRepeated = !answer.reject && last?.index === answer.index && last.term === answer.term
-    this.#acknowledged = answer.reject || isRepeated ? undefined : answer
+    const isRepeated =
+      !response.reject && last?.index === response.index && last.term === response.term
+    this.#acknowledged = response.reject || isRepeated ? undefined : response
     return isRepeated
   }
 
@@ -190,7 +198,7 @@ export class Peer {
       opened.socket.destroySoon()
       return
     }
-    this.#life = opened.identity.life
+    this.#directoryId = opened.identity.life
     this.#accepted?.destroy()
     this.#incarnation = opened.identity.incarnation
     this.#statedUrls = opened.identity.peerUrls ?? []
@@ -277,11 +285,11 @@ export class Peer {
       opened.socket.destroy()
       return this.#dialLater()
     }
-    this.#life = opened.identity.life
+    this.#directoryId = opened.identity.life
     this.#dialledUrl = url
     this.#dialledHashScheme = opened.identity.hashScheme
     this.#incarnation = opened.identity.incarnation
-    this.#complaints.clear()
+    this.#loggedFailures.clear()
     this.#failure = undefined
     const link = this.#link('dialled', opened.socket)
     this.#dialled = link
@@ -295,7 +303,7 @@ export class Peer {
   #onDialFailed(error: RaftbaseError): void {
     this.#dial = undefined
     this.#failure = error
-    this.#complain(error)
+    this.#logDialFailure(error)
     if (error.code === 'MEMBER_REMOVED') this.#options.onRemoved()
     this.#urlIndex = (this.#urlIndex + 1) % Math.max(1, this.#urls.length)
     if (this.#urlIndex !== 0) {
@@ -371,13 +379,13 @@ export class Peer {
   }
 
   /** Logs a failed dial, but only if the reason is new. */
-  #complain(error: RaftbaseError): void {
+  #logDialFailure(error: RaftbaseError): void {
     const { reason, expected, got, url, detail } = error.details
-    const complaint = [error.code, reason, expected, got].join(' ')
-    if (this.#complaints.get(String(url)) === complaint) return
+    const failure = [error.code, reason, expected, got].join(' ')
+    if (this.#loggedFailures.get(String(url)) === failure) return
     // A peer advertises its own URLs, so bound this map. Clearing it only repeats a log line.
-    if (this.#complaints.size >= COMPLAINTS_MAX) this.#complaints.clear()
-    this.#complaints.set(String(url), complaint)
+    if (this.#loggedFailures.size >= LOGGED_FAILURES_MAX) this.#loggedFailures.clear()
+    this.#loggedFailures.set(String(url), failure)
     const { id, name } = this.#address
     const fields = { peer: id, peerName: name, url, reason }
     const { log, self } = this.#options
@@ -385,9 +393,13 @@ export class Peer {
       log.info({ ...fields, err: error }, 'peer cannot be reached')
       return
     }
-    const told = tellDifference(detail, self.initialCluster, error.details['initialCluster'])
+    const difference = describeDifference(
+      detail,
+      self.initialCluster,
+      error.details['initialCluster'],
+    )
     log.warn(
-      { ...fields, code: error.code, detail, expected, got, ...told },
+      { ...fields, code: error.code, detail, expected, got, ...difference },
       'peer connection refused',
     )
   }

@@ -56,7 +56,7 @@ class SnapshotUpload {
   readonly #request: ClientRequest
   readonly #socket: Socket
   readonly #outcome: Promise<typeof ENDED>
-  readonly #leave: Promise<void>
+  readonly #continue: Promise<void>
   #settle: (error: unknown) => void = () => {}
   #isSettled = false
   /** This ends the current wait. */
@@ -78,7 +78,7 @@ class SnapshotUpload {
     }
     const request = requestOn(this.#socket, { url, method: 'POST', path: SNAPSHOT_PATH, headers })
     this.#request = request
-    this.#leave = new Promise((resolve) => request.once('continue', resolve))
+    this.#continue = new Promise((resolve) => request.once('continue', resolve))
     const abort = (): void => this.#settle(signal.reason)
     this.#outcome = new Promise((resolve, reject) => {
       this.#settle = (error) => {
@@ -95,14 +95,14 @@ class SnapshotUpload {
     signal.addEventListener('abort', abort, { once: true })
     request.on('error', (error) => this.#settle(this.#unreachable('connection', error)))
     request.on('close', () => this.#settle(this.#unreachable('closed', undefined)))
-    request.on('response', (response) => this.#readAnswer(response))
+    request.on('response', (response) => this.#readResponse(response))
     request.flushHeaders()
   }
 
   /** Resolves when the receiver wants the body. */
   async leave(): Promise<void> {
     this.#within(this.#options.limits.handshakeTimeoutMs)
-    await this.#unlessSettled(this.#leave)
+    await this.#unlessSettled(this.#continue)
   }
 
   /** Resolves like `promise`, or with ENDED if the request ends first. */
@@ -152,7 +152,7 @@ class SnapshotUpload {
     })
   }
 
-  #readAnswer(response: IncomingMessage): void {
+  #readResponse(response: IncomingMessage): void {
     const status = response.statusCode ?? 0
     if (status === 204) {
       response.resume()

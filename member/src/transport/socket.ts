@@ -29,7 +29,7 @@ export interface PeerNetwork {
    */
   connect(url: URL): Socket
   /** Returns a rejection unless the connection's certificate fits a member with these URLs. */
-  judgePeer?(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
+  validatePeer?(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
 
 export type PeerPort = Pick<Listener, 'listen' | 'address' | 'close'>
@@ -44,7 +44,7 @@ export type Handshakes = Pick<
 export interface PeerSecurity {
   createServer(handshakes: Handshakes): SecureServer
   connect(options: TcpNetConnectOpts | { readonly path: string; readonly host: string }): Socket
-  judgePeer(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
+  validatePeer(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
 }
 
 /**
@@ -80,7 +80,7 @@ export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNet
         .on('connectionAttemptFailed', onFailed)
         .on('connectionAttemptTimeout', onFailed)
     },
-    judgePeer: (socket, peerUrls) => security?.judgePeer(socket, peerUrls),
+    validatePeer: (socket, peerUrls) => security?.validatePeer(socket, peerUrls),
   }
 }
 

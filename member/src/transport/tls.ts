@@ -9,7 +9,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import { clientContext, serverChecks, type TlsVersions } from '../tls/context.ts'
 import { CertificateGate } from '../tls/gate.ts'
 import type { TlsHolder } from '../tls/holder.ts'
-import { type AllowedCertificates, judgeHosts, serverName } from '../../../lib/tls/judge.ts'
+import { type AllowedCertificates, validateHosts, serverName } from '../../../lib/tls/judge.ts'
 import { SecureServer } from '../tls/secure-server.ts'
 import type { TransportLog } from './options.ts'
 import { certifiedHost, type PeerSecurity } from './socket.ts'
@@ -48,9 +48,9 @@ export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
         holder,
         versions,
         requiresCertificate,
-        judge(socket, shown) {
-          verified.set(socket, shown.leaf)
-          return gate.judge(socket, shown)
+        validate(socket, presented) {
+          verified.set(socket, presented.leaf)
+          return gate.validate(socket, presented)
         },
         clock,
         timers,
@@ -64,16 +64,16 @@ export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
         rejectUnauthorized: !isSelfSigned,
         ALPNProtocols: ['http/1.1'],
         ...(isIP(host) === 0 ? { servername: serverName(host) } : {}),
-        ...(isSelfSigned ? {} : serverChecks((shown) => gate.judge(socket, shown))),
+        ...(isSelfSigned ? {} : serverChecks((presented) => gate.validate(socket, presented))),
       })
       socket.setNoDelay(true)
       return socket
     },
-    judgePeer(socket, peerUrls) {
+    validatePeer(socket, peerUrls) {
       if (!requiresCertificate || !options.checksPeerHosts) return undefined
       if (!(socket instanceof TLSSocket)) return undefined
       const hosts = peerUrls.map((url) => certifiedHost(new URL(url)))
-      return judgeHosts(verified.get(socket)!, hosts)
+      return validateHosts(verified.get(socket)!, hosts)
     },
   }
 }

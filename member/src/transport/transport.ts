@@ -69,7 +69,7 @@ export interface LeaseTold {
  * Requests a membership change from the leader. It is idempotent, because it applies only to the
  * membership of `epoch`.
  */
-export interface MemberAsk {
+export interface MemberChangeRequest {
   readonly type: 'MemberAsk'
   /** The requesting process, and its number for this request. */
   readonly origin: string
@@ -80,7 +80,7 @@ export interface MemberAsk {
   readonly peerUrls: readonly string[]
 }
 
-export interface MemberTold {
+export interface MemberChangeResponse {
   readonly type: 'MemberTold'
   readonly origin: string
   readonly number: number
@@ -122,8 +122,8 @@ export type NodeMessage =
   | ForwardRefused
   | LeaseAsk
   | LeaseTold
-  | MemberAsk
-  | MemberTold
+  | MemberChangeRequest
+  | MemberChangeResponse
   | HashReport
   | HashWanted
 

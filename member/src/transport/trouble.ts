@@ -17,7 +17,7 @@ const TEXTS: Readonly<Record<string, (at: { host: string; port: string }) => str
  * Describes a failed dial in one sentence without a full stop. It ends with the error code, so that
  * users can search for it.
  */
-export function troubleText({ code, message, details }: RaftbaseError): string {
+export function describeDialFailure({ code, message, details }: RaftbaseError): string {
   const { url, reason, detail } = details
   const where = URL.canParse(String(url)) ? new URL(String(url)) : undefined
   const text = TEXTS[String(reason)]

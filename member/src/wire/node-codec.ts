@@ -9,8 +9,8 @@ import type {
   Forward,
   ForwardRefused,
   ForwardedRequest,
-  MemberAsk,
-  MemberTold,
+  MemberChangeRequest,
+  MemberChangeResponse,
   NodeMessage,
 } from '../transport/transport.ts'
 import { readClockReading, writeClockReading } from './clock.gen.ts'
@@ -28,8 +28,8 @@ const REFUSED_REASONS = [
   'noSpace',
 ] as const satisfies readonly ForwardRefused['reason'][]
 
-const ACTIONS: readonly MemberAsk['action'][] = ['add', 'promote', 'update', 'remove']
-const VERDICTS: readonly MemberTold['verdict'][] = [
+const ACTIONS: readonly MemberChangeRequest['action'][] = ['add', 'promote', 'update', 'remove']
+const VERDICTS: readonly MemberChangeResponse['verdict'][] = [
   'done',
   'unknown',
   'again',
@@ -98,14 +98,14 @@ const BODIES: ReadonlyMap<number, (r: Reader) => NodeMessage> = new Map<
   [0x4a, (r) => ({ type: 'ClockReading', ...readClockReading(r) })],
 ])
 
-function readMemberAsk(r: Reader): MemberAsk {
+function readMemberAsk(r: Reader): MemberChangeRequest {
   const request = reconfiguration.readMemberAsk(r)
   const action = ACTIONS.find((known) => known === request.action)
   if (action === undefined) malformed('action is unknown')
-  return { type: 'MemberAsk', ...request, action, id: request.id as MemberAsk['id'] }
+  return { type: 'MemberAsk', ...request, action, id: request.id as MemberChangeRequest['id'] }
 }
 
-function readMemberTold(r: Reader): MemberTold {
+function readMemberTold(r: Reader): MemberChangeResponse {
   const response = reconfiguration.readMemberTold(r)
   const verdict = VERDICTS.find((known) => known === response.verdict)
   if (verdict === undefined) malformed('verdict is unknown')

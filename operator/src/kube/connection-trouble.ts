@@ -1,7 +1,7 @@
 // Explains why the API server did not respond, with a remedy for the user who configured its
 // address.
 
-import { troubleOfDial } from '../../../lib/tls/handshake-failure.ts'
+import { dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/judge.ts'
 
 /** Returns one sentence about the address, or undefined if only the system error code is known. */
@@ -18,7 +18,7 @@ export function troubleWith({ host, hostname, protocol }: URL, error: unknown): 
     default:
       return `${refusal?.detail} (${host}): name its CA in the kubeconfig (certificate-authority)`
   }
-  const trouble = troubleOfDial(error)
+  const trouble = dialProblem(error)
   if (trouble !== undefined) return `${host}: ${trouble}`
   switch ((error as { readonly code?: unknown } | undefined)?.code) {
     case 'ECONNREFUSED':

@@ -7,7 +7,7 @@ import { chainFrom, hasSigned } from '../../../lib/pki/chain.ts'
 import type { CredentialFile } from '../../../lib/pki/credential-file.ts'
 import { contextTag, objectIdentifier, readInside, readOne, TAG } from '../../../lib/pki/der.ts'
 import { type Pair, pemOf, readPair as readPairOf, whyWithout } from '../../../lib/pki/pair.ts'
-import { troubleOfContext } from '../../../lib/tls/context-trouble.ts'
+import { contextProblem } from '../../../lib/tls/context-trouble.ts'
 import { isValidFor } from '../../../lib/tls/judge.ts'
 import type { CertificateFacts, GivenLeafFacts, GivenNeed } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
@@ -113,7 +113,7 @@ function readGivenLeaf({ need, secret }: GivenSecret, nowMs: number): GivenLeafF
   if (problems.length === 0 && pair !== undefined) {
     // What OpenSSL itself will not take: a key that is too short, a digest that is too old.
     const material = { cert: pemOf(pair.chain), key: pair.keyPem, ca: pemOf(trusted) }
-    const trouble = troubleOfContext(material)
+    const trouble = contextProblem(material)
     if (trouble !== undefined) problems.push(`tls.crt ${trouble}`)
   }
   if (problems.length > 0) return { ...name, problem: problems.join('; ') }

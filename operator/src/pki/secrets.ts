@@ -5,9 +5,9 @@
 import { X509Certificate } from 'node:crypto'
 import {
   type CertificatePair,
-  createAuthority,
+  createCa,
   issueCertificate,
-  redateAuthority,
+  redateCa,
 } from '../../../lib/pki/certificate.ts'
 import { hasSigned } from '../../../lib/pki/chain.ts'
 import { pemOf } from '../../../lib/pki/pair.ts'
@@ -89,7 +89,7 @@ export function redatedAuthority(
   const { validFromDate, validToDate } = new X509Certificate(pair.certificate)
   const notBeforeMs = Math.min(validFromDate.getTime(), nowMs - BACKDATE_MS)
   const notAfterMs = Math.max(validToDate.getTime(), nowMs + AUTHORITY_LIFE_MS)
-  return authorityFields(field, redateAuthority(pair, { notBeforeMs, notAfterMs }))
+  return authorityFields(field, redateCa(pair, { notBeforeMs, notAfterMs }))
 }
 
 export function withoutPrevious(): SecretData {
@@ -152,7 +152,7 @@ function takenOrMade(cluster: string, nowMs: number, given?: KubeObject): Certif
 }
 
 function makeAuthority(cluster: string, nowMs: number): CertificatePair {
-  return createAuthority({
+  return createCa({
     commonName: `raftbase ${cluster}`,
     notBeforeMs: nowMs - BACKDATE_MS,
     notAfterMs: nowMs + AUTHORITY_LIFE_MS,

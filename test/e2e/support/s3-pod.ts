@@ -4,7 +4,7 @@
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createAuthority, issueCertificate } from '../../../lib/pki/certificate.ts'
+import { createCa, issueCertificate } from '../../../lib/pki/certificate.ts'
 import { runCommand } from '../../support/command.ts'
 import { S3_BUCKET, S3_KEYS } from '../../support/s3-server.ts'
 import { apply, kubectl } from './kubectl.ts'
@@ -30,7 +30,7 @@ export async function startS3Pod(
 ): Promise<{ readonly endpoint: string; readonly authority: string }> {
   await bringImage(program)
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + DAY_MS }
-  const authority = createAuthority({ commonName: 'storage authority', ...validity })
+  const authority = createCa({ commonName: 'storage authority', ...validity })
   const host = `${NAME}.${namespace}.svc`
   const request = { commonName: NAME, usages: ['server'], hosts: [host], ...validity } as const
   const { certificate, key } = issueCertificate(request, authority)

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import {
-  parseAsMeant,
+  parseLeniently,
   parseBoolean,
   parseBytes,
   parseDuration,
@@ -31,12 +31,12 @@ test('a list drops empty items and unwraps the others', () => {
 })
 
 test('a trailing comment is distinguished from an invalid value', () => {
-  expect(parseAsMeant('1024 # 1 KiB', parseBytes)).toEqual({
+  expect(parseLeniently('1024 # 1 KiB', parseBytes)).toEqual({
     ok: false,
     reason: 'has a comment in it, which counts as a part of the value: remove it',
   })
-  expect(parseAsMeant('much # 1 KiB', parseBytes)).toEqual(parseBytes('much # 1 KiB'))
-  expect(parseAsMeant('# 1 KiB', parseBytes)).toEqual(parseBytes('# 1 KiB'))
+  expect(parseLeniently('much # 1 KiB', parseBytes)).toEqual(parseBytes('much # 1 KiB'))
+  expect(parseLeniently('# 1 KiB', parseBytes)).toEqual(parseBytes('# 1 KiB'))
 })
 
 test.each([

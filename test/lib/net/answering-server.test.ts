@@ -3,26 +3,26 @@
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import {
-  answeringServer,
-  type Question,
-  type ShortAnswer,
+  simpleServer,
+  type SimpleRequest,
+  type ShortResponse,
 } from '../../../lib/net/answering-server.ts'
 import { sendOddConnections } from '../../support/odd-requests.ts'
 import { RawClient, send } from '../../member/rest/support.ts'
 
-const plain = (status: number, body: string): ShortAnswer => ({
+const plain = (status: number, body: string): ShortResponse => ({
   status,
   headers: { 'content-type': 'text/plain' },
   body,
 })
 
 async function serve(
-  answer: (question: Question) => ShortAnswer | Promise<ShortAnswer>,
+  answer: (question: SimpleRequest) => ShortResponse | Promise<ShortResponse>,
   limits: { readonly connectionsMax?: number; readonly idleTimeoutMs?: number } = {},
 ) {
   const errors: unknown[] = []
-  const server = answeringServer({
-    answer,
+  const server = simpleServer({
+    handle: answer,
     failure: plain(500, 'failed'),
     log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
     connectionsMax: 100,

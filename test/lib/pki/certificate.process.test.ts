@@ -6,11 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import {
-  createAuthority,
-  createSelfSigned,
-  issueCertificate,
-} from '../../../lib/pki/certificate.ts'
+import { createCa, createSelfSigned, issueCertificate } from '../../../lib/pki/certificate.ts'
 import { RevocationList } from '../../../lib/pki/revocation.ts'
 import {
   authority,
@@ -70,7 +66,7 @@ describe('issued certificates', () => {
 
   test('last past 2049, where times have another form', () => {
     const notAfterMs = Date.UTC(2061, 4, 6, 7, 8, 9)
-    const long = createAuthority({ commonName: 'long', notBeforeMs: VALID.notBeforeMs, notAfterMs })
+    const long = createCa({ commonName: 'long', notBeforeMs: VALID.notBeforeMs, notAfterMs })
     expect(new X509Certificate(long.certificate).validToDate.getTime()).toBe(notAfterMs)
   })
 

@@ -18,7 +18,7 @@ import {
   UPGRADE_TOKEN,
 } from '../../../member/src/transport/handshake.ts'
 import { PEER_PROTOCOL_VERSION } from '../../../member/src/transport/options.ts'
-import { CLUSTER_PATH, QUESTION_PATH } from '../../../member/src/transport/peer-question.ts'
+import { CLUSTER_PATH, MEMBER_PATH } from '../../../member/src/transport/peer-question.ts'
 import { encodeNodeMessage, encodePeerMessage } from '../../../member/src/wire/raft-codec.ts'
 import { authority, leaf } from '../../support/certificates.ts'
 import { ca, certificateFlags, client, get, own, startMember } from '../../support/secure-member.ts'
@@ -182,7 +182,7 @@ test('X1: nothing of what peers say is heard on the client port or the API, not 
       { method: 'GET', path: PEER_PATH },
       { method: 'POST', path: SNAPSHOT_PATH },
       { method: 'GET', path: CLUSTER_PATH },
-      { method: 'GET', path: `${QUESTION_PATH}?id=${ID}` },
+      { method: 'GET', path: `${MEMBER_PATH}?id=${ID}` },
     ]) {
       served.push(await send(port, asMember, requestBytes(target, hello)))
     }

@@ -142,7 +142,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('%s', (maxVersion) => {
   test('a certificate is trusted without its root, and the chain above it stays readable', async () => {
     const above: string[] = []
     const { tls } = secureServer(
-      { judge: (_, shown) => void above.push(...shown.above.map(({ subject }) => subject)) },
+      { validate: (_, shown) => void above.push(...shown.issuers.map(({ subject }) => subject)) },
       own.certificate,
     )
     const { port } = await listenOnLoopback({ http: answering(), tls })

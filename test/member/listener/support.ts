@@ -32,7 +32,7 @@ export function secureServer(changed: Partial<SecureServerOptions> = {}, trusted
     holder: { material, subscribe: () => () => undefined },
     versions: { minVersion: 'TLSv1.2', maxVersion: 'TLSv1.3', ciphers: undefined },
     requiresCertificate: true,
-    judge: () => undefined,
+    validate: () => undefined,
     refusalText: () => Buffer.from('HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\n'),
     onRefused: ({ got }, { remoteAddress }) => void refusals.push(`${got} ${remoteAddress}`),
     clock: systemClock,

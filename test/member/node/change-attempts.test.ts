@@ -10,7 +10,10 @@ import { MembershipCoordinator } from '../../../member/src/node/cluster/membersh
 import type { ClusterRequest } from '../../../member/src/node/cluster/change-rules.ts'
 import { ClusterChanges } from '../../../member/src/node/cluster/cluster-changes.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
-import type { MemberAsk, MemberTold } from '../../../member/src/transport/transport.ts'
+import type {
+  MemberChangeRequest,
+  MemberChangeResponse,
+} from '../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { defaultSettings, ELECTION_MS } from '../../support/member-cluster.ts'
 
@@ -48,7 +51,7 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
     confirm: (): Promise<void> => Promise.resolve(),
     transfer: (): Promise<unknown> => Promise.resolve(),
   }
-  const asks: (MemberAsk & { readonly to: MemberId })[] = []
+  const asks: (MemberChangeRequest & { readonly to: MemberId })[] = []
   const member = {
     identity: { memberId: SELF, token: TOKEN },
     leader,
@@ -70,7 +73,7 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
     origin: ORIGIN,
     prng: { next: () => ++world.draws },
     transport: {
-      sendToNode: (to: MemberId, ask: MemberAsk) =>
+      sendToNode: (to: MemberId, ask: MemberChangeRequest) =>
         world.isConnected && asks.push({ ...ask, to }) > 0,
       peerStatus: () => ({ connected: true, upSinceMs: world.upSinceMs }),
     },
@@ -93,8 +96,8 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
   }
   /** Answers the newest question. */
   const tell = async (
-    verdict: MemberTold['verdict'],
-    other: Partial<MemberTold> = {},
+    verdict: MemberChangeResponse['verdict'],
+    other: Partial<MemberChangeResponse> = {},
   ): Promise<void> => {
     const { number, to } = asks.at(-1)!
     changes.onMessage(to, { type: 'MemberTold', origin: ORIGIN, number, verdict, ...other })
@@ -115,7 +118,7 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
 }
 
 describe("the leader's coordinator", () => {
-  const ASK: MemberAsk = {
+  const ASK: MemberChangeRequest = {
     type: 'MemberAsk',
     origin: ORIGIN,
     number: 1,

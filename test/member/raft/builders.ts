@@ -121,19 +121,19 @@ export function entry(index: number, term: number, text = 'x'): Entry {
   return { index, term, type: 'normal', data: bytesOf(text), change: undefined }
 }
 
-interface Way {
+interface Route {
   readonly from: number
   readonly to?: number
   readonly term: number
 }
 
-function way({ from, to = 1, term }: Way): Pick<PeerMessage, 'from' | 'to' | 'term'> {
+function route({ from, to = 1, term }: Route): Pick<PeerMessage, 'from' | 'to' | 'term'> {
   return { from: memberId(from), to: memberId(to), term }
 }
 
 /** Builds a MsgApp with entries of the given terms after `prev`. */
 export function append(
-  options: Way & {
+  options: Route & {
     readonly prev: readonly [index: number, term: number]
     readonly terms?: readonly number[]
     readonly commit?: number
@@ -142,22 +142,25 @@ export function append(
   const [prevIndex, prevTerm] = options.prev
   const entries = (options.terms ?? []).map((term, i) => entry(prevIndex + 1 + i, term))
   const commit = options.commit ?? 0
-  return { type: 'MsgApp', ...way(options), prevIndex, prevTerm, entries, commit }
+  return { type: 'MsgApp', ...route(options), prevIndex, prevTerm, entries, commit }
 }
 
 export function appendResp(
-  options: Way & { readonly index: number; readonly hint?: readonly [index: number, term: number] },
+  options: Route & {
+    readonly index: number
+    readonly hint?: readonly [index: number, term: number]
+  },
 ): MsgAppResp {
   const { index, hint } = options
   const [hintIndex, hintTerm] = hint ?? [0, 0]
   const reject = hint !== undefined
-  return { type: 'MsgAppResp', ...way(options), index, reject, hintIndex, hintTerm }
+  return { type: 'MsgAppResp', ...route(options), index, reject, hintIndex, hintTerm }
 }
 
-export function heartbeat(options: Way & { readonly commit?: number }): PeerMessage {
+export function heartbeat(options: Route & { readonly commit?: number }): PeerMessage {
   return {
     type: 'MsgHeartbeat',
-    ...way(options),
+    ...route(options),
     commit: options.commit ?? 0,
     held: 0,
     heldByAll: 0,
@@ -166,7 +169,7 @@ export function heartbeat(options: Way & { readonly commit?: number }): PeerMess
 }
 
 export function vote(
-  options: Way & {
+  options: Route & {
     readonly last: readonly [index: number, term: number]
     readonly type?: MsgVote['type']
     readonly transfer?: boolean
@@ -174,12 +177,12 @@ export function vote(
 ): MsgVote {
   const [lastIndex, lastTerm] = options.last
   const { type = 'MsgVote', transfer = false } = options
-  return { type, ...way(options), lastIndex, lastTerm, transfer, commit: 0, commitTerm: 0 }
+  return { type, ...route(options), lastIndex, lastTerm, transfer, commit: 0, commitTerm: 0 }
 }
 
 export function voteResp(
-  options: Way & { readonly type?: MsgVoteResp['type']; readonly reject?: boolean },
+  options: Route & { readonly type?: MsgVoteResp['type']; readonly reject?: boolean },
 ): MsgVoteResp {
   const { type = 'MsgVoteResp', reject = false } = options
-  return { type, ...way(options), reject, commit: 0, commitTerm: 0 }
+  return { type, ...route(options), reject, commit: 0, commitTerm: 0 }
 }

@@ -28,16 +28,16 @@ class Chaos {
   readonly #prng: SeededPrng
   readonly #cluster: Cluster
   /** For each read, the highest index that any member had applied when it was requested. */
-  readonly #asked = new Map<string, number>()
+  readonly #pendingReads = new Map<string, number>()
   readonly #membersMax = 6
   /** The percentage of steps that inject a fault or another disruption. */
-  readonly #trouble: number
+  readonly #faultPercent: number
   #reads = 0
   #proposals = 0
 
   constructor(seed: number) {
     this.#prng = new SeededPrng(seed)
-    this.#trouble = 2 + this.#prng.next(20)
+    this.#faultPercent = 2 + this.#prng.next(20)
     this.#cluster = new Cluster({
       voters: 1 + this.#prng.next(5),
       seed,
@@ -68,7 +68,7 @@ class Chaos {
 
   #step(): void {
     const dice = this.#prng.next(100)
-    if (dice < this.#trouble) this.#makeTrouble()
+    if (dice < this.#faultPercent) this.#injectFault()
     else if (dice < 35) this.#moveMessage()
     else if (dice < 55) this.#work(this.#anyMember())
     else if (dice < 70) this.#tick()
@@ -140,13 +140,13 @@ class Chaos {
     const member = this.#prng.next(2) === 0 ? this.#leaderOrAny() : this.#anyMember()
     if (!member.running) return
     const context = `r${++this.#reads}`
-    this.#asked.set(context, Math.max(0, ...this.#cluster.applied.keys()))
+    this.#pendingReads.set(context, Math.max(0, ...this.#cluster.applied.keys()))
     member.node.readIndex(context)
     // Without this, reads of one turn share a round.
     if (this.#prng.next(2) === 0) this.#cluster.settle(member)
   }
 
-  #makeTrouble(): void {
+  #injectFault(): void {
     const cluster = this.#cluster
     const member = this.#anyMember()
     const { number } = member
@@ -213,10 +213,10 @@ class Chaos {
 
   /** A read must see everything that any member had applied before it was requested. */
   #checkRead(context: string, index: number): void {
-    const asked = this.#asked.get(context)
+    const asked = this.#pendingReads.get(context)
     invariant(asked !== undefined, 'a read is answered twice', { context })
     invariant(index >= asked, 'a read is stale', { context, index, asked })
-    this.#asked.delete(context)
+    this.#pendingReads.delete(context)
   }
 
   /** Heals all faults. Every voter must then apply a proposal within twenty election timeouts. */

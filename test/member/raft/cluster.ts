@@ -59,7 +59,7 @@ const DEFAULTS: Omit<RaftConfig, 'id'> = {
 export interface Disk {
   hardState: HardState
   /** The hard state of the last Ready with `mustSync`. A crash reverts to it. */
-  flushed: HardState
+  fsynced: HardState
   snapshot: SnapshotMeta
   entries: Entry[]
 }
@@ -126,7 +126,7 @@ export class Cluster {
   add(number: number, confState: ConfState): Member {
     const disk: Disk = {
       hardState: { term: 0, vote: undefined, commit: 0 },
-      flushed: { term: 0, vote: undefined, commit: 0 },
+      fsynced: { term: 0, vote: undefined, commit: 0 },
       snapshot: { index: 0, term: 0, confState },
       entries: [],
     }
@@ -166,7 +166,7 @@ export class Cluster {
   crash(number: number): void {
     const member = this.member(number)
     member.running = false
-    member.disk.hardState = member.disk.flushed
+    member.disk.hardState = member.disk.fsynced
     member.writes = []
     member.toApply = []
   }
@@ -470,5 +470,5 @@ function write(disk: Disk, ready: Ready): void {
       if (entry.index > disk.snapshot.index) disk.entries.push(entry)
   }
   if (ready.hardState !== undefined) disk.hardState = ready.hardState
-  if (ready.mustSync) disk.flushed = disk.hardState
+  if (ready.mustSync) disk.fsynced = disk.hardState
 }

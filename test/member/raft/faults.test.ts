@@ -40,9 +40,9 @@ describe('elections', () => {
       const { cluster } = timed
       const { number, id } = cluster.leader!
       cluster.crash(number)
-      for (const { number: told, id: to, node } of cluster.running) {
+      for (const { number: follower, id: to, node } of cluster.running) {
         // MsgTimeoutNow skips the pre-vote, which would prevent the split.
-        cluster.step(told, { type: 'MsgTimeoutNow', from: id, to, term: node.status().term })
+        cluster.step(follower, { type: 'MsgTimeoutNow', from: id, to, term: node.status().term })
       }
       expect(cluster.running.map(({ node }) => node.role)).toEqual(['candidate', 'candidate'])
       ticks.push(timed.runUntil(() => timed.hasLeader))

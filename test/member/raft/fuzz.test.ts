@@ -32,7 +32,7 @@ const TYPES = [
 ] as const
 
 /** Generates messages with values close to the member's own, so that most have an effect. */
-class Liar {
+class MessageFuzzer {
   readonly #prng: SeededPrng
   readonly #member: LoneNode
   #contexts: string[] = ['', '1.1', '7.9', 'x']
@@ -188,7 +188,7 @@ function run(seed: number): number {
   const prng = new SeededPrng(seed)
   const terms = Array.from({ length: prng.next(6) }, (_, i) => 1 + (i >> 1))
   const member = lone({ terms, seed })
-  const liar = new Liar(prng, member)
+  const fuzzer = new MessageFuzzer(prng, member)
   const driver = new LazyDriver(member)
   let led = 0
   for (let i = 0; i < STEPS; i++) {
@@ -207,12 +207,12 @@ function run(seed: number): number {
         node.transferLeader(memberId(2 + prng.next(3)))
         break
       case 4:
-        node.step(liar.grant() ?? liar.message())
+        node.step(fuzzer.grant() ?? fuzzer.message())
         break
       default:
-        node.step(liar.message())
+        node.step(fuzzer.message())
     }
-    if (prng.next(2) === 0) liar.heard(driver.take())
+    if (prng.next(2) === 0) fuzzer.heard(driver.take())
     if (prng.next(2) === 0) driver.persist(1 + prng.next(3))
     if (prng.next(2) === 0) driver.apply(1 + prng.next(3))
     if (prng.next(10) === 0) node.advance({ compacted: node.status().applied })

@@ -83,12 +83,12 @@ class Interaction {
         this.#unreachable(number, Number.parseInt(rest[0]!, 10))
         return
       default:
-        this.#executeWorld(command)
+        this.#executeEnvironment(command)
     }
   }
 
   /** Runs the commands that affect messages, disks and processes. */
-  #executeWorld({ name, arguments: words, options }: Command): void {
+  #executeEnvironment({ name, arguments: words, options }: Command): void {
     const cluster = this.#members
     const [first = ''] = words
     const number = Number.parseInt(first, 10)
@@ -137,11 +137,11 @@ class Interaction {
         cluster.snapshot(number, Number(options.get('keep') ?? 0))
         return
       default:
-        this.#executeQuestion(name, words)
+        this.#executeQuery(name, words)
     }
   }
 
-  #executeQuestion(name: string, words: readonly string[]): void {
+  #executeQuery(name: string, words: readonly string[]): void {
     const cluster = this.#members
     switch (name) {
       case 'network':

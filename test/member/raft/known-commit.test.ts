@@ -8,7 +8,7 @@ import { ELECTION_TICKS, entry, heartbeat, lone, vote, voteResp } from './builde
 import { confStateOf, memberId } from './cluster.ts'
 
 /** Returns the response of a voter that knows `commit` to be committed. */
-function answer(commit: number, commitTerm: number): MsgVoteResp {
+function response(commit: number, commitTerm: number): MsgVoteResp {
   const refused = voteResp({ from: 2, term: 1, type: 'MsgPreVoteResp', reject: true })
   return { ...refused, commit, commitTerm }
 }
@@ -49,7 +49,7 @@ test('a candidate that learns of a committed configuration change soon campaigns
   const node = withUncommittedChange()
   for (let i = 0; i < 2 * ELECTION_TICKS && node.role === 'follower'; i++) node.tick()
   expect(node.ready().messages.map(({ to }) => to)).toEqual([memberId(2), memberId(3)])
-  node.step(answer(2, 1))
+  node.step(response(2, 1))
   expect([node.role, node.status().committed]).toEqual(['follower', 2])
   // It waits until the change is applied, and then campaigns sooner than a follower would.
   for (let i = 0; i < 3 * ELECTION_TICKS; i++) node.tick()
@@ -66,13 +66,13 @@ test('a candidate that learns of a committed configuration change soon campaigns
 test('the commit index in a vote counts only if the log has that entry, and never for a leader', () => {
   const member = lone({ terms: [1, 1, 2] })
   member.campaign()
-  member.step(answer(3, 1))
+  member.step(response(3, 1))
   expect(member.node.status().committed).toBe(0)
   member.step({ ...vote({ from: 3, term: 3, last: [2, 1] }), commit: 2, commitTerm: 1 })
   expect(member.node.status().committed).toBe(2)
   const leader = lone({ terms: [1, 1] })
   leader.lead()
-  leader.step({ ...answer(2, 1), term: 2 })
+  leader.step({ ...response(2, 1), term: 2 })
   expect(leader.node.status().committed).toBe(0)
 })
 

@@ -34,16 +34,16 @@ export function acknowledge(member: LoneNode, from: number): readonly PeerMessag
   return member.step(appendResp({ from, term, index: lastIndex }))
 }
 
-export function way(member: LoneNode, from: number): Pick<PeerMessage, 'from' | 'to' | 'term'> {
+export function route(member: LoneNode, from: number): Pick<PeerMessage, 'from' | 'to' | 'term'> {
   return { from: memberId(from), to: memberId(1), term: member.node.term }
 }
 
-export function answerHeartbeat(
+export function respondToHeartbeat(
   member: LoneNode,
   from: number,
   context = '',
 ): readonly PeerMessage[] {
-  return member.step({ type: 'MsgHeartbeatResp', ...way(member, from), context })
+  return member.step({ type: 'MsgHeartbeatResp', ...route(member, from), context })
 }
 
 /** Ticks while the `heard` peers respond to heartbeats, and returns the messages sent. */
@@ -51,7 +51,7 @@ export function pass(member: LoneNode, ticks: number, heard: readonly number[]):
   const sent: PeerMessage[] = []
   for (let i = 0; i < ticks; i++) {
     member.node.tick()
-    sent.push(...member.flush(), ...heard.flatMap((from) => answerHeartbeat(member, from)))
+    sent.push(...member.flush(), ...heard.flatMap((from) => respondToHeartbeat(member, from)))
   }
   return sent
 }
@@ -71,6 +71,6 @@ export function read(member: LoneNode, context: string): string {
   return member.flush().find((message) => message.type === 'MsgHeartbeat')!.context
 }
 
-export function answeredReads(member: LoneNode): string[] {
+export function confirmedReads(member: LoneNode): string[] {
   return member.readies.flatMap(({ readStates }) => readStates.map(({ context }) => context))
 }

@@ -333,9 +333,9 @@ describe('pre-vote (§9.6) and disruptive servers (§4.2.3)', () => {
     member.node.propose([bytesOf('a')])
     member.flush()
     expect(member.node.transferLeader(memberId(2))).toEqual({ accepted: true })
-    const told = expect.objectContaining({ type: 'MsgTimeoutNow', to: memberId(2) })
-    expect(member.flush()).not.toContainEqual(told)
-    expect(member.step(appendResp({ from: 2, term: 1, index: 2 }))).toContainEqual(told)
+    const timeoutNow = expect.objectContaining({ type: 'MsgTimeoutNow', to: memberId(2) })
+    expect(member.flush()).not.toContainEqual(timeoutNow)
+    expect(member.step(appendResp({ from: 2, term: 1, index: 2 }))).toContainEqual(timeoutNow)
   })
 
   test('a leader that hears no majority for an election timeout steps down (§6.2, F12)', () => {

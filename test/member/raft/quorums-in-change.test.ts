@@ -6,8 +6,8 @@ import { append, appendResp, ELECTION_TICKS, lone, voteResp } from './builders.t
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 import {
   acknowledge,
-  answeredReads,
-  answerHeartbeat,
+  confirmedReads,
+  respondToHeartbeat,
   changeOf,
   elect,
   JOINT,
@@ -15,7 +15,7 @@ import {
   read,
   receivers,
   settledLeader,
-  way,
+  route,
 } from './leading.ts'
 
 describe.each([
@@ -37,8 +37,8 @@ describe.each([
   test('confirm a read (§6.4)', () => {
     const leader = settledLeader({ confState: JOINT })
     const round = read(leader, 'r')
-    for (const from of heard) answerHeartbeat(leader, from, round)
-    expect(answeredReads(leader)).toEqual(isQuorum ? ['r'] : [])
+    for (const from of heard) respondToHeartbeat(leader, from, round)
+    expect(confirmedReads(leader)).toEqual(isQuorum ? ['r'] : [])
   })
 
   test('keep a leader from stepping down', () => {
@@ -60,10 +60,10 @@ test.each([true, false])(
 test('a pending read completes as soon as a smaller configuration has confirmed it', () => {
   const leader = settledLeader({ confState: confStateOf([1, 2, 3, 4]) })
   leader.node.proposeConfChange(changeOf('remove', 4))
-  answerHeartbeat(leader, 2, read(leader, 'r'))
-  expect(answeredReads(leader)).toEqual([])
+  respondToHeartbeat(leader, 2, read(leader, 'r'))
+  expect(confirmedReads(leader)).toEqual([])
   for (const from of [2, 3]) acknowledge(leader, from)
-  expect(answeredReads(leader)).toEqual(['r'])
+  expect(confirmedReads(leader)).toEqual(['r'])
 })
 
 test('a new voter has a whole timeout to respond, however long the leader has led', () => {
@@ -90,7 +90,7 @@ test('a promoted learner keeps its progress', () => {
 test('a peer is active from its first response until it has been silent for a timeout', () => {
   const leader = elect(lone())
   const isActive = (): boolean => leader.node.status().progress.at(-1)!.recentlyActive
-  for (const speak of [acknowledge, answerHeartbeat]) {
+  for (const speak of [acknowledge, respondToHeartbeat]) {
     expect(isActive()).toBe(false)
     speak(leader, 3)
     pass(leader, ELECTION_TICKS - 1, [2])
@@ -108,10 +108,12 @@ test('a leader announces the commit of a configuration change only once that is 
   for (const from of [2, 3]) node.step(appendResp({ from, term: 1, index: 3 }))
   node.propose([bytesOf('b')])
   node.tick()
-  node.step({ ...way(leader, 2), ...PRE_VOTE })
+  node.step({ ...route(leader, 2), ...PRE_VOTE })
   const { messages, number } = leader.ready()
-  const told = messages.flatMap((one) => ('commit' in one ? [`${one.type} ${one.commit}`] : []))
-  expect(new Set(told)).toEqual(new Set(['MsgHeartbeat 1', 'MsgPreVoteResp 1', 'MsgApp 1']))
+  const announced = messages.flatMap((one) =>
+    'commit' in one ? [`${one.type} ${one.commit}`] : [],
+  )
+  expect(new Set(announced)).toEqual(new Set(['MsgHeartbeat 1', 'MsgPreVoteResp 1', 'MsgApp 1']))
   node.advance({ persisted: number })
   expect(leader.ready().messages).toMatchObject([{ commit: 3 }, { commit: 3 }])
 })
@@ -152,7 +154,7 @@ test('a change that a snapshot has replaced does not block later entries', () =>
   const entry = { index: 1, term: 1, type: 'confChange', data: new Uint8Array(0), change } as const
   member.step({ ...append({ from: 2, term: 1, prev: [0, 0] }), entries: [entry] })
   const snapshot = { index: 5, term: 2, confState: confStateOf([1, 2, 3]) }
-  member.step({ type: 'MsgSnap', ...way(member, 3), term: 2, snapshot })
+  member.step({ type: 'MsgSnap', ...route(member, 3), term: 2, snapshot })
   member.node.advance({ applied: 5 })
   member.step(append({ from: 3, term: 2, prev: [5, 2], terms: [2], commit: 6 }))
   expect([member.node.status().applied, member.node.confState]).toEqual([6, snapshot.confState])

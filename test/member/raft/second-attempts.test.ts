@@ -9,15 +9,15 @@ import type { LoneNode } from './builders.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 import {
   acknowledge,
-  answeredReads,
-  answerHeartbeat,
+  confirmedReads,
+  respondToHeartbeat,
   changeOf,
   elect,
   pass,
   read,
   receivers,
   settledLeader,
-  way,
+  route,
 } from './leading.ts'
 
 const ROUNDS = [0, 1, 2]
@@ -34,7 +34,7 @@ function targetOf(member: LoneNode): unknown {
 const roleAfter = (from: number, confState = confStateOf([1, 2, 3])): string => {
   const member = lone({ confState })
   depose(member)
-  member.step({ type: 'MsgTimeoutNow', ...way(member, from) })
+  member.step({ type: 'MsgTimeoutNow', ...route(member, from) })
   return member.node.role
 }
 
@@ -117,11 +117,11 @@ describe('a member that leads again', () => {
     elect(leader).node.readIndex('new')
     expect(receivers(leader.flush(), 'MsgHeartbeat')).toEqual([])
     const round = acknowledge(leader, 2).find((one) => one.type === 'MsgHeartbeat')!.context
-    answerHeartbeat(leader, 2, old)
-    answerHeartbeat(leader, 2, round.replace(/^\d+/, '1'))
-    expect(answeredReads(leader)).toEqual([])
-    answerHeartbeat(leader, 2, round)
-    expect(answeredReads(leader)).toEqual(['new'])
+    respondToHeartbeat(leader, 2, old)
+    respondToHeartbeat(leader, 2, round.replace(/^\d+/, '1'))
+    expect(confirmedReads(leader)).toEqual([])
+    respondToHeartbeat(leader, 2, round)
+    expect(confirmedReads(leader)).toEqual(['new'])
   })
 })
 
@@ -133,17 +133,17 @@ describe('a read (§6.4)', () => {
     for (const round of ROUNDS) {
       read(leader, `${round}`)
       const next = pass(leader, 1, []).find((one) => one.type === 'MsgHeartbeat')!
-      answerHeartbeat(leader, 3, next.context)
+      respondToHeartbeat(leader, 3, next.context)
     }
-    expect(answeredReads(leader)).toEqual(['0', '1', '2'])
+    expect(confirmedReads(leader)).toEqual(['0', '1', '2'])
   })
 
   test("is confirmed even if a peer's responses arrive out of order", () => {
     const leader = settledLeader({ confState: confStateOf([1, 2, 3, 4, 5]) })
     const [first, second] = [read(leader, 'a'), read(leader, 'b')]
-    for (const round of [second, first]) answerHeartbeat(leader, 2, round)
-    answerHeartbeat(leader, 3, second)
-    expect(answeredReads(leader)).toEqual(['a', 'b'])
+    for (const round of [second, first]) respondToHeartbeat(leader, 2, round)
+    respondToHeartbeat(leader, 3, second)
+    expect(confirmedReads(leader)).toEqual(['a', 'b'])
   })
 
   test('is rejected as soon as the term ends, even if the leader stays the same', () => {
@@ -159,7 +159,7 @@ describe('a read (§6.4)', () => {
   test('from a peer is rejected if the leader steps down, is in a later term or is at its limit', () => {
     const leader = settledLeader({ config: { maxPendingReads: 1 } })
     const ask = (context: string) =>
-      leader.step({ type: 'MsgReadIndex', ...way(leader, 2), term: 1, context })
+      leader.step({ type: 'MsgReadIndex', ...route(leader, 2), term: 1, context })
     ask('waits')
     expect(ask('full')).toMatchObject(refusal('full'))
     expect(leader.step(appendResp({ from: 3, term: 2, index: 0 }))).toMatchObject(refusal('waits'))
@@ -176,7 +176,7 @@ function offeringLeader(): LoneNode {
 }
 
 function endSnapshot(leader: LoneNode, reject: boolean): void {
-  leader.node.step({ type: 'MsgSnapStatus', ...way(leader, 3), reject })
+  leader.node.step({ type: 'MsgSnapStatus', ...route(leader, 3), reject })
 }
 
 describe('a snapshot (§7)', () => {
@@ -193,9 +193,9 @@ describe('a snapshot (§7)', () => {
   test('is not offered to a silent peer until it responds again', () => {
     const leader = offeringLeader()
     endSnapshot(leader, true)
-    answerHeartbeat(leader, 3)
+    respondToHeartbeat(leader, 3)
     expect(receivers(pass(leader, 3 * ELECTION_TICKS, [2]), 'MsgSnap')).toEqual([])
-    expect(receivers(answerHeartbeat(leader, 3), 'MsgSnap')).toEqual([3])
+    expect(receivers(respondToHeartbeat(leader, 3), 'MsgSnap')).toEqual([3])
   })
 
   test('stays pending despite stale responses, however long it takes', () => {
@@ -238,7 +238,7 @@ describe('a snapshot (§7)', () => {
     const member = lone({ hardState: { term: 1 } })
     for (const index of [10, 20, 30]) {
       const snapshot = { index, term: 1, confState: confStateOf([1, 2, 3]) }
-      member.step({ type: 'MsgSnap', ...way(member, 2), snapshot })
+      member.step({ type: 'MsgSnap', ...route(member, 2), snapshot })
       member.step(append({ from: 2, term: 1, prev: [index, 1], terms: [1], commit: index + 1 }))
       expect(member.node.status()).toMatchObject({ firstIndex: index + 1, applied: index + 1 })
     }
@@ -246,7 +246,7 @@ describe('a snapshot (§7)', () => {
 })
 
 const lose = (member: LoneNode, from: number): void =>
-  member.node.step({ type: 'MsgUnreachable', ...way(member, from) })
+  member.node.step({ type: 'MsgUnreachable', ...route(member, from) })
 
 describe.each([1, 2, 3, 4, 5, 6])('a follower whose connections close (F23, seed %i)', (seed) => {
   const HEARTBEAT_TICKS = 10
@@ -306,7 +306,7 @@ describe("a peer's watermark", () => {
     const member = settledLeader()
     depose(member)
     expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 1, index: 1 })
-    answerHeartbeat(elect(member), 2)
+    respondToHeartbeat(elect(member), 2)
     expect(member.node.watermarkOf(memberId(2))).toEqual({ term: 3, index: 1 })
   })
 
@@ -318,7 +318,7 @@ describe("a peer's watermark", () => {
       [3, 0],
       [2, 8],
     ].map(([term, held]) => {
-      const beat = { ...way(member, 2), term: term!, held: held!, commit: 0, context: '' }
+      const beat = { ...route(member, 2), term: term!, held: held!, commit: 0, context: '' }
       member.step({ type: 'MsgHeartbeat', ...beat, heldByAll: 0 })
       return Object.values(member.node.watermarkOf(memberId(2))).join()
     })

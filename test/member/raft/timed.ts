@@ -22,7 +22,7 @@ export class TimedCluster {
   now = 0
   readonly #prng: SeededPrng
   readonly #delayTicks: number
-  #underWay: { readonly at: number; readonly message: PeerMessage }[] = []
+  #inFlight: { readonly at: number; readonly message: PeerMessage }[] = []
 
   constructor(options: TimedOptions) {
     this.#prng = new SeededPrng(options.seed + 1_000_000)
@@ -70,9 +70,9 @@ export class TimedCluster {
     this.#collect()
     // A response may arrive within the same tick.
     for (;;) {
-      const due = this.#underWay.filter(({ at }) => at <= this.now)
+      const due = this.#inFlight.filter(({ at }) => at <= this.now)
       if (due.length === 0) return
-      this.#underWay = this.#underWay.filter(({ at }) => at > this.now)
+      this.#inFlight = this.#inFlight.filter(({ at }) => at > this.now)
       while (due.length > 0) {
         const [{ message }] = due.splice(this.#prng.next(due.length), 1) as [(typeof due)[0]]
         this.cluster.deliver(message)
@@ -83,7 +83,7 @@ export class TimedCluster {
 
   #collect(): void {
     for (const message of this.cluster.network.splice(0)) {
-      this.#underWay.push({ at: this.now + this.#prng.next(this.#delayTicks + 1), message })
+      this.#inFlight.push({ at: this.now + this.#prng.next(this.#delayTicks + 1), message })
     }
   }
 }

@@ -53,9 +53,9 @@ async function open() {
 test('a new certificate takes effect only together with its key', async () => {
   const { holder, write, warnings } = await open()
   const before = holder.status.certificate
-  const [told, toldNoMore]: unknown[][] = [[], []]
-  holder.subscribe((material) => told!.push(material))
-  holder.subscribe((material) => toldNoMore!.push(material))()
+  const [notified, unsubscribed]: unknown[][] = [[], []]
+  holder.subscribe((material) => notified!.push(material))
+  holder.subscribe((material) => unsubscribed!.push(material))()
   const next = leaf(ca)
   write('tls.crt', next.certificate)
   await eventually('the problem', () => holder.status.problem)
@@ -63,7 +63,7 @@ test('a new certificate takes effect only together with its key', async () => {
   write('tls.key', next.key)
   await eventually('the new one', () => (holder.status.problem === undefined ? true : undefined))
   expect(holder.status.certificate).not.toEqual(before)
-  expect([told, toldNoMore]).toEqual([[holder.material], []])
+  expect([notified, unsubscribed]).toEqual([[holder.material], []])
   expect(warnings).toHaveLength(1)
 })
 

@@ -16,7 +16,7 @@ import {
 import { identityOf, rawHello } from './raw-peer.ts'
 
 /** Recognizes the IDs of a cluster whose members are n1, n2, and so on. */
-const isOneOfOurs = ({ memberId: id, name }: PeerIdentity): boolean =>
+const isClusterMember = ({ memberId: id, name }: PeerIdentity): boolean =>
   id === memberId(Number(name.slice(1)))
 
 const KEEP_ALIVE = { keepAliveMs: 50, keepAliveTimeoutMs: DEADLINE_MS, redialMaxMs: 50 }
@@ -26,7 +26,7 @@ async function* chunks(): AsyncGenerator<Uint8Array> {
 }
 
 function start(number: number, options: object = {}): Promise<TestMember> {
-  return startMember({ number, isOneOfOurs, limits: KEEP_ALIVE, ...options })
+  return startMember({ number, isClusterMember, limits: KEEP_ALIVE, ...options })
 }
 
 test('a member that joined while this one was offline is admitted and can be reached', async () => {
@@ -66,13 +66,13 @@ test('a guest that turns out to be removed is cut off, and kept out', async () =
     await start(1, { isRemoved: (id: string) => removed.has(id) }),
     await start(2),
   ]
-  let told = 0
-  const gone = await start(4, { onRemoved: () => told++ })
+  let removals = 0
+  const gone = await start(4, { onRemoved: () => removals++ })
   gone.transport.setPeers([addressOf(away)])
   await eventually('the guest', () => gone.handler.events.length === 1)
   removed.add(gone.id)
   away.transport.setPeers([addressOf(other)])
-  await eventually('the word', () => told > 0)
+  await eventually('the word', () => removals > 0)
   expect(gone.handler.events).toEqual(['up 1', 'down 1'])
   expect(away.transport.peerStatus(gone.id).connected).toBe(false)
 })

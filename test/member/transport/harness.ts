@@ -133,7 +133,7 @@ export interface MemberOptions {
   readonly isBlank?: () => boolean
   readonly describeCluster?: () => ClusterView | undefined
   readonly onRemoved?: () => void
-  readonly isOneOfOurs?: (identity: PeerIdentity) => boolean
+  readonly isClusterMember?: (identity: PeerIdentity) => boolean
   readonly evidenceOf?: PeerTransportOptions['evidenceOf']
   readonly onContact?: (peer: PeerIdentity) => boolean
 }
@@ -190,7 +190,7 @@ export async function startMember(options: MemberOptions): Promise<TestMember> {
     ...(options.isBlank === undefined ? {} : { isBlank: options.isBlank }),
     ...(options.describeCluster === undefined ? {} : { describeCluster: options.describeCluster }),
     ...(options.onRemoved === undefined ? {} : { onRemoved: options.onRemoved }),
-    ...(options.isOneOfOurs === undefined ? {} : { isOneOfOurs: options.isOneOfOurs }),
+    ...(options.isClusterMember === undefined ? {} : { isClusterMember: options.isClusterMember }),
     ...(options.evidenceOf === undefined ? {} : { evidenceOf: options.evidenceOf }),
     ...(options.onContact === undefined ? {} : { onContact: options.onContact }),
   })

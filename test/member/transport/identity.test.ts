@@ -194,16 +194,16 @@ test('a refusal that never ends is not read to its end', async () => {
 })
 
 test('a member is notified when a peer refuses it as removed', async () => {
-  let told = 0
-  const a = await startMember({ number: 1, onRemoved: () => told++ })
+  let removals = 0
+  const a = await startMember({ number: 1, onRemoved: () => removals++ })
   const b = await startMember({ number: 2, isRemoved: (id) => id === a.id })
   a.transport.setPeers([addressOf(b)])
-  await eventually('the word', () => told > 0)
+  await eventually('the word', () => removals > 0)
   expect(a.handler.events).toEqual([])
   await a.transport.stop(0)
-  const before = told
+  const before = removals
   await new Promise((resolve) => setTimeout(resolve, 50))
-  expect(told).toBe(before)
+  expect(removals).toBe(before)
 })
 
 test('a member that dials itself logs that', async () => {
@@ -217,8 +217,8 @@ test('a member that dials itself logs that', async () => {
 })
 
 test('a member refuses an unknown peer until it learns of it', async () => {
-  let told = 0
-  const a = await startMember({ number: 1, onRemoved: () => told++ })
+  let removals = 0
+  const a = await startMember({ number: 1, onRemoved: () => removals++ })
   const b = await startMember({ number: 2 })
   a.transport.setPeers([addressOf(b)])
   await rounds(b, 1)
@@ -226,7 +226,7 @@ test('a member refuses an unknown peer until it learns of it', async () => {
   expect(lineOf(a, 'peer connection refused')!.fields['reason']).toBe('notKnownHere')
   introduce([a, b])
   await eventually('up', () => a.handler.events.length === 1)
-  expect([a.handler.events, told]).toEqual([['up 2'], 0])
+  expect([a.handler.events, removals]).toEqual([['up 2'], 0])
 })
 
 test('a peer that is taken out of the set is cut off in both directions', async () => {

@@ -4,8 +4,8 @@
 import { expect, test } from 'vitest'
 import {
   helloFields,
-  judgeHello,
-  judgeWelcome,
+  validateHello,
+  validateWelcome,
   type KnownMembers,
   welcomeFields,
 } from '../../../member/src/transport/handshake.ts'
@@ -46,20 +46,23 @@ test.each<[string, Partial<PeerIdentity>, Partial<PeerIdentity>?]>([
   ['an initial cluster', { initialCluster: 'né=http://[::1]:2380,100%=unix:///a b' }],
   ['addresses that are too long to tell', { peerUrls: urls(8, 'n'.repeat(250)) }, { peerUrls: [] }],
   ['an initial cluster that is too long to tell', { initialCluster: 'n'.repeat(5000) }, {}],
-])('a member with %s is accepted as dialler and as acceptor', (_, told, heard = told) => {
-  const other = identityOf(2, told)
-  const judged = [
-    judgeHello(SELF, delivered(helloFields(other, SELF.memberId)), KNOWN),
-    judgeWelcome(SELF, delivered(welcomeFields(other)), { member: other.memberId, known: KNOWN }),
+])('a member with %s is accepted as dialler and as acceptor', (_, sent, heard = sent) => {
+  const other = identityOf(2, sent)
+  const result = [
+    validateHello(SELF, delivered(helloFields(other, SELF.memberId)), KNOWN),
+    validateWelcome(SELF, delivered(welcomeFields(other)), {
+      member: other.memberId,
+      known: KNOWN,
+    }),
   ]
   const accepted = { accepted: true, identity: identityOf(2, { peerUrls: [], ...heard }) }
-  expect(judged).toEqual([accepted, accepted])
+  expect(result).toEqual([accepted, accepted])
 })
 
 test('a removed member is refused as removed, even while it is still a peer', () => {
   const fields = delivered(helloFields(identityOf(2), SELF.memberId))
-  const judged = judgeHello(SELF, fields, { ...KNOWN, isRemoved: () => true })
-  expect(judged).toMatchObject({ refusal: { code: 'MEMBER_REMOVED' } })
+  const result = validateHello(SELF, fields, { ...KNOWN, isRemoved: () => true })
+  expect(result).toMatchObject({ refusal: { code: 'MEMBER_REMOVED' } })
 })
 
 test('a failed lookup notifies all waiters, frees its slot, and is retried', () => {

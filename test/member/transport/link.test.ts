@@ -17,7 +17,7 @@ import { rawFrame } from './raw-peer.ts'
 /** Buffers writes until `take`, and reports backpressure above `capacityBytes`. */
 class SlowSocket extends EventEmitter {
   readonly writes: Buffer[] = []
-  roomBytes = Infinity
+  capacityBytes = Infinity
   writableLength = 0
   bytesWritten = 0
   isEnded = false
@@ -27,7 +27,7 @@ class SlowSocket extends EventEmitter {
     this.writes.push(Buffer.from(chunk))
     this.writableLength += chunk.length
     this.bytesWritten += chunk.length
-    return this.writableLength <= this.roomBytes
+    return this.writableLength <= this.capacityBytes
   }
 
   /** Simulates the other side reading. */
@@ -127,7 +127,7 @@ describe('silence', () => {
 
   test('does not count while the backlog drains, however slowly', async () => {
     const { socket, link, closures } = open('dialled', { writeBytes: 1000 })
-    socket.roomBytes = 1000
+    socket.capacityBytes = 1000
     for (let i = 0; i < 100; i++) link.maybeSend(message(900))
     await turn()
     for (let period = 0; period < 20; period++) {
@@ -171,7 +171,7 @@ describe('a queue', () => {
 
   test('waits for a full socket and is sent in order, with the goodbye last', async () => {
     const { socket, link } = open('dialled', { writeBytes: 1000 })
-    socket.roomBytes = 0
+    socket.capacityBytes = 0
     for (const bytes of [10, 2500, 20, 30]) link.maybeSend(message(bytes))
     await turn()
     link.end()
@@ -194,7 +194,7 @@ test('a burst of pings gets a few pongs, and none while the peer does not read',
   socket.emit('data', pings)
   await turn()
   expect(socket.frames.length).toBeLessThanOrEqual(16)
-  socket.roomBytes = 0
+  socket.capacityBytes = 0
   for (let i = 0; i < 10; i++) {
     socket.emit('data', pings)
     await turn()

@@ -262,10 +262,10 @@ describe('a caller', () => {
   })
 
   test('of another origin is reported only if it is a peer with the same initial cluster', async () => {
-    const told: string[] = []
+    const reported: string[] = []
     const initialCluster = 'n1=http://n1:2380,n2=http://n2:2380'
     const identity = identityOf(1, { initialCluster })
-    const a = await start(1, { identity, onOtherOrigin: ({ name }) => told.push(name) })
+    const a = await start(1, { identity, onOtherOrigin: ({ name }) => reported.push(name) })
     a.transport.setPeers(
       [2, 3, 4, 5].map((n) => ({ id: memberId(n), name: `n${n}`, peerUrls: [] })),
     )
@@ -275,12 +275,12 @@ describe('a caller', () => {
     await rawHello(a, identityOf(4, { clusterId }))
     await rawHello(a, identityOf(5, { initialCluster }), { to: memberId(9) })
     await rawHello(a, identityOf(6, { clusterId, initialCluster }))
-    expect(told).toEqual(['n2'])
+    expect(reported).toEqual(['n2'])
   })
 
   test('that was a guest and became a peer frees its guest slot, and is still dialled after it leaves', async () => {
     const limits = { ...LIMITS, maxGuests: 1, keepAliveMs: 100 }
-    const a = await start(1, { limits, isOneOfOurs: () => true })
+    const a = await start(1, { limits, isClusterMember: () => true })
     const [first, second] = [await startGate('shut'), await startGate('shut')]
     const guest = await rawHello(a, identityOf(2, { peerUrls: [first.url] }))
     a.know(2, first.url)
@@ -379,12 +379,15 @@ test('a cluster query returns the token if the member provides it', async () => 
 
 test("snapshots and links validate a certificate against its owner's known URLs (X2)", async () => {
   const [known, stated] = [await startGate('deaf'), await startGate('deaf')]
-  const judged: unknown[] = []
-  const judgePeer = (_socket: Socket, peerUrls: readonly string[]) => {
-    judged.push(peerUrls)
+  const validated: unknown[] = []
+  const validatePeer = (_socket: Socket, peerUrls: readonly string[]) => {
+    validated.push(peerUrls)
     return { reason: 'hostName', detail: 'it is for other hosts' } as const
   }
-  const a = await start(1, { network: { ...tcpNetwork(), judgePeer }, isOneOfOurs: () => true })
+  const a = await start(1, {
+    network: { ...tcpNetwork(), validatePeer },
+    isClusterMember: () => true,
+  })
   const b = await start(2, { identity: identityOf(2, { peerUrls: [stated.url] }) })
   a.know(2, known.url)
   b.know(1, a.url)
@@ -392,5 +395,5 @@ test("snapshots and links validate a certificate against its owner's known URLs 
   const sent = b.transport.sendSnapshot(ONE, oneChunk(), SIGNAL)
   await expect(sent).rejects.toMatchObject({ code: 'CERTIFICATE_REFUSED' })
   expect((await rawHello(a, identityOf(3, { peerUrls: [stated.url] }))).status).toBe(403)
-  expect(judged).toEqual([[known.url], [known.url], [stated.url]])
+  expect(validated).toEqual([[known.url], [known.url], [stated.url]])
 })

@@ -26,7 +26,7 @@ export function identityOf(number: number, overrides: Partial<PeerIdentity> = {}
   }
 }
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly socket: Socket
   readonly status: number
   readonly head: string
@@ -47,7 +47,7 @@ export async function rawHello(
   target: TestMember,
   identity: PeerIdentity,
   options: { to?: string; path?: string; extra?: Record<string, string>; tail?: Buffer } = {},
-): Promise<RawAnswer> {
+): Promise<RawResponse> {
   const socket = await rawConnect(target.port)
   const fields = {
     Host: 'x',

@@ -8,7 +8,7 @@ import { connect, createServer, type TLSSocket } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { judgeHosts } from '../../../lib/tls/judge.ts'
+import { validateHosts } from '../../../lib/tls/judge.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
 import { peerSecurity, type PeerTlsOptions } from '../../../member/src/transport/tls.ts'
@@ -54,7 +54,7 @@ interface SecureMember extends TestMember {
   readonly tlsLog: RecordingLog
 }
 
-function shown({ certificate, key }: CertificatePair) {
+function presented({ certificate, key }: CertificatePair) {
   const own = new X509Certificate(certificate)
   const pair = { pem: certificate, keyPem: key, leaf: own, chain: [own] }
   return { server: pair, client: pair }
@@ -79,7 +79,7 @@ type SecurityChanges = Partial<PeerTlsOptions> & {
 
 function securityOf({ pair = leaf(CA), trusts = [CA], revoked, ...rest }: SecurityChanges) {
   const revocations = revoked === undefined ? undefined : revokedBy(CA, ...revoked)
-  const tls = new Holder({ ...shown(pair), ...trusted(...trusts), revocations })
+  const tls = new Holder({ ...presented(pair), ...trusted(...trusts), revocations })
   const tlsLog = new RecordingLog()
   const security = peerSecurity({
     holder: tls,
@@ -143,7 +143,7 @@ test.runIf(HAS_OPENSSL)(
     ]
     await introduce(a, b)
     // The same works after a rotation to those files.
-    const meets = { ...shown(pair), ...trusted(middle) }
+    const meets = { ...presented(pair), ...trusted(middle) }
     c.tls.change(meets)
     await introduce(a, c)
     expect([a, b, c].flatMap(rejections)).toEqual([])
@@ -292,8 +292,8 @@ test('a host name with a final dot is the same host in both directions', async (
   await once(socket, 'secureConnect')
   expect((await accepted)[0].servername).toBe('n1.example.com')
   // This is the check that an acceptor applies to a caller.
-  expect(judgeHosts(new X509Certificate(cert), ['n1.example.com.'])).toBeUndefined()
-  expect(judgeHosts(new X509Certificate(cert), ['n2.example.com.'])?.reason).toBe('hostName')
+  expect(validateHosts(new X509Certificate(cert), ['n1.example.com.'])).toBeUndefined()
+  expect(validateHosts(new X509Certificate(cert), ['n2.example.com.'])?.reason).toBe('hostName')
 })
 
 test('the check of the host can be switched off', async () => {
@@ -376,7 +376,7 @@ test('rotating the CA and certificates keeps open connections and applies to new
   await introduce(a, b)
   const next = authority('next')
   for (const member of [a, b]) member.tls.change(trusted(CA, next))
-  for (const member of [a, b]) member.tls.change(shown(leaf(next)))
+  for (const member of [a, b]) member.tls.change(presented(leaf(next)))
   for (const member of [a, b]) member.tls.change(trusted(next))
   const c = await secureMember({ number: 3 }, { pair: leaf(next), trusts: [next] })
   a.transport.setPeers([addressOf(b), addressOf(c)])

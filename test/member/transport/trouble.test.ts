@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { troubleText } from '../../../member/src/transport/trouble.ts'
+import { describeDialFailure } from '../../../member/src/transport/trouble.ts'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf, introduce, startMember } from './harness.ts'
 
@@ -12,7 +12,9 @@ const URL_OF_PEER = 'http://demo-1.demo-peer.prod.svc.cluster.local:2380'
 
 function unreachable(reason: string): string {
   const details = { url: URL_OF_PEER, reason }
-  return troubleText(new RaftbaseError('PEER_UNREACHABLE', 'peer cannot be reached', { details }))
+  return describeDialFailure(
+    new RaftbaseError('PEER_UNREACHABLE', 'peer cannot be reached', { details }),
+  )
 }
 
 test('each cause is described with the name or address that it concerns', () => {

@@ -218,8 +218,8 @@ describe('files', () => {
     const file = await fs.open(join(directory, 'a'), 'create')
     await file.writeAndFlush([new Uint8Array(1)], 0)
     const [written] = write.mock.lastCall!
-    const flushed = fdatasync.mock.calls.map(([descriptor]) => descriptor)
-    expect(flushed.includes(written) || (await writesThrough(written))).toBe(true)
+    const fsynced = fdatasync.mock.calls.map(([descriptor]) => descriptor)
+    expect(fsynced.includes(written) || (await writesThrough(written))).toBe(true)
     fdatasync.mockClear()
     await file.write([new Uint8Array(1)], 0)
     await file.fsync()
@@ -337,11 +337,11 @@ describe('files', () => {
   })
 
   test('a directory that a killed process may have made is made durable by the next (F10)', async () => {
-    const flushed: string[] = []
+    const fsynced: string[] = []
     const fs = new (class extends DiskFileSystem {
       override async fsyncDirectory(path: string): Promise<void> {
         await super.fsyncDirectory(path)
-        flushed.push(path)
+        fsynced.push(path)
       }
     })()
     // A process was killed right after mkdir(2), so the parents may not have been fsynced.
@@ -349,21 +349,21 @@ describe('files', () => {
     await mkdir(path, { recursive: true })
     const parents = expect.arrayContaining([join(directory, 'a'), directory, dirname(directory)])
     await fs.makeDirectory(path)
-    expect(flushed).toEqual(parents)
-    flushed.length = 0
+    expect(fsynced).toEqual(parents)
+    fsynced.length = 0
     await rmdir(path)
     await fs.makeDirectory(path)
-    expect(flushed).toEqual(parents)
+    expect(fsynced).toEqual(parents)
     // A directory with content was fsynced before that content was created.
     await writeFile(join(path, 'member.json'), '')
-    flushed.length = 0
+    fsynced.length = 0
     await fs.makeDirectory(path)
-    expect(flushed).toEqual([])
+    expect(fsynced).toEqual([])
     // The same holds for what lies above a data directory.
     const lock = await fs.lock(path)
     await fs.makeDirectory(join(path, 'wal'))
     await lock.release()
-    expect(flushed).toEqual([path])
+    expect(fsynced).toEqual([path])
   })
 })
 

@@ -133,7 +133,7 @@ describe('the identity of a data directory', () => {
 })
 
 describe('the other files of a data directory', () => {
-  const LIVES = { life: '00000000000000f1', met: {}, seen: {} }
+  const DIRECTORY_IDS = { life: '00000000000000f1', met: {}, seen: {} }
 
   test('are durable when their update resolves', async () => {
     const fs = await stored()
@@ -148,27 +148,27 @@ describe('the other files of a data directory', () => {
       ]
     }
     expect(await held()).toEqual([undefined, false, undefined, undefined])
-    await writeDirectoryIds(fs, DIRECTORY, LIVES)
+    await writeDirectoryIds(fs, DIRECTORY, DIRECTORY_IDS)
     await writeTombstone(fs, DIRECTORY, METADATA.memberId)
     await writeMetadata(fs, DIRECTORY, METADATA, RESTORING_FILE)
-    expect(await held()).toEqual([LIVES.life, true, 'n1', undefined])
+    expect(await held()).toEqual([DIRECTORY_IDS.life, true, 'n1', undefined])
     await abandonRestore(fs, DIRECTORY)
-    expect(await held()).toEqual([LIVES.life, true, undefined, undefined])
+    expect(await held()).toEqual([DIRECTORY_IDS.life, true, undefined, undefined])
     await writeMetadata(fs, DIRECTORY, METADATA, RESTORING_FILE)
     await completeRestore(fs, DIRECTORY)
-    expect(await held()).toEqual([LIVES.life, true, undefined, 'n1'])
+    expect(await held()).toEqual([DIRECTORY_IDS.life, true, undefined, 'n1'])
   })
 
   test('a directory ID that a start has read is durable, and a damaged one is ignored', async () => {
     const fs = await stored()
     fs.losePower('none')
     fs.fault = ({ kind }) => (kind === 'flushDirectory' ? { type: 'crash' } : undefined)
-    await expect(writeDirectoryIds(fs, DIRECTORY, LIVES)).rejects.toThrow(SimulatedCrash)
+    await expect(writeDirectoryIds(fs, DIRECTORY, DIRECTORY_IDS)).rejects.toThrow(SimulatedCrash)
     fs.fault = undefined
     fs.kill()
-    expect(await readDirectoryIds(fs, DIRECTORY)).toEqual(LIVES)
+    expect(await readDirectoryIds(fs, DIRECTORY)).toEqual(DIRECTORY_IDS)
     fs.losePower('none')
-    expect(await readDirectoryIds(fs, DIRECTORY)).toEqual(LIVES)
+    expect(await readDirectoryIds(fs, DIRECTORY)).toEqual(DIRECTORY_IDS)
     const path = `${DIRECTORY}/${DIRECTORY_IDS_FILE}`
     for (let at = 0; at < fs.contents(path).length; at++) {
       const copy = fs.clone()

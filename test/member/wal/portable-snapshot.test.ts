@@ -172,7 +172,7 @@ describe('saving a snapshot file', () => {
     'either fails without a change or reports that the file is complete; replacing: %s',
     async (replaces) => {
       const before = replaces ? ['older'] : []
-      const told: string[] = []
+      const reported: string[] = []
       for (let number = 1; ; number++) {
         const fs = await blankDisk()
         if (replaces) await place(fs, PATH, Buffer.from('older'))
@@ -186,16 +186,16 @@ describe('saving a snapshot file', () => {
         if (failure === undefined && fs.operationCount < first + number) break
         const isWhole = failure === undefined || failure.details['file'] === PATH
         expect(filesOf(fs), `operation ${number}`).toEqual(isWhole ? [FILE.toString()] : before)
-        if (failure !== undefined && isWhole) told.push(failure.message)
+        if (failure !== undefined && isWhole) reported.push(failure.message)
       }
-      expect(told).toEqual([
+      expect(reported).toEqual([
         'the file is complete, but its directory entry may not survive a power failure',
       ])
     },
   )
 
   test('reports the first failure, and a temporary file that it cannot remove', async () => {
-    let told = 0
+    let reported = 0
     for (let number = 1; ; number++) {
       const fs = await blankDisk()
       const at = fs.operationCount + number
@@ -211,11 +211,11 @@ describe('saving a snapshot file', () => {
       if (failure === undefined) break
       expect(failure.details['operation'], `operation ${number}`).not.toBe('unlink')
       if (!fs.names('/backups').includes('a.snap.1.part')) continue
-      told++
+      reported++
       expect(leftovers).toMatchObject([{ details: { operation: 'unlink' } }])
     }
     // The save can fail in the write, the close, the second existence check and the rename.
-    expect(told).toBeGreaterThan(3)
+    expect(reported).toBeGreaterThan(3)
   })
 
   test('is durable when it resolves', async () => {

@@ -259,14 +259,14 @@ test.each([
 
 test('each synced save reports its duration and size', async () => {
   const fs = new MemoryFileSystem()
-  const told: number[][] = []
-  const { wal, timers } = await openLog(fs, { onFsync: (...flush) => told.push(flush) })
+  const reported: number[][] = []
+  const { wal, timers } = await openLog(fs, { onFsync: (...flush) => reported.push(flush) })
   fs.delay = async () => timers.advance(7)
   await wal.save(batch([entry(1, 1, 1000)], hardState(1, 0)))
   await wal.save({ entries: [], hardState: hardState(1, 1), sync: false })
-  expect(told).toEqual([[7, expect.any(Number)]])
-  expect(told[0]![1]).toBeGreaterThan(1000)
-  expect(told[0]![1]).toBeLessThan(1100)
+  expect(reported).toEqual([[7, expect.any(Number)]])
+  expect(reported[0]![1]).toBeGreaterThan(1000)
+  expect(reported[0]![1]).toBeLessThan(1100)
   fs.delay = undefined
   await wal.close()
 })

@@ -20,7 +20,7 @@ import {
 const FIRST = `${LOG_DIRECTORY}/0000000000000001.wal`
 const RECORDS_AT = 3 * 4096
 
-async function flushedLog() {
+async function fsyncedLog() {
   const fs = new MemoryFileSystem()
   const { wal, model, timers } = await openLog(fs)
   const offsets = [RECORDS_AT]
@@ -43,7 +43,7 @@ function recordAt(offsets: readonly number[], at: number): number {
 
 describe('one damaged byte of a closed log (F25)', () => {
   test('of a record or a header is found, with file and offset, and nothing is changed', async () => {
-    const { fs, wal, offsets } = await flushedLog()
+    const { fs, wal, offsets } = await fsyncedLog()
     await wal.close()
     const end = offsets.at(-1)!
     for (let at = 0; at < end; at++) {
@@ -64,7 +64,7 @@ describe('one damaged byte of a closed log (F25)', () => {
   })
 
   test('of a mark or of unused space loses nothing', async () => {
-    const { fs, wal, model, offsets } = await flushedLog()
+    const { fs, wal, model, offsets } = await fsyncedLog()
     await wal.close()
     const end = offsets.at(-1)!
     for (let at = 4096; at < end + 64; at++) {
@@ -102,7 +102,7 @@ describe('one damaged byte of a closed log (F25)', () => {
 
 describe('damage is distinguished from a torn write', () => {
   test('by a later record, without any mark', async () => {
-    const { fs, offsets } = await flushedLog()
+    const { fs, offsets } = await fsyncedLog()
     fs.losePower('none')
     fs.damage(FIRST, offsets[1]! + 30, 1)
     await expect(openLog(fs)).rejects.toMatchObject({
@@ -112,7 +112,7 @@ describe('damage is distinguished from a torn write', () => {
   })
 
   test('by the mark that follows 100 ms of idleness', async () => {
-    const { fs, timers, offsets } = await flushedLog()
+    const { fs, timers, offsets } = await fsyncedLog()
     timers.advance(200)
     await settle()
     fs.losePower('none')
@@ -124,7 +124,7 @@ describe('damage is distinguished from a torn write', () => {
   })
 
   test('a mark torn while it is written does not hide the one before it', async () => {
-    const { fs, wal, timers, offsets } = await flushedLog()
+    const { fs, wal, timers, offsets } = await fsyncedLog()
     timers.advance(200)
     await settle()
     await wal.save(batch([entry(7, 2, 30)]))
@@ -148,7 +148,7 @@ describe('damage is distinguished from a torn write', () => {
   })
 
   test('by a mark when the disk has lost fsynced records (F29)', async () => {
-    const { fs, wal, offsets } = await flushedLog()
+    const { fs, wal, offsets } = await fsyncedLog()
     await wal.close()
     const bytes = fs.contents(FIRST)
     for (let at = offsets[2]!; at < offsets[3]!; at++) fs.damage(FIRST, at, bytes[at]!)
@@ -159,7 +159,7 @@ describe('damage is distinguished from a torn write', () => {
   })
 
   test('by a mark when the disk has truncated the segment', async () => {
-    const { fs, wal, offsets } = await flushedLog()
+    const { fs, wal, offsets } = await fsyncedLog()
     await wal.close()
     const file = await fs.open(FIRST, 'readWrite')
     await file.truncate(offsets[2]! + 10)

@@ -4,7 +4,7 @@
 import {
   type CertificatePair,
   type CertificateRequest,
-  createAuthority,
+  createCa,
   issueCertificate,
 } from '../../../lib/pki/certificate.ts'
 
@@ -22,7 +22,7 @@ export const SERVER_HOSTS = [
 ] as const
 
 export function company(commonName = 'company'): CertificatePair {
-  return createAuthority({ commonName, ...LONG })
+  return createCa({ commonName, ...LONG })
 }
 
 export function memberLeaf(

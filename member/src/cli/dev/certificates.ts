@@ -4,7 +4,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemClock } from '../../../../lib/clock.ts'
-import { createAuthority, issueCertificate } from '../../../../lib/pki/certificate.ts'
+import { createCa, issueCertificate } from '../../../../lib/pki/certificate.ts'
 
 const LIFE_MS = 365 * 24 * 3_600_000
 const HOSTS = ['localhost', '127.0.0.1', '::1']
@@ -29,7 +29,7 @@ export function certificatePaths(dataDir: string): DevCertificates {
 export function makeCertificates(dataDir: string): void {
   const nowMs = systemClock.wallMs()
   const validity = { notBeforeMs: nowMs - 3_600_000, notAfterMs: nowMs + LIFE_MS }
-  const authority = createAuthority({ commonName: 'raftbase dev', ...validity })
+  const authority = createCa({ commonName: 'raftbase dev', ...validity })
   const member = issueCertificate(
     { commonName: 'member', usages: ['server', 'client'], hosts: HOSTS, ...validity },
     authority,

@@ -9,7 +9,11 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { addedAs, unnamedIdOf } from '../../../../lib/contracts/identity.ts'
 import type { Prng } from '../../../../lib/prng.ts'
 import type { MemberId } from '../../raft/types.ts'
-import type { MemberAsk, MemberTold, Transport } from '../../transport/transport.ts'
+import type {
+  MemberChangeRequest,
+  MemberChangeResponse,
+  Transport,
+} from '../../transport/transport.ts'
 import { type Caller, ROOT } from '../auth-node.ts'
 import type { CallOptions } from '../types.ts'
 import {
@@ -24,8 +28,8 @@ import {
   etcdMemberViews,
 } from './change-rules.ts'
 
-type ChangeResult = MemberTold['verdict']
-type Change = Pick<MemberAsk, 'action' | 'id' | 'peerUrls'>
+type ChangeResult = MemberChangeResponse['verdict']
+type Change = Pick<MemberChangeRequest, 'action' | 'id' | 'peerUrls'>
 
 export type ChangeOutcome =
   /** Of the member that was added or changed. The change is applied here, unless it removes this member. */
@@ -93,7 +97,7 @@ export class ClusterChanges {
     this.#coordinator.wake()
   }
 
-  onMessage(from: MemberId, message: MemberAsk | MemberTold): void {
+  onMessage(from: MemberId, message: MemberChangeRequest | MemberChangeResponse): void {
     const { origin, number } = message
     if (message.type === 'MemberAsk') {
       void this.#coordinator.handle(message).then((result) => {
@@ -176,7 +180,7 @@ export class ClusterChanges {
     const { member, origin, transport, clock, settings } = this.#options
     const { change, uncertainEpoch } = pending
     const number = ++this.#number
-    const message: MemberAsk = { type: 'MemberAsk', origin, number, epoch, ...change }
+    const message: MemberChangeRequest = { type: 'MemberAsk', origin, number, epoch, ...change }
     if (leader === member.identity.memberId) {
       void this.#coordinator.handle(message).then((result) => this.#recordResult(number, result))
     } else if (!transport.sendToNode(leader, message)) return 'again'

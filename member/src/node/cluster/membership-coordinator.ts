@@ -7,7 +7,7 @@ import { addedAs } from '../../../../lib/contracts/identity.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../raft/types.ts'
-import type { MemberAsk, MemberTold } from '../../transport/transport.ts'
+import type { MemberChangeRequest, MemberChangeResponse } from '../../transport/transport.ts'
 import type { Access } from '../auth/access.ts'
 import type { Identity } from '../identity.ts'
 import type { CallOptions } from '../types.ts'
@@ -15,7 +15,7 @@ import type { NodeSettings } from '../settings.ts'
 import type { FirstLevel } from './first-level.ts'
 import type { Membership, MembershipChange } from './membership.ts'
 
-type ChangeResult = MemberTold['verdict']
+type ChangeResult = MemberChangeResponse['verdict']
 
 /** Questions that are worked on at a time. One change is made at a time in any case. */
 const REQUESTS_MAX = 64
@@ -48,7 +48,7 @@ export class MembershipCoordinator {
   }
 
   /** Never rejects. */
-  async handle(request: MemberAsk): Promise<ChangeResult> {
+  async handle(request: MemberChangeRequest): Promise<ChangeResult> {
     const { member, settings, log } = this.#options
     if (settings.changes.isManaged) return 'managed'
     if (this.#requestCount >= REQUESTS_MAX) return 'again'
@@ -78,7 +78,7 @@ export class MembershipCoordinator {
   }
 
   /** Of two voters the leader cannot remove itself (raft/membership.ts). */
-  #needsLeadershipTransfer({ action, id, epoch }: MemberAsk): boolean {
+  #needsLeadershipTransfer({ action, id, epoch }: MemberChangeRequest): boolean {
     const { identity, leader, stateMachine } = this.#options.member
     const isOwnRemoval = action === 'remove' && id === identity.memberId && id === leader
     const isCurrent = epoch === stateMachine.membershipEpoch
@@ -124,7 +124,7 @@ export class MembershipCoordinator {
   }
 }
 
-function changeOf({ action, id, peerUrls }: MemberAsk): MembershipChange {
+function changeOf({ action, id, peerUrls }: MemberChangeRequest): MembershipChange {
   if (action === 'add') return { type: 'addLearner', id, name: '', peerUrls }
   if (action === 'update') return { type: 'update', id, peerUrls }
   return action === 'promote' ? { type: 'promote', ids: [id] } : { type: 'remove', id }

@@ -22,8 +22,8 @@ import type {
   HashWanted,
   LeaseAsk,
   LeaseTold,
-  MemberAsk,
-  MemberTold,
+  MemberChangeRequest,
+  MemberChangeResponse,
   NodeMessage,
   Transport,
   TransportHandler,
@@ -84,7 +84,10 @@ export interface DriverOptions {
     onResponse(message: LeaseTold): void
   }
   readonly onHashMessage: (from: MemberId, message: HashReport | HashWanted) => void
-  readonly onMemberMessage: (from: MemberId, message: MemberAsk | MemberTold) => void
+  readonly onMemberMessage: (
+    from: MemberId,
+    message: MemberChangeRequest | MemberChangeResponse,
+  ) => void
   /** The disk failed or an invariant broke: the process must end. Called once. */
   readonly onFailure: (error: unknown) => void
 }

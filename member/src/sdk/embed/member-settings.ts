@@ -80,7 +80,7 @@ function whyUnknown(field: string): string {
   const names = new SpelledNames(MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS)
   const flag = field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   if (names.isUnsupported(flag)) return 'is a setting of etcd that raftbase does not support yet'
-  const known = names.findAsMeant(field)?.name
+  const known = names.findLeniently(field)?.name
   const meant = known === undefined ? nearest(field, [...SETTINGS.keys()]) : camelCase(known)
   if (meant === undefined) return 'is not a known setting'
   return SETTINGS.has(meant)

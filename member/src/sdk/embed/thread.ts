@@ -3,7 +3,7 @@
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
-import { reachFarHosts } from '../../../../lib/net/far-hosts.ts'
+import { raiseAddressTimeout } from '../../../../lib/net/far-hosts.ts'
 import { createLogger, LogLevels } from '../../../../lib/telemetry/logger.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import type { MemberConfig } from '../../config/config.ts'
@@ -38,7 +38,7 @@ const log = createLogger({
 const parts = managed && openThreadParts(managed, { log, levels }, (one) => outbox.send(one))
 
 async function run(): Promise<void> {
-  reachFarHosts()
+  raiseAddressTimeout()
   const earlyMessages: ToMember[] = []
   let serve = (message: ToMember): void => {
     if (message.type === 'stop') stopping.abort()

@@ -7,7 +7,7 @@ import type { PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { LARGE_MESSAGE_BYTES, type NodeMessage } from '../../transport/transport.ts'
 import type { PeerIdentity } from '../../transport/options.ts'
-import type { Fields, Judgement } from '../../transport/handshake.ts'
+import type { Fields, HandshakeResult } from '../../transport/handshake.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../../wire/raft-codec.ts'
 import { describeWire, type Packet } from '../describe.ts'
 import { PairTable } from './pair-table.ts'
@@ -39,7 +39,7 @@ export interface Endpoint {
   /** What it says of itself when it calls. */
   hello(to: MemberId): Fields
   /** Whether it lets the caller in who says this. */
-  validateHello(hello: Fields): Judgement
+  validateHello(hello: Fields): HandshakeResult
   /** Whether anything may pass between it and this caller, who was let in. */
   acceptsContact(peer: PeerIdentity): boolean
   /** Where it is reached. */

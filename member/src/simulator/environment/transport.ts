@@ -14,8 +14,8 @@ import type {
 import {
   type Fields,
   helloFields,
-  type Judgement,
-  judgeHello,
+  type HandshakeResult,
+  validateHello,
   type KnownMembers,
 } from '../../transport/handshake.ts'
 import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../../transport/options.ts'
@@ -168,8 +168,8 @@ export class SimTransport implements Transport, Endpoint {
     return Object.fromEntries(fields.map(([name, value]) => [name.toLowerCase(), value]))
   }
 
-  validateHello(hello: Fields): Judgement {
-    return judgeHello(this.#self, hello, this.#known)
+  validateHello(hello: Fields): HandshakeResult {
+    return validateHello(this.#self, hello, this.#known)
   }
 
   acceptsContact(peer: PeerIdentity): boolean {

@@ -8,7 +8,7 @@ import { createServer as createHttpsServer } from 'node:https'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { systemTimers } from '../../../../lib/clock.ts'
-import { NOT_LET_IN } from '../../../../lib/net/http2-farewell.ts'
+import { INADEQUATE_SECURITY } from '../../../../lib/net/http2-farewell.ts'
 import { readTls } from '../../../../member/src/client/credentials.ts'
 import { connect, type ClientTls, type ConnectOptions } from '../../../../member/src/sdk/index.ts'
 import { authority, leaf } from '../../../support/certificates.ts'
@@ -139,7 +139,8 @@ test('a waiting watch fails when members begin to refuse its certificate', async
   let sessions = 0
   const server = createPlainServer()
   server.on('session', (session) => {
-    if (++sessions > 1) session.goaway(NOT_LET_IN, 0, Buffer.from('the certificate was revoked'))
+    if (++sessions > 1)
+      session.goaway(INADEQUATE_SECURITY, 0, Buffer.from('the certificate was revoked'))
   })
   server.on('stream', (stream) => {
     stream.on('error', () => undefined)
