@@ -95,9 +95,9 @@ export class SimCluster implements View {
       profile: plan.network,
       nameOf: this.nameOf,
     })
-    const [messageHooks, heardHooks] = [
+    const [messageHooks, receivedHooks] = [
       hooksOf(checkers, 'onMessage'),
-      hooksOf(checkers, 'onHeard'),
+      hooksOf(checkers, 'onReceived'),
     ]
     this.network.onSend = (message) => {
       for (const hook of messageHooks) hook(message, this)
@@ -107,7 +107,7 @@ export class SimCluster implements View {
       const sender = this.#byId.get(from)
       const receiver = this.#byId.get(by)
       if (sender === undefined || receiver === undefined) return
-      for (const hook of heardHooks) hook(sender, receiver, this, message)
+      for (const hook of receivedHooks) hook(sender, receiver, this, message)
     }
     const initialMembers = initialMembersOf(plan.members)
     this.#initialMembers = initialMembers

@@ -90,7 +90,7 @@ export interface Checker {
   finish?(operations: readonly Operation[], view: View): void
 }
 
-type FrequentHook = 'onMessage' | 'onHeard' | 'onLog' | 'onEvent' | 'onApplied'
+type FrequentHook = 'onMessage' | 'onReceived' | 'onLog' | 'onEvent' | 'onApplied'
 
 /** This method of each checker that has it. Asking all of them at every event would cost more than the checks do. */
 export function hooksOf<Name extends FrequentHook>(
