@@ -2,7 +2,7 @@
 
 import { Acknowledged } from './acknowledged.ts'
 import { AlarmsObeyed } from './alarms-obeyed.ts'
-import { ResponseDeadlines } from './answers.ts'
+import { ResponseDeadlines } from './response-deadlines.ts'
 import type { Checker } from './checker.ts'
 import { ClientHistory } from './client-history.ts'
 import { CommitRule } from './commit-rule.ts'
