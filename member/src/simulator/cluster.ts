@@ -1,4 +1,4 @@
-// A whole simulated cluster: world, wires, members and their checkers, put together from a plan.
+// A whole simulated cluster, built from a plan: the world, the network, members and checkers.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { hasCode } from '../../../lib/errors.ts'
@@ -26,7 +26,7 @@ import { Trace, type TraceLevel } from './trace.ts'
 import { type Owner, World } from './environment/world.ts'
 
 export const TOKEN = 'sim'
-/** Whom a cluster of so many is made of. */
+/** Returns the initial members of a cluster of this size. */
 export function initialMembersOf(members: number): readonly InitialMember[] {
   return Array.from({ length: members }, (_, i): InitialMember => {
     const name = `n${i + 1}`
@@ -34,7 +34,7 @@ export function initialMembersOf(members: number): readonly InitialMember[] {
   })
 }
 
-/** How long one that asks waits for an answer. */
+/** How long a starting member waits for a peer's response. */
 const PEER_QUERY_TIMEOUT_MS = 1500
 
 export interface ClusterOptions {
@@ -42,9 +42,9 @@ export interface ClusterOptions {
   readonly checkers: readonly Checker[]
   readonly traceLevel: TraceLevel
   readonly traceLinesMax?: number
-  /** One that other clusters live in as well. */
+  /** A world that this cluster shares with other clusters. */
   readonly world?: World
-  /** Of members whose disks were restored; otherwise that of their founding. */
+  /** The cluster ID on restored disks. By default it is derived from the initial members. */
   readonly clusterId?: string
 }
 
@@ -63,14 +63,17 @@ export class SimCluster implements View {
   readonly #logHooks: readonly NonNullable<Checker['onLog']>[]
   readonly #prng: Prng
   readonly #byId = new Map<MemberId, SimMember>()
-  /** Whose entries are told to the checkers. */
+  /** The state machine of each member that reports its applied entries to the checkers. */
   readonly #instrumented = new Map<SimMember, StateMachine>()
   #joined = 0
-  /** Undefined until there was a first change. */
+  /** This is undefined until the first membership change. */
   newest: NewestMembership | undefined
-  /** How late the membership file reaches its readers. */
+  /** The delay with which the membership file reaches the members. */
   fileLagMs: number
-  /** Asked after each death that nobody planned: how long until the member starts again; undefined: not. */
+  /**
+   * Called after each unplanned exit. Returns the delay until the member restarts, or undefined if
+   * it stays down.
+   */
   restartDelayMs: (member: SimMember) => number | undefined = () => undefined
 
   constructor({ plan, checkers, traceLevel, traceLinesMax, ...options }: ClusterOptions) {
@@ -132,19 +135,22 @@ export class SimCluster implements View {
 
   readonly nameOf = (id: MemberId): string => this.#byId.get(id)?.name ?? id
 
-  /** A generator of its own for a part of the run, so that parts do not shift each other's draws. */
+  /**
+   * Returns a separate generator for one part of the run, so that parts do not shift each other's
+   * random numbers.
+   */
   fork(): Prng {
     return new SeededPrng(this.#prng.next(2 ** 32))
   }
 
-  /** By the newest membership that anybody ever showed. */
+  /** The members of the newest membership that any member has applied. */
   get current(): readonly SimMember[] {
     const { newest, members, plan } = this
     if (newest === undefined) return members.slice(0, plan.members)
     return members.filter(({ id }) => newest.ids.has(id))
   }
 
-  /** Whether so many of the voters of the newest membership are among these that they could decide. */
+  /** True if the members that satisfy `among` are a quorum of the newest membership. */
   hasQuorum(among: (member: SimMember) => boolean): boolean {
     const { newest } = this
     const hasMajority = (ids: readonly MemberId[]): boolean => {
@@ -159,8 +165,8 @@ export class SimCluster implements View {
   }
 
   /**
-   * A member that is not part of the cluster yet; its process waits to be added. With a name that was there before, under
-   * its next incarnation.
+   * Creates and starts a member that waits to be added to the cluster. With `again`, it is the next
+   * incarnation of that member's name.
    */
   join(again?: SimMember): SimMember {
     const first = this.members[0]!
@@ -202,8 +208,9 @@ export class SimCluster implements View {
   }
 
   /**
-   * Sooner or later. A founder that never did waits until so many others with a log have said so that each majority had one of
-   * them: some of these may have lost their disks.
+   * True if the member can eventually take part. An initial member that never has must first hear
+   * from enough peers with a log that every majority includes one of them, and some of those peers
+   * may have lost their disks.
    */
   canTakePart(member: SimMember): boolean {
     if (member.isGone) return false
@@ -212,14 +219,15 @@ export class SimCluster implements View {
       (other) => this.isInitialMember(other) && other.hasTakenPart,
     )
     const left = started.filter(({ isGone }) => !isGone)
-    // Once the operator says that the cluster has formed, a majority must answer even if nobody has a log.
+    // Once the operator reports the cluster as formed, a majority must respond even if no member
+    // has a log.
     const isFormed = this.plan.hasMembershipFile && 2 * started.length > this.plan.members
     if (isFormed && 2 * left.length <= this.plan.members) return false
     const used = left.filter(({ hasLog }) => hasLog)
     return used.length === 0 || 2 * used.length >= this.plan.members
   }
 
-  /** Under another incarnation it was added later. */
+  /** A later incarnation of an initial member's name does not count, because it was added later. */
   isInitialMember({ identity: { name, incarnation } }: SimMember): boolean {
     return incarnation === 1 && this.#initialMembers.some((initial) => initial.name === name)
   }
@@ -229,7 +237,8 @@ export class SimCluster implements View {
   }
 
   finish(): void {
-    // One that has lost its disk may just be asking once more whether it is known: it has nothing to show.
+    // A member that lost its disk may be asking its peers again whether they know it. It has no
+    // state to check.
     for (const member of this.members) if (member.isGone && member.isUp) member.crash(undefined)
     this.operator.stop()
     for (const checker of this.#checkers) checker.finish?.(this.history.operations, this)
@@ -294,7 +303,9 @@ export class SimCluster implements View {
     return member
   }
 
-  /** Each answers at once, or is not there, or is not heard of for as long as the question lasts. */
+  /**
+   * Queries the given peers. Each responds promptly, is down, or stays silent until the timeout.
+   */
   async #queryPeers<Answer>(
     asking: SimMember,
     asked: readonly InitialMember[],
@@ -317,7 +328,7 @@ export class SimCluster implements View {
     return answers.filter((answer) => answer !== undefined)
   }
 
-  /** Whom one that joins by its settings names: everybody who belongs to the cluster now. */
+  /** Returns the initial cluster setting of a joining member: all current members and itself. */
   #joinListFor(joining: Identity): readonly InitialMember[] {
     const others = this.current.filter(({ identity }) => identity.name !== joining.name)
     const theirs = others.map(({ identity: { name }, peerUrl }) => ({ name, peerUrls: [peerUrl] }))
@@ -325,8 +336,8 @@ export class SimCluster implements View {
   }
 
   /**
-   * Whatever just happened in a member, it may not show anything that must never be. What a message changes is seen at the
-   * end of the turn that it begins.
+   * Runs the checkers on the member in which an event just ran. The effects of a message become
+   * visible at the end of the event loop turn that it starts.
    */
   #inspect(owner: Owner | undefined): void {
     if (owner === undefined) return
@@ -345,7 +356,10 @@ export class SimCluster implements View {
     for (const hook of this.#eventHooks) hook(member, this, status)
   }
 
-  /** Tells the checkers of each entry that the member applies. A snapshot brings a new state machine. */
+  /**
+   * Reports each entry that the member applies to the checkers. Installing a snapshot replaces the
+   * state machine, so the new one is instrumented again.
+   */
   #instrument(member: SimMember, stateMachine: StateMachine): void {
     if (this.#instrumented.get(member) === stateMachine) return
     this.#instrumented.set(member, stateMachine)
@@ -355,7 +369,7 @@ export class SimCluster implements View {
         for (const hook of this.#appliedHooks)
           hook(member, { index, term, result, stateMachine }, this)
       } catch (error) {
-        // Thrown into the member it would look like a failure of the member.
+        // If the error were thrown into the member, it would look like the member's own failure.
         this.world.fail(error)
       }
     }
@@ -374,7 +388,10 @@ export class SimCluster implements View {
     }
   }
 
-  /** Nobody whom the leader knows to be older than a feature level can be left behind by that. */
+  /**
+   * Notes the members whose known level the leader has recorded. The feature level must not be
+   * raised above such a member's level.
+   */
   #noteRecordedLevels({ stateMachine: { level, members } }: Member): void {
     for (const member of this.members) {
       if (member.isLevelRecorded || level > member.knownLevel) continue
@@ -388,7 +405,7 @@ export class SimCluster implements View {
     try {
       for (const hook of this.#logHooks) hook(member, record, message, this)
     } catch (error) {
-      // Thrown into the member it would look like a failure of the member.
+      // If the error were thrown into the member, it would look like the member's own failure.
       this.world.fail(error)
     }
   }
@@ -402,7 +419,7 @@ export class SimCluster implements View {
       return
     }
     if (member.isRemoved) return
-    // Whoever looks after it runs a program again that its cluster can use.
+    // An administrator would go back to a version that the cluster can use.
     if (hasCode(cause, 'PROTOCOL_MISMATCH')) member.exchange(this.plan.settings.knownLevel)
     const delayMs = this.restartDelayMs(member)
     if (delayMs === undefined) return

@@ -1,10 +1,10 @@
-// Messages and log lines as a reader of a timeline wants them.
+// Formats messages and log lines for the timeline.
 
 import type { MemberId } from '../raft/types.ts'
 import { describeMessage } from '../raft/describe.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../wire/raft-codec.ts'
 
-/** One message on the wires, encoded. */
+/** One encoded message on the network. */
 export interface Packet {
   readonly kind: 'raft' | 'node'
   readonly from: MemberId
@@ -26,7 +26,7 @@ export function describeWire({ kind, from, to, bytes }: Packet, nameOf: NameOf):
   return `${message.type} term=${message.term} origin=${message.origin} [${sequences.join(' ')}]`
 }
 
-/** The fields of a log line, members by name. */
+/** Formats the fields of a log line, with names in place of member IDs. */
 export function describeFields(fields: object, nameOf: NameOf): string {
   return Object.entries(fields)
     .map(([key, value]) => `${key}=${describeValue(value, nameOf)}`)

@@ -1,9 +1,9 @@
-// Why lives end, and which of that shows a bug.
+// Classifies the reasons for which a member's process exits, and decides which ones are bugs.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { SimDisk } from './environment/disk.ts'
 
-/** What was done to a member, and what it has shown. */
+/** The faults that a member has suffered, and what it has done so far. */
 interface MemberFacts {
   readonly disk: SimDisk
   readonly diskNumber: number
@@ -13,18 +13,18 @@ interface MemberFacts {
   readonly isLevelRecorded: boolean
 }
 
-/** Whether a life that ended so shows a bug, given what was done to its disk. */
+/** True if an exit with this cause is a bug, given the faults on the member's disk. */
 export function isBug(member: MemberFacts, cause: unknown): boolean {
   if (cause === undefined) return false
   if (!(cause instanceof RaftbaseError)) return true
   const { disk } = member
   if (cause.code === 'STATE_DIVERGED') return !member.hasChangedMemory
-  // Without a membership file the process ends where it would park.
+  // Without a membership file, the process exits where it would otherwise park.
   if (cause.code === 'MEMBER_REMOVED') return false
-  // Nobody is told so who has the disk that it took part with.
+  // A member that still has the disk with which it took part must never await replacement.
   if (cause.code === 'AWAITING_REPLACEMENT') return member.hasTakenPart && !member.isDamaged
-  // It was not added yet, or nobody answered; a supervisor starts it again.
-  // An older program than the feature level of its cluster needs.
+  // The member's version is older than the cluster's feature level requires. In the next case it
+  // has not been added yet, or no peer responded, and a supervisor restarts it.
   if (cause.code === 'PROTOCOL_MISMATCH' && !member.isLevelRecorded) return false
   const isEarly = cause.code === 'CONFIG_INVALID' || cause.code === 'PEER_UNREACHABLE'
   if (isEarly && (!member.hasTakenPart || member.diskNumber > 1)) return false

@@ -1,6 +1,7 @@
-// Calls of clients to etcd's services of a member: the code that serves them is the real one, HTTP/2 is left out. Messages take
-// their time both ways and stay in order; a client that reads slowly holds its member back, as flow control would. When the
-// process of the member dies, the call breaks off.
+// Simulates client calls to a member's etcd services. The services are production code, and only
+// HTTP/2 is left out. Messages are delayed in both directions and stay in order. A slow reader
+// applies backpressure to its member, as flow control would. A call breaks off when the member's
+// process dies.
 
 import type { Prng } from '../../../lib/prng.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
@@ -17,13 +18,13 @@ import type { SimProcess } from './environment/process.ts'
 import type { World } from './environment/world.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
-/** Of a message that is sent in pieces to clients that ask for them: a few events. */
+/** The fragment size for clients that request fragmented messages. It holds a few events. */
 const PIECE_BYTES = 300
-/** Between notices of progress. */
+/** The interval between progress notifications. */
 const PROGRESS_MS = 700
 /** A client waits a little longer than the member, whose own deadline comes first. */
 const CLIENT_TIMEOUT_MS = REQUEST_TIMEOUT_MS + 1000
-/** What a slow client has still to read before its member is held back. */
+/** A client that needs longer than this to read its backlog applies backpressure. */
 const UNREAD_MS_MAX = 50
 
 const PATHS = new Map(Array.from(METHODS, ([path, method]) => [method, path]))
@@ -39,19 +40,19 @@ interface FrontEndOptions {
   readonly electionMs: number
 }
 
-/** What a client hears of its call. */
+/** Receives the client's side of a call. */
 export interface Listener {
   message?(bytes: Uint8Array): void
-  /** Nothing follows. Without a status the connection was lost. */
+  /** The call has ended. An undefined status means that the connection was lost. */
   ended(status: Status | undefined): void
 }
 
 export interface CallOptions {
   readonly via: SimMember
   readonly method: Method
-  /** Between two messages that the client reads; 0: it reads as fast as they come. */
+  /** The time that the client takes to read each message. With 0 it reads them as they arrive. */
   readonly readMs?: number
-  /** Without one the client is root, by its certificate. */
+  /** Without a token, the client's certificate authenticates it as root. */
   readonly token?: string | undefined
 }
 
@@ -63,7 +64,7 @@ export class FrontEnd {
     this.#options = options
   }
 
-  /** One request and its answer, both as bytes; without a status the client does not know what became of it. */
+  /** Makes a unary call with encoded messages. Without a status, the outcome is unknown. */
   ask(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<UnaryResult> {
     const { process } = via
     return new Promise((resolve) => {
@@ -76,7 +77,7 @@ export class FrontEnd {
       const message = (bytes: Uint8Array): void => {
         response = bytes
       }
-      // A tick of the member may end it.
+      // One of the member's ticks may end the call.
       if (process !== undefined) process.callCount++
       const call = this.open({ via, method, token }, { message, ended })
       const giveUp =
@@ -88,7 +89,7 @@ export class FrontEnd {
     })
   }
 
-  /** Undefined while the member does not listen. */
+  /** Opens a call. Returns undefined if the member is not listening. */
   open(options: CallOptions, listener: Listener): SimCall | undefined {
     const { process, member } = options.via
     if (process === undefined || member === undefined) return undefined
@@ -139,7 +140,7 @@ interface SimCallOptions extends CallOptions {
   readonly world: World
   readonly process: SimProcess
   readonly services: Services
-  /** One way. */
+  /** The one-way delay. */
   readonly delayMs: number
   readonly listener: Listener
 }
@@ -150,9 +151,9 @@ export class SimCall implements Call {
   readonly #options: SimCallOptions
   readonly #forget: () => void
   #handler: CallHandler | undefined
-  /** The member has ended it, or was told that the client has gone. */
+  /** True once the member has ended the call, or has learned that the client is gone. */
   #isClosed = false
-  /** The client has heard its end. */
+  /** True once the client has seen the call end. */
   #isOver = false
   /** When the client will have read everything that was sent so far. */
   #readUntilMs = 0
@@ -179,7 +180,7 @@ export class SimCall implements Call {
     this.#toMember(() => this.#handler!.halfClosed())
   }
 
-  /** The client hears nothing more, and its member that it has gone. */
+  /** Ends the call for the client, and notifies the member that the client is gone. */
   cancel(): void {
     this.#toMember(() => this.#close())
     this.#over(undefined)
@@ -211,7 +212,7 @@ export class SimCall implements Call {
     const { world, delayMs } = this.#options
     const waitMs = this.#readUntilMs - world.nowMs
     this.#toClient(Math.max(0, waitMs) + delayMs, () => this.#over(status))
-    // The handler hears of it once it has returned from what it is doing.
+    // The handler is notified only after it has returned from its current work.
     this.#toMember(() => this.#close())
   }
 

@@ -1,4 +1,4 @@
-// The judge of `simulateMachine`. It wraps an application's rules and records what any program
+// The checker of `simulateMachine`. It wraps an application's rules and records what any program
 // applies at each position of the log. It also applies each command to a reference state that never
 // goes through a snapshot. It knows nothing about how a machine is stored.
 
@@ -50,7 +50,7 @@ export class MachineJournal<State, Command, Result> {
   /** When each pending timer of the reference state is due. */
   readonly #timers = new Map<string, number>()
   readonly reference: State
-  /** What the proposer of each applied command must have been told. */
+  /** The outcome that the proposer of each applied command must have received. */
   readonly outcomes = new Map<number, unknown>()
   readonly appliedByVersion: Record<number, number> = {}
   timersFired = 0

@@ -1,5 +1,6 @@
-// One member of a simulated cluster across its lives: its disk stays, its process comes and goes. Starts the production
-// Member with the simulation's clock, timers, disk, network and randomness, and notices how each life ends.
+// One member of a simulated cluster across restarts: its disk persists while its processes come and
+// go. It starts the production Member with the simulated clock, timers, disk, network and
+// randomness, and observes how each process ends.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -29,10 +30,10 @@ import type { Trace } from './trace.ts'
 import { SimTransport } from './environment/transport.ts'
 import type { World } from './environment/world.ts'
 
-/** Parked: its process is up, and takes no part. */
+/** A parked member's process is up but does not take part in the cluster. */
 export type ProcessState = 'down' | 'starting' | 'running' | 'parked' | 'stopping'
 
-/** What may change while it runs, as its configuration file has it. */
+/** The limits in the configuration file that may change while the member runs. */
 export type SimLimit = 'quotaBytes' | 'snapshotLogBytes' | 'requestBytesMax'
 
 export interface SimMemberOptions {
@@ -41,18 +42,18 @@ export interface SimMemberOptions {
   readonly trace: Trace
   readonly prng: Prng
   readonly identity: Identity
-  /** Whom the cluster is made of; of one that joins by its settings, whom it is made of today. */
+  /** Returns the initial members or, for a member that joins by its settings, the current ones. */
   readonly initialMembers: () => readonly InitialMember[]
-  /** It joins a cluster that exists. */
+  /** True if the member joins an existing cluster. */
   readonly joins: boolean
-  /** The text of its membership file; without one its settings are all it has. */
+  /** Returns the text of the membership file. Without one, the member has only its settings. */
   readonly readMembership: (() => string) | undefined
-  /** Asks the other members, as one with a blank disk does. */
+  /** Asks the peers whether they know this member, as a member with a blank disk does. */
   readonly askPeers: (
     asking: SimMember,
     asked: readonly InitialMember[],
   ) => Promise<readonly PeerKnowledge[]>
-  /** Asks them who belongs to the cluster, as one does that joins by its settings. */
+  /** Asks the peers for the membership, as a member that joins by its settings does. */
   readonly askForCluster: (
     asking: SimMember,
     asked: readonly InitialMember[],
@@ -61,9 +62,9 @@ export interface SimMemberOptions {
   readonly diskSpeed: DiskSpeed
   readonly turnMs: number
   readonly nameOf: (id: MemberId) => string
-  /** Sees what each life says in its log. */
+  /** Receives each line that the member logs. */
   readonly onLog: (member: SimMember, ...line: Parameters<LogSink>) => void
-  /** A life has ended that nobody had asked to end. */
+  /** This is called when a process exits without having been killed or stopped. */
   readonly onDeath: (member: SimMember, cause: unknown) => void
 }
 
@@ -74,23 +75,23 @@ export class SimMember {
   readonly id: MemberId
   readonly name: string
   state: ProcessState = 'down'
-  /** How fast the clock of its next life runs. */
+  /** The clock speed of the member's next process. */
   clockRate = 1
-  /** Its disk holds damage that was put there: it may refuse to start, for good. */
+  /** True if damage was injected into the disk. The member may then refuse to start permanently. */
   isDamaged = false
-  /** A test has changed its state behind the back of the log. */
+  /** True if a test has changed the member's state without going through the log. */
   hasChangedMemory = false
-  /** It refused to start because of damage. */
+  /** True if the member refused to start because of damage. */
   isLost = false
-  /** It learned that it was removed, and has said so on its disk. */
+  /** True if the member has learned of its removal and has recorded it on its disk. */
   isRemoved = false
-  /** Grows when its disk is exchanged for a blank one. */
+  /** This increases when the disk is replaced by a blank one. */
   diskNumber = 1
-  /** Grows whenever its disk is exchanged, or loses a part. */
+  /** This increases whenever the disk is replaced or loses a file. */
   exchangeCount = 0
-  /** It has said that its disk is not the one that others know. */
+  /** True if the member has reported that its disk is not the one that its peers know. */
   awaitsReplacement = false
-  /** Some life of it, on this disk, has stored entries. */
+  /** True if any process of this member has stored entries on the current disk. */
   hasLog = false
   #hasTakenPart = false
   #starter: Starter | undefined
@@ -98,20 +99,23 @@ export class SimMember {
   #transport: SimTransport | undefined
   #member: Member | undefined
   startCount = 0
-  /** What its lives call themselves in the requests that they propose. */
+  /** The origins with which the member's processes have tagged their proposals. */
   readonly origins = new Set<string>()
-  /** Where its next life is reached, and its configuration of today says. */
+  /** The peer URL in the current configuration, at which the next process will listen. */
   peerUrl: string
-  /** Where this life is reached. */
+  /** The peer URL at which the current process listens. */
   listensAt: string
-  /** As its configuration file has them now, and its program. */
+  /** The settings that follow from the current configuration file and version. */
   readonly settings: NodeSettings
   readonly #limits: Partial<Record<SimLimit, number>> = {}
-  /** Since when its limits are what they are. */
+  /** The time at which the limits last changed. */
   limitsSinceMs = 0
-  /** The highest feature level that its program knows. */
+  /** The highest feature level that the member's version knows. */
   knownLevel: number
-  /** Whoever led has recorded that it knows no more than it does, before the cluster was raised above that. */
+  /**
+   * True if a leader recorded `knownLevel` for this member before the cluster's level was raised
+   * above it.
+   */
   isLevelRecorded = true
 
   constructor(options: SimMemberOptions) {
@@ -134,12 +138,12 @@ export class SimMember {
     return this.#process
   }
 
-  /** The running Member; undefined while there is none that answers. */
+  /** The running Member, or undefined while none serves requests. */
   get member(): Member | undefined {
     return this.state === 'running' ? this.#member : undefined
   }
 
-  /** What it answers somebody of that end who calls it under its own id; undefined while it does not listen. */
+  /** Returns this member's decision on a hello from `caller`, or undefined if either is down. */
   validateHelloOf(caller: SimMember): HandshakeResult | undefined {
     const hello = caller.#transport?.hello(this.id)
     return hello === undefined ? undefined : this.#transport?.validateHello(hello)
@@ -149,18 +153,18 @@ export class SimMember {
     return this.state !== 'down'
   }
 
-  /** Some life of it did take part, on whichever disk: it puts its identity on one first. */
+  /** True if the member has ever taken part, on any disk. It writes its identity before it does. */
   get hasTakenPart(): boolean {
     this.#hasTakenPart ||= this.disk.fs.names(this.disk.root).includes('member.json')
     return this.#hasTakenPart
   }
 
-  /** What it took part with is lost: it takes no part. */
+  /** True if the member has lost the data with which it took part, so that it cannot take part. */
   get isGone(): boolean {
     return this.isLost || this.awaitsReplacement || this.diskNumber > 1
   }
 
-  /** Its disk may hold less than it once did, though it is not blank. */
+  /** True if the disk is not blank, but may hold less than it once did. */
   get mayHaveLostData(): boolean {
     return this.diskNumber === 1 && this.exchangeCount > 0
   }
@@ -211,21 +215,21 @@ export class SimMember {
     })
   }
 
-  /** Its configuration file says so from now on; undefined: what the plan says. */
+  /** Changes a limit in the configuration file. Undefined restores the plan's value. */
   configure(limit: SimLimit, value: number | undefined): void {
     if (value === undefined) delete this.#limits[limit]
     else this.#limits[limit] = value
     this.limitsSinceMs = this.#options.world.nowMs
   }
 
-  /** Its next life is of a program that knows this level and no higher one. */
+  /** Makes the next process run a version that knows feature levels up to `level`. */
   exchange(level: number): void {
-    // Somebody may still believe that it knows more.
+    // After a downgrade, the cluster may still have the higher level on record.
     this.isLevelRecorded &&= level >= this.knownLevel
     this.knownLevel = level
   }
 
-  /** Its disk is exchanged for a blank one; it must be down. */
+  /** Replaces the disk with a blank one. The member must be down. */
   wipe(): void {
     void this.hasTakenPart
     this.disk.exchange()
@@ -235,14 +239,14 @@ export class SimMember {
     this.isDamaged = true
   }
 
-  /** Its disk is exchanged for an earlier copy of itself; it must be down. */
+  /** Replaces the disk with an earlier copy. The member must be down. */
   rollBack(earlier: MemoryFileSystem): void {
     this.disk.exchange(earlier)
     this.exchangeCount++
     this.isDamaged = true
   }
 
-  /** Some file of its directory is gone; it must be down. Returns which. */
+  /** Deletes one file of the data directory and returns its path. The member must be down. */
   loseFile(number: number): string | undefined {
     void this.hasTakenPart
     const paths = this.disk.files().filter((path) => !path.endsWith('LOCK'))
@@ -254,7 +258,9 @@ export class SimMember {
     return path
   }
 
-  /** KILL; with `survival`, the machine loses power as well and what was not flushed is at its mercy. */
+  /**
+   * Simulates SIGKILL. With `survival`, the machine also loses power, and may lose unsynced data.
+   */
   crash(survival: Survival | undefined): void {
     if (this.state === 'down') return
     const how = survival === undefined ? 'killed' : `loses power (${describeSurvival(survival)})`
@@ -264,7 +270,7 @@ export class SimMember {
     else this.disk.fs.losePower(survival)
   }
 
-  /** TERM: hands leadership over and stops. */
+  /** Simulates SIGTERM: the member transfers leadership and stops. */
   stop(): void {
     const member = this.member
     const process = this.#process
@@ -291,7 +297,7 @@ export class SimMember {
     })
   }
 
-  /** Asked anew each time, as those of a real member are. */
+  /** Returns settings that are evaluated on every access, like those of a real member. */
   #liveSettings(settings: NodeSettings): NodeSettings {
     const limits = this.#limits
     const knownLevel = (): number => this.knownLevel
@@ -383,7 +389,7 @@ export class SimMember {
     })
   }
 
-  /** What the front ends of a real member would be told. */
+  /** Receives the notifications that a real member's front ends would receive. */
   #observer(process: SimProcess): StartObserver {
     return {
       enter: () => undefined,
@@ -430,7 +436,7 @@ export class SimMember {
     onLog(this, ...line)
   }
 
-  /** A disk operation in the middle of which the process was to die. */
+  /** Kills the process in the middle of a disk operation. */
   #diesInOperation(losesPower: boolean): void {
     const { world, trace, prng } = this.#options
     const process = this.#process
@@ -446,12 +452,12 @@ export class SimMember {
     })
   }
 
-  /** What a dead process still says is nobody's business. */
+  /** Ends the process with this error. Errors from a dead process are ignored. */
   #fails(process: SimProcess, cause: unknown): void {
     if (process.isAlive) this.#ends(process, cause)
   }
 
-  /** This life has ended by itself. */
+  /** Handles a process that has exited by itself. */
   #ends(process: SimProcess | undefined, cause: unknown): void {
     if (process === undefined || process !== this.#process || this.state === 'down') return
     this.#options.trace.log(this.name, `ends: ${describeFields({ cause }, this.#options.nameOf)}`)
@@ -474,7 +480,7 @@ export class SimMember {
   }
 }
 
-/** What a run calls it: of several that had one name, the later ones by their incarnation. */
+/** Returns the member's name in the run. Later incarnations have their number appended. */
 function runName({ name, incarnation }: Identity): string {
   return incarnation === 1 ? name : `${name}#${incarnation}`
 }

@@ -1,6 +1,6 @@
-// What one run is made of, all of it drawn from its seed before it begins: the cluster, how its disks and wires behave, its
-// clients, and the faults with their times. A run with some of the faults left out is another run of the same plan: that is
-// how a failure is shrunk.
+// The plan of one run, drawn entirely from its seed before the run begins: the cluster, the
+// behavior of its disks and network, its clients, and the faults with their times. A failure is
+// shrunk by running the same plan again with some faults left out.
 
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
@@ -34,63 +34,76 @@ export interface Plan {
   readonly turnMs: number
   readonly network: NetworkProfile
   readonly workload: WorkloadProfile
-  /** Between two requests of applications (applications.ts), at most; undefined: there are none. */
+  /**
+   * The longest pause between two requests of applications (applications.ts). Undefined means that
+   * there are no applications.
+   */
   readonly applicationsRestMs?: number
-  /** Whether clients hold leases (lease-holders.ts). */
+  /** True if clients hold leases (lease-holders.ts). */
   readonly leases: boolean
-  /** Whether clients watch keys (watchers.ts). */
+  /** True if clients watch keys (watchers.ts). */
   readonly watches: boolean
-  /** Whether somebody sends requests of every kind, invalid ones too (odd-requests.ts). */
+  /** True if a client sends requests of every kind, including invalid ones (odd-requests.ts). */
   readonly isOdd: boolean
-  /** Whether authentication is turned on and off, and users come with it (users.ts). */
+  /** True if the run has users, and turns authentication on and off (users.ts). */
   readonly hasUsers: boolean
-  /** How long faults come and go. */
+  /** The duration of the fault phase. */
   readonly chaosMs: number
-  /** Whether history is compacted, by leaders and by somebody who asks for it. */
+  /** True if history is compacted, both automatically by leaders and on a client's request. */
   readonly compacts: boolean
-  /** Whether a client trims the history of state machines (trims.ts). */
+  /** True if a client trims the history of state machines (trims.ts). */
   readonly trims?: boolean
   /** The condition that ends the run (strains.ts). Such a run also has narrow links among its faults. */
   readonly strain?: Strain
-  /** Whether the membership changes. */
+  /** True if the membership changes. */
   readonly reconfigures: boolean
-  /** Whether limits, versions, the feature level and, where the membership changes, addresses do. */
+  /**
+   * True if limits, versions and the feature level change. If the membership changes, so do peer
+   * URLs.
+   */
   readonly operates: boolean
-  /** By time. */
+  /** The faults, sorted by time. */
   readonly faults: readonly Fault[]
-  /** Whether its members have a membership file, and not their settings alone. */
+  /** True if the members have a membership file in addition to their settings. */
   readonly hasMembershipFile: boolean
-  /** How much later than the others the last founder starts. */
+  /** How much later than the others the last initial member starts. */
   readonly lateMs: number
-  /** How late that file reaches them. */
+  /** The delay with which the membership file reaches the members. */
   readonly fileLagMs: number
-  /** Whether clocks run at different speeds. */
+  /** True if the members' clocks run at different speeds. */
   readonly clocksDiffer: boolean
 }
 
 const KIB = 1024
 
 /**
- * Seeds the random numbers of operations. It is chosen so that the seeds in seeds.txt draw none: they still mean the runs that
- * they were kept for.
+ * The seed offset of the random stream for operations. It is chosen so that the seeds in seeds.txt
+ * draw no operations, and so still produce the runs for which they were kept.
  */
 const OPERATIONS_STREAM = 2 ** 42 + 13
 
 /**
- * Of the stream of disks that are lost, and founders that come late, where no membership file tells: chosen like the one above.
+ * The stream for wiped disks and late initial members in runs without a membership file. Its offset
+ * is chosen like the one above.
  */
 const BARE_STREAM = 2 ** 46 + 36
 
-/** Of the stream of disks that are lost in every way, and founders that come late beside that: chosen like those above. */
+/**
+ * The stream for all kinds of disk loss, and for late initial members in those runs. Its offset is
+ * chosen like those above.
+ */
 const DISKS_STREAM = 2 ** 47 + 1542
 
-/** Of the stream of faults that follow the state, and of work that takes long: chosen like those above. */
+/**
+ * The stream for faults that wait for a state, and for slow work. Its offset is chosen like those
+ * above.
+ */
 const MOMENTS_STREAM = 2 ** 48 + 65
 
-/** Requests that a member lets wait where work overlaps. */
+/** The most requests that may wait in a member, in runs with overlapping work. */
 const WAITING_MAX = 50
 
-/** Of the stream of what clients of etcd's services do: chosen like those above. */
+/** The stream for the clients of etcd's services. Its offset is chosen like those above. */
 const SERVICES_STREAM = 2 ** 43 + 163_259_575
 
 /** This stream decides whether members compare their states. It is chosen like those above. */
@@ -110,12 +123,12 @@ interface Forced {
   readonly watches?: boolean
   readonly isOdd?: boolean
   readonly hasUsers?: boolean
-  /** Whether faults follow the state, and snapshots take long under heavy writes. */
+  /** True if faults wait for states, and snapshots are slow under heavy writes. */
   readonly overlaps?: boolean
   readonly comparesStates?: boolean
 }
 
-/** What is forced is so instead of what the seed would have. */
+/** Draws the plan of a seed. The fields of `forced` override what the seed would draw. */
 export function planOf(seed: number, forced: Forced = {}): Plan {
   const plan = withStateCheck(drawPlan(seed, forced), forced)
   const prng = new SeededPrng(seed + MOMENTS_STREAM)
@@ -149,7 +162,7 @@ function withStateCheck(plan: Plan, forced: Forced): Plan {
   return { ...plan, settings: { ...plan.settings, stateCheck } }
 }
 
-/** Leases need a feature level, which a new cluster begins with unless levels are what the run is about. */
+/** Leases need a feature level. A new cluster starts at that level unless the run tests levels. */
 function withServices(plan: Plan, forced: Forced): Plan {
   const prng = new SeededPrng(plan.seed + SERVICES_STREAM)
   const drawsLeases = prng.next(2) === 0
@@ -159,7 +172,7 @@ function withServices(plan: Plan, forced: Forced): Plan {
   const drawsOdd = prng.next(4) === 0
   const isOdd = forced.isOdd ?? drawsOdd
   const drawsUsers = prng.next(2) === 1
-  // Users need the level too, and odd requests come from nobody.
+  // Users need the level too, and odd requests are sent without a user.
   const hasUsers = (forced.hasUsers ?? drawsUsers) && leases && !isOdd && !plan.operates
   const drawn = { ...plan, leases, watches, isOdd, hasUsers }
   if (!leases || plan.operates) return drawn
@@ -167,22 +180,28 @@ function withServices(plan: Plan, forced: Forced): Plan {
   return { ...drawn, settings: { ...plan.settings, ...level } }
 }
 
-/** Writes fill one small segment after the other while snapshots are written and installed, and faults meet all of that. */
+/**
+ * Makes writes fill one small segment after another while snapshots are saved and installed, and
+ * aims faults at all of this work.
+ */
 function withOverlappingWork(plan: Plan, prng: Prng): Plan {
   const { reconfigures, faults, settings, diskSpeed } = plan
-  // More happens in each second.
+  // These runs are shorter, because more happens in each second.
   const chaosMs = Math.min(plan.chaosMs, 40_000)
   const moments = drawMoments(prng, { chaosMs, reconfigures })
   const snapshotMs = pick(prng, [20, 300, 3000])
-  // No faster than a leader that sends one entry at a time gets it through: what waits would grow for ever.
+  // Requests must be no faster than a leader that sends one entry at a time can commit them, or the
+  // backlog would grow forever.
   const roundMs = Math.ceil(20 * plan.network.delayMaxMs)
   const applicationsRestMs = Math.max(roundMs, pick(prng, [50, 500]))
   const valueBytes = pick(prng, [64, 600, 8000])
   const { clients } = plan.workload
-  // What may wait in a member: more than its clients ever have under way, and far less than they send in all.
+  // A member may queue more than its clients ever have in flight, but far less than they send in
+  // total.
   const proposalBytesMax = WAITING_MAX * (valueBytes + 100)
   const tables = { proposalsMax: WAITING_MAX, proposalBytesMax, readsMax: WAITING_MAX }
-  // One entry at a time over slow disks is less than the clients ask for, for ever: none of them would be answered in time.
+  // One entry at a time on slow disks cannot keep up with the clients, and every request would time
+  // out.
   const { maxInflightMessages: messages, maxInflightBytes: bytes } = settings.raft
   const underWay = {
     maxInflightMessages: Math.max(messages, 4),
@@ -232,7 +251,8 @@ function drawPlan(seed: number, forced: Forced): Plan {
   return {
     seed,
     members,
-    // Where limits of requests change they count as they are, whatever the encoding adds.
+    // In runs that change the request limit, the limit applies as given, whatever the encoding
+    // adds.
     settings: {
       ...settings,
       ...(compacts ? { autoCompaction: drawCompaction(history) } : {}),
@@ -256,7 +276,8 @@ function drawPlan(seed: number, forced: Forced): Plan {
     operates,
     hasMembershipFile,
     fileLagMs,
-    // Whoever starts for the first time asks where the cluster began: nobody may have moved by then.
+    // A member's first start contacts its peers at their initial URLs, so none may have moved by
+    // then.
     lateMs: operates && reconfigures ? 0 : Math.max(lateMs, laterMs),
     faults: [
       ...drawAllFaults(prng, { members, chaosMs, electionMs }, reconfigures ? others : undefined),
@@ -269,7 +290,10 @@ function drawPlan(seed: number, forced: Forced): Plan {
   }
 }
 
-/** Small bounds, so that a short run meets them: segments end, snapshots are due, windows fill. */
+/**
+ * Draws small limits, so that a short run reaches them: segments fill, snapshots become due, and
+ * in-flight windows fill.
+ */
 function drawSettings(prng: Prng, heartbeatMs: number, electionMs: number): NodeSettings {
   const base = nodeSettings({
     heartbeatMs,
@@ -281,7 +305,7 @@ function drawSettings(prng: Prng, heartbeatMs: number, electionMs: number): Node
   const tailBytes = pick(prng, [0, 128, 512]) * KIB
   return {
     ...base,
-    // The level is raised where the plan says so.
+    // The level is raised only where the plan says so.
     knownLevel: 0,
     raisesNewCluster: false,
     // More messages would change what every recorded seed does. Scenarios test the exchange.
@@ -301,7 +325,10 @@ function drawSettings(prng: Prng, heartbeatMs: number, electionMs: number): Node
   }
 }
 
-/** Of a run of a minute or two some history is left at its end, for the checkers that look back. */
+/**
+ * The retention leaves some history at the end of a run of a minute or two, for the checkers that
+ * read it.
+ */
 function drawCompaction(prng: Prng): AutoCompaction {
   return { mode: 'periodic', retentionMs: pick(prng, [0, 2000, 10_000, 30_000]) }
 }
@@ -342,7 +369,10 @@ function drawAllFaults(
   return others === undefined ? faults : mixed(faults, drawMembership(others, options.chaosMs))
 }
 
-/** Damage at rest is left out: what a majority of disks is changes under way. */
+/**
+ * Merges the faults, leaving out disk corruption, because the majority of disks changes during the
+ * run.
+ */
 function mixed(faults: readonly Fault[], changes: readonly Fault[]): readonly Fault[] {
   const harmless = faults.filter(({ action }) => action.type !== 'rot')
   return [...harmless, ...changes].toSorted((a, b) => a.atMs - b.atMs)

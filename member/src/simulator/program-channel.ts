@@ -1,4 +1,5 @@
-// How a simulated program reaches its cluster: through one member after the other, as over the network.
+// The channel through which a simulated program reaches its cluster. It tries one member after
+// another, as a network client does.
 
 import type { CallOptions, Channel, StreamingCall, Listener, Reply } from '../client/channel.ts'
 import { METHODS } from '../etcd-api/methods.ts'
@@ -12,7 +13,7 @@ const NOT_LISTENING = status('unavailable', 'nobody listens')
 export class ProgramChannel implements Channel {
   readonly #frontEnd: FrontEnd
   readonly #members: readonly SimMember[]
-  /** Of a member inside the program, which asks no other. */
+  /** True if the member is embedded in the program, which then uses no other member. */
   readonly #isInside: boolean
   #next: number
   isClosed = false
@@ -53,7 +54,7 @@ export class ProgramChannel implements Channel {
     )
     if (call === undefined) queueMicrotask(() => ended(NOT_LISTENING))
     else call.request(request)
-    // A program that reads slowly is the business of lease-holders.ts and its like.
+    // Slow readers are simulated by lease-holders.ts and similar clients, not here.
     return { flow: () => undefined, cancel: () => call?.cancel() }
   }
 

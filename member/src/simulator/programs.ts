@@ -1,5 +1,5 @@
-// Programs that use a simulated cluster through the client that real ones have, while members crash, stop and are cut off and
-// messages are lost and late: all from one seed.
+// Runs programs against a simulated cluster through the production client, while members crash,
+// stop and are partitioned, and messages are lost and delayed. One seed determines the whole run.
 
 import type { ClientDependencies } from '../client/caller.ts'
 import { Caller } from '../client/caller.ts'
@@ -10,7 +10,7 @@ import { FrontEnd } from './front-end.ts'
 import { type Plan, planOf } from './plan.ts'
 import { ProgramChannel } from './program-channel.ts'
 
-/** Faults that an application must live with; damaged disks are for operators. */
+/** The faults that an application must tolerate. Damaged disks are a matter for operators. */
 const FAULTS: ReadonlySet<string> = new Set(
   `kill killAll stop pause pauseLeader killLeader partition isolate isolateLeader cutLink swizzle reset storm slowDisk jumpClock
   transfer`.split(/\s+/),
@@ -22,7 +22,7 @@ export class Programs {
   readonly #plan: Plan
   readonly #frontEnd: FrontEnd
   #ids = 0
-  /** Everything is healed: programs come to their end. */
+  /** True once all faults are healed, which tells the programs to finish. */
   isOver = false
 
   constructor(seed: number, { leases }: { readonly leases: boolean }) {
@@ -50,7 +50,10 @@ export class Programs {
     return this.#plan.chaosMs
   }
 
-  /** Runs them under faults, and then until each has ended. Rejects with what any of them, or a checker, found wrong. */
+  /**
+   * Runs the programs under faults, and then until all have ended. Rejects with the first error of
+   * a program or a checker.
+   */
   async run(programs: readonly (() => Promise<void>)[]): Promise<void> {
     for (const member of this.cluster.members) member.start()
     const injector = new FaultInjector(this.cluster)
@@ -63,7 +66,7 @@ export class Programs {
     await this.settle(Promise.all(running), 'a healthy cluster does not answer every program')
   }
 
-  /** Lets time pass until `work` has ended. */
+  /** Advances time until `work` has settled. Throws with the message `otherwise` if it does not. */
   async settle<T>(work: Promise<T>, otherwise: string): Promise<T> {
     const ended: T[] = []
     work.then(
@@ -75,7 +78,9 @@ export class Programs {
     return ended[0]!
   }
 
-  /** A client that asks this member first, or alone if it is inside the program. */
+  /**
+   * Creates a client that tries member `first` first. With `isInside`, it uses only that member.
+   */
   callerOf(first: number, isInside = false): Caller {
     const { world } = this.cluster
     const clock = { monotonicMs: () => world.nowMs, wallMs: () => world.nowMs }
@@ -93,7 +98,7 @@ export class Programs {
     return new Caller(this.channelOf(first, isInside), { clock, timers, newId })
   }
 
-  /** For a client of its own kind. */
+  /** Creates a bare channel, for callers that build their own client. */
   channelOf(first: number, isInside = false): ProgramChannel {
     return new ProgramChannel(this.#frontEnd, this.cluster.members, { first, isInside })
   }

@@ -1,7 +1,7 @@
-// Runs the state machine of an application on a simulated cluster, all from one seed: members
-// crash and are cut off, messages are lost and late, programs come and go, and each version of the
-// rules is activated in turn. Every program must come to the same state, and each acknowledged
-// command must be applied once, with the result that its proposer was told.
+// Runs an application's state machine on a simulated cluster, all from one seed. Members crash and
+// are partitioned, messages are lost and delayed, programs come and go, and each version of the
+// rules is activated in turn. Every program must reach the same state, and each acknowledged
+// command must be applied once, with the result that its proposer received.
 
 import { isDeepStrictEqual } from 'node:util'
 import { hasCode } from '../../../lib/errors.ts'
@@ -41,7 +41,7 @@ type Opened<State, Command> = Machine<Tracked<State>, Envelope<Command>, unknown
 
 const REST_MS = 400
 const RETRY_MS = 1000
-/** So few that a run has several. */
+/** The interval is short, so that a run has several snapshots. */
 const SNAPSHOT_EVERY = 20
 const COMMANDS_PER_VERSION_MIN = 20
 const VERSIONS_MAX = 100
@@ -74,7 +74,7 @@ class Simulation<State, Command, Result> {
   readonly #prng: Prng
   /** The versions that are still to be activated, in order. */
   readonly #versions: number[]
-  /** By the id of the command. One whose outcome is unknown is in neither. */
+  /** The outcomes by command ID. A command whose outcome is unknown is in neither map. */
   readonly #acknowledged = new Map<number, unknown>()
   readonly #refused = new Map<number, unknown>()
   /** The newest rules that a program knows if it starts now. */
@@ -143,7 +143,7 @@ class Simulation<State, Command, Result> {
     await this.#withMachine(this.#deployed, (machine) => machine.activate())
   }
 
-  /** Opens the machine, proposes for a while, ends, and begins again from what is kept. */
+  /** Repeatedly opens the machine from its stored state, proposes for a while, and closes it. */
   async #program(number: number, isDone: () => boolean): Promise<void> {
     while (!isDone()) {
       await this.#withMachine(number, async (machine) => {
@@ -193,7 +193,7 @@ class Simulation<State, Command, Result> {
     }
   }
 
-  /** Compares what was applied with what every proposer was told and every program has come to. */
+  /** Compares the applied commands with each proposer's outcome and each program's final state. */
   async #verify(): Promise<void> {
     await this.#withMachine(0, (machine) => machine.propose({ type: 'end' }))
     const { outcomes, reference } = this.#journal

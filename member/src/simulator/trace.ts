@@ -1,9 +1,11 @@
-// What a run did, one line an event: what makes two runs comparable byte for byte, and a failure readable. Lines are made
-// only while somebody wants them.
+// The trace of a run, with one line per event. It lets two runs be compared byte for byte, and
+// makes a failure readable. Lines are built only if the level requires them.
 
 import type { World } from './environment/world.ts'
 
-/** How much is told: nothing, what people want to see, or every message and disk operation. */
+/**
+ * A trace records nothing, the events of interest to a reader, or every message and disk operation.
+ */
 export type TraceLevel = 'off' | 'timeline' | 'all'
 
 export class Trace {
@@ -30,12 +32,12 @@ export class Trace {
     return this.level === 'all'
   }
 
-  /** Something a reader of the timeline wants to know. */
+  /** Adds an event to the timeline. */
   log(who: string, what: string): void {
     if (this.level !== 'off') this.#add(who, what)
   }
 
-  /** A message or an operation of a disk: ask `isFull` before making the text. */
+  /** Adds a message or a disk operation. Check `isFull` before building the text. */
   detail(who: string, what: string): void {
     if (this.level === 'all') this.#add(who, what)
   }

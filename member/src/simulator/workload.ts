@@ -1,5 +1,6 @@
-// Clients: each sends one request after the other to some member and records what it saw. Values are unique. A request
-// whose member dies, or that gets no answer in time, has an unknown outcome; its client goes on with others.
+// The simulated clients. Each sends one request at a time to a random member and records the
+// outcome. Values are unique. If the member dies or does not respond in time, the outcome is
+// unknown, and the client continues with its next request.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Prng } from '../../../lib/prng.ts'
@@ -14,18 +15,18 @@ import type { World } from './environment/world.ts'
 export interface WorkloadProfile {
   readonly clients: number
   readonly keys: number
-  /** A client rests up to twice as long between two requests. */
+  /** A client pauses for up to twice this time between two requests. */
   readonly thinkMs: number
   readonly timeoutMs: number
-  /** Of 100 requests; the rest are linearizable reads. */
+  /** These three are percentages of all requests. The rest are linearizable reads. */
   readonly puts: number
   readonly deletes: number
   readonly serializable: number
-  /** Values are filled up to so many characters. */
+  /** Values are padded to a random length of up to this many characters. */
   readonly valueBytes: number
 }
 
-/** What became of one request, for checkers of waiting times. */
+/** The outcome and timing of one request, for the checkers of response times. */
 export interface CompletedRequest {
   readonly via: SimMember
   readonly request: Request
@@ -33,7 +34,7 @@ export interface CompletedRequest {
   readonly startedMs: number
   readonly elapsedMs: number
   readonly timeoutMs: number
-  /** Its member was paused or died meanwhile: it owes nothing. */
+  /** True if the member was paused or died meanwhile, so that the deadline does not bind it. */
   readonly isDisturbed: boolean
 }
 
@@ -66,19 +67,19 @@ export class Workload {
     for (let i = 0; i < this.#options.profile.clients; i++) this.#later(`c${i + 1}`)
   }
 
-  /** No client sends anything more; what runs may end. */
+  /** Stops sending requests. Those in flight may still complete. */
   stop(): void {
     this.#isStopped = true
   }
 
-  /** One write now through `via`; resolves to its outcome. */
+  /** Sends one write through `via` now, and resolves to its outcome. */
   put(via: SimMember, client: string, timeoutMs: number, bytesMin = 0): Promise<Outcome> {
     const value = this.#nextValue(client).padEnd(bytesMin, '.')
     const request: Request = { type: 'put', key: `probe-${client}`, value }
     return new Promise((resolve) => this.#send({ client, via, request, timeoutMs, onEnd: resolve }))
   }
 
-  /** One linearizable read now through `via`. */
+  /** Sends one linearizable read through `via` now. */
   get(via: SimMember, client: string, key: string, timeoutMs: number): Promise<Outcome> {
     const request: Request = { type: 'get', key }
     return new Promise((resolve) => this.#send({ client, via, request, timeoutMs, onEnd: resolve }))
@@ -169,7 +170,7 @@ export class Workload {
     })
   }
 
-  /** In the member's process. */
+  /** Runs in the member's process. */
   #serve(options: {
     readonly member: Member
     readonly process: SimProcess
@@ -188,7 +189,7 @@ export class Workload {
   }
 }
 
-/** Whatever is no answer of ours is thrown. */
+/** Turns a RaftbaseError into an outcome, and rethrows any other error. */
 async function perform(member: Member, request: Request, timeoutMs: number): Promise<Outcome> {
   try {
     return { type: 'done', response: await execute(member, request, timeoutMs) }
@@ -229,7 +230,7 @@ function outcomeOf(request: Request, error: RaftbaseError): Outcome {
   return { type: 'failed', detail: error.code }
 }
 
-/** A read without an answer changed nothing. */
+/** A read without a response has changed nothing, so it counts as failed. */
 function unknownOutcome(request: Request, detail: string): Outcome {
   return request.type === 'get' ? { type: 'failed', detail } : { type: 'unknown', detail }
 }

@@ -1,5 +1,6 @@
-// ACK, and honest errors (promises 1 and 4): what was acknowledged is there at its revision, on every member; what failed
-// for certain is nowhere, ever; nothing was applied twice. Reads the whole history of each member's keys.
+// The ACK check, and accurate errors (guarantees 1 and 4). Every acknowledged write exists at its
+// revision on every member, a write that definitely failed exists nowhere, and no write was applied
+// twice. The checker reads the whole history of each member's keys.
 
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { SimMember } from '../member.ts'
@@ -23,7 +24,7 @@ export class Acknowledged implements Checker {
     for (const member of current) {
       if (member.member === undefined) continue
       const { stateMachine } = member.member
-      // Whoever holds the same state at the same index has been checked with it.
+      // Members with the same state at the same index need to be checked only once.
       const state = `${stateMachine.appliedIndex} ${stateMachine.hash()}`
       if (!checked.has(state)) this.#check(member, operations)
       checked.add(state)
@@ -46,7 +47,7 @@ export class Acknowledged implements Checker {
   }
 }
 
-/** Each value ever put, with the one revision it was put at. */
+/** Returns each value that was ever put, with the single revision at which it was put. */
 function versionsOf(
   { store }: StateMachine,
   keys: Iterable<string>,
@@ -58,7 +59,7 @@ function versionsOf(
     while (revision > store.compactRevision) {
       const version = readAt(store, key, revision)
       if (version === undefined) {
-        // A delete, or nothing yet: step over the revisions without the key one by one.
+        // The key is deleted or not yet created here. Step back one revision at a time.
         revision--
         continue
       }

@@ -1,5 +1,5 @@
-// No member applies what an alarm of its state forbids, or refuses something for an alarm that is not raised. That members have the
-// same alarms is part of the hash of their states.
+// Checks that no member applies a request that a raised alarm forbids, or refuses a request because
+// of an alarm that is not raised. The state hash already checks that members have the same alarms.
 
 import type { SimMember } from '../member.ts'
 import { type AppliedEntry, CheckFailure, type Checker } from './checker.ts'

@@ -1,4 +1,5 @@
-// Every checker that watches any run, anew for each. Election safety and the times of leases are left to whoever wants their counts.
+// Creates the checkers that every run uses. Callers add the checkers of election safety and lease
+// times themselves, because they read those checkers' counts.
 
 import { Acknowledged } from './acknowledged.ts'
 import { AlarmsObeyed } from './alarms-obeyed.ts'

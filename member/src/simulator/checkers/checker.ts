@@ -1,5 +1,6 @@
-// What every checker of the simulator is: it watches a run and throws CheckFailure at the first thing that must never be.
-// One file each. A checker keeps what it needs itself; it sees members only through what they show.
+// The interface of the simulator's checkers. A checker observes a run and throws CheckFailure at
+// the first violation. Each checker has its own file and its own state, and sees only what members
+// expose.
 
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import type { PeerMessage } from '../../raft/message.ts'
@@ -13,86 +14,91 @@ import type { Operation } from './history.ts'
 export interface View {
   readonly plan: Plan
   readonly members: readonly SimMember[]
-  /** Those that belong to the cluster by its newest membership. */
+  /** The members that belong to the newest membership. */
   readonly current: readonly SimMember[]
-  /** So many disks were lost that nothing can be decided: who is behind stays so. */
+  /** True if so many disks were lost that no quorum is left. Lagging members cannot catch up. */
   readonly isStuck: boolean
   readonly nowMs: number
   readonly nameOf: (id: MemberId) => string
 }
 
-/** A change of membership that was acknowledged, and the epoch that it was acknowledged with. */
+/** An acknowledged membership change, with the epoch that the response carried. */
 export interface AcknowledgedChange {
   readonly epoch: number
   readonly what: string
   readonly holds: (members: readonly string[]) => boolean
 }
 
-/** A peer URL that the cluster was told of, and the applied index of the leader that said so. */
+/** An acknowledged update of a peer URL, with the leader's applied index at that time. */
 export interface AcknowledgedAddress {
   readonly member: SimMember
   readonly index: number
   readonly url: string
 }
 
-/** An entry as a member applied it; without a result where nobody could be told of one. */
+/** An entry that a member has applied. `result` is undefined if no client could receive one. */
 export interface AppliedEntry {
   readonly index: number
   readonly term: number
   readonly result: ApplyResult | undefined
-  /** As it is now. */
+  /** The member's current state. */
   readonly stateMachine: Pick<StateMachine, 'store' | 'alarms' | 'auth'>
 }
 
-/** What a client was told about its lease, or is about to do to it. */
+/** Something that a client has learned about its lease, or is about to do to it. */
 export type LeaseEvent =
-  /** Nobody else touches this lease from now on. */
+  /** From now on no other client uses this lease. */
   | { readonly type: 'granting'; readonly id: string }
-  /** Its time may begin anew at any moment, until the answer is there. */
+  /** The lease's TTL may restart at any moment until the response arrives. */
   | { readonly type: 'renewing'; readonly id: string }
-  /** Its time began anew, as a client had asked at `askedMs`. */
+  /** The lease's TTL restarted in response to a request sent at `askedMs`. */
   | { readonly type: 'renewed'; readonly id: string; readonly askedMs: number }
-  /** A member that was asked at `askedMs` said that it does not exist. */
+  /** A member responded to a request sent at `askedMs` that the lease does not exist. */
   | { readonly type: 'lost'; readonly id: string; readonly askedMs: number }
-  /** From now on it may be gone at any moment. */
+  /** From now on the lease may disappear at any moment. */
   | { readonly type: 'revoking'; readonly id: string }
 
 export interface Checker {
-  /** As `caughtBy` in mutants.ts names it. */
+  /** The name that `caughtBy` in mutants.ts refers to. */
   readonly name: string
   /** A member sent a message, whether or not it arrives. */
   onMessage?(message: PeerMessage, view: View): void
-  /** A message of one member is taken in by another; undefined: not one of the core. */
+  /** A member received a peer's message. `message` is undefined unless it is a Raft message. */
   onReceived?(from: SimMember, by: SimMember, view: View, message?: PeerMessage): void
-  /** A member's log said something. */
+  /** A member logged a line. */
   onLog?(
     member: SimMember,
     fields: Readonly<Record<string, unknown>>,
     message: string,
     view: View,
   ): void
-  /** Something happened in this member; it is running, and its core has this status. */
+  /** An event ran in this member. The member is running, and its core has this status. */
   onEvent?(member: SimMember, view: View, status: Status): void
-  /** This member has a state that it was not seen to come to: from its disk, or from a snapshot. */
+  /** A member has loaded a state from its disk or from a snapshot, without applying entries. */
   onState?(state: Pick<StateMachine, 'appliedIndex' | 'leases' | 'store' | 'auth'>): void
-  /** This member applied an entry, in order from the state on that `onState` told last. */
+  /** A member applied an entry. Entries follow in order from the state last passed to `onState`. */
   onApplied?(member: SimMember, entry: AppliedEntry, view: View): void
-  /** Somebody who holds a lease was told something. */
+  /** A lease holder has learned something about its lease, or is about to act on it. */
   onLease?(event: LeaseEvent, view: View): void
   /** A change of membership was acknowledged. */
   onMembership?(change: AcknowledgedChange): void
-  /** A member is reached elsewhere by an acknowledged call. */
+  /** An update of a member's peer URL was acknowledged. */
   onAddress?(address: AcknowledgedAddress): void
-  /** Somebody was told that the feature level is this, or higher. */
+  /** A member has responded that the feature level is at least `level`. */
   onFinalized?(level: number): void
   onResponse?(completed: CompletedRequest, view: View): void
-  /** The run is over: all that can run do, and have applied the same. */
+  /**
+   * The run is over. Every member that can run is running, and all have applied the same entries.
+   */
   finish?(operations: readonly Operation[], view: View): void
 }
 
 type FrequentHook = 'onMessage' | 'onReceived' | 'onLog' | 'onEvent' | 'onApplied'
 
-/** This method of each checker that has it. Asking all of them at every event would cost more than the checks do. */
+/**
+ * Returns the named method of each checker that has it. Looking the method up on every checker for
+ * every event would cost more than the checks themselves.
+ */
 export function hooksOf<Name extends FrequentHook>(
   checkers: readonly Checker[],
   name: Name,

@@ -1,4 +1,5 @@
-// LIN: what clients saw is what one store, one request after the other, would have answered (linearizability.ts).
+// The LIN check: the clients saw the responses that a single store would give if it handled one
+// request at a time (linearizability.ts).
 
 import { CheckFailure, type Checker } from './checker.ts'
 import type { Operation } from './history.ts'

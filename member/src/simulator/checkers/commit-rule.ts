@@ -1,6 +1,7 @@
-// What a leader may call committed (promise 1; §5.3, §5.4.2, §6): by counting only entries of its own term, and only what a
-// majority of the voters acknowledged to it, or has itself on flushed storage; of both halves while the membership is joint.
-// Read off the acknowledgements that were sent, whoever counts them.
+// Checks what a leader may commit (guarantee 1; §5.3, §5.4.2, §6). It may commit by counting only
+// entries of its own term, and only if a majority of the voters has them: followers by
+// acknowledging them, the leader by fsyncing them. A joint configuration needs a majority of both
+// halves. The checker counts the acknowledgements that were sent, independently of the leader.
 
 import type { PeerMessage } from '../../raft/message.ts'
 import type { ConfState, MemberId } from '../../raft/types.ts'
@@ -17,7 +18,7 @@ interface Seen {
 
 export class CommitRule implements Checker {
   readonly name = 'commit rule'
-  /** By leader and term, and then by voter: the highest index that it acknowledged to that leader. */
+  /** The highest index that each voter has acknowledged, by leader and term, then by voter. */
   readonly #acknowledged = new Map<string, Map<MemberId, number>>()
   readonly #seen = new Map<SimMember, Seen>()
 
@@ -41,7 +42,7 @@ export class CommitRule implements Checker {
     const ledTerm = role === 'leader' ? term : undefined
     const startCount = member.startCount
     this.#seen.set(member, { startCount, ledTerm, committed, confState })
-    // What it commits in the event in which it becomes leader it may have learned before.
+    // In the event in which it becomes leader, a member may commit what it learned earlier.
     if (before?.startCount !== startCount || ledTerm === undefined || before.ledTerm !== ledTerm)
       return
     if (committed === before.committed) return
@@ -52,7 +53,7 @@ export class CommitRule implements Checker {
     const acknowledged = this.#acknowledged.get(`${member.id} ${term}`)
     const has = (id: MemberId): boolean =>
       (id === member.id ? persistedIndex : (acknowledged?.get(id) ?? 0)) >= committed
-    // The event may have brought the next membership into force behind what it committed by the one before.
+    // The event may have committed under the previous configuration and then applied a new one.
     if (isByMajority(before.confState, has) || isByMajority(confState, has)) return
     this.#fail(member, committed, 'that no majority acknowledged')
   }

@@ -1,5 +1,6 @@
-// The one log of committed entries as the members' commit indexes reveal it. Leader Completeness (§5.4): whoever becomes
-// leader has all of it. State Machine Safety (§5.4.3), first half: no two members commit different entries at an index.
+// Reconstructs the log of committed entries from the members' commit indexes, and checks two
+// properties. Leader Completeness (§5.4): a new leader has all of these entries. State Machine
+// Safety (§5.4.3), first half: no two members commit different entries at the same index.
 
 import type { Status } from '../../raft/ready.ts'
 import type { SimMember } from '../member.ts'
@@ -7,11 +8,11 @@ import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class CommittedLog implements Checker {
   readonly name = 'leader completeness'
-  /** Term by index; 0 where nobody showed it. */
+  /** The term of each index, or 0 if no member has revealed it. */
   readonly #terms: number[] = [0]
   /** By index, the term in which the entry was committed. It may be later than the entry's own (§5.4.2). */
   readonly #commitTerms: number[] = [0]
-  /** How far each member's log was compared, in its present life. */
+  /** How far each member's log has been compared since the member last started. */
   readonly #compared = new Map<SimMember, { readonly startCount: number; readonly index: number }>()
 
   get committed(): number {
@@ -39,7 +40,7 @@ export class CommittedLog implements Checker {
     const { firstIndex, lastIndex } = raft.status()
     for (let index = firstIndex; index <= this.committed; index++) {
       const term = this.#terms[index]!
-      // Late news of an election: what a later term committed is none of its business.
+      // The election may be logged late. A leader need not have what a later term committed.
       if (term === 0 || Math.max(term, this.#commitTerms[index]!) > ledTerm) continue
       const own = index > lastIndex ? undefined : raft.termAt(index)
       if (own === term) continue

@@ -1,16 +1,20 @@
-// What the core says of itself: the facts that are too dear for every Ready (its log entry by entry, its configuration, and how a
-// state follows from an earlier one of the same life), looked at now and then in every member.
+// Periodically runs the core's own invariant checks that are too expensive for every Ready: its log
+// entry by entry, its configuration, and how its state follows from an earlier state of the same
+// process.
 
 import type { RawNode } from '../../raft/raw-node.ts'
 import type { SimMember } from '../member.ts'
 import type { Checker } from './checker.ts'
 
-/** Events of one life of a member. A log has some hundred entries: a look costs about what those events do. */
+/**
+ * The number of a process's events between two checks. A log has a few hundred entries, so one
+ * check costs about as much as these events.
+ */
 const EVERY = 64
 
 export class CoreInvariants implements Checker {
   readonly name = 'core invariants'
-  /** Events until the next look, by life. */
+  /** The number of events until the next check, for each process's core. */
   readonly #left = new WeakMap<RawNode, number>()
 
   onEvent(member: SimMember): void {

@@ -1,5 +1,6 @@
-// The feature level of the cluster is a function of the log, and never falls: at equal applied index it is equal on all
-// members, at a higher one not lower. What somebody was told to be raised is raised on every member in the end.
+// Checks that the feature level is a function of the log and never decreases. Members have the same
+// level at the same applied index, and no lower level at a higher index. An acknowledged raise
+// eventually takes effect on every member.
 
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
@@ -7,7 +8,7 @@ import type { Operation } from './history.ts'
 
 export class FeatureLevel implements Checker {
   readonly name = 'feature level'
-  /** By level, the first and the last applied index at which anybody showed it. */
+  /** For each level, the first and the last applied index at which a member had it. */
   readonly #spans = new Map<number, { first: number; last: number }>()
   #acknowledged = 0
 

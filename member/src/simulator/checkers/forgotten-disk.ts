@@ -1,5 +1,6 @@
-// A member whose disk was put back to an earlier state, or lost a part, says nothing to anybody who has seen it promise more than is
-// there (docs/operations.md). What one process has seen, it knows for certain; what the ones before it had seen is not asked for.
+// Checks that a member whose disk was rolled back, or lost a file, sends nothing to a peer that has
+// seen it promise more than the disk now holds (docs/operations.md). A peer must remember what its
+// current process has seen. The checker does not require it to remember what earlier processes saw.
 
 import type { PeerMessage } from '../../raft/message.ts'
 import type { Status } from '../../raft/ready.ts'
@@ -7,27 +8,27 @@ import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 interface Seen {
-  /** Of the disk that it was seen on. */
+  /** The member's `exchangeCount` at the time, which identifies its disk. */
   exchangeCount: number
   term: number
-  /** How far it has acknowledged, to whoever led that term. */
+  /** The highest index that the member has acknowledged to the leader of that term. */
   acknowledged: { readonly term: number; readonly index: number }
-  /** How much of that was committed. */
+  /** The highest acknowledged index that was committed. */
   index: number
 }
 
 export class ForgottenDisk implements Checker {
   readonly name = 'forgotten disk'
-  /** By who has seen it, in its present life, and then of whom. */
+  /** What each member has seen since it last started, by observer and then by observed member. */
   readonly #seen = new Map<
     SimMember,
     { readonly startCount: number; readonly of: Map<SimMember, Seen> }
   >()
 
   onReceived(from: SimMember, by: SimMember, _view: View, message?: PeerMessage): void {
-    // One that is asking whether it is known itself hears nothing yet.
+    // A member that is still asking its peers whether they know it receives nothing yet.
     if (message === undefined || by.member === undefined || !by.hasLog) return
-    // These speak of a term that nobody is in yet.
+    // Pre-votes carry a term that no member has reached yet.
     if (message.type === 'MsgPreVote' || message.type === 'MsgPreVoteResp') return
     const { exchangeCount } = from
     const all = this.#seenBy(by)
@@ -53,7 +54,7 @@ export class ForgottenDisk implements Checker {
     }
   }
 
-  /** Only on an open connection is anything sent: they have told each other what they know. */
+  /** Messages need an open connection, so the two members have already exchanged their evidence. */
   onMessage({ from, to }: PeerMessage, { members }: View): void {
     const sender = members.find(({ id }) => id === from)
     if (sender === undefined || sender.exchangeCount === 0) return

@@ -1,6 +1,7 @@
-// What clients saw: every operation with its start, its end and its answer, in the order of the events as one recorder saw
-// them. The checkers read nothing else. Values of puts are unique within a history, which is what makes reads tell which
-// put they saw. An operation without a definite end is unknown: it may have happened, and may still happen.
+// The history that clients saw: every operation with its start, end and response, in the order in
+// which one recorder saw the events. The history checkers read nothing else. Put values are unique
+// within a history, so a read identifies the put that it saw. An operation without a definite end
+// has an unknown outcome: it may have taken effect, or may still do so.
 
 import { invariant, unreachable } from '../../../../lib/assert.ts'
 
@@ -25,24 +26,24 @@ export type Response =
     }
   /** `revision` is the delete's own, or the current one when there was nothing to delete. */
   | { readonly type: 'delete'; readonly revision: number; readonly deleted: number }
-  /** `revision` is the state's in which the key was looked up. */
+  /** `revision` is the revision of the state in which the key was looked up. */
   | { readonly type: 'get'; readonly revision: number; readonly kv: ReadValue | undefined }
 
 export type Outcome =
   | { readonly type: 'done'; readonly response: Response }
-  /** Certainly did not happen and never will. */
+  /** The operation did not take effect and never will. */
   | { readonly type: 'failed'; readonly detail: string }
   | { readonly type: 'unknown'; readonly detail: string }
 
 export interface Operation {
   readonly id: number
   readonly client: string
-  /** The member that was asked; only for people. */
+  /** The member that received the request. It is used only in failure messages. */
   readonly via: string
   readonly request: Request
-  /** Position of its start among all starts and ends of the history. */
+  /** The position of the operation's start among all starts and ends in the history. */
   readonly invoked: number
-  /** Position of its end; undefined while it runs. */
+  /** The position of the operation's end, or undefined while it runs. */
   readonly completed: number | undefined
   readonly outcome: Outcome
   readonly startedMs: number
@@ -51,7 +52,7 @@ export interface Operation {
 
 export type CheckResult =
   | { readonly accepted: true }
-  /** `explanation` is for people: the key, and the operations around the first that fits nowhere. */
+  /** `explanation` names the key and the operations around the first one that cannot be placed. */
   | { readonly accepted: false; readonly explanation: string }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
@@ -67,7 +68,7 @@ export class History {
     return this.#operations
   }
 
-  /** An operation is about to be sent; returns its id for the call that ends it. */
+  /** Records that an operation is about to be sent. Returns the ID to pass to `end`. */
   invoke(options: { client: string; via: string; request: Request; nowMs: number }): number {
     const { client, via, request, nowMs } = options
     const id = this.#operations.length
@@ -85,7 +86,7 @@ export class History {
     return id
   }
 
-  /** The operation has ended. One that never does stays unknown. */
+  /** Records the end of an operation. An operation that never ends keeps an unknown outcome. */
   end(id: number, outcome: Outcome, nowMs: number): void {
     const operation = this.#operations[id]
     invariant(operation !== undefined, 'no such operation', { id })
@@ -96,7 +97,7 @@ export class History {
   }
 }
 
-/** Whether this operation can have changed the state. */
+/** True if this operation may have changed the state. */
 export function mayWrite({ request, outcome }: Operation): boolean {
   if (request.type === 'get' || outcome.type === 'failed') return false
   return (
@@ -104,7 +105,7 @@ export function mayWrite({ request, outcome }: Operation): boolean {
   )
 }
 
-/** One line for people. */
+/** Formats an operation as one readable line. */
 export function describeOperation(operation: Operation): string {
   const { id, client, via, request, invoked, completed, outcome, startedMs, endedMs } = operation
   const what =

@@ -1,6 +1,7 @@
-// The model of one key that the linearizability checker replays histories on: value, version and revisions. What an
-// operation with an unknown outcome did to revisions is not known either: such a field is open (-1) with the least value it
-// can have, until an answer fixes it. `floor` is the least revision the store can have now.
+// The model of one key on which the linearizability checker replays histories: its value, version
+// and revisions. An operation with an unknown outcome has an unknown revision too. Such a field is
+// open (-1) and has a lower bound until a response fixes it. `floor` is the lowest revision that
+// the store can have now.
 //
 //   put a -> revision 5      value a, mod 5, create 5, version 1, floor 5
 //   put b -> unknown         value b, mod open (6 or more), create 5, version 2, floor 6
@@ -9,13 +10,13 @@
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Request, Response } from './history.ts'
 
-/** A value that no read saw: which of several such puts wrote it makes no difference. */
+/** Stands for any value that no read saw. It makes no difference which such put wrote it. */
 export const UNSEEN = '\u0000unseen'
 
 const OPEN = -1
 
 export interface KeyState {
-  /** Undefined: the key does not exist. */
+  /** The value is undefined if the key does not exist. */
   readonly value: string | undefined
   readonly mod: number
   readonly modMin: number
@@ -45,7 +46,10 @@ function absentAt(floor: number): KeyState {
   return { ...ABSENT, floor }
 }
 
-/** The state after the operation took effect with this answer; undefined when it cannot have given it here. */
+/**
+ * Returns the state after the operation took effect with this response, or undefined if the
+ * response is impossible in `state`.
+ */
 export function stepKnown(
   state: KeyState,
   request: Request,
@@ -63,7 +67,7 @@ export function stepKnown(
   }
 }
 
-/** The state after a write took effect whose answer nobody saw. */
+/** Returns the state after a write whose response no client saw. */
 export function stepUnknown(state: KeyState, request: Request, isSeen: boolean): KeyState {
   const floor = state.floor + 1
   if (request.type !== 'put') return state.value === undefined ? state : absentAt(floor)
@@ -136,9 +140,9 @@ function stepGet(
   }
 }
 
-/** Whether the key, last written at `mod`, can have been created at `create`. */
+/** True if the key, last written at `mod`, can have been created at `create`. */
 function canBeCreated(state: KeyState, create: number, mod: number): boolean {
   if (state.create !== OPEN) return state.create === create
-  // Open means that all its puts are open; each has a revision of its own.
+  // If `create` is open, so are all of the key's puts, and each needs a revision of its own.
   return create >= state.createMin && mod - create >= state.version - 1
 }

@@ -1,5 +1,6 @@
-// A limit that is in force on the member that takes a request counts for that request: nothing larger than its requests may be is
-// acknowledged, and nothing that leaves the state at its quota or beyond. Only requests whose member had one and the same limits all the while are judged.
+// Checks that the limits of the member that receives a request apply to that request. The member
+// acknowledges no request above its size limit, and no write that leaves the state at or above its
+// quota. A request is checked only if its member's limits did not change while it ran.
 
 import type { SimMember } from '../member.ts'
 import type { CompletedRequest } from '../workload.ts'
@@ -7,7 +8,7 @@ import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class Limits implements Checker {
   readonly name = 'limits'
-  /** By revision, what the state counted against a quota where somebody was seen right there. */
+  /** The bytes that count against the quota, for each revision at which a member was observed. */
   readonly #used = new Map<number, number>()
 
   onEvent(member: SimMember): void {

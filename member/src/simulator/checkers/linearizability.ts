@@ -1,11 +1,14 @@
-// LIN: is there an order of the operations, each at one moment between its start and its end, in which a single store would
-// have given exactly these answers? The search is Wing and Gong's with Lowe's memory of what was tried (what took effect,
-// and the state it led to), one key at a time. What lies between keys is their common revision: revision-order.ts checks
-// it, and both together are linearizability of the whole store, because a key's answers already fix the revision of its state.
+// The LIN check: is there an order of the operations, each at one moment between its start and its
+// end, in which a single store would have given exactly these responses? The search is Wing and
+// Gong's, with Lowe's cache of visited nodes (the operations that took effect, and the resulting
+// state). It runs one key at a time. Keys share only the revision, which revision-order.ts checks.
+// Together the two checks prove the whole store linearizable, because a key's responses already fix
+// the revision of its state.
 //
-// Operations with an unknown outcome may take effect at any time after their start, or never. Two facts keep them cheap. One
-// whose value a read saw took effect before that read ended. The others differ by nothing but their start, so only the
-// oldest of the same kind that has not taken effect needs to be tried.
+// An operation with an unknown outcome may take effect at any time after its start, or never. Two
+// facts keep such operations cheap. If a read saw an operation's value, the operation took effect
+// before that read ended. The others differ only in their start, so the search needs to try only
+// the oldest of each kind that has not taken effect.
 
 import { invariant } from '../../../../lib/assert.ts'
 import { describeOperation, mayWrite, type Operation, type CheckResult } from './history.ts'
@@ -19,10 +22,16 @@ import {
 } from './key-model.ts'
 import { checkRevisionOrder } from './revision-order.ts'
 
-/** Bound on the search in one key. No correct history of ours comes near; one that does is not called correct. */
+/**
+ * Bounds the search for one key. None of our correct histories comes near this bound, and a history
+ * that exceeds it is rejected.
+ */
 const STEPS_MAX = 2_000_000
 
-/** Whether the history is that of one store that was empty at its start. Serializable reads are checked by revision only. */
+/**
+ * Checks that the history is that of a single store that started empty. Serializable reads are
+ * checked only by revision.
+ */
 export function checkLinearizable(operations: readonly Operation[]): CheckResult {
   const order = checkRevisionOrder(operations)
   if (!order.accepted) return order
@@ -47,9 +56,9 @@ function byKey(operations: readonly Operation[]): Map<string, Operation[]> {
   return keys
 }
 
-/** What the search places: all of `required`, any of the others. */
+/** The operations that the search places: all of `required`, and any of the others. */
 interface Problem {
-  /** In order of start, each with the position before which it must have taken effect. */
+  /** These are sorted by start. Each has the position before which it must have taken effect. */
   readonly required: readonly Step[]
   readonly unseenPuts: readonly Operation[]
   readonly unseenDeletes: readonly Operation[]
@@ -58,7 +67,7 @@ interface Problem {
 interface Step {
   readonly operation: Operation
   readonly deadline: number
-  /** The revision its answer carries, Infinity if nobody saw one: the order worth trying first. */
+  /** The response's revision, or Infinity without a response. The search tries this order first. */
   readonly revision: number
   readonly isRead: boolean
 }
@@ -100,11 +109,11 @@ function byStart(a: Operation, b: Operation): number {
   return a.invoked - b.invoked
 }
 
-/** A point of the search: what has taken effect, and the state it led to. */
+/** A node of the search: the operations that have taken effect, and the resulting state. */
 interface Node {
-  /** Everything in `required` before it has taken effect. */
+  /** Every operation in `required` before this index has taken effect. */
   readonly low: number
-  /** What has taken effect from `low` on, ascending. */
+  /** The indexes from `low` on that have taken effect, in ascending order. */
   readonly beyond: readonly number[]
   readonly puts: number
   readonly deletes: number
@@ -142,12 +151,12 @@ function nameOf({ low, beyond, puts, deletes, state }: Node): string {
   return `${low}:${beyond.join(',')}|${puts}|${deletes}|${describeState(state)}`
 }
 
-/** The points one step further, most promising last. */
+/** Returns the nodes that are one step further, with the most promising one last. */
 function successors(problem: Problem, node: Node): Node[] {
   const { required } = problem
   const { low, beyond } = node
   const candidates: number[] = []
-  // No operation may take effect after another has ended that has not taken effect yet.
+  // An operation cannot take effect next if it started after the end of one that is still unplaced.
   let deadline = Number.POSITIVE_INFINITY
   let skip = 0
   for (let i = low; i < required.length && required[i]!.operation.invoked < deadline; i++) {
@@ -164,7 +173,8 @@ function successors(problem: Problem, node: Node): Node[] {
   const least = required[candidates.at(-1)!]!.revision
   for (const index of candidates) {
     const { operation, revision } = required[index]!
-    // Revisions never fall: whatever is left behind with a smaller one would fit nowhere later.
+    // Revisions never decrease, so a skipped operation with a smaller one could not be placed
+    // later.
     if (revision > least && revision !== Number.POSITIVE_INFINITY) continue
     const { request, outcome } = operation
     const state =
@@ -176,7 +186,9 @@ function successors(problem: Problem, node: Node): Node[] {
   return nodes
 }
 
-/** Writes with unknown outcome that no read saw, the oldest of each kind. */
+/**
+ * Adds nodes for the oldest put and the oldest delete that have an unknown outcome and no reader.
+ */
 function addUnseen(problem: Problem, node: Node, deadline: number, nodes: Node[]): void {
   const { puts, deletes, state } = node
   const deletion = problem.unseenDeletes[deletes]

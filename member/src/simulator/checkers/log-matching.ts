@@ -1,5 +1,5 @@
-// Log Matching (§5.3): an entry is known by its index and term. Whoever sends it, and whenever, it is the same entry and
-// follows the same one.
+// Log Matching (§5.3): index and term identify an entry. Whichever member sends it, and whenever,
+// it has the same content and the same predecessor.
 
 import { crc32 } from 'node:zlib'
 import type { PeerMessage } from '../../raft/message.ts'

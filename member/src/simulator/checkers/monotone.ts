@@ -1,7 +1,10 @@
-// MONO: a member's term never falls, across all its lives (§5.1: it is durable before anything shows it), unless its disk was
-// exchanged, or lost a part: then the checker of what disks forget watches. Within a life
-// its commit index, applied index and revision do not fall either; a new life begins at what the disk knows of the commit,
-// which may be less, and learns the rest from the leader before it answers a linearizable request.
+// The MONO check. A member's term never decreases, even across restarts, because it is durable
+// before any message carries it (§5.1). The exception is a disk that was replaced or lost a file,
+// which ForgottenDisk checks.
+//
+// Within one process, the commit index, applied index and revision never decrease either. A new
+// process starts at the commit index on its disk, which may be lower, and learns the rest from the
+// leader before it serves a linearizable request.
 
 import type { PeerMessage } from '../../raft/message.ts'
 import type { Status } from '../../raft/ready.ts'
@@ -20,13 +23,13 @@ interface Seen {
 export class Monotone implements Checker {
   readonly name = 'monotone'
   readonly #seen = new Map<SimMember, Seen>()
-  /** The highest term that left each member. */
+  /** The highest term that each member has sent in a message. */
   readonly #sentTerms = new Map<MemberId, number>()
   readonly #disks = new Map<MemberId, number>()
 
   onMessage(message: PeerMessage): void {
     const { type, from, term } = message
-    // These speak of a term that nobody is in yet.
+    // Pre-votes carry a term that no member has reached yet.
     if (type === 'MsgPreVote' || type === 'MsgPreVoteResp') return
     if (term > (this.#sentTerms.get(from) ?? 0)) this.#sentTerms.set(from, term)
   }

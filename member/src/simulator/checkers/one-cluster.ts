@@ -1,35 +1,36 @@
-// Promise 6, one cluster: never two out of one, never one out of two. Every member belongs to the same cluster, the
-// membership has one history that all members agree on, an id is one member on one disk and is never used again, and nobody
-// listens to a member that it knows to be removed. The first half judges what members say of themselves, wherever that comes
-// from: a simulation, or the status of real processes (test/faults).
+// Checks guarantee 6: clusters never split or merge. Every member belongs to the same cluster, and
+// all agree on one history of the membership. An ID denotes one member on one disk and is never
+// reused. No member accepts messages from a peer that it knows to be removed. OneClusterRecord
+// checks what members report about themselves, either in a simulation or in the status of real
+// processes (test/faults).
 
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { PeerMessage } from '../../raft/message.ts'
 import type { SimMember } from '../member.ts'
 import { type AcknowledgedChange, CheckFailure, type Checker, type View } from './checker.ts'
 
-/** What one member says of the cluster that it is in. */
+/** One member's report about its cluster. */
 export interface CachedStatus {
-  /** What the one who watches calls it: one process on one disk after the other. */
+  /** The observer's name for the member, which covers all successive processes on one disk. */
   readonly name: string
   readonly clusterId: string
   readonly memberId: string
   readonly incarnation: number
-  /** Position of the last change of membership that it knows. */
+  /** The position of the last membership change that the member knows. */
   readonly epoch: number
-  /** `ID role` of each member after that change. */
+  /** The members after that change, each as `ID role`. */
   readonly members: readonly string[]
 }
 
 const NAME = 'one cluster'
-/** From the entry that removes a member being applied to its connections being cut: a turn or two. */
+/** Connections to a removed member close one or two event loop turns after the entry is applied. */
 const GRACE_MS = 50
 
 export class OneClusterRecord {
   #clusterId: string | undefined
   readonly #identities = new Map<string, string>()
   readonly #memberships = new Map<number, { readonly text: string; readonly name: string }>()
-  /** By id, the epochs it was seen in, and the first one without it behind those. */
+  /** For each ID, the first and last epoch that had it, and the first later epoch that did not. */
   readonly #spans = new Map<string, { first: number; last: number; gone: number }>()
   readonly #acknowledged: AcknowledgedChange[] = []
 
@@ -55,7 +56,7 @@ export class OneClusterRecord {
     this.#acknowledged.push(change)
   }
 
-  /** Every change that was acknowledged is in the one history. */
+  /** Checks that every acknowledged change is part of the membership history. */
   finish(): void {
     for (const { epoch, what, holds } of this.#acknowledged) {
       const membership = this.#memberships.get(epoch)
@@ -97,14 +98,16 @@ function fail(what: string): never {
 export class OneCluster implements Checker {
   readonly name = NAME
   readonly #record = new OneClusterRecord()
-  /** What was looked at last of each member. */
+  /** The process and epoch at which each member was last checked. */
   readonly #seen = new Map<SimMember, { readonly startCount: number; readonly epoch: number }>()
-  /** Since when a life of one member hears another that it knows to be removed. */
+  /**
+   * The time at which a process first received a message from a peer that it knew to be removed.
+   */
   readonly #knownSinceMs = new Map<string, number>()
-  /** On which disk a member was when it had a vote. */
+  /** The number of the disk that each member had when it became a voter. */
   readonly #disks = new Map<string, number>()
 
-  /** Whoever ever had a vote has promised what a blank disk does not know. */
+  /** A former or current voter has made promises that a blank disk does not hold. */
   onMessage({ from }: PeerMessage, { members }: View): void {
     const known = this.#disks.get(from)
     const sender = members.find(({ id }) => id === from)
@@ -115,7 +118,7 @@ export class OneCluster implements Checker {
   onEvent(member: SimMember, { members: all }: View): void {
     const { stateMachine, identity } = member.member!
     const { membershipEpoch: epoch, confState } = stateMachine
-    // One that waits to be added knows nothing yet.
+    // A member that waits to be added has no membership yet.
     if (confState.voters.length === 0) return
     const seen = this.#seen.get(member)
     if (seen?.startCount === member.startCount && seen.epoch === epoch) return
@@ -129,7 +132,9 @@ export class OneCluster implements Checker {
     this.#record.saw({ name: member.name, clusterId, memberId, incarnation, epoch, members })
   }
 
-  /** The leader's answer to a change of membership; `holds` is what was asked for. */
+  /**
+   * Records the leader's response to a membership change. `holds` tests for the requested change.
+   */
   onMembership(change: AcknowledgedChange): void {
     this.#record.acknowledge(change)
   }
@@ -153,7 +158,7 @@ export class OneCluster implements Checker {
   }
 }
 
-/** `ID role` of each, as a CachedStatus has them. */
+/** Returns each member as `ID role`, the format of a CachedStatus. */
 export function membersOf({ members, confState }: StateMachine): readonly string[] {
   const { voters, votersOutgoing, learners } = confState
   return [...members.keys()].map((id) => {

@@ -1,6 +1,8 @@
-// Where a member is reached is what was acknowledged last : an update is in the state from there on where its leader
-// acknowledged it, on every member, until there is another one. Not from its epoch on: a member that was started there meanwhile has told
-// it itself, which has none. In a run every start after an update is made under the new URL.
+// Checks that a member's peer URL is the one that was acknowledged last. Every member's state has
+// the update from the index at which the leader acknowledged it until the next update. The check
+// cannot start at the update's epoch: a member that has meanwhile started at the new URL announces
+// the URL itself, and that announcement has no epoch. In a run, every start after an update uses
+// the new URL.
 
 import type { MemberId } from '../../raft/types.ts'
 import type { SimMember } from '../member.ts'
@@ -17,7 +19,7 @@ export class PeerUrls implements Checker {
   onEvent({ name, member }: SimMember): void {
     const { appliedIndex, members } = member!.stateMachine
     for (const [id, { index, url, member: moved }] of this.#acknowledged) {
-      // Somebody has asked for another one since, or a start under another one may have told it.
+      // Another update has been requested since, or a start at another URL may have announced it.
       if (moved.peerUrl !== url) {
         this.#acknowledged.delete(id)
         continue

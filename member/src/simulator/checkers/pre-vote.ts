@@ -1,5 +1,6 @@
-// Pre-vote (§9.6): nobody raises the term by an election before a majority has said that it would vote for it, unless the
-// leader asked for that election. So a member that was cut off, or removed, deposes nobody when it is heard again.
+// Pre-vote (§9.6): a member raises the term for an election only after a majority has granted its
+// pre-vote, unless the leader is transferring leadership to it. A member that was partitioned or
+// removed therefore does not depose the leader when it reconnects.
 
 import type { MsgVote, PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -7,9 +8,9 @@ import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class PreVote implements Checker {
   readonly name = 'pre-vote'
-  /** By candidate and term: who would vote for it. */
+  /** The members that granted a pre-vote, by candidate and term. */
   readonly #granted = new Map<string, Set<MemberId>>()
-  /** By candidate and term: the leader asked for it. */
+  /** The elections that belong to a leadership transfer, by candidate and term. */
   readonly #transfers = new Set<string>()
 
   onMessage(message: PeerMessage, view: View): void {
@@ -18,7 +19,7 @@ export class PreVote implements Checker {
       const granted = this.#granted.get(key) ?? new Set()
       this.#granted.set(key, granted.add(message.from))
     }
-    // Its first requests may find nobody connected: those that follow do not say any more who wanted the election.
+    // The first vote requests may find no connection, and later ones no longer have `transfer` set.
     if (message.type === 'MsgTimeoutNow') this.#transfers.add(`${message.to} ${message.term + 1}`)
     if (message.type === 'MsgVote') this.#check(message, view)
   }

@@ -1,5 +1,6 @@
-// Reads by read index (§6.4): a leader answers the read of another member only when a majority has confirmed, after that
-// read was asked, that it still follows this leader. Read off the heartbeats' answers, whoever counts them.
+// Checks read-index reads (§6.4). A leader responds to another member's read only after a majority
+// has confirmed its leadership since the read was requested. The checker counts the heartbeat
+// responses that were sent, independently of the leader.
 
 import type { MsgReadIndexResp, PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -7,9 +8,9 @@ import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class ReadRule implements Checker {
   readonly name = 'read rule'
-  /** By the read's name: when it was asked first. */
+  /** The time at which each read was first requested, by its context. */
   readonly #requestedMs = new Map<string, number>()
-  /** By leader and term, and then by member: when it last confirmed a round of that leader. */
+  /** The time at which each member last confirmed a round, by leader and term, then by member. */
   readonly #confirmedMs = new Map<string, Map<MemberId, number>>()
 
   onMessage(message: PeerMessage, view: View): void {

@@ -1,15 +1,15 @@
-// Promise 7, the part a simulation can judge: no request waits without an answer much longer than the deadline it carries,
-// whatever is going on around its member.
+// Checks the part of guarantee 7 that a simulation can check: every request gets a response soon
+// after its deadline at the latest, whatever happens around its member.
 
 import type { CompletedRequest } from '../workload.ts'
 import { CheckFailure, type Checker } from './checker.ts'
 
-/** Beyond the deadline, in milliseconds. */
+/** How long after its deadline a request may still be waiting. */
 const GRACE_MS = 250
 
 export class ResponseDeadlines implements Checker {
   readonly name = 'answers'
-  /** The longest a request went on after its deadline. */
+  /** The longest time that any request has waited past its deadline. */
   worstMs = 0
 
   onResponse(completed: CompletedRequest): void {

@@ -1,7 +1,9 @@
-// What lies between the keys: the one sequence of revisions. Every write has a revision of its own; whoever starts after an
-// answer was seen sees its revision or a later one; a revision of a key always has the same value, and one that somebody put.
-// Serializable reads are checked here: they may be old, never invented, and nothing acknowledged up to their own revision
-// may be missing from them.
+// Checks what all keys share: the sequence of revisions. Every write has its own revision. A
+// request that starts after a response sees that response's revision or a later one. A revision of
+// a key always has the same value, which some client put.
+//
+// Serializable reads are checked here too. They may be stale, but must not invent a value or miss a
+// write that was acknowledged up to their own revision.
 
 import { describeOperation, type Operation, type ReadValue, type CheckResult } from './history.ts'
 
@@ -9,7 +11,7 @@ interface Write {
   readonly operation: Operation
   readonly key: string
   readonly revision: number
-  /** Undefined: a delete. */
+  /** The value is undefined for a delete. */
   readonly value: string | undefined
 }
 
@@ -22,7 +24,7 @@ function isSerializable({ request }: Operation): boolean {
   return request.type === 'get' && request.serializable === true
 }
 
-/** Revisions never fall from one answer to a request that starts after it. */
+/** Checks that a request never gets a lower revision than a response that preceded its start. */
 function checkRealTime(operations: readonly Operation[]): string | undefined {
   const events: { at: number; operation: Operation; isStart: boolean }[] = []
   for (const operation of operations) {
@@ -98,7 +100,7 @@ function checkReads(operations: readonly Operation[]): string | undefined {
   return undefined
 }
 
-/** The value was put, by an operation that had begun and did not certainly fail. */
+/** Checks that the value comes from a put that had started and did not definitely fail. */
 function checkOrigin(
   operation: Operation,
   kv: ReadValue,
@@ -155,7 +157,7 @@ function lastWrite(writes: readonly Write[] | undefined, revision: number): Writ
   return writes?.[low - 1]
 }
 
-/** What an acknowledged operation changed, if it changed anything. */
+/** Returns the write that an acknowledged operation made, or undefined if it changed nothing. */
 export function writtenBy(operation: Operation): Write | undefined {
   const { request, outcome } = operation
   if (outcome.type !== 'done') return undefined

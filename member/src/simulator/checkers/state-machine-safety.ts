@@ -1,11 +1,12 @@
-// State Machine Safety (§5.4.3), second half, and promise 9: members that have applied the same index hold the same state,
-// byte for byte (HASH). Compared now and then while the run goes on, and for all of them at its end.
+// State Machine Safety (§5.4.3), second half, and guarantee 9: members at the same applied index
+// have the same state, byte for byte (HASH). States are compared periodically during the run, and
+// for all members at its end.
 
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 import type { Operation } from './history.ts'
 
-/** Indexes at which members are compared on their way. */
+/** During the run, states are compared at multiples of this index. */
 const EVERY = 16
 
 export class StateMachineSafety implements Checker {
@@ -15,14 +16,14 @@ export class StateMachineSafety implements Checker {
 
   onEvent(member: SimMember): void {
     const { appliedIndex } = member.member!.stateMachine
-    // One that waits to be added begins with nothing, not even the first members.
+    // A member that waits to be added starts with an empty state, without even the initial members.
     if (appliedIndex === 0 || appliedIndex % EVERY !== 0) return
     if (this.#seen.get(member) === appliedIndex) return
     this.#seen.set(member, appliedIndex)
     this.#compare(member)
   }
 
-  /** The members' own comparison must not see a difference either. */
+  /** The members' own state check must not find a difference either. */
   onLog(member: SimMember, fields: Readonly<Record<string, unknown>>, message: string): void {
     if (message !== 'members hold different states') return
     throw new CheckFailure(this.name, `${member.name} says: ${message} ${JSON.stringify(fields)}`)
@@ -35,7 +36,7 @@ export class StateMachineSafety implements Checker {
   #compare(member: SimMember): void {
     const { stateMachine } = member.member!
     const index = stateMachine.appliedIndex
-    // The hash is of what can be read: how far back that goes is part of it only where something is there.
+    // The hash covers only readable data, so it does not always reflect the compact revision.
     const state = `${stateMachine.hash()} compacted ${stateMachine.store.compactRevision}`
     const known = this.#states.get(index)
     if (known === undefined) this.#states.set(index, { state, member })

@@ -1,32 +1,38 @@
-// The disk of one member: MemoryFileSystem, which keeps flushed and unflushed state apart, with the time that operations
-// take and the faults they meet. A process that is killed while an operation is under way never sees its end; what of it
-// reached the platters is decided when power is lost.
+// The disk of one member. It wraps a MemoryFileSystem, which separates synced from unsynced state,
+// and adds the duration of operations and their faults. A process that is killed during an
+// operation never sees it complete. How much of the operation is durable is decided when power is
+// lost.
 
 import type { Prng } from '../../../../lib/prng.ts'
 import { isChange, MemoryFileSystem, type Fault, type Operation } from './memory-file-system.ts'
 import type { SimProcess } from './process.ts'
 
 export interface DiskSpeed {
-  /** A flush takes between one and two of these, in milliseconds. */
+  /** An fsync takes between one and two times this long. */
   readonly fsyncMs: number
-  /** Any other change takes up to so much. */
+  /** Any other change takes up to this long. */
   readonly changeMs: number
-  /** What each change to a snapshot takes beside that, up to so much: the log goes on meanwhile. */
+  /**
+   * Each change to a snapshot file takes up to this much longer. Meanwhile the log keeps growing.
+   */
   readonly snapshotMs?: number
 }
 
-/** A fault that waits for its operation. */
+/** A fault that will hit a future operation. */
 export interface ArmedFault {
-  /** Which change, counted from now: 1 is the next one. */
+  /** The change that the fault hits, counted from now. 1 is the next change. */
   countdown: number
   readonly type: 'crash' | 'powerLoss' | 'error' | 'flushError'
-  /** Of a write cut short by it: how much of the bytes gets there, in 1/256. */
+  /** If the fault interrupts a write, this many 256ths of its bytes reach the file. */
   readonly keptOf256: number
 }
 
 const ROOT = '/data'
 const FSYNCS: ReadonlySet<Operation['kind']> = new Set(['flush', 'writeAndFlush', 'flushDirectory'])
-/** Changes of one snapshot that take their time on a disk that is well. Only small limits make more: a flush for each kilobyte. */
+/**
+ * On a healthy disk, only this many changes of one snapshot take time. A snapshot has more only
+ * with small limits, which cause an fsync for each kilobyte.
+ */
 const SLOW_SNAPSHOT_CHANGES = 32
 
 export class SimDisk {
@@ -35,19 +41,21 @@ export class SimDisk {
   readonly #onCrash: (losesPower: boolean) => void
   speed: DiskSpeed
   #hurriesSnapshots = false
-  /** How often each snapshot has been changed since its file was made. */
+  /** The number of changes to each snapshot file since it was created. */
   readonly #snapshotChanges = new Map<string, number>()
   /** Changes that have begun and have not ended. */
   #underWay = new Set<Operation>()
-  /** How many times slower than `speed` at present. */
+  /** The factor by which the disk is currently slower than `speed`. */
   slowness = 1
-  /** What each flush takes in addition at present, in milliseconds. */
+  /** The extra time that each fsync currently takes. */
   fsyncDelayMs = 0
   #wasSlow = false
   #hung: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined
   #process: SimProcess | undefined
   #armed: ArmedFault[] = []
-  /** Faults that happened to an operation in this life of the process: what may have ended it. */
+  /**
+   * The number of faults injected into the current process's operations. They may explain its exit.
+   */
   injectedCount = 0
 
   constructor(options: { prng: Prng; speed: DiskSpeed; onCrash: (losesPower: boolean) => void }) {
@@ -61,19 +69,19 @@ export class SimDisk {
     return this.#fs
   }
 
-  /** It is taken out, and a blank one put in its place, or an earlier copy of it. */
+  /** Replaces the disk with a blank one, or with an earlier copy. */
   exchange(earlier?: MemoryFileSystem): void {
     this.#fs.kill()
     const fs = earlier?.clone() ?? new MemoryFileSystem()
     this.#fs = this.#withFaults(fs)
   }
 
-  /** Where the member keeps its data on it. */
+  /** The member's data directory. */
   get root(): string {
     return ROOT
   }
 
-  /** From now on its operations belong to this process. */
+  /** Assigns all further operations to this process. */
   attach(process: SimProcess): void {
     this.#process = process
     this.#underWay = new Set()
@@ -90,7 +98,7 @@ export class SimDisk {
     this.#armed = []
   }
 
-  /** Every file under the member's directory, with its path. */
+  /** Returns the path of every file in the data directory. */
   files(): string[] {
     const found: string[] = []
     for (const directory of [ROOT, `${ROOT}/wal`, `${ROOT}/snap`]) {
@@ -99,7 +107,7 @@ export class SimDisk {
     return found
   }
 
-  /** From now on nothing can grow. */
+  /** Makes the disk full, so that no file can grow. */
   fill(): void {
     let used = 0
     for (const path of this.files()) used += this.fs.contents(path).length
@@ -110,23 +118,26 @@ export class SimDisk {
     this.fs.capacityBytes = Number.POSITIVE_INFINITY
   }
 
-  /** From now on a snapshot takes no longer than a few flushes, in however many pieces it is written. */
+  /** Limits the time to write a snapshot to a few fsyncs, however many pieces it has. */
   hurrySnapshots(): void {
     this.#hurriesSnapshots = true
   }
 
-  /** From now on no change returns. */
+  /** Makes every further change hang until `release` is called. */
   hang(): void {
     this.#hung ??= Promise.withResolvers<void>()
   }
 
-  /** What hung returns, late. */
+  /** Lets the hanging changes complete. */
   release(): void {
     this.#hung?.resolve()
     this.#hung = undefined
   }
 
-  /** Whether a change of a file whose path has this part is under way, of these kinds if any are given. */
+  /**
+   * True if a change is in progress on a path that contains `part`. `kinds` restricts the kinds of
+   * change.
+   */
   changes(part: string, kinds?: readonly Operation['kind'][]): boolean {
     for (const { path, kind } of this.#underWay) {
       if (path.includes(part) && (kinds?.includes(kind) ?? true)) return true
@@ -134,7 +145,9 @@ export class SimDisk {
     return false
   }
 
-  /** Whether any operation of this life of the process was slow or hung, even if the disk is well by now. */
+  /**
+   * True if any operation of the current process was slow or hung, even if the disk has recovered.
+   */
   get wasSlow(): boolean {
     return this.#wasSlow
   }

@@ -1,5 +1,6 @@
-// The one place where the simulator lets the engine go on: everything that promises have queued runs before it returns, in
-// the order it was queued. All input and output is simulated, so nothing else can be waiting and the order is always the same.
+// The only place where the simulator yields to the JavaScript engine. All queued promise
+// continuations run, in order, before the simulation continues. All I/O is simulated, so nothing
+// else can be pending and the order is always the same.
 
 /**
  * Between two immediates Node.js runs all continuations and reports the rejections that nobody handles. A tick would not
@@ -10,7 +11,7 @@ const IMMEDIATES_A_TURN = 64
 const waiting: (() => void)[] = []
 let immediateCount = 0
 
-/** Calls back once no continuation of a settled promise is left. */
+/** Calls `callback` once all continuations of settled promises have run. */
 export function afterDrain(callback: () => void): void {
   if (immediateCount <= waiting.length) {
     for (let i = 0; i < IMMEDIATES_A_TURN; i++) setImmediate(wakeNext)

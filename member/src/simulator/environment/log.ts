@@ -1,5 +1,5 @@
-// The logger that members of a simulation write to: lines go to the run's trace, and to whoever checks what members say
-// about themselves. Only what the member's code calls is there.
+// The logger of simulated members. Lines go to the run's trace and to the checkers. It implements
+// only the methods that the member's code calls.
 
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 

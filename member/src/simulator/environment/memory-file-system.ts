@@ -1,7 +1,12 @@
-// A FileSystem in memory that tells what is flushed from what is not, for bytes and for directory entries, as pessimistic
-// as POSIX allows: a file's flush says nothing about its name, a range written through says nothing about other ranges, a
-// failed flush loses what it was to make durable although reads still show it. Crashes, torn writes, errors, want of space,
-// delays and damage on demand; deterministic, randomness only from the Prng it is given.
+// An in-memory FileSystem that separates synced from unsynced state, for both file contents and
+// directory entries. It is as pessimistic as POSIX allows:
+// - An fsync of a file does not make its name durable.
+// - A synchronous write does not make other ranges durable.
+// - A failed fsync loses the data that it was to make durable, although reads still return that
+//   data.
+//
+// Callers can inject crashes, torn writes, errors, a full disk, delays and corruption. The file
+// system is deterministic: its only source of randomness is the Prng that it is given.
 
 import { basename, dirname } from 'node:path'
 import { RaftbaseError, type ErrorCode } from '../../../../lib/errors.ts'
@@ -27,30 +32,38 @@ export type OperationKind =
   | 'lock'
 
 export interface Operation {
-  /** 1, 2, 3, … since the file system was made or cloned. */
+  /** Operations are numbered from 1 since the file system was created or cloned. */
   readonly number: number
   readonly kind: OperationKind
   readonly path: string
-  /** Of a write; 0 for anything else. */
+  /** The size of a write, or 0 for any other operation. */
   readonly bytes: number
 }
 
-/** What goes wrong with an operation. `keptBytes` of a write reach the file (unflushed), all of them if left out. */
+/**
+ * A fault in one operation. `keptBytes` of a write reach the file, unsynced. By default all of them
+ * do.
+ */
 export type Fault =
-  /** The machine or process stops in the middle: this and every later call rejects with SimulatedCrash. */
+  /**
+   * The machine or process stops during the call. This and all later calls reject with
+   * SimulatedCrash.
+   */
   | { readonly type: 'crash'; readonly keptBytes?: number }
-  /** The call fails. A failed flush loses for good what was not flushed. */
+  /** The call fails. A failed fsync permanently loses the unsynced data. */
   | { readonly type: 'error'; readonly code: ErrorCode; readonly keptBytes?: number }
 
-/** What a call meets once its process or machine is gone. Nobody may take it for an answer of the disk. */
+/** The error of a call whose process or machine is gone. It must not be handled as a disk error. */
 export class SimulatedCrash extends Error {}
 
 export interface MemoryFileSystemOptions {
-  /** Asked before each operation. */
+  /** This is called before each operation. */
   readonly fault?: (operation: Operation) => Fault | undefined
-  /** Awaited between an operation's first effect and its last: an in-flight write is unflushed all the while. */
+  /**
+   * This is awaited between an operation's first and last effect. Meanwhile a write is unsynced.
+   */
   readonly delay?: (operation: Operation) => Promise<void>
-  /** Sum of file sizes beyond which NO_SPACE is answered. */
+  /** The total size of files beyond which writes fail with NO_SPACE. */
   readonly capacityBytes?: number
 }
 
@@ -66,7 +79,7 @@ const CHANGING: ReadonlySet<OperationKind> = new Set([
   'flushDirectory',
 ])
 
-/** Whether the operation can change what a later start finds. */
+/** True if the operation can change what a later start finds on the disk. */
 export function isChange(operation: Operation): boolean {
   return CHANGING.has(operation.kind)
 }
@@ -78,7 +91,7 @@ export class MemoryFileSystem implements FileSystem {
   #directories = new Map<string, MemoryDirectory>([['/', new MemoryDirectory()]])
   #locks = new Set<string>()
   #operationCount = 0
-  /** Handles and locks of an earlier life are dead. */
+  /** This increases with each `kill`. Handles and locks of an earlier generation are invalid. */
   #generation = 1
   #isDead = false
   readonly #openFiles = new Set<MemoryFile>()
@@ -98,7 +111,9 @@ export class MemoryFileSystem implements FileSystem {
     return [...this.#openFiles].map(({ path }) => path)
   }
 
-  /** An independent copy of everything on it, unflushed state included; no faults, no locks, no open files. */
+  /**
+   * Returns an independent copy, including unsynced state, but without faults, locks or open files.
+   */
   clone(): MemoryFileSystem {
     const copy = new MemoryFileSystem({ capacityBytes: this.capacityBytes })
     const inodes = new Map<MemoryInode, MemoryInode>()
@@ -108,7 +123,9 @@ export class MemoryFileSystem implements FileSystem {
     return copy
   }
 
-  /** The process ends: open files and locks are gone, unflushed state stays visible and unflushed. */
+  /**
+   * Ends the process. Open files and locks are gone, and unsynced state stays visible and unsynced.
+   */
   kill(): void {
     this.#generation++
     this.#isDead = false
@@ -116,7 +133,10 @@ export class MemoryFileSystem implements FileSystem {
     this.#openFiles.clear()
   }
 
-  /** The machine loses power: as `kill`, and of what was not flushed only a part is still there afterwards. */
+  /**
+   * Simulates a power loss. It acts like `kill`, and `survival` decides which unsynced state is
+   * kept.
+   */
   losePower(survival: Survival): void {
     this.kill()
     const inodes = new Set<MemoryInode>()
@@ -124,24 +144,24 @@ export class MemoryFileSystem implements FileSystem {
     for (const inode of inodes) inode.losePower(survival)
   }
 
-  /** Changes a byte at rest. */
+  /** Corrupts one stored byte. */
   damage(path: string, offset: number, mask: number): void {
     this.#find(path).damage(offset, mask)
   }
 
-  /** A file is gone, for good. */
+  /** Deletes a file durably. */
   lose(path: string): void {
     const directory = this.#directory(dirname(path))
     directory.unlink(basename(path))
     directory.fsync()
   }
 
-  /** What reads show at present: a copy. */
+  /** Returns a copy of what reads currently return. */
   contents(path: string): Uint8Array {
     return this.#find(path).contents()
   }
 
-  /** Whether nothing unflushed is left in the file (its name aside). */
+  /** True if the file has no unsynced contents. Its name may still be unsynced. */
   isSynced(path: string): boolean {
     return this.#find(path).isSynced
   }
@@ -231,7 +251,10 @@ export class MemoryFileSystem implements FileSystem {
     return this.#generation
   }
 
-  /** Runs `start` at once (its effects are unflushed), waits, then runs what it returned. */
+  /**
+   * Runs `start` immediately, with unsynced effects. After the delay, runs the function it
+   * returned.
+   */
   async perform<T>(
     request: { kind: OperationKind; path: string; bytes?: number; generation: number },
     start: (keptBytes: number) => () => T,
@@ -266,7 +289,7 @@ export class MemoryFileSystem implements FileSystem {
     this.#openFiles.delete(file)
   }
 
-  /** How many of `bytes` more there is space for. */
+  /** Returns how many of `bytes` additional bytes fit on the disk. */
   spaceFor(bytes: number): number {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return bytes
     const inodes = new Set<MemoryInode>()
@@ -321,7 +344,7 @@ class MemoryFile implements FileHandle {
   }
 
   read(buffer: Uint8Array, position: number): Promise<number> {
-    // The system fills it at any moment from now on.
+    // The kernel may fill the buffer at any moment from now on.
     buffer.subarray(0, Math.max(0, this.#inode.size - position)).fill(0xa5)
     return this.#perform('read', () => () => this.#inode.read(buffer, position))
   }
@@ -360,7 +383,7 @@ class MemoryFile implements FileHandle {
   }
 
   close(): Promise<void> {
-    // Also where closing it fails: the system has given its descriptor back by then.
+    // The kernel releases the descriptor even if closing fails.
     this.#fs.closed(this)
     return this.#perform('close', () => () => {
       this.#isClosed = true
@@ -406,7 +429,10 @@ class MemoryFile implements FileHandle {
   }
 }
 
-/** It has no stack: every start looks for some files that are not there, and a stack costs more than the operation. */
+/**
+ * Creates a NOT_FOUND error without a stack. Every start looks for some files that do not exist,
+ * and a stack costs more than the operation.
+ */
 function missing(path: string): RaftbaseError {
   const { stackTraceLimit } = Error
   Error.stackTraceLimit = 0

@@ -1,17 +1,17 @@
-// The bytes of a file of MemoryFileSystem. A log writes megabytes of zeros ahead of its records, so zeros at the end of a write or
-// of a file are counted and not stored.
+// The bytes of a MemoryFileSystem file. The WAL writes megabytes of zeros ahead of its records, so
+// zeros at the end of a write or a file are counted instead of stored.
 
-/** `length` bytes: those of `head`, then zeros. */
+/** A sequence of `length` bytes that consists of `head` followed by zeros. */
 export interface PaddedBytes {
   readonly head: Uint8Array
   readonly length: number
 }
 
 const ZEROS = Buffer.alloc(1024 * 1024)
-/** Shorter buffers are copied without a look. */
+/** Buffers shorter than this are copied without checking for zeros. */
 const ZEROS_MIN = 1024
 
-/** A copy of the buffers, one after the other. */
+/** Returns a concatenated copy of the buffers. */
 export function paddedBytesOf(buffers: readonly Uint8Array[]): PaddedBytes {
   const last = buffers.at(-1)
   const isZeros =
@@ -20,17 +20,20 @@ export function paddedBytesOf(buffers: readonly Uint8Array[]): PaddedBytes {
   return { head, length: head.length + (isZeros ? last.length : 0) }
 }
 
-/** As `subarray`, for positions that are not negative. */
+/** Works like `subarray`, for positions that are not negative. */
 export function within(bytes: PaddedBytes, from: number, to = bytes.length): PaddedBytes {
   if (from === 0 && to >= bytes.length) return bytes
   const length = Math.max(0, Math.min(to, bytes.length) - from)
   return { head: bytes.head.subarray(from, from + length), length }
 }
 
-/** Bytes that can be written anywhere; what lies between is zero. */
+/** A byte array that can be written at any position. Gaps read as zero. */
 export class Image {
   #bytes = new Uint8Array(0)
-  /** Invariant: from here on everything is zero, in `#bytes` and beyond; never above `size`. */
+  /**
+   * Invariant: all bytes from this offset on are zero, in `#bytes` and beyond. It never exceeds
+   * `size`.
+   */
   #stored = 0
   size = 0
 
@@ -52,7 +55,7 @@ export class Image {
     this.size = size
   }
 
-  /** Valid until the next change. */
+  /** Returns a view that is valid until the next change. */
   view(from: number, to: number): PaddedBytes {
     const length = Math.max(0, Math.min(to, this.size) - from)
     return { head: this.#bytes.subarray(from, Math.min(from + length, this.#stored)), length }

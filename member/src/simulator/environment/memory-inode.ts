@@ -1,10 +1,13 @@
-// What MemoryFileSystem keeps of a file and of a directory: what is durable, what reads show, and the changes between the
-// two, each of which a power loss may keep, drop or tear on its own.
+// The files and directories of a MemoryFileSystem. Each has a durable state, a state that reads
+// see, and the pending changes between the two. A power loss may keep, drop or tear each pending
+// change independently.
 
 import type { Prng } from '../../../../lib/prng.ts'
 import { Image, type PaddedBytes, within } from './memory-image.ts'
 
-/** What becomes of the unflushed when power is lost: all kept, none, or any subset with torn writes as the Prng says. */
+/**
+ * The unsynced changes that survive a power loss: all, none, or a random subset with torn writes.
+ */
 export type Survival = 'all' | 'none' | Prng
 
 const SECTOR_BYTES = 512
@@ -25,7 +28,7 @@ type PendingChange = PendingWrite | PendingTruncate
 export class MemoryInode {
   #current = new Image()
   #durable = new Image()
-  /** In the order they were made. */
+  /** The unsynced changes, oldest first. */
   #pending: PendingChange[] = []
 
   get size(): number {
@@ -49,7 +52,7 @@ export class MemoryInode {
     return found.length
   }
 
-  /** It keeps `bytes`, which nobody changes any more. */
+  /** Keeps a reference to `bytes`, so the caller must not change them afterwards. */
   write(bytes: PaddedBytes, position: number): void {
     if (bytes.length === 0) return
     this.#current.write(bytes, position)
@@ -61,7 +64,10 @@ export class MemoryInode {
     this.#pending.push({ type: 'truncate', size })
   }
 
-  /** Returns what makes durable the changes made so far, and none of those made while the flush is under way. */
+  /**
+   * Returns a function that completes the fsync. It makes the changes so far durable, but not those
+   * made while the fsync is in progress.
+   */
   beginFsync(): () => void {
     const syncing = new Set(this.#pending)
     return () => {
@@ -70,7 +76,7 @@ export class MemoryInode {
     }
   }
 
-  /** Makes the bytes of a range durable as they are, and nothing else. */
+  /** Makes the current bytes of one range durable, and nothing else. */
   fsyncRange(from: number, to: number): void {
     if (this.#pending.some((change) => change.type === 'truncate')) {
       this.beginFsync()()
@@ -80,12 +86,14 @@ export class MemoryInode {
     this.#pending = (this.#pending as PendingWrite[]).flatMap((change) => without(change, from, to))
   }
 
-  /** A flush failed: what it was to make durable never will be, although reads show it. */
+  /**
+   * Handles a failed fsync. The pending changes never become durable, although reads return them.
+   */
   loseUnsynced(): void {
     this.#pending = []
   }
 
-  /** The same of a write that was to be durable at once. */
+  /** Handles a failed synchronous write like `loseUnsynced`, but only for its range. */
   loseRange(from: number, to: number): void {
     if (this.#pending.some((change) => change.type === 'truncate')) return this.loseUnsynced()
     this.#pending = (this.#pending as PendingWrite[]).flatMap((change) => without(change, from, to))
@@ -140,7 +148,7 @@ export class MemoryInode {
   }
 }
 
-/** What of a write lies outside a range. */
+/** Returns the parts of a write that lie outside the range. */
 function without(change: PendingWrite, from: number, to: number): PendingWrite[] {
   const { position, bytes } = change
   const end = position + bytes.length
@@ -174,7 +182,7 @@ export class MemoryDirectory {
     this.#make({ type: 'unlink', name })
   }
 
-  /** Atomic: a power loss leaves the file under the old name or the new one. */
+  /** A rename is atomic: after a power loss the file has either the old name or the new one. */
   rename(name: string, to: string): void {
     const inode = this.current.get(name)
     if (inode !== undefined) this.#make({ type: 'rename', name, to, inode })

@@ -1,6 +1,6 @@
-// The wires between the members of one cluster: delays, losses, doubles, changes of order, cuts of one direction, and
-// connections that come up, break and are noticed to be silent as the real transport's do. Messages pass through the codec,
-// so that no two members share an object.
+// The network between the members of one cluster. It simulates delay, loss, duplication, reordering
+// and one-way cuts. Connections open, break and time out like those of the real transport. Messages
+// pass through the codec, so that no two members share an object.
 
 import type { Prng } from '../../../../lib/prng.ts'
 import type { PeerMessage } from '../../raft/message.ts'
@@ -16,41 +16,43 @@ import type { Trace } from '../trace.ts'
 import { Wire } from './wire.ts'
 import type { World } from './world.ts'
 
-/** How the wires behave, beside what is cut. Probabilities are in 1/1024. */
+/** The behavior of links that are not cut. Probabilities are in 1/1024. */
 export interface NetworkProfile {
   readonly delayMinMs: number
   readonly delayMaxMs: number
   readonly lost: number
   readonly doubled: number
-  /** Whether messages of a link may overtake each other, and reach a later life of the receiver. */
+  /**
+   * True if messages on a link may overtake each other, and may arrive after the receiver restarts.
+   */
   readonly reorders: boolean
-  /** How late a double may be. */
+  /** The longest delay of a duplicate. */
   readonly duplicateLateMs: number
-  /** Whether what is sent into a cut arrives when it heals, as TCP would have it. */
+  /** True if messages sent over a cut link arrive when it heals, as with TCP. */
   readonly holds: boolean
 }
 
-/** One member's end of the wires, as the network sees it. */
+/** The network's view of one member's transport. */
 export interface Endpoint {
   readonly id: MemberId
   readonly process: SimProcess
-  /** Whether that member is one of its peers. */
+  /** True if the given member is one of this member's peers. */
   knows(peer: MemberId): boolean
-  /** What it says of itself when it calls. */
+  /** Returns the hello with which this member identifies itself when it dials. */
   hello(to: MemberId): Fields
-  /** Whether it lets the caller in who says this. */
+  /** Decides whether to accept a caller that sent this hello. */
   validateHello(hello: Fields): HandshakeResult
-  /** Whether anything may pass between it and this caller, who was let in. */
+  /** True if messages may be exchanged with this caller, whose hello was accepted. */
   acceptsContact(peer: PeerIdentity): boolean
-  /** Where it is reached. */
+  /** This member's peer URLs. */
   readonly urls: readonly string[]
-  /** Whether one of these is where it would call that member. */
+  /** True if this member would dial `peer` at one of these URLs. */
   reaches(peer: MemberId, urls: readonly string[]): boolean
-  /** Who called said that it is reached there. */
+  /** Records the peer URLs that a caller has announced. */
   recordPeerUrls(peer: MemberId, urls: readonly string[]): void
-  /** Takes in a caller that it let in. */
+  /** Adds an accepted caller to this member's peers. */
   admit(peer: MemberId): void
-  /** It was told that it is removed. */
+  /** Reports that a peer refused this member because it was removed. */
   refused(): void
   receive(from: MemberId, message: PeerMessage): void
   receiveNode(from: MemberId, message: NodeMessage): void
@@ -72,23 +74,23 @@ export interface Stream {
 
 interface Link {
   isCut: boolean
-  /** Invariant: nothing sent in order arrives before it. */
+  /** Invariant: a message that is sent in order never arrives before this time. */
   lastAtMs: number
   held: { readonly packet: Packet; readonly generation: number }[]
 }
 
 interface Connection {
   isUp: boolean
-  /** Grows with each new connection. */
+  /** This increases with each new connection. */
   generation: number
   isDialling: boolean
 }
 
-/** Silence after which a connection is given up. */
+/** A connection closes after this much silence. */
 const KEEP_ALIVE_TIMEOUT_MS = 2000
-/** Between two calls of a member that is refused. */
+/** The pause before a refused member dials again. */
 const REDIAL_MS = 500
-/** Messages on their way on one link that a cut holds back; more are lost. */
+/** The most messages that one cut link holds back. Further messages are lost. */
 const HELD_MAX = 1000
 
 export class SimNetwork {
@@ -107,15 +109,15 @@ export class SimNetwork {
   profile: NetworkProfile
   /** The bandwidth of each link in each direction. Snapshots have connections of their own, without a limit. */
   bytesPerMs = Infinity
-  /** Between these nothing is lost or doubled, and delays are the shortest. */
+  /** Messages between these members have the shortest delay, and are never lost or duplicated. */
   clean: ReadonlySet<MemberId> | undefined
-  /** Doubles made before this moment do not arrive any more. */
+  /** Duplicates that were made before this time are dropped. */
   #duplicatesSinceMs = 0
   lostCount = 0
   doubledCount = 0
-  /** Sees each message of a core as it is sent. */
+  /** This is called for each Raft message when it is sent. */
   onSend: (message: PeerMessage) => void = () => undefined
-  /** Sees who listens to whom, message by message. */
+  /** This is called for each message that a member accepts from a peer. */
   onReceived: (from: MemberId, by: MemberId, message?: PeerMessage) => void = () => undefined
 
   constructor(options: {
@@ -142,7 +144,7 @@ export class SimNetwork {
 
   // Faults
 
-  /** From now on what `from` sends does not reach `to`; both find out by silence. */
+  /** Cuts the link from `from` to `to`. Both members notice only by the keep-alive timeout. */
   cut(from: MemberId, to: MemberId): void {
     const link = this.#link(from, to)
     if (link.isCut) return
@@ -170,12 +172,12 @@ export class SimNetwork {
     for (const [from, to] of this.#links.pairs) this.heal(from, to)
   }
 
-  /** Doubles still on their way are lost: nothing old turns up any more. */
+  /** Drops the duplicates in flight, so that no old message arrives later. */
   dropDuplicates(): void {
     this.#duplicatesSinceMs = this.#world.nowMs
   }
 
-  /** The connection between two breaks and is made anew; what was on its way is lost. */
+  /** Breaks the connection between two members and dials again. Messages in flight are lost. */
   reset(a: MemberId, b: MemberId): void {
     const connection = this.#connection(a, b)
     if (!connection.isUp) return
@@ -184,14 +186,17 @@ export class SimNetwork {
     this.#dial(a, b)
   }
 
-  // For the members' ends
+  // For the members' transports
 
   join(transport: Endpoint): void {
     this.#endpoints.set(transport.id, transport)
     this.updateConnections(transport)
   }
 
-  /** A process is gone. `isNoticed`: its system closed its connections. */
+  /**
+   * Removes the transport of a process that ended. `isNoticed` means that its kernel closed the
+   * connections.
+   */
   leave(transport: Endpoint, isNoticed: boolean): void {
     if (this.#endpoints.get(transport.id) !== transport) return
     this.#endpoints.delete(transport.id)
@@ -200,13 +205,13 @@ export class SimNetwork {
     }
   }
 
-  /** Its set of peers has changed. */
+  /** Opens and closes connections after the transport's set of peers has changed. */
   updateConnections(transport: Endpoint): void {
     for (const other of this.#endpoints.values()) {
       if (other === transport) continue
       const isMutual = transport.knows(other.id) && other.knows(transport.id)
       if (!isMutual) this.#down(transport.id, other.id, this.#delay())
-      // Whoever knows the other dials it, if only to be refused.
+      // A member that knows the other dials it, even if it will be refused.
       if (transport.knows(other.id) || other.knows(transport.id)) this.#dial(transport.id, other.id)
     }
   }
@@ -215,7 +220,7 @@ export class SimNetwork {
     return this.#connection(a, b).isUp
   }
 
-  /** Whether anything passes in both directions. */
+  /** True if messages can pass in both directions. */
   isOpen(a: MemberId, b: MemberId): boolean {
     return this.isUp(a, b) && !this.isCut(a, b) && !this.isCut(b, a)
   }
@@ -243,7 +248,7 @@ export class SimNetwork {
     return this.#delay()
   }
 
-  // Inside
+  // Internals
 
   #depart(packet: Packet, generation: number): void {
     const link = this.#link(packet.from, packet.to)
@@ -341,10 +346,10 @@ export class SimNetwork {
     if (this.isCut(a, b) || this.isCut(b, a)) return
     if (one.process.isPaused || other.process.isPaused) return this.#dial(a, b)
     if (!one.knows(b) && !other.knows(a)) return
-    // Whoever knows the other calls; who is called calls back. Both judge.
+    // The member that knows the other dials, and the other dials back. Both validate the hello.
     const areAdmitted = [this.#isAdmitted(one, other), this.#isAdmitted(other, one)]
     if (areAdmitted.includes(false)) return this.#dial(a, b, REDIAL_MS)
-    // One of them has to find the other, and says then where it is found itself.
+    // One of the two must know the other's URL. It then announces its own.
     if (!one.reaches(b, other.urls) && !other.reaches(a, one.urls)) {
       return this.#dial(a, b, REDIAL_MS)
     }
@@ -365,7 +370,7 @@ export class SimNetwork {
     return false
   }
 
-  /** Takes a connection down; whoever is left is told after `delayMs`. */
+  /** Closes a connection. The members that still run are notified after `delayMs`. */
   #down(a: MemberId, b: MemberId, delayMs: number): void {
     const connection = this.#connection(a, b)
     this.#endStreams(a, b)

@@ -1,11 +1,12 @@
-// Something for each ordered pair of members, made when it is first asked for. It is looked up for every message.
+// A table with a value for each ordered pair of members, created on first access. It is consulted
+// for every message.
 
 import type { MemberId } from '../../raft/types.ts'
 
 export class PairTable<Value> {
   readonly #rows = new Map<MemberId, Map<MemberId, Value>>()
   readonly #make: () => Value
-  /** In the order in which they were first asked for. */
+  /** The pairs, in order of first access. */
   readonly pairs: (readonly [MemberId, MemberId])[] = []
 
   constructor(make: () => Value) {

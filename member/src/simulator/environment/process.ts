@@ -1,16 +1,16 @@
-// One life of a member's process in the simulation: its clock (which may run fast or slow and whose wall time jumps), its
-// timers and its end. A killed process runs nothing any more; a stopped one (SIGSTOP) finds everything that fell due
-// waiting when it goes on.
+// One simulated process of a member, with its clock and timers. The clock may run fast or slow, and
+// its wall time may jump. A killed process runs nothing more. A paused one (SIGSTOP) runs
+// everything that fell due when it resumes.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Owner, World } from './world.ts'
 
-/** When a run begins for people: nothing depends on it. */
+/** The wall time at which a run begins. Nothing depends on its value. */
 export const EPOCH_MS = Date.UTC(2030, 0, 1)
 
 export interface SimProcessOptions {
   readonly world: World
-  /** How fast its monotonic clock runs: 1 is right. */
+  /** The speed of the monotonic clock, where 1 is accurate. */
   readonly clockRate: number
   /** How long after its first input a turn of the event loop ends. */
   readonly turnMs: number
@@ -26,7 +26,9 @@ export class SimProcess implements Clock, Timers, Owner {
   #wallOffsetMs = 0
   #deferred: (() => void)[] = []
   readonly #onKill = new Set<() => void>()
-  /** Requests of clients that wait in it: a tick may end one at its deadline. */
+  /**
+   * The number of client requests that wait in this process. A tick may end one at its deadline.
+   */
   callCount = 0
   pauseCount = 0
 
@@ -53,7 +55,7 @@ export class SimProcess implements Clock, Timers, Owner {
     this.#onKill.clear()
   }
 
-  /** Calls back when this life ends; the returned function forgets it. */
+  /** Registers a callback for the end of this process. Returns a function that unregisters it. */
   onKill(callback: () => void): () => void {
     this.#onKill.add(callback)
     return () => this.#onKill.delete(callback)
@@ -64,7 +66,7 @@ export class SimProcess implements Clock, Timers, Owner {
     this.pauseCount++
   }
 
-  /** What fell due meanwhile happens now, in the order it fell due. */
+  /** Runs the events that fell due during the pause, in their original order. */
   resume(): void {
     this.#isPaused = false
     const deferred = this.#deferred
@@ -102,7 +104,7 @@ export class SimProcess implements Clock, Timers, Owner {
   every(periodMs: number, callback: () => void): TimerHandle {
     let isCancelled = false
     const delayMs = periodMs / this.#rate
-    // What a tick leads to says itself that it happened: most lead to nothing.
+    // Most ticks have no effect, so a tick does not notify the world. Its effects do that.
     const run = (): void => {
       if (isCancelled) return
       this.#world.schedule({ delayMs, owner: this, run })
@@ -122,7 +124,7 @@ export class SimProcess implements Clock, Timers, Owner {
     this.#world.schedule({ delayMs: this.#turnMs, owner: this, run })
   }
 
-  /** Resolves in this process, if it is still there by then. */
+  /** Resolves after the delay, unless this process has ended by then. */
   sleep(delayMs: number): Promise<void> {
     return this.#world.sleep(delayMs, this)
   }

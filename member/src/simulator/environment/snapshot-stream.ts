@@ -1,13 +1,17 @@
-// One snapshot on its way: pieces travel one by one, each with its delay, and the receiver's answer comes back. A stream
-// breaks when a connection or a process does, when it is cut for long, or when its sender gives up.
+// One snapshot transfer. Pieces travel one by one, each with a delay, and then the receiver's
+// response returns. The stream breaks when its connection closes, a process ends, the link stays
+// cut for too long, or the sender aborts.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 
-/** Without progress for so long a stream is given up on both sides. */
+/** Both sides abort a stream that makes no progress for this long. */
 const IDLE_MS = 5000
-/** Pieces that each take a whole delay. Small limits make thousands: the rest share a delay for each window, as on a real wire. */
+/**
+ * The number of pieces that each take a full network delay. Small limits produce thousands of
+ * pieces, so the rest share one delay per window, as on a real network.
+ */
 const SLOW_PIECES = 32
 const WINDOW_BYTES = 64 * 1024
 
@@ -19,7 +23,7 @@ export class SnapshotStream implements Stream {
   readonly #to: Endpoint
   /** These pieces are in the receiver's socket, but its process has not seen them yet. */
   readonly #unseen: Uint8Array[] = []
-  /** Arrived and not taken yet. */
+  /** These pieces have arrived, but the receiver has not consumed them yet. */
   readonly #arrived: Uint8Array[] = []
   #isComplete = false
   #isBroken = false
@@ -39,7 +43,7 @@ export class SnapshotStream implements Stream {
     return this.#from.id === peer || this.#to.id === peer
   }
 
-  /** Both sides learn that nothing more will come. */
+  /** Ends the stream and notifies both sides. */
   break(): void {
     if (this.#isBroken) return
     this.#isBroken = true
@@ -52,7 +56,7 @@ export class SnapshotStream implements Stream {
     }
   }
 
-  /** In the sender's process. Resolves when the receiver has it. */
+  /** Runs in the sender's process. Resolves when the receiver has the snapshot. */
   async send(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     this.#from.openStream(this)
     this.#to.openStream(this)
@@ -94,7 +98,7 @@ export class SnapshotStream implements Stream {
     if (this.#response !== 'done') throw this.#response.error
   }
 
-  /** In the receiver's process. */
+  /** Runs in the receiver's process. */
   #receive(): void {
     const respond = (value: Response): void => {
       const { world } = this.#network
@@ -140,7 +144,7 @@ export class SnapshotStream implements Stream {
     })
   }
 
-  /** Something the receiver sees now; a paused one sees it later. */
+  /** Runs a callback in the receiver's process now or, if it is paused, when it resumes. */
   #post(run: () => void): void {
     const { world } = this.#network
     this.#lastProgressMs = world.nowMs

@@ -1,5 +1,5 @@
-// One member's end of the simulated network: the Transport interface over SimNetwork, with snapshot streams that advance
-// piece by piece, can be cut anywhere, and end when either process does.
+// The Transport of one simulated member, implemented on SimNetwork. Snapshot streams advance piece
+// by piece, can be cut at any point, and end when either process does.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { PeerMessage } from '../../raft/message.ts'
@@ -29,10 +29,13 @@ export class SimTransport implements Transport, Endpoint {
   readonly process: SimProcess
   readonly #network: SimNetwork
   readonly #peers = new Set<MemberId>()
-  /** Where the membership says that peers are reached, and where those who called said it themselves. */
+  /** The peer URLs from the membership. `#stated` has those that callers announced themselves. */
   readonly #addresses = new Map<MemberId, readonly string[]>()
   readonly #stated = new Map<MemberId, readonly string[]>()
-  /** Callers of this cluster that this member has not heard of (transport/guests.ts); they are peers meanwhile. */
+  /**
+   * Callers from this cluster that this member does not know yet (transport/guests.ts). They count
+   * as peers in the meantime.
+   */
   readonly #guests = new Set<MemberId>()
   readonly #lastHeardMs = new Map<MemberId, number>()
   readonly #streams = new Set<Stream>()
@@ -49,12 +52,12 @@ export class SimTransport implements Transport, Endpoint {
     process: SimProcess
     network: SimNetwork
     isOneOfOurs: (identity: PeerIdentity) => boolean
-    /** Whether this member knows that one to be removed. */
+    /** True if this member knows that the peer was removed. */
     isRemoved: (peer: MemberId) => boolean
     evidenceOf: KnownMembers['evidenceOf']
-    /** Whether anything may pass on a connection to this peer. */
+    /** Returns true if messages may be exchanged with this peer. */
     onContact: (peer: PeerIdentity) => boolean
-    /** A peer says that this member is removed. */
+    /** This is called when a peer reports that this member was removed. */
     onRemoved: () => void
   }) {
     this.id = options.self.memberId
@@ -85,7 +88,10 @@ export class SimTransport implements Transport, Endpoint {
     this.#network.leave(this, true)
   }
 
-  /** The process was killed; `isNoticed`: its system lives on and says so. */
+  /**
+   * Detaches a killed process. `isNoticed` means that its kernel survives and closes the
+   * connections.
+   */
   vanish(isNoticed: boolean): void {
     this.#handler = undefined
     this.#network.leave(this, isNoticed)

@@ -8,7 +8,7 @@ const PART_MS = 20
 
 export interface Transmission {
   readonly bytes: number
-  /** Whether its connection is closed, so that the rest of it is dropped. */
+  /** True if the connection has closed, so that the rest of the message is dropped. */
   readonly isAborted: () => boolean
   /** Called after each part but the last. */
   readonly onPart: () => void
@@ -19,7 +19,7 @@ export class Wire {
   readonly #world: World
   readonly #bytesPerMs: () => number
   readonly #queue: Transmission[] = []
-  /** How much of the first transmission in the queue has left. */
+  /** The bytes of the first queued transmission that have been sent. */
   #sentBytes = 0
   #backlogBytes = 0
 
@@ -32,7 +32,7 @@ export class Wire {
     return this.#backlogBytes
   }
 
-  /** Whether a message can leave at once, without a call of `transmit`. */
+  /** True if a message can leave immediately, without a call of `transmit`. */
   get isFree(): boolean {
     return this.#queue.length === 0 && this.#bytesPerMs() === Infinity
   }

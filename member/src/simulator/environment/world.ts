@@ -1,10 +1,10 @@
-// Simulated time: one queue of events, run in the order of their time and, at equal times, of their making. Between two
-// events every promise that can go on does. Events may belong to a process: those of a dead one never happen, those of a
-// paused one wait until it goes on. Nothing here reads a real clock.
+// Simulated time. Events run from one queue, ordered by time and then by creation. All pending
+// promise continuations run between two events. An event may belong to a process: it is dropped if
+// the process is dead, and deferred while the process is paused. Nothing here reads a real clock.
 
 import { afterDrain } from './drain.ts'
 
-/** Whose events they are. */
+/** The process to which an event belongs. */
 export interface Owner {
   readonly isAlive: boolean
   readonly isPaused: boolean
@@ -13,7 +13,7 @@ export interface Owner {
 }
 
 export interface Scheduled {
-  /** After the event has happened it does nothing. */
+  /** Cancels the event. It has no effect once the event has run. */
   cancel(): void
 }
 
@@ -30,7 +30,7 @@ export interface ScheduleOptions {
   readonly run: () => void
 }
 
-/** Events without a moment passing: whoever makes so many never stops. */
+/** More events than this at one instant are taken for an endless loop. */
 const STANDSTILL_MAX = 20_000
 
 export class World {
@@ -47,7 +47,7 @@ export class World {
     return this.#nowMs
   }
 
-  /** What a callback threw; the run is over. */
+  /** The error that a callback threw, which ends the run. */
   get failure(): unknown {
     return this.#failure
   }
@@ -56,7 +56,10 @@ export class World {
     return this.#order
   }
 
-  /** Called after each event that may have changed something, with its owner and every promise settled. */
+  /**
+   * Registers an observer. It is called with the owner of each event that may have changed
+   * something, after promise continuations have run.
+   */
   observe(onEvent: (owner: Owner | undefined) => void): void {
     this.#observers.push(onEvent)
   }
@@ -82,13 +85,16 @@ export class World {
     })
   }
 
-  /** Everything but a tick says so: promises may go on, and observers look. */
+  /**
+   * Runs an action that may change state, so that promise continuations and observers run after the
+   * event. Every event except a tick uses this.
+   */
   act(action: () => void): void {
     this.#mustDrain = true
     action()
   }
 
-  /** A callback made something happen that its own kind of event seldom does. */
+  /** Works like `act`, for a callback whose kind of event rarely changes anything but just did. */
   touch(): void {
     this.#mustDrain = true
   }
@@ -97,9 +103,11 @@ export class World {
     this.#failure ??= error
   }
 
-  /** Runs until `untilMs`, or until `isDone` says so after an event, or something failed. */
+  /**
+   * Runs events until `untilMs`, until `isDone` returns true after an event, or until a failure.
+   */
   run(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
-    // With callbacks: they cost less than a promise for each event.
+    // Callbacks cost less than a promise for each event.
     return new Promise((resolve, reject) => {
       let last: Event | undefined
       const resume = (): void => {
@@ -116,7 +124,9 @@ export class World {
     })
   }
 
-  /** Returns the event after which promises have to go on; undefined when the run is over. */
+  /**
+   * Returns the event after which promise continuations must run, or undefined if the run is over.
+   */
   #runUntilDrain(untilMs: number): Event | undefined {
     while (this.#failure === undefined) {
       const event = this.#queue.peek()

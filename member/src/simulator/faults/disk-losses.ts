@@ -1,7 +1,10 @@
-// Disks that members lose and start again without: whole, in part, or exchanged for an earlier copy of themselves, also while all the
-// others lose their power. What the manual promises bounds it (docs/operations.md): a blank founder must find enough others with a
-// log to tell it from a new cluster, and nobody finds out about an old copy but those who recall more. So what is forgotten in part
-// is on every other disk.
+// Faults in which a member restarts without its disk's data: the disk is blank, lacks a file, or is
+// an earlier copy. All other members may lose power at the same time.
+//
+// The faults stay within what the manual guarantees (docs/operations.md). A blank initial member
+// must find enough peers with a log to know that the cluster is not new. An old copy is detected
+// only by peers that remember more. A disk therefore loses part of its data only if every other
+// disk has that data.
 
 import type { SimCluster } from '../cluster.ts'
 import type { FaultAction } from './fault-plan.ts'
@@ -9,15 +12,15 @@ import type { SimMember } from '../member.ts'
 
 export type DiskLoss = Extract<FaultAction, { type: 'wipe' | 'loseDisk' }>
 
-/** Between two looks at whether the others have all that a disk may forget, and how many there are. */
+/** The interval and number of checks whether the other members have all that a disk may lose. */
 const POLL_MS = 40
 const POLLS_MAX = 100
 
 export class DiskLosses {
   readonly #cluster: SimCluster
-  /** Runs something later in the life of a member that faults may still touch then. */
+  /** Schedules an action, which runs only if faults may still affect the member by then. */
   readonly #after: (ms: number, member: SimMember, run: () => void) => void
-  /** Whether the time of faults is over: nothing is lost any more. */
+  /** Returns true once the fault phase is over, after which no disk is lost. */
   readonly #isOver: () => boolean
 
   constructor(
@@ -58,7 +61,9 @@ export class DiskLosses {
     }
   }
 
-  /** If a majority of disks is left, and somebody can tell it that the cluster exists. */
+  /**
+   * Wipes the disk if a majority of disks remains and the member can learn that the cluster exists.
+   */
   #wipe(member: SimMember, downMs: readonly number[]): void {
     const cluster = this.#cluster
     if (!this.#canDetectWipe(member)) return
@@ -69,7 +74,10 @@ export class DiskLosses {
     this.#restart(member, 'comes back with a blank disk', downMs)
   }
 
-  /** One time for the member alone; of several, the others lose their power too, and each has its own. */
+  /**
+   * With one value in `downMs`, restarts only this member. With several, the others lose power too,
+   * and each member has its own downtime.
+   */
   #restart(member: SimMember, what: string, downMs: readonly number[]): void {
     const { members, trace } = this.#cluster
     trace.log(member.name, what)
@@ -82,7 +90,11 @@ export class DiskLosses {
     }
   }
 
-  /** Its membership file; else founders with a log: where those that it needs may all be blank, nothing tells it from a new one. */
+  /**
+   * True if a wiped member can learn that the cluster exists, from its membership file or from
+   * initial members with a log. If the peers that it needs may all be blank, the cluster looks new
+   * to it.
+   */
   #canDetectWipe(member: SimMember): boolean {
     const { plan, operator, fileLagMs, members } = this.#cluster
     if (plan.hasMembershipFile && operator.fileVersion(fileLagMs).phase === 'Running') return true
@@ -92,7 +104,10 @@ export class DiskLosses {
     return blank.length < Math.floor(initialMembers.length / 2)
   }
 
-  /** As soon as each other member is in its term, with all that it has: then no majority needs what its disk forgets. */
+  /**
+   * Calls `run` once every other member is in this member's term and has all of its entries. Then
+   * no majority depends on what its disk loses.
+   */
   #onceReplicated(member: SimMember, pollsLeft: number, run: () => void): void {
     if (pollsLeft === 0 || this.#isOver() || member.isGone || member.isDamaged) return
     if (this.#isReplicated(member)) return run()

@@ -1,9 +1,10 @@
-// The faults of a run as data: what happens, to whom, when, for how long. Each run draws which kinds it knows at all and how
-// often they come (swarm testing: runs that leave kinds out get further with the others).
+// The faults of a run as data: their kind, target, time and duration. Each run draws which kinds it
+// uses and how often they occur. This is swarm testing: a run that omits some kinds explores the
+// others more deeply.
 
 import type { Prng } from '../../../../lib/prng.ts'
 
-/** What a fault does; members are numbers from 0, taken modulo the number of members there are. */
+/** The effect of a fault. Members are numbered from 0, modulo the number of members. */
 export type FaultAction =
   | {
       readonly type: 'kill'
@@ -18,10 +19,10 @@ export type FaultAction =
     }
   | { readonly type: 'stop'; readonly member: number; readonly downMs: number }
   | { readonly type: 'pause'; readonly member: number; readonly ms: number }
-  /** Whoever leads, at that moment. */
+  /** These two hit the member that is leader at that moment. */
   | { readonly type: 'pauseLeader'; readonly ms: number }
   | { readonly type: 'killLeader'; readonly losesPower: 'no' | 'torn'; readonly downMs: number }
-  /** A bit a member: the two sides hear nothing of each other. */
+  /** `sides` has one bit per member. No messages pass between the two sides. */
   | { readonly type: 'partition'; readonly sides: number; readonly ms: number }
   | {
       readonly type: 'isolate'
@@ -59,11 +60,12 @@ export type FaultAction =
   | { readonly type: 'rot'; readonly member: number; readonly file: number; readonly at: number }
   | { readonly type: 'jumpClock'; readonly member: number; readonly byMs: number }
   | { readonly type: 'transfer'; readonly target: number }
-  /** It dies and comes back with a blank disk under the name and id that it had. */
+  /** The member crashes and restarts with a blank disk, under the same name and ID. */
   | { readonly type: 'wipe'; readonly member: number; readonly downMs: number }
   /**
-   * It dies and comes back without what its disk had: without anything, without one file, or as it was `ageMs` before. With more than
-   * one time to be down the others lose their power as well: each has its own, its own one first.
+   * The member crashes and restarts with a blank disk, without one file, or with its disk as it was
+   * `ageMs` earlier. If `downMs` has several values, the other members lose power too. Each member
+   * then has its own downtime, and the first value is this member's.
    */
   | {
       readonly type: 'loseDisk'
@@ -73,27 +75,29 @@ export type FaultAction =
       readonly ageMs: number
       readonly downMs: readonly number[]
     }
-  /** One that was removed is started again, with its old data. */
+  /** A removed member starts again with its old data. */
   | { readonly type: 'startRemoved'; readonly member: number }
-  /** A change of membership asked of whoever leads; `stale` with an epoch that is not the present one. */
+  /**
+   * A membership change is sent to the leader. A `stale` one expects an epoch that is not current.
+   */
   | { readonly type: 'membership'; readonly change: MembershipAction; readonly which: number }
-  /** Its configuration file has other limits from now on; undefined: those of the plan again. */
+  /** A limit in the member's configuration file changes. Undefined restores the plan's value. */
   | {
       readonly type: 'configure'
       readonly member: number
       readonly limit: 'quotaBytes' | 'snapshotLogBytes' | 'requestBytesMax'
       readonly value: number | undefined
     }
-  /** Its program is exchanged for one that knows so high a feature level. */
+  /** The member restarts with a version that knows feature levels up to `level`. */
   | {
       readonly type: 'exchange'
       readonly member: number
       readonly level: number
       readonly downMs: number
     }
-  /** The feature level is raised through some member; 0: as far as all know. */
+  /** The feature level is raised through some member. Level 0 means the highest that all know. */
   | { readonly type: 'finalize'; readonly level: number; readonly which: number }
-  /** It is started under another peer URL, of which the cluster is told before or not. */
+  /** The member restarts with another peer URL. If `isTold`, the membership is updated first. */
   | {
       readonly type: 'move'
       readonly member: number
@@ -101,7 +105,10 @@ export type FaultAction =
       readonly waitMs: number
       readonly downMs: number
     }
-  /** To the member that is at this moment next, so many milliseconds into it; `which` draws sides and directions. */
+  /**
+   * The fault hits the next member that reaches `moment`, `lateMs` later. `which` selects sides and
+   * directions.
+   */
   | {
       readonly type: 'await'
       readonly moment: Moment
@@ -111,7 +118,7 @@ export type FaultAction =
       readonly ms: number
     }
 
-/** States of a member that last for moments. */
+/** Short-lived states of a member. */
 export const MOMENTS = [
   'joint',
   'handingOver',
@@ -124,9 +131,9 @@ export type Moment = (typeof MOMENTS)[number]
 
 export type MembershipAction =
   | 'add'
-  /** Under a name that was there before. */
+  /** Adds a member under a name that was used before. */
   | 'addAgain'
-  /** With the id of a member that was removed. */
+  /** Tries to add a member with the ID of a removed one. */
   | 'removedId'
   | 'promote'
   | 'promoteAll'
@@ -160,7 +167,7 @@ type Kind = Exclude<
 >
 
 function kinds(electionMs: number): Record<Kind, Draw> {
-  /** Mostly shorter than anybody's patience, sometimes far longer. */
+  /** Draws a duration that is mostly shorter than the timeouts, and sometimes far longer. */
   const ms = (prng: Prng): number =>
     prng.next([electionMs / 4, 2 * electionMs, 8000][prng.next(3)]!)
   return {
@@ -223,7 +230,7 @@ export function drawFaults(
   }
 }
 
-/** Changes of membership at any time, more of those that let others follow. */
+/** Draws membership changes at random times, favoring those that make further changes possible. */
 export function drawMembership(prng: Prng, chaosMs: number): readonly Fault[] {
   const changes = [
     'add',
@@ -265,7 +272,7 @@ export function drawNarrowings(prng: Prng, chaosMs: number): readonly Fault[] {
   })
 }
 
-/** Disks that are exchanged for blank ones, where the membership stays. */
+/** Draws replacements of disks by blank ones, for runs in which the membership does not change. */
 export function drawWipes(prng: Prng, chaosMs: number): readonly Fault[] {
   return Array.from({ length: 1 + prng.next(3) }, () => {
     const action = { type: 'wipe', member: member(prng), downMs: prng.next(5000) } as const
@@ -274,8 +281,9 @@ export function drawWipes(prng: Prng, chaosMs: number): readonly Fault[] {
 }
 
 /**
- * Disks that are lost, from the first moment on, all in one way: after one loss a small cluster can afford no other kind. Only whole
- * ones where the membership changes: what a majority is may be under way.
+ * Draws disk losses from the very start of the run. All are of one kind, because after one loss a
+ * small cluster cannot survive another kind. If the membership changes, only whole disks are lost,
+ * because the majority may be changing.
  */
 export function drawDiskLosses(
   prng: Prng,
@@ -297,7 +305,7 @@ export function drawDiskLosses(
   })
 }
 
-/** The highest feature level that a program knows in runs in which the cluster's is raised. */
+/** The highest feature level that a member knows, in runs that raise the cluster's level. */
 export const LEVEL_MAX = 3
 
 const LIMITS = {
@@ -306,7 +314,10 @@ const LIMITS = {
   requestBytesMax: [150, 500, 65_536, undefined],
 } as const
 
-/** What an operator does beside changing the membership: limits, versions, the feature level, and where members are. */
+/**
+ * Draws administrative changes other than to the membership: limits, versions, the feature level
+ * and peer URLs.
+ */
 export function drawOperations(
   prng: Prng,
   { chaosMs, moves }: { readonly chaosMs: number; readonly moves: boolean },
@@ -346,7 +357,7 @@ export function drawOperations(
   }
 }
 
-/** A file that reaches every member, each at another moment. */
+/** Draws a configuration change that reaches each member at a different time. */
 function drawConfigure(prng: Prng, atMs: number): readonly Fault[] {
   const limit = (['quotaBytes', 'snapshotLogBytes', 'requestBytesMax'] as const)[prng.next(3)]!
   const values = LIMITS[limit]
@@ -357,10 +368,13 @@ function drawConfigure(prng: Prng, atMs: number): readonly Fault[] {
   }))
 }
 
-/** Until one that was added has caught up, mostly. */
+/** An added member has usually caught up after this time. */
 const JOIN_MS = 5000
 
-/** Faults that follow the state, each with what brings that state about where nothing else does. */
+/**
+ * Draws faults that wait for a state. If the state would not occur otherwise, also draws the action
+ * that causes it.
+ */
 export function drawMoments(
   prng: Prng,
   { chaosMs, reconfigures }: { readonly chaosMs: number; readonly reconfigures: boolean },
@@ -379,7 +393,7 @@ export function drawMoments(
       faults.push({ atMs: atMs + 1, action: { type: 'transfer', target: member(prng) } })
     }
     if (moment === 'joint') {
-      // Somebody is there who can take the place of another.
+      // A learner is added first, so that it can replace another member.
       const joint = (['replace', 'replace', 'promoteAll'] as const)[prng.next(3)]!
       for (const [change, afterMs] of [
         ['add', -JOIN_MS],
@@ -393,7 +407,7 @@ export function drawMoments(
   return faults
 }
 
-/** One line for people. */
+/** Formats a fault as one readable line. */
 export function describeFault({ action }: Fault): string {
   const { type, ...fields } = action
   const text = Object.entries(fields).map(([name, value]) => `${name}=${String(value)}`)

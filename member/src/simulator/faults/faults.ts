@@ -1,5 +1,5 @@
-// Makes the faults of a plan happen, and ends them. For the liveness phase a majority is made healthy and connected, and
-// everything else that is wrong stays wrong for ever.
+// Injects the faults of a plan, and ends them. For the liveness phase it makes a majority healthy
+// and connected, and leaves all other faults in place.
 
 import { type Prng, SeededPrng } from '../../../../lib/prng.ts'
 import type { Survival } from '../environment/memory-inode.ts'
@@ -14,9 +14,9 @@ import { Operations } from './operations.ts'
 
 type ActionOf<Type extends FaultAction['type']> = Extract<FaultAction, { type: Type }>
 
-/** Bytes that are looked at when a place for damage is chosen. */
+/** One corruption in three hits the first bytes of a file, up to this many. */
 const PAGE_BYTES = 4096
-/** Between two looks at a member that is to start again once it has stopped. */
+/** The interval at which a stopping member is polled, to restart it once it is down. */
 const STOP_POLL_MS = 50
 
 export class FaultInjector {
@@ -26,11 +26,14 @@ export class FaultInjector {
   readonly #operations: Operations
   readonly #diskLosses: DiskLosses
   readonly #moments: Moments
-  /** Members that faults leave alone from now on; undefined while they come and go. */
+  /** The members that stay healthy from now on. It is undefined while faults come and go. */
   #healthy: ReadonlySet<SimMember> | undefined
-  /** No new fault begins. */
+  /** True once no new fault may begin. */
   #isOver = false
-  /** Faults that were over before they could happen: their member was down, full, damaged. */
+  /**
+   * The number of faults injected so far, including those that had no effect because their member
+   * was down, full or damaged.
+   */
   injectedCount = 0
 
   constructor(cluster: SimCluster) {
@@ -46,7 +49,7 @@ export class FaultInjector {
       this.#staysFaulty(member) ? undefined : 50 + this.#prng.next(2000)
   }
 
-  /** Lets each of these happen at its time. */
+  /** Schedules each fault for its time. */
   schedule(faults: readonly Fault[]): void {
     const { world } = this.#cluster
     for (const fault of faults) {
@@ -55,16 +58,16 @@ export class FaultInjector {
     }
   }
 
-  /** Ends what is wrong with these and between these; whatever else is wrong stays so. */
+  /** Ends the faults of these members and of the links between them. All other faults remain. */
   keepHealthy(healthy: readonly SimMember[]): void {
     const { network, members } = this.#cluster
     this.#isOver = true
     this.#healthy = new Set(healthy)
-    // Whoever leads may need one of the others, and that one a snapshot.
+    // The leader may need one of the other members, which may in turn need a snapshot.
     for (const { disk } of members) disk.hurrySnapshots()
     this.#cluster.log(`healthy from now on: ${healthy.map(({ name }) => name).join(' ')}`)
     for (const one of healthy) for (const other of healthy) network.heal(one.id, other.id)
-    // A connection delays, it does not lose for ever: what a storm of losses stands for passes.
+    // A real connection delays messages but does not lose them forever, so a storm of losses ends.
     network.profile = this.#baseProfile
     network.bytesPerMs = Infinity
     network.dropDuplicates()
@@ -73,7 +76,7 @@ export class FaultInjector {
     for (const member of healthy) this.#heal(member)
   }
 
-  /** Ends everything. */
+  /** Ends all faults. */
   healAll(): void {
     const { network, members } = this.#cluster
     this.#isOver = true
@@ -99,7 +102,7 @@ export class FaultInjector {
     this.#startOnceDown(member)
   }
 
-  /** Whoever is about to end as it was told to is started right after that, not when its fault would have been over. */
+  /** Restarts a stopping member as soon as it is down, without waiting for the end of its fault. */
   #startOnceDown(member: SimMember): void {
     if (member.state !== 'stopping') return member.start()
     this.#after(STOP_POLL_MS, [member], () => this.#startOnceDown(member))
@@ -166,7 +169,7 @@ export class FaultInjector {
     return members[number % members.length]!
   }
 
-  /** Runs `undo` after the fault's time, unless what it would end is to stay by then. */
+  /** Runs `undo` after `ms`, unless by then one of the members is meant to stay faulty. */
   #after(ms: number, members: readonly SimMember[], undo: () => void): void {
     const { world } = this.#cluster
     const run = (): void => {
@@ -193,7 +196,7 @@ export class FaultInjector {
     const member = this.#memberAt(number)
     if (member.member === undefined || member.isPaused) return
     member.stop()
-    // A stop that hangs ends in a kill, as a supervisor would have it.
+    // A supervisor would kill a process that hangs while stopping.
     this.#after(4000, [member], () => {
       if (member.state === 'stopping') member.crash(undefined)
     })
@@ -222,7 +225,10 @@ export class FaultInjector {
     })
   }
 
-  /** Anybody, who may be refused; another voter where a fault waits for a hand-over that begins. */
+  /**
+   * Picks any member, even one that the leader will refuse. If a fault waits for a leadership
+   * transfer, picks another voter so that the transfer begins.
+   */
   #successorOf(leader: SimMember, target: number): SimMember {
     if (!this.#moments.expects('handingOver')) return this.#memberAt(target)
     const { voters } = leader.member!.stateMachine.confState
@@ -364,7 +370,7 @@ export class FaultInjector {
     }
   }
 
-  /** Damages one byte at rest, if a majority of disks stays whole. */
+  /** Corrupts one stored byte, provided that a majority of disks stays intact. */
   #rot(member: SimMember, { file, at }: ActionOf<'rot'>): void {
     const { members } = this.#cluster
     const damaged = members.filter(
@@ -384,13 +390,13 @@ export class FaultInjector {
   }
 }
 
-/** Some majority of the members, of those whose disks are whole. */
+/** Picks a random majority from the members whose disks are intact. */
 export function someMajority(
   members: readonly SimMember[],
   quorumOf: number,
   prng: Prng,
 ): readonly SimMember[] {
-  // One that has never taken part may have to wait for one that is away.
+  // A member that has never taken part may have to wait for one that is down.
   const whole = members.filter(
     (member) => !member.isDamaged && !member.isGone && member.hasTakenPart,
   )

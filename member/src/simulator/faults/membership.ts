@@ -1,6 +1,7 @@
-// Changes of membership in a simulation: asks whoever leads, as an operator would, at any moment and with no care whether
-// it is a good one. Answers get lost, and whoever asked asks again, of whoever leads by then. What the leader refuses is as
-// good as what it does; anything but an honest answer is a failure.
+// Membership changes in a simulation. They are sent to the leader, as an operator would send them,
+// but at any moment, however unsuitable. Responses get lost, and the request is then retried on the
+// current leader. A refusal is as acceptable as a success. Only an inaccurate response is a
+// failure.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MembershipCall, MembershipChange } from '../../node/cluster/membership.ts'
@@ -11,10 +12,10 @@ import type { SimCluster } from '../cluster.ts'
 import type { MembershipAction } from './fault-plan.ts'
 import type { SimMember } from '../member.ts'
 
-/** Members that belong to the cluster or wait to; more are not added. */
+/** The most members that may belong to the cluster or wait to join it. */
 const MEMBERS_MAX = 7
 const TIMEOUT_MS = 3000
-/** Between two attempts whose outcome is not known. */
+/** The pause before a retry after an unknown outcome. */
 const RETRY_MS = 700
 const ATTEMPTS_MAX = 8
 
@@ -24,14 +25,17 @@ interface PendingChange {
   readonly change: MembershipChange
   readonly call: MembershipCall
   readonly isStale: boolean
-  /** Of the first attempts so many get no answer that arrives. */
+  /** The number of successful responses that are still to be lost. */
   lostResponses: number
   attempts: number
-  /** An answer was lost that said it was done. */
+  /** True if a successful response was lost. */
   wasDone: boolean
-  /** An attempt had no answer. */
+  /** True if an attempt got no response. */
   mayBeDone: boolean
-  /** Told once: up to where the leader had applied that found it in force, or that it was refused; not if the outcome stays unknown. */
+  /**
+   * Called once, with the applied index of the leader that confirmed the change, or with `refused`.
+   * It is not called if the outcome stays unknown.
+   */
   readonly onEnd?: (end: { readonly index: number } | 'refused') => void
 }
 
@@ -47,14 +51,14 @@ export function changeMembership(
   const isStale = change === 'stale'
   const call: MembershipCall = {
     timeoutMs: TIMEOUT_MS,
-    // Every other call says which membership it means.
+    // Half of the calls state the epoch that they expect.
     ...(isStale ? { expectedEpoch: epoch + 1 } : which % 2 === 0 ? { expectedEpoch: epoch } : {}),
   }
   const lostResponses = [0, 0, 0, 1, 1, 2][which % 6]!
   attempt(cluster, { change: wanted, call, isStale, lostResponses, attempts: 0, ...UNKNOWN })
 }
 
-/** A member is reached elsewhere from now on; of the answers some are lost. */
+/** Updates a member's peer URL. The first `lostResponses` responses are lost. */
 export function updatePeerUrl(
   cluster: SimCluster,
   options: {
@@ -78,7 +82,7 @@ export function updatePeerUrl(
   })
 }
 
-/** One call to whoever leads now; its outcome is looked at even if nobody hears it. */
+/** Makes one call to the current leader. Its outcome is checked even if the response is lost. */
 function attempt(cluster: SimCluster, pending: PendingChange): void {
   const { leader, world } = cluster
   const { process } = leader ?? {}
@@ -119,7 +123,7 @@ function attempt(cluster: SimCluster, pending: PendingChange): void {
       if (error.code === 'OUTCOME_UNKNOWN' || error.code === 'SHUTTING_DOWN') {
         return again(error.code)
       }
-      // Certain of this call, not of those before it.
+      // These errors are definite for this call, but not for earlier attempts.
       const isOfThisCall = error.code === 'TIMEOUT' || error.code === 'NOT_LEADER'
       if (pending.change.type === 'update' && isOfThisCall && pending.mayBeDone) {
         return again(error.code)
@@ -128,7 +132,7 @@ function attempt(cluster: SimCluster, pending: PendingChange): void {
       forget()
       cluster.trace.log(leader.name, `membership: ${error.code}, ${error.message}`)
       const isInEffect = holds(pending.change, membersOf(member.stateMachine))
-      // Where somebody is reached may have changed again meanwhile.
+      // A peer URL may have changed again in the meantime.
       const changesBack = pending.change.type === 'update' || pending.change.type === 'addLearner'
       if (!pending.wasDone || !isInEffect || changesBack || error.code === 'NOT_LEADER') {
         pending.onEnd?.('refused')
@@ -146,7 +150,7 @@ function later(cluster: SimCluster, pending: PendingChange): void {
   world.schedule({ delayMs: RETRY_MS, run: () => world.act(() => attempt(cluster, pending)) })
 }
 
-/** Whether a membership is one in which the change was made. A joint one is on its way there. */
+/** True if this membership reflects the change. A joint configuration that leads to it counts. */
 function holds(change: MembershipChange, members: readonly string[]): boolean {
   const roleOf = (id: MemberId): string | undefined =>
     members.find((member) => member.startsWith(id))?.split(' ')[1]
@@ -162,7 +166,7 @@ function holds(change: MembershipChange, members: readonly string[]): boolean {
     case 'replace':
       return isGone(change.removed) && isVoter(change.promoted)
     default:
-      // Another address: the same members.
+      // An update of a peer URL leaves the set of members unchanged.
       return roleOf(change.id) !== undefined
   }
 }
@@ -199,19 +203,19 @@ function changeOf(
       return { type: 'replace', removed: dead?.id ?? voter, promoted: learner }
     }
     case 'removedId': {
-      // Its id is used up: whoever leads has to say so.
+      // The ID must not be reused, so the leader has to refuse.
       const gone = pickRemovedMember(cluster, which)
       if (gone === undefined) return undefined
       const { id, identity, peerUrl } = gone
       return { type: 'addLearner', id, name: identity.name, peerUrls: [peerUrl] }
     }
     default:
-      // Already so would be answered before the epoch is looked at.
+      // A change that is already in effect would succeed before the epoch is checked.
       return learner === undefined ? undefined : { type: 'remove', id: learner }
   }
 }
 
-/** A member that was removed, with everybody who had its name since. */
+/** Picks a removed member whose name no remaining member has taken. */
 function pickRemovedMember({ members }: SimCluster, which: number): SimMember | undefined {
   const taken = new Set(
     members.filter(({ isRemoved }) => !isRemoved).map(({ identity }) => identity.name),

@@ -1,5 +1,5 @@
-// Faults that wait for a state instead of a time: as soon as some member is at such a point, something happens to it there.
-// Most of these states last a few milliseconds, and no time that is drawn ever meets them.
+// Faults that wait for a state instead of a time. As soon as a member reaches the state, the fault
+// hits it. Most of these states last a few milliseconds, so randomly timed faults miss them.
 
 import type { SimCluster } from '../cluster.ts'
 import type { FaultAction, Moment } from './fault-plan.ts'
@@ -8,7 +8,10 @@ import type { Owner } from '../environment/world.ts'
 
 type Awaited = Extract<FaultAction, { type: 'await' }>
 
-/** Whether a running member is there. A moment that is added here and to `Moment` is drawn like the others. */
+/**
+ * Tests whether a running member is at each moment. A moment that is added here and to `Moment` is
+ * drawn like the others.
+ */
 const IS_AT: Readonly<Record<Moment, (member: SimMember) => boolean>> = {
   joint: ({ member }) => member!.stateMachine.confState.votersOutgoing.length > 0,
   handingOver: ({ member }) => member!.driver.raft.status().transferTarget !== undefined,
@@ -36,7 +39,7 @@ export class Moments {
     this.#awaited = [...this.#awaited, action]
   }
 
-  /** Whether something waits for it. */
+  /** True if a fault is waiting for this moment. */
   expects(moment: Moment): boolean {
     return this.#awaited.some((action) => action.moment === moment)
   }
@@ -57,7 +60,10 @@ export class Moments {
     }
   }
 
-  /** Whoever is there, or the other side of it: a hand-over fails also with its successor. */
+  /**
+   * Picks the member at the moment or, for a leadership transfer, possibly its target, whose
+   * failure also fails the transfer.
+   */
   #subject({ moment, which }: Awaited, member: SimMember): SimMember {
     if (moment !== 'handingOver' || which < 32) return member
     const target = member.member!.driver.raft.status().transferTarget
@@ -82,7 +88,10 @@ export class Moments {
     }
   }
 
-  /** Between two memberships it keeps whoever belongs to one of them alone; a bit a member. */
+  /**
+   * Returns a partition, with one bit per member. In a joint configuration, the subject's side has
+   * the members that belong only to one of the two halves.
+   */
   #sides(subject: SimMember, which: number): number {
     const confState = subject.member?.stateMachine.confState
     if (confState === undefined || confState.votersOutgoing.length === 0) return which

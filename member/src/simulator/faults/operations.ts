@@ -1,6 +1,6 @@
-// What an operator does beside changing the membership: limits in the configuration file of one member after the other, programs
-// that are exchanged, the feature level, and members that are started under another peer URL. Answers get lost, and calls are
-// made again, through another member.
+// Administrative changes other than to the membership: limits in one member's configuration file
+// after another, version changes, the feature level, and restarts with another peer URL. Responses
+// get lost, and calls are then retried through another member.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -16,12 +16,12 @@ export type Operation = Extract<
 
 const LIMITS: readonly SimLimit[] = ['quotaBytes', 'snapshotLogBytes', 'requestBytesMax']
 const TIMEOUT_MS = 3000
-/** Between two attempts whose outcome is not known. */
+/** The pause before a retry after an unknown outcome. */
 const RETRY_MS = 700
 const ATTEMPTS_MAX = 8
 
 interface Finalize {
-  /** Undefined: as far as all know. */
+  /** Undefined means the highest level that all members know. */
   readonly level: number | undefined
   readonly expectedEpoch: number | undefined
   lostResponses: number
@@ -31,7 +31,7 @@ interface Finalize {
 
 export class Operations {
   readonly #cluster: SimCluster
-  /** Runs something later in the life of a member that faults may still touch then. */
+  /** Schedules an action, which runs only if faults may still affect the member by then. */
   readonly #after: (ms: number, member: SimMember, run: () => void) => void
   #moveCount = 0
   /** A move is under way. */
@@ -55,7 +55,7 @@ export class Operations {
       case 'finalize':
         return this.#finalize({
           level: action.level === 0 ? undefined : action.level,
-          // Some mean a membership, and not all of those the present one.
+          // Some calls expect an epoch, and not always the current one.
           expectedEpoch: [undefined, undefined, 0, this.#cluster.newest?.epoch][action.which % 4],
           lostResponses: [0, 0, 1, 2][action.which % 4]!,
           attempts: 0,
@@ -66,12 +66,15 @@ export class Operations {
     }
   }
 
-  /** Nothing keeps it from its part: the limits of the plan, a program that knows every level, its move at an end. */
+  /**
+   * Removes what could keep the member from taking part. It gets the plan's limits and a version
+   * that knows every level, and completes its move.
+   */
   settle(member: SimMember): void {
     for (const limit of LIMITS) member.configure(limit, undefined)
     const { knownLevel } = this.#cluster.plan.settings
     if (member.knownLevel === knownLevel && member.peerUrl === member.listensAt) return
-    // What runs is exchanged with its process.
+    // A new version or URL needs a new process.
     member.crash(undefined)
     member.exchange(knownLevel)
   }
@@ -109,7 +112,7 @@ export class Operations {
     const run = async (): Promise<void> => {
       try {
         const done = await member.finalize(request, { timeoutMs: TIMEOUT_MS })
-        // What was raised is raised, whether or not somebody hears of it.
+        // The level is raised even if the response is lost.
         this.#cluster.onFinalized(done.level)
         if (pending.lostResponses-- > 0) return again()
         isOver = true
@@ -129,7 +132,10 @@ export class Operations {
 
   // Addresses
 
-  /** One at a time, and only while the cluster knows where everybody is: several at once would lose each other. */
+  /**
+   * Moves one member at a time, and only while the cluster knows every member's URL. Members that
+   * moved at once would lose each other.
+   */
   #move(member: SimMember, { isTold, waitMs, downMs }: Extract<Operation, { type: 'move' }>): void {
     const cluster = this.#cluster
     if (this.#isMoving || !isMovable(cluster, member) || !areAllUrlsCurrent(cluster)) return
@@ -156,19 +162,19 @@ export class Operations {
       onEnd: (end) => {
         if (end === 'refused') {
           this.#isMoving = false
-          // It stays where it is, unless it was started there meanwhile.
+          // The member keeps its old URL, unless it has meanwhile started with the new one.
           if (member.listensAt !== url) member.peerUrl = before
           return
         }
         cluster.onAddress({ member, index: end.index, url })
-        // The address of one that runs is still the one before: what it holds open stays open.
+        // A running member still listens at the old URL, and its connections stay open.
         this.#after(waitMs, member, restart)
       },
     })
   }
 }
 
-/** It takes part, and has told where it is reached. */
+/** True if the member is ready, and its own state records the URL at which it listens. */
 function isMovable({ current }: SimCluster, member: SimMember): boolean {
   if (!current.includes(member) || member.member === undefined || member.isPaused) return false
   return member.member.isReady() && recordedUrl(member, member.id) === member.listensAt

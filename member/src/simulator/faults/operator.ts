@@ -1,6 +1,6 @@
-// The operator of a simulated cluster, as far as its members see one: the membership file. It looks at the cluster now and
-// then, writes what it saw, and each member reads that as late as files travel. What the file says is never ahead of what
-// was so, and may be far behind it.
+// Simulates the part of the operator that members see: the membership file. It observes the cluster
+// periodically and writes the file, which reaches the members with a delay. The file is never ahead
+// of the cluster, and may be far behind it.
 
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import { describeInitialCluster } from '../../../../lib/contracts/identity.ts'
@@ -11,7 +11,7 @@ import type { World } from '../environment/world.ts'
 
 const RECONCILE_MS = 500
 
-/** What the newest change of membership made of it. */
+/** The membership after the newest change. */
 export interface NewestMembership {
   readonly epoch: number
   readonly confState: ConfState
@@ -25,7 +25,7 @@ export interface SimOperatorOptions {
   readonly clusterId: string
   readonly initialMembers: readonly InitialMember[]
   readonly members: () => readonly SimMember[]
-  /** The membership after the latest change that anybody showed. */
+  /** Returns the newest membership that any member has applied. */
   readonly newest: () => NewestMembership | undefined
 }
 
@@ -47,13 +47,13 @@ export class SimOperator {
     this.#scheduleReconcile()
   }
 
-  /** As a file that is late by so much has it; the first edition is everywhere from the beginning. */
+  /** Returns the file as it was `lagMs` ago. The first version is visible from the start. */
   fileVersion(lagMs: number): FileVersion {
     const { nowMs } = this.#options.world
     return this.#versions.findLast(({ atMs }) => atMs <= nowMs - lagMs) ?? this.#versions[0]!
   }
 
-  /** Somebody is about to join. */
+  /** Updates the file for a member that is about to join. */
   expect(): void {
     this.#write()
   }
@@ -91,7 +91,7 @@ export class SimOperator {
     if (this.#versions.at(-1)?.phase === 'Running') return { phase: 'Running', formed: false }
     const { initialMembers, members, newest } = this.#options
     const started = members().filter(({ hasTakenPart }) => hasTakenPart).length
-    // A founder that was removed before its first start will never take part.
+    // An initial member that was removed before its first start will never take part.
     const removed = members()
       .slice(0, initialMembers.length)
       .filter(({ id, hasTakenPart }) => !hasTakenPart && newest()?.removed.has(id)).length
@@ -99,7 +99,10 @@ export class SimOperator {
     return { phase: 'Bootstrapping', formed: 2 * started > initialMembers.length }
   }
 
-  /** The newest membership that it ever saw, and those who wait to join; of two of one name the newer. */
+  /**
+   * Lists the newest membership and the members that wait to join. Of two members with the same
+   * name, the newer one is listed.
+   */
   #currentEntries(): readonly MembershipEntry[] {
     const { members, newest, initialMembers } = this.#options
     const latest = newest()
