@@ -1,5 +1,6 @@
-// What front ends ask about users: who makes a request, and whether they may. Writes are judged again when they are applied,
-// and reads by the state that they read; for that a front end passes the caller on in `CallOptions`.
+// The interface through which front ends authenticate a request and check its permissions. Writes
+// are authorized again when they are applied, and reads against the state that they read. For that,
+// a front end passes the caller on in `CallOptions`.
 
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Need as NeedOfState } from '../apply/state-machine.ts'
@@ -12,14 +13,14 @@ export type Need = NeedOfState
 export const USER: Need = { type: 'user' }
 export const ROOT: Need = { type: 'root' }
 
-/** The caller of what a member does by itself: probes, compactions, the end of leases. */
+/** The caller of a member's own work: probes, compactions and lease expiry. */
 export const OWN_WORK: Caller = { user: '', revision: 0, isOwn: true }
 
-/** A token wins over a certificate. */
+/** A token takes precedence over a certificate. */
 export interface Credentials {
   /** With or without `Bearer ` in front. */
   readonly token?: string | undefined
-  /** Of a certificate that was verified. */
+  /** The common name of a verified client certificate. */
   readonly commonName?: string | undefined
 }
 
@@ -29,15 +30,15 @@ export interface NameAndPassword {
 }
 
 export interface AuthNode {
-  /** By the state that is applied here, as is `revision`. */
+  /** This and `revision` come from the state that this member has applied. */
   readonly isEnabled: boolean
   readonly revision: number
   /**
-   * The caller, or undefined while authentication is off. Needs no majority, but catches up with the leader before it rejects
-   * with UNAUTHENTICATED or PERMISSION_DENIED.
+   * Returns the caller, or undefined while authentication is off. It needs no majority, but catches
+   * up with the leader before it rejects with UNAUTHENTICATED or PERMISSION_DENIED.
    */
   admit(credentials: Credentials, need: Need): Promise<Caller | undefined>
-  /** As `admit`; writes nothing to the log. Also rejects with OVERLOADED and TIMEOUT. */
+  /** Works like `admit` and writes nothing to the log. Also rejects with OVERLOADED and TIMEOUT. */
   admitByPassword(
     login: NameAndPassword,
     need: Need,
@@ -45,27 +46,30 @@ export interface AuthNode {
   ): Promise<Caller | undefined>
   /** Returns the caller's name if it may use only a share of the limits that clients have in common. */
   confinedUser(caller: Caller | undefined): string | undefined
-  /** Why the caller may not, by the state here; undefined if it may. */
+  /** Returns why the local state denies the caller, or undefined if the caller is allowed. */
   errorOf(caller: Caller | undefined, need: Need): RaftbaseError | undefined
   /**
-   * Calls `listener` after each change of users, roles or `isEnabled`, before watchers hear of any later write, until the
-   * function it returns is called. The listener must not throw.
+   * Calls `listener` after each change of users, roles or `isEnabled`, before watchers are notified
+   * of any later write. Returns a function that unsubscribes. The listener must not throw.
    */
   onChange(listener: () => void): () => void
 }
 
-/** Slow on purpose, and so never on the event loop. Both reject with OVERLOADED, TIMEOUT and SHUTTING_DOWN. */
+/**
+ * Password hashing is slow on purpose, so it never runs on the event loop. Both methods reject with
+ * OVERLOADED, TIMEOUT and SHUTTING_DOWN.
+ */
 export interface Passwords {
   hash(password: string, timeoutMs: number): Promise<Uint8Array>
-  /** Without a hash the answer is no, and takes as long. */
+  /** Without a hash, the result is false and takes just as long to compute. */
   matches(password: string, hash: Uint8Array | undefined, timeoutMs: number): Promise<boolean>
 }
 
 /** Tokens that any member can check by their signature. */
 export interface SignedTokens {
-  /** Undefined if this member has no private key. */
+  /** Resolves with undefined if this member has no private key. */
   sign(caller: Caller): Promise<string | undefined>
-  /** Gives undefined for a forged or malformed token. May reject with OVERLOADED. */
+  /** Returns undefined for a forged or malformed token. May reject with OVERLOADED. */
   verify(token: string): Verification
 }
 
@@ -80,10 +84,10 @@ export type Verification = VerifiedToken | undefined | Promise<VerifiedToken | u
 
 export interface LoginOptions {
   readonly passwords: Passwords
-  /** Undefined: tokens are simple ones, which members learn of through the log. */
+  /** Without it, logins issue simple tokens, which reach the members through the log. */
   readonly signedTokens: SignedTokens | undefined
   /** How long a simple token lasts without being used. */
   readonly tokenTtlSeconds: number
-  /** Letters that nobody can guess. */
+  /** Returns cryptographically random letters. */
   readonly randomLetters: (count: number) => string
 }

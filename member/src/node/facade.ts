@@ -39,21 +39,24 @@ export type {
 } from './cluster/change-rules.ts'
 export type { SizedExport } from './snapshots/exporter.ts'
 
-/** What is known of a member, whether it takes part or not. */
+/** The status of a member, which is available whether or not it participates in its cluster. */
 export interface MemberView {
-  /** Every member as this one sees it, sorted by name. Never waits. */
+  /** Returns every member as this one sees it, sorted by name. Never waits. */
   nodes(): readonly NodeInfo[]
-  /** Never waits; answered without quorum and during recovery. */
+  /** Never waits, and works without a quorum and during recovery. */
   status(): NodeStatus
-  /** Whether this member can serve linearizable requests; never waits. */
+  /** True if this member can serve linearizable requests. Never waits. */
   isReady(): boolean
-  /** Why it cannot; undefined when it can. */
+  /** Returns why the member is not ready, or undefined if it is. */
   notReadyReason(): NotReadyReason | undefined
-  /** Milliseconds since the core was last given its time; undefined while it does not run. */
+  /**
+   * Returns the milliseconds since the core's last tick, or undefined while the core is not
+   * running.
+   */
   tickAgeMs(): number | undefined
   /**
-   * Calls `listener` whenever state, phase, readiness, role, term, leader or membership may have changed, until the function
-   * it returns is called. The listener must not throw.
+   * Calls `listener` whenever state, phase, readiness, role, term, leader or membership may have
+   * changed. Returns a function that unsubscribes. The listener must not throw.
    */
   onChange(listener: () => void): () => void
 }
@@ -74,7 +77,7 @@ export interface ServingMember {
   readonly memberId: MemberId
   readonly term: number
   readonly leader: MemberId | undefined
-  /** How long this member has not heard a leader. It is 0 while a leader is known. */
+  /** How long this member has not heard from a leader. It is 0 while a leader is known. */
   readonly leaderSilenceMs: number
   readonly isLearner: boolean
   readonly stateMachine: Pick<
@@ -101,24 +104,29 @@ export interface ServingMember {
   readonly watching: Pick<Watching, 'watch' | 'cancel' | 'resume' | 'isInStep' | 'before'>
 
   /**
-   * Rejects with RaftbaseError: INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER, TIMEOUT, SHUTTING_DOWN or
-   * NO_SPACE mean it did not happen and will not; OUTCOME_UNKNOWN means it may have.
+   * Rejects with a RaftbaseError. After INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER,
+   * TIMEOUT, SHUTTING_DOWN or NO_SPACE, the write was not applied and never will be. After
+   * OUTCOME_UNKNOWN it may have been.
    */
   put(request: { key: Uint8Array; value: Uint8Array }, options: CallOptions): Promise<PutResult>
   delete(request: { key: Uint8Array }, options: CallOptions): Promise<DeleteResult>
-  /** Linearizable by read index, or from local state as it is. Rejects as `put`, but never with OUTCOME_UNKNOWN. */
+  /**
+   * A linearizable read uses a read index, and a serializable one the local state as it is. Rejects
+   * as `put` does, but never with OUTCOME_UNKNOWN.
+   */
   get(
     request: { key: Uint8Array; consistency: Consistency; revision?: number },
     options: CallOptions,
   ): Promise<GetResult>
   /**
-   * Makes every revision before `revision` unreadable; its memory comes back by and by. Rejects with REVISION_COMPACTED when
-   * it has happened before, REVISION_FUTURE, and as `put`.
+   * Makes every revision before `revision` unreadable. Their memory is freed gradually. Rejects
+   * with REVISION_COMPACTED if that has already happened, with REVISION_FUTURE, and as `put` does.
    */
   compact(request: { revision: number }, options: CallOptions): Promise<CompactionResult>
   /**
-   * The state, to be read by a client: with everything acknowledged before the call, or as it is here. Rejects as `get`,
-   * with OVERLOADED also when several are being read already.
+   * Exports the state to a client, either with every write that was acknowledged before the call or
+   * as it is locally. Rejects as `get` does, and with OVERLOADED if too many exports are in
+   * progress.
    */
   exportSnapshot(
     request: { consistency: Consistency },
@@ -129,19 +137,24 @@ export interface ServingMember {
    * LEVEL_UNSUPPORTED below feature level 2, with NOT_READY and with DISK_FAILED.
    */
   readLog(request: LogRequest, options: CallOptions): Promise<LogPage>
-  /** Hands leadership to `target` (or the most caught-up voter) and waits until it is confirmed. Leader only: NOT_LEADER. */
+  /**
+   * Transfers leadership to `target`, or to the most caught-up voter, and waits until the transfer
+   * is confirmed. Rejects with NOT_LEADER on a follower.
+   */
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
   /**
-   * Leader only, idempotent: what is so already is answered as done. Rejects as node/cluster/membership.ts says, with
-   * MEMBERSHIP_CONFLICT if the newest change is not `expectedEpoch`.
+   * Works only on the leader and is idempotent: a change that is already in effect succeeds.
+   * Rejects as node/cluster/membership.ts describes, with MEMBERSHIP_CONFLICT if the newest change
+   * is not `expectedEpoch`.
    */
   changeMembership(
     request: MembershipRequest,
     options: CallOptions & { readonly expectedEpoch?: number; readonly mustBeAllowed?: () => void },
   ): Promise<MembershipOutcome>
   /**
-   * Any member, idempotent: what has been raised stays so. Rejects with LEVEL_UNSUPPORTED while a member does not
-   * understand the level, with MEMBERSHIP_CONFLICT, and as `put`.
+   * Works on any member and is idempotent, because a level is never lowered. Rejects with
+   * LEVEL_UNSUPPORTED while a member does not support the level, with MEMBERSHIP_CONFLICT, and as
+   * `put` does.
    */
   finalize(request: FinalizeRequest, options: CallOptions): Promise<FinalizeResult>
 }

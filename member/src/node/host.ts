@@ -1,5 +1,6 @@
-// What the front ends hold while a member comes, runs, parks and goes: they listen before the data directory has been
-// looked at and until after the member has stopped. Answers for the member while there is none, and says why there is none.
+// The object that front ends hold while a member starts, runs, parks and stops. Front ends listen
+// from before the data directory is inspected until after the member has stopped. While no member
+// runs, the host responds in its place and gives the reason.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -27,9 +28,9 @@ import type {
 import { Readiness } from './readiness.ts'
 import type { MemberNode } from './facade.ts'
 
-/** Between the reads that confirm readiness. */
+/** The interval between the reads that confirm readiness. */
 const READ_PERIOD_MS = 1000
-/** How long one counts, at the least. */
+/** The minimum time for which a successful read counts. */
 const READ_FRESH_MS = 3000
 
 interface HostOptions {
@@ -41,14 +42,14 @@ interface HostOptions {
 }
 
 export class MemberHost implements MemberNode {
-  /** Of the requests of all front ends. */
+  /** Admission control for the requests of all front ends. */
   readonly admission: Admission
   readonly #options: HostOptions
   readonly #readiness: Readiness
   readonly #listeners = new Set<() => void>()
   #member: Member | undefined
   #unsubscribe: (() => void) | undefined
-  /** Of this process while no member runs. */
+  /** The state of this process while no member runs. */
   #state: Exclude<MemberPhase, 'running'> = 'starting'
   #phase: StartupPhase = 'openingDirectory'
   #directory: DataDirectoryStatus = { state: 'Unknown' }
@@ -81,29 +82,29 @@ export class MemberHost implements MemberNode {
     })
   }
 
-  /** The member that runs, if one does. */
+  /** The running member, if there is one. */
   get member(): Member | undefined {
     return this.#member
   }
 
-  /** The member, as soon and as long as it takes part, and has a state that clients may see. */
+  /** The member, while it participates in its cluster and has a state that clients may see. */
   get serving(): Member | undefined {
     const member = this.#member
     if (this.#phase !== 'complete' || member?.access.isNewcomer !== false) return undefined
     return member.stateCheck.hasDiverged ? undefined : member
   }
 
-  /** Ranges of keys, conditional writes and changes as they come. */
+  /** Serves key ranges, conditional writes and watches. */
   get keys(): KeyNode {
     return this.#keys
   }
 
-  /** Undefined while no member has read its log: nobody knows the users then. */
+  /** Undefined until a member has read its log, because the users are unknown before that. */
   get access(): AuthNode | undefined {
     return this.#member?.access
   }
 
-  /** Requests of this process that wait for their outcome. */
+  /** The number of this process's requests that wait for their outcome. */
   get pendingCount(): number {
     return this.#member?.pendingCount ?? 0
   }
@@ -134,14 +135,14 @@ export class MemberHost implements MemberNode {
     this.changed()
   }
 
-  /** What is known of the directory and its member before the log has been read. */
+  /** Records what is known about the directory and its member before the log has been read. */
   found(directory: DataDirectoryStatus, identity: Identity | undefined): void {
     this.#directory = directory
     this.#identity = identity
     this.changed()
   }
 
-  /** From now on the member answers. */
+  /** From now on, the member itself provides the status. */
   attach(member: Member): void {
     this.#member = member
     this.#identity = member.identity
@@ -153,7 +154,7 @@ export class MemberHost implements MemberNode {
     this.changed()
   }
 
-  /** The member takes part. */
+  /** Called when the startup is complete and the member participates in its cluster. */
   complete(): void {
     this.#phase = 'complete'
     this.#readiness.start()
@@ -169,13 +170,13 @@ export class MemberHost implements MemberNode {
     this.changed()
   }
 
-  /** A stop has begun: not ready from now on, though requests are still served. */
+  /** Called when a shutdown begins. The host is no longer ready, but still serves requests. */
   stopping(): void {
     this.#isStopping = true
     this.changed()
   }
 
-  /** The member has stopped; requests are told that this process ends. */
+  /** Called when the member has stopped. Further requests fail with the reason `stopping`. */
   stopped(): void {
     this.#detach()
     this.#state = 'stopping'
@@ -235,7 +236,7 @@ export class MemberHost implements MemberNode {
     return () => this.#listeners.delete(listener)
   }
 
-  // Inside
+  // Internals
 
   async #probe(timeoutMs: number): Promise<void> {
     const options = { timeoutMs, caller: OWN_WORK }

@@ -1,5 +1,6 @@
-// Who a member is. A Raft id is a function of cluster token, name and incarnation (or is drawn, for a
-// member that is added without a name) and is never reused; a cluster id is a function of the token and of the members the cluster was made of.
+// A member's identity. A Raft ID is derived from the cluster token, name and incarnation, or is
+// random for a member that is added without a name. It is never reused. A cluster ID is derived
+// from the token and the initial members.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import {
@@ -17,7 +18,7 @@ export interface Identity {
   readonly name: string
   readonly incarnation: number
   readonly token: string
-  /** `n1=http://…,n2=http://…`, sorted by name: what the cluster was made of. */
+  /** The initial members as `n1=http://…,n2=http://…`, sorted by name. */
   readonly initialCluster: string
 }
 
@@ -27,7 +28,7 @@ export function memberIdOf(token: string, name: string, incarnation: number): Me
   return idOf(token, name, incarnation) as MemberId
 }
 
-/** Whether a cluster of this token gives such a member that id. */
+/** True if a cluster with this token could have given this ID to such a member. */
 export function isIdOf(
   token: string,
   { memberId, name, incarnation }: Pick<Identity, 'memberId' | 'name' | 'incarnation'>,

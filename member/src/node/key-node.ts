@@ -1,16 +1,16 @@
-// What front ends ask of the key space beside single keys (facade.ts): lists, writes on a condition, and changes as they
-// come.
+// The key operations that front ends need beyond single keys (facade.ts): lists, conditional writes
+// and watches.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from './auth-node.ts'
 import type { CallOptions, Consistency, DeleteResult, KeyValue, PutResult } from './types.ts'
 
 export interface ListRequest {
-  /** Empty: every key. */
+  /** An empty prefix selects every key. */
   readonly prefix: Uint8Array
-  /** Only keys behind this one. */
+  /** The list has only keys that sort after this one. */
   readonly after?: Uint8Array
-  /** At most so many; fewer where they are large. */
+  /** The most keys to return. The list has fewer if they are large. */
   readonly limit: number
   readonly revision?: number
   readonly consistency: Consistency
@@ -19,17 +19,17 @@ export interface ListRequest {
 export interface ListResult {
   /** The store's revision at evaluation. */
   readonly revision: number
-  /** In the order of their keys. */
+  /** The entries are sorted by key. */
   readonly kvs: readonly KeyValue[]
-  /** Whether there are keys behind the last of these. */
+  /** True if more keys follow the last one in `kvs`. */
   readonly more: boolean
 }
 
-/** What a key must be like for a write to happen. */
+/** The condition that a key must meet for a write to be applied. */
 export type KeyCondition =
   | { readonly type: 'absent' }
   | { readonly type: 'present' }
-  /** It still has the value that was put at this revision. */
+  /** The key still has the value that was put at this revision. */
   | { readonly type: 'unchanged'; readonly modRevision: number }
 
 export interface KeyChange {
@@ -39,7 +39,7 @@ export interface KeyChange {
   readonly kv: KeyValue | undefined
 }
 
-/** An array, or a list that makes each change when it is asked for. */
+/** An array, or a list that builds each change on demand. */
 export interface KeyChanges {
   readonly length: number
   at(position: number): KeyChange | undefined
@@ -47,32 +47,44 @@ export interface KeyChanges {
 
 /** None of these may throw. */
 export interface KeyListener {
-  /** Whether it has memory for changes of about this size; if not, it calls `resume` later. */
+  /**
+   * Returns true if the listener has memory for changes of about this size. If not, the listener
+   * calls `resume` later.
+   */
   admit?(bytes: number): boolean
   /**
-   * Changes in the order of their revisions, of which none is split. Their bytes never change. Returns whether more
-   * can be taken; if not, `resume` of the watch says when.
+   * Delivers changes in revision order, and never splits a revision. Their bytes never change.
+   * Returns true if the listener can take more. If not, the listener calls the watch's `resume`
+   * later.
    */
   changed(changes: readonly KeyChange[]): boolean
-  /** As `changed`, for one revision of about `bytes` that is too large to go through in one go. */
+  /**
+   * Works like `changed`, for one revision of about `bytes` that is too large to process at once.
+   */
   changedMany?(changes: KeyChanges, bytes: number): boolean
-  /** What comes next is compacted: the present has to be read anew. Nothing follows. */
+  /**
+   * The next changes have been compacted, so the client must read the current state again. No
+   * further calls follow.
+   */
   compacted(compactRevision: number): void
-  /** The member takes part no more or, with an error, the caller may read no more. Nothing follows. */
+  /**
+   * The member no longer participates or, with an error, the caller has lost read permission. No
+   * further calls follow.
+   */
   ended(error?: RaftbaseError): void
 }
 
 export interface KeyWatch {
-  /** Changes after this one are told. */
+  /** The watch delivers the changes after this revision. */
   readonly since: number
   resume(): void
   close(): void
 }
 
 export interface KeyNode {
-  /** Rejects as `get` of a member does. */
+  /** Rejects as a member's `get` does. */
   list(request: ListRequest, options: CallOptions): Promise<ListResult>
-  /** Rejects with CONDITION_FAILED, and as `put`. */
+  /** Rejects with CONDITION_FAILED, and as `put` does. */
   putIf(
     request: {
       readonly key: Uint8Array
@@ -81,12 +93,15 @@ export interface KeyNode {
     },
     options: CallOptions,
   ): Promise<PutResult>
-  /** Rejects with CONDITION_FAILED, and as `delete`. */
+  /** Rejects with CONDITION_FAILED, and as `delete` does. */
   deleteIf(
     request: { readonly key: Uint8Array; readonly condition: KeyCondition },
     options: CallOptions,
   ): Promise<DeleteResult>
-  /** Changes after `since`, or from now on. Throws NOT_READY, as `get` for a caller who may not, and REVISION_COMPACTED. */
+  /**
+   * Watches the changes after `since`, or from now on. Throws NOT_READY, REVISION_COMPACTED, and as
+   * `get` does for a caller without permission.
+   */
   watch(
     request: {
       readonly prefix: Uint8Array
@@ -97,7 +112,7 @@ export interface KeyNode {
   ): KeyWatch
 }
 
-/** `revision`: of the state that was looked at. */
+/** `revision` is that of the state in which the condition was evaluated. */
 export function conditionFailed(revision: number): RaftbaseError {
   return new RaftbaseError('CONDITION_FAILED', "the key does not meet the request's condition", {
     details: { revision },

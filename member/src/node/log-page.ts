@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib'
 import type { Entry, Index } from '../raft/types.ts'
 
 export interface LogRequest {
-  /** The page begins behind this index. Without one, it begins at the head and has no entries. */
+  /** The page begins after this index. Without one, it begins at the head and has no entries. */
   readonly after: Index | undefined
   /** The page ends with the entry that reaches this size. With 0, it has no entries. */
   readonly bytesMax: number
@@ -12,7 +12,7 @@ export interface LogRequest {
   readonly keepAfter: Index | undefined
 }
 
-/** How far the cluster has come, as a majority has confirmed after the request arrived. */
+/** The cluster's position, as a majority has confirmed it after the request arrived. */
 export interface LogHead {
   readonly clusterId: string
   /** See `StateMachine.lineage`. */
@@ -28,11 +28,14 @@ export interface LogHead {
 
 export interface LogPage {
   readonly head: LogHead
-  /** The member no longer has the entry behind `after`. The page then has no entries. */
+  /** The member no longer has the entry that follows `after`. The page then has no entries. */
   readonly isGone: boolean
-  /** The `checksumOf` the entry that the page begins behind, if the member has that entry. */
+  /** The `checksumOf` the entry that precedes the page, if the member has that entry. */
   readonly previousChecksum: number | undefined
-  /** They are consecutive and end at the head or before it. There are none if `after` is not below it. */
+  /**
+   * The entries are consecutive and end at the head or before it. There are none unless `after` is
+   * below the head.
+   */
   readonly entries: readonly Entry[]
 }
 

@@ -1,4 +1,4 @@
-// What a member is put together from.
+// The dependencies and settings from which a member is built.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
@@ -13,24 +13,36 @@ import type { DiskCapacity, NodeObserver } from './types.ts'
 import type { NodeSettings } from './settings.ts'
 
 export interface MemberOptions {
-  /** Locked; released by `stop`, and when `open` rejects. */
+  /** The directory is locked. It is released by `stop`, or when `open` rejects. */
   readonly directory: DataDirectory
-  /** The founders of a cluster that does not exist yet; none for a member that joins one. */
+  /**
+   * The initial members of a new cluster. The list is empty for a member that joins an existing
+   * one.
+   */
   readonly initialMembers: readonly InitialMember[]
-  /** The peers that a joining member talks to until they have told it who the members are. */
+  /** The peers that a joining member talks to until it has received the membership. */
   readonly joinPeers?: readonly PeerAddress[]
   /**
-   * Asks another founder what it knows about this one, as a founder with a blank disk must before it takes part (founding.ts).
-   * Absent where nobody ever loses a disk, as in a benchmark: then nobody is asked.
+   * Asks another initial member what it knows about this one. An initial member with a blank disk
+   * must do so before it participates (bootstrap-decision.ts). Where disks are never lost, as in a
+   * benchmark, this is absent and no peer is asked.
    */
   readonly askInitialPeer?: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
-  /** `initialMembers` comes from SRV records, so other founders may have had a shorter list. */
+  /**
+   * `initialMembers` comes from SRV records, so other initial members may have had a shorter list.
+   */
   readonly isListFromDns?: boolean
-  /** Whether the founders of a new cluster campaign as soon as they meet, and not after an election timeout. */
+  /**
+   * If true, the initial members of a new cluster campaign as soon as they connect, and not after
+   * an election timeout.
+   */
   readonly electsAtOnce?: boolean
-  /** Whether a leader sends heartbeats as soon as a peer has connected, which then need not wait to learn who leads. */
+  /**
+   * If true, a leader sends heartbeats as soon as a peer connects, so the peer learns who leads
+   * without waiting.
+   */
   readonly beatsAtOnce?: boolean
-  /** What this member tells the others about itself. */
+  /** The attributes that this member publishes to the cluster. */
   readonly attributes: {
     readonly peerUrls: readonly string[]
     readonly clientUrls: readonly string[]
@@ -38,7 +50,7 @@ export interface MemberOptions {
     readonly version: string
   }
   readonly settings: NodeSettings
-  /** Absent where nobody logs in with a password, as in a benchmark. */
+  /** Absent where no client logs in with a password, as in a benchmark. */
   readonly logins?: LoginOptions
   readonly fs: FileSystem
   /** Measures the disk of the log and never rejects. Without it, only ENOSPC shows a full disk. */
@@ -49,12 +61,20 @@ export interface MemberOptions {
   readonly prng: Prng
   readonly log: Logger
   readonly metrics?: NodeObserver
-  /** Identity of this process: 16 hex digits, new at each start. */
+  /** The ID of this process: 16 hex digits, new at each start. */
   readonly origin: string
-  /** The member must end: the disk failed or an invariant broke. Called at most once. */
+  /**
+   * Called at most once, if the disk fails or an invariant is violated. The member must then stop.
+   */
   readonly onFailure: (error: unknown) => void
-  /** The member was removed from the cluster and takes no further part. Called at most once. */
+  /**
+   * Called at most once, when the member has been removed from the cluster and no longer
+   * participates.
+   */
   readonly onRemoved?: () => void
-  /** That member knows this one from another disk: it must take no further part. Called at most once. */
+  /**
+   * Called at most once, when the peer `knownBy` knows this member from another disk. The member
+   * must then stop participating.
+   */
   readonly onDiskLost?: (knownBy: string) => void
 }

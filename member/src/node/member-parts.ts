@@ -1,4 +1,4 @@
-// Parts of a member whose options are long and hold no decision.
+// Factories for the parts of a member that have long option lists. They make no decisions.
 
 import { TIME_LEVEL } from '../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
@@ -23,9 +23,9 @@ import { ClusterClock } from './time/cluster-clock.ts'
 import { Ticker } from './loop/ticker.ts'
 
 export interface Queues {
-  /** What waits for its entry. */
+  /** The writes that wait for their entry to be applied. */
   readonly proposals: Proposals<ApplyResult>
-  /** What waits until a leader is confirmed. */
+  /** The reads that wait for the leader's confirmation. */
   readonly reads: Reads
 }
 
@@ -47,7 +47,10 @@ export async function withRecovered<T>(
   }
 }
 
-/** The marks in the data directory also go before the log that is held for an archiver. */
+/**
+ * On a full disk, the data directory's marker files also take priority over the log that is held
+ * for an archiver.
+ */
 function withSpaceReclaim(
   { directory }: MemberOptions,
   { wal }: Recovered,
@@ -167,7 +170,7 @@ export function createAccess(
   })
 }
 
-/** What stands between the transport and the core. */
+/** Creates the checks that sit between the transport and the core. */
 export function createGate(
   options: MemberOptions,
   { lives: directoryIds }: Recovered,
@@ -187,7 +190,7 @@ export function createGate(
     timers,
     log,
     directory,
-    // A store begins at 1.
+    // A store begins at revision 1.
     hasKeys: () => stateMachine().store.revision > 1,
     onDiskLost: (knownBy) => gate.onDiskLost(knownBy),
     onFailure: (error) => gate.fail(error),

@@ -1,5 +1,6 @@
-// One member: the modules around the core put together, and what the front ends may ask of it. Everything outside the
-// process arrives through the options, so that the simulator runs this code unchanged.
+// One member: it assembles the modules around the core and implements the operations that front
+// ends call. Everything outside the process arrives through the options, so that the simulator runs
+// this code unchanged.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyOutcome, StateMachine } from '../apply/state-machine.ts'
@@ -73,10 +74,13 @@ import { Watching } from './requests/watching.ts'
 
 export class Member implements MemberView, ServingMember {
   readonly #options: MemberOptions
-  /** Not the state and the entries it began with, which are replaced and forgotten. */
+  /**
+   * This omits the initial state and entries, which must be freed once they are replaced or
+   * dropped.
+   */
   readonly #recovered: Omit<Recovered, 'stateMachine' | 'raftInitial'>
   readonly #queues: Queues
-  /** Where the writes and reads of clients begin. */
+  /** The entry point for clients' writes and reads. */
   readonly requests: Requests
   readonly access: Access
   readonly watching: Watching
@@ -85,7 +89,7 @@ export class Member implements MemberView, ServingMember {
   readonly #applier: Applier
   readonly #ticker: Ticker
   readonly #driver: Driver
-  /** What it tells, and learns, whenever a connection to a peer opens. */
+  /** Exchanges and checks disk evidence whenever a connection to a peer opens. */
   readonly contacts: Contacts
   readonly #gate: FounderGate
   readonly #snapshotter: Snapshotter
@@ -97,7 +101,7 @@ export class Member implements MemberView, ServingMember {
   #state: MemberPhase = 'recovering'
   #lastLeader: MemberId | undefined
   readonly #leaderWatch: LeaderWatch
-  /** Changes of membership, while this member leads. */
+  /** Makes membership changes while this member leads. */
   readonly membership: Membership
   readonly clusterChanges: ClusterChanges
   readonly #changeListeners = new Set<() => void>()
@@ -105,7 +109,7 @@ export class Member implements MemberView, ServingMember {
   #term: Term | undefined
   #appliedTerm: Term | undefined
 
-  /** Reads the data directory and builds the member; nothing runs or listens yet. */
+  /** Reads the data directory and builds the member. Nothing runs or listens yet. */
   static async open(options: MemberOptions): Promise<Member> {
     return withRecovered(options, (parts, recovered) => new Member(parts, recovered))
   }
@@ -205,12 +209,12 @@ export class Member implements MemberView, ServingMember {
     return this.#driver
   }
 
-  /** Its member was removed: from now on the data directory says so. */
+  /** Records in the data directory that this member was removed. */
   bury(): Promise<void> {
     return this.#options.directory.bury()
   }
 
-  /** Requests that wait for their outcome. */
+  /** The number of requests that wait for their outcome. */
   get pendingCount(): number {
     return this.#queues.proposals.count + this.#queues.reads.count
   }
@@ -219,7 +223,7 @@ export class Member implements MemberView, ServingMember {
     return this.#snapshotter.index
   }
 
-  /** Whether a snapshot is being written to this member's disk. */
+  /** True while a snapshot is being written to this member's disk. */
   get isSavingSnapshot(): boolean {
     return this.#snapshotter.isSaving
   }
@@ -239,7 +243,10 @@ export class Member implements MemberView, ServingMember {
     if (this.stateMachine.removed.has(this.identity.memberId)) this.#onRemoved()
   }
 
-  /** Hands leadership over if this member leads and another can take it; resolves at the latest after `timeoutMs`. */
+  /**
+   * Transfers leadership if this member leads and another voter can take over. Resolves at the
+   * latest after `timeoutMs`.
+   */
   handOver(timeoutMs: number): Promise<void> {
     return handOver({
       ...this.#options,
@@ -250,12 +257,15 @@ export class Member implements MemberView, ServingMember {
     })
   }
 
-  /** A peer said that this member was removed from the cluster. */
+  /** Called when a peer reports that this member was removed from the cluster. */
   removedBy(): void {
     this.#onRemoved()
   }
 
-  /** Ends every waiting request, flushes, closes the links and the log, and releases the data directory. */
+  /**
+   * Fails every waiting request, finishes pending disk writes, closes the peer connections and the
+   * log, and releases the data directory.
+   */
   async stop(graceMs: number): Promise<void> {
     this.#setState('stopping')
     this.#publisher.stop()
@@ -374,19 +384,22 @@ export class Member implements MemberView, ServingMember {
     return () => this.#changeListeners.delete(listener)
   }
 
-  /** Whether this member has evidence that `id` once took part: then a blank disk of it has forgotten something. */
+  /**
+   * True if this member has evidence that `id` once participated. If that member has a blank disk
+   * now, it has lost data.
+   */
   hasTakenPart(id: MemberId): boolean {
     const { members, removed } = this.stateMachine
     if (removed.has(id) || (members.get(id)?.version ?? '') !== '') return true
     return this.contacts.hasHeard(id)
   }
 
-  /** Whether its log is as empty as that of a new cluster. */
+  /** True if the log is as empty as that of a new cluster. */
   get isBlank(): boolean {
     return this.#driver.raft.status().lastIndex <= this.#recovered.beginsAt
   }
 
-  // Inside
+  // Internals
 
   #onSoftState(state: SoftState): void {
     this.#leaderWatch.saw(state)
@@ -413,7 +426,7 @@ export class Member implements MemberView, ServingMember {
     this.#publisher.applied()
     const { appliedTerm } = this.stateMachine
     if (appliedTerm === this.#appliedTerm) return
-    // The first entry of a new leader: from here on this member may be ready.
+    // After the first entry of a new leader, this member may be ready.
     this.#appliedTerm = appliedTerm
     this.#changed()
   }
@@ -444,7 +457,9 @@ export class Member implements MemberView, ServingMember {
     this.#changed()
   }
 
-  /** The cluster goes on without this member: told once, and later than the change itself has left. */
+  /**
+   * Reports this member's removal once, after a delay that lets the change itself reach the peers.
+   */
   #onRemoved(): void {
     if (this.#isRemoved) return
     this.#isRemoved = true

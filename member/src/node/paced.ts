@@ -1,26 +1,30 @@
-// Work on the event loop that is large but comes in pieces: done a few milliseconds at a time, with whatever else waits in
-// between, and given up when nobody wants it any more.
+// Paces large work that comes in pieces. It runs for a few milliseconds at a time, lets other work
+// on the event loop run in between, and stops when it is aborted.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 
-/** How long the pieces of one turn may take together; the last one may run over. */
+/** How long the pieces of one turn may take together. The last piece may run over. */
 const HOLD_MS = 2
-/** The same for work that has fallen behind. */
+/** The same limit for work that has fallen behind. */
 const BEHIND_HOLD_MS = 20
 
 interface Pace {
   readonly signal: AbortSignal
   readonly clock: Clock
   readonly timers: Timers
-  /** While it says so, other work gets as much time as this: requests pass the loop several times before they are answered. */
+  /**
+   * While this returns true, other work gets as much time as the paced work, because a request
+   * needs several turns of the event loop.
+   */
   readonly isBusy?: () => boolean
   /** While this holds, the work takes longer turns. */
   readonly isBehind?: () => boolean
 }
 
 /**
- * Yields what `pieces` yields. Making a piece, and what the consumer does with it before asking for the next, counts as work:
- * after HOLD_MS of it the other work of the event loop has its turn. Throws the signal's reason once it is aborted.
+ * Yields what `pieces` yields. Making a piece counts as work, and so does the consumer's handling
+ * of it. After HOLD_MS of work, the rest of the event loop gets a turn. Throws the signal's reason
+ * once it is aborted.
  */
 export async function* paced<Piece>(
   pieces: Iterable<Piece>,

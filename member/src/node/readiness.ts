@@ -1,17 +1,18 @@
-// Whether a linearizable read of this member was answered lately. One small read a second in the background, and one at
-// once when something has changed: a probe is answered from memory, however many ask.
+// Tracks whether a linearizable read has recently succeeded at this member. It makes one small read
+// a second in the background, and one at once after a change. Probes are answered from memory,
+// however many there are.
 
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 
 interface ReadinessOptions {
-  /** One linearizable read. */
+  /** Makes one linearizable read. */
   readonly read: (timeoutMs: number) => Promise<unknown>
   readonly clock: Clock
   readonly timers: Timers
   readonly periodMs: number
-  /** How long an answer counts, from when it was asked for. */
+  /** How long a successful read counts, measured from its start. */
   readonly freshMs: number
-  /** It became fresh, or stale. */
+  /** Called when `isFresh` changes. */
   readonly onChange: () => void
 }
 
@@ -36,20 +37,20 @@ export class Readiness {
     const { timers, periodMs, onChange } = this.#options
     this.#timer = timers.every(periodMs, () => {
       this.wake()
-      // What else readiness depends on may have changed without a sound.
+      // The other conditions for readiness may have changed without a notification.
       onChange()
     })
     this.wake()
   }
 
-  /** What was confirmed says nothing about a member that starts later. */
+  /** Forgets the last confirmation, which says nothing about a member that starts later. */
   stop(): void {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#confirmedAtMs = undefined
   }
 
-  /** Asks now, unless an answer is awaited. */
+  /** Starts a read now, unless one is in progress. */
   wake(): void {
     this.#notifyIfChanged()
     if (this.#isProbing || this.#timer === undefined) return
@@ -64,7 +65,8 @@ export class Readiness {
       await read(freshMs)
       this.#confirmedAtMs = startedAtMs
     } catch {
-      // No leader, overload or a stop: what was confirmed before grows old, and the probe says so.
+      // There is no leader, or the member is overloaded or stopping. The last confirmation goes
+      // stale, and the probe reports that.
     }
     this.#isProbing = false
     this.#notifyIfChanged()

@@ -1,16 +1,18 @@
-// A table for what is numbered in ascending order and soon deleted again: requests, streams. A Map would do, but under such
-// churn it keeps replacing its storage, and each replaced one points to the next. Once one of them is in V8's old generation,
-// all later ones and their entries are moved there too, and only a full collection frees them. Here a number has a fixed slot.
+// A table for items that are numbered in ascending order and soon deleted, such as requests and
+// streams. A Map would work, but under such churn it keeps replacing its storage, and each old
+// storage points to the next. Once one of them is in V8's old generation, all later ones and their
+// entries are promoted too, and only a full collection frees them. Here each number has a fixed
+// slot.
 
 const SLOTS_MIN = 16
 const SLOTS_MAX = 4096
 
 export class SerialTable<Value extends object> {
-  /** Of each slot that has a value. Invariant: the length is a power of two. */
+  /** The number of each slot that has a value. Invariant: the length is a power of two. */
   #numbers = new Float64Array(SLOTS_MIN)
   #values = emptySlots<Value>(SLOTS_MIN)
   #slotsUsed = 0
-  /** What has lasted until a later number needed its slot. */
+  /** The values that were still present when a later number needed their slot. */
   readonly #displaced = new Map<number, Value>()
 
   get size(): number {
@@ -25,7 +27,7 @@ export class SerialTable<Value extends object> {
 
   /** `number` is a safe integer above all that were added before. */
   add(number: number, value: Value): void {
-    // Room to spare: the numbers of streams leave out every second slot.
+    // Grow early, because stream IDs use only every second slot.
     const { length } = this.#values
     if (4 * this.#slotsUsed >= length && length < SLOTS_MAX) this.#grow()
     const slot = this.#slotOf(number)
@@ -46,7 +48,10 @@ export class SerialTable<Value extends object> {
     }
   }
 
-  /** By their numbers. Leaves out what is added or deleted on the way. */
+  /**
+   * Yields the values in the order of their numbers. It skips those that are added or deleted
+   * during the iteration.
+   */
   *values(): Generator<Value, void> {
     if (this.size === 0) return
     const numbers = new Float64Array(this.size)

@@ -8,7 +8,10 @@ import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
 import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
 
-/** Ticks in a heartbeat interval: fine enough for early elections, coarse enough to be idle. */
+/**
+ * The ticks per heartbeat interval: fine enough for early elections, and coarse enough to keep an
+ * idle member cheap.
+ */
 const TICKS_PER_HEARTBEAT = 10
 
 const MIB = 1024 * 1024
@@ -16,16 +19,18 @@ const MIB = 1024 * 1024
 export interface NodeSettings {
   readonly tickMs: number
   readonly raft: Omit<RaftConfig, 'id'>
-  /** Requests of this process that wait for their outcome, and their bytes. */
+  /**
+   * The limits on the number and the bytes of this process's requests that wait for their outcome.
+   */
   readonly proposalsMax: number
   readonly proposalBytesMax: number
-  /** Linearizable reads of this process that wait. */
+  /** The limit on this process's waiting linearizable reads. */
   readonly readsMax: number
   readonly readRetryMs: number
   readonly batchBytesMax: number
-  /** Of key and value, as etcd's --max-request-bytes. */
+  /** The limit on a request's key and value, like etcd's --max-request-bytes. */
   readonly requestBytesMax: number
-  /** What the encoding of a request may add. */
+  /** The bytes that the encoding of a request may add. */
   readonly requestOverheadBytes: number
   /** How many keys a transaction that goes through the log may examine. */
   readonly txnKeysMax: number
@@ -42,17 +47,20 @@ export interface NodeSettings {
   /** Exports of different states may pin this many bytes together. */
   readonly exportedBytesMax: number
   readonly quotaBytes: number
-  /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
+  /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms?: boolean
   readonly autoCompaction: AutoCompaction
   readonly changes: ChangeSettings
   readonly stateCheck: StateCheckConfig
-  /** How often the peers' clocks are read. With 0, the cluster time is the own clock. */
+  /** How often the peers' clocks are read. With 0, the cluster time is the local clock. */
   readonly clockIntervalMs: number
   readonly publishTimeoutMs: number
   /** The highest feature level this program understands. */
   readonly knownLevel: number
-  /** Whether a new cluster is raised to that level by itself; tests of upgrades do it themselves. */
+  /**
+   * If true, a new cluster is raised to that level automatically. Upgrade tests raise it
+   * themselves.
+   */
   readonly raisesNewCluster: boolean
   readonly fsyncSlowMs: number
   readonly fsyncHungMs: number
@@ -68,19 +76,22 @@ export interface UserSettings {
   readonly archiveHoldBytes?: number
   readonly snapshotLogBytes: number
   readonly quotaBytes: number
-  /** Whether a write over the quota raises an alarm that stays until it is disarmed. */
+  /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms?: boolean
   /** The default is no limit. */
   readonly memoryLimitBytes?: number
-  /** Absent: etcd's defaults. */
+  /** The defaults are etcd's. */
   readonly changes?: ChangeSettings
   /** Without it the member begins no comparison of states. */
   readonly stateCheck?: StateCheckConfig
-  /** Absent: all history is kept. */
+  /** By default, all history is kept. */
   readonly autoCompaction?: AutoCompaction
 }
 
-/** The limits and what is kept are asked of `user` anew each time: they may change while the node runs. */
+/**
+ * The limits and the retention are read from `user` at each use, because they may change while the
+ * node runs.
+ */
 export function nodeSettings(user: UserSettings): NodeSettings {
   const { heartbeatMs, electionMs, memoryLimitBytes = Infinity } = user
   const queueBytes = Math.max(8 * MIB, Math.floor(memoryLimitBytes / 32))
@@ -118,7 +129,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     segmentBytes: 64 * MIB,
     archiveHoldBytes: user.archiveHoldBytes ?? ARCHIVE_HOLD_BYTES_DEFAULT,
     archiveHoldMs: 3_600_000,
-    // What waits for one fsync becomes one record of the log, which holds at most 512 MiB.
+    // All entries that wait for one fsync become one WAL record, which holds at most 512 MiB.
     unappliedBytesMax: Math.min(256 * MIB, queueBytes),
     exportedBytesMax: memoryLimitBytes / 8,
     get quotaBytes() {

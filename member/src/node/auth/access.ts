@@ -1,5 +1,6 @@
-// Who may do what at this member: turns tokens, certificates and passwords into callers, and judges them by the applied state.
-// It catches up with the leader before it refuses, so that a token or a right from another member holds here at once.
+// Authenticates and authorizes requests at this member. It turns tokens, certificates and passwords
+// into callers and checks them against the applied state. It catches up with the leader before it
+// denies a request, so that a token or permission from another member is valid here at once.
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
@@ -26,7 +27,7 @@ import { authError, loginIndex } from '../requests/outcomes.ts'
 import type { Requests } from '../requests/requests.ts'
 import { digestOf, SimpleTokens, TOKEN_LETTERS } from './simple-tokens.ts'
 
-/** After it a caller is judged by what this member knows. */
+/** After this timeout, a caller is authorized against the local state as it is. */
 const CATCH_UP_MS = 2000
 const BEARER = 'Bearer '
 
@@ -37,20 +38,20 @@ interface AccessOptions {
   readonly clock: Clock
   /** The end of the log when the member started. */
   readonly start: LogPosition
-  /** Absent for a founder. */
+  /** Absent for an initial member. */
   readonly isNewcomer?: () => boolean
-  /** Absent where nobody logs in with a password, as in a benchmark. */
+  /** Absent where no client logs in with a password, as in a benchmark. */
   readonly logins?: LoginOptions | undefined
 }
 
 export class Access implements AuthNode {
-  /** A field, since every request asks for it. */
+  /** This is a field and not a getter, because every request reads it. */
   isEnabled: boolean
   readonly #options: AccessOptions
   readonly #tokens: SimpleTokens
   readonly #listeners = new Set<() => void>()
   #catchingUp: Promise<void> = Promise.resolve()
-  /** Begins when that one is over. */
+  /** The catch-up that begins when the current one has finished. */
   #nextCatchUp: Promise<void> | undefined
 
   constructor(options: AccessOptions) {
@@ -63,19 +64,22 @@ export class Access implements AuthNode {
     return this.#auth.revision
   }
 
-  /** Whether the state is from before this member was added. Nobody may see it: authentication may have been off then. */
+  /**
+   * True while the state predates this member's addition to the cluster. Clients must not see such
+   * a state, because authentication may have been off at that time.
+   */
   get isNewcomer(): boolean {
     return this.#options.isNewcomer?.() === true
   }
 
-  /** An entry was applied. */
+  /** Called after an entry has been applied. */
   applied(outcome: ApplyOutcome): void {
     if (outcome.type === 'auth') this.changed()
-    // The token of a login from before this member's time may have run out long ago.
+    // The token of a login from before this member joined may have expired long ago.
     else if (outcome.type === 'login' && !this.isNewcomer) this.#tokens.add(outcome)
   }
 
-  /** Users and roles may be others now. */
+  /** Called when users or roles may have changed. */
   changed(): void {
     this.isEnabled = this.#auth.isEnabled
     for (const listener of this.#listeners) listener()
@@ -133,8 +137,9 @@ export class Access implements AuthNode {
   }
 
   /**
-   * Resolves once the state here has everything that was acknowledged before, or that has taken too long. All who wait share one
-   * read, so that strangers cannot fill the line of reads.
+   * Resolves once the local state has every write that was acknowledged before the call, or after a
+   * timeout. All waiting requests share one read, so that unauthenticated clients cannot fill the
+   * read queue.
    */
   catchUp(): Promise<void> {
     if (!this.#options.hasLeader()) return Promise.resolve()
@@ -142,7 +147,7 @@ export class Access implements AuthNode {
       this.#nextCatchUp = undefined
       this.#catchingUp = this.#options.requests
         .confirm('linearizable', { timeoutMs: CATCH_UP_MS })
-        // Without a majority the state here is the best there is.
+        // Without a majority, the local state is the best that is available.
         .catch(() => undefined)
       return this.#catchingUp
     })
@@ -170,7 +175,10 @@ export class Access implements AuthNode {
     })
   }
 
-  /** A token for all members. Rejects with UNAUTHENTICATED, and as a write does. */
+  /**
+   * Returns a token that is valid at all members. Rejects with UNAUTHENTICATED, and as a write
+   * does.
+   */
   async logIn(login: NameAndPassword, options: CallOptions): Promise<string> {
     const { requests } = this.#options
     const { signedTokens, randomLetters, tokenTtlSeconds: ttlSeconds } = this.#logins

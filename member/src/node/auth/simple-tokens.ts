@@ -1,5 +1,6 @@
-// The simple tokens that this member knows: sixteen letters, a dot, and the log index of the login. The log has only a digest of
-// the letters. Tokens live in memory; each member lets one expire by its own clock, counted from its last use here.
+// The simple tokens that this member knows. A token is sixteen letters, a dot, and the log index of
+// the login. The log has only a digest of the letters. Tokens are kept in memory, and each member
+// expires a token by its own clock, counted from the last use at that member.
 
 import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
@@ -10,8 +11,8 @@ import type { Caller } from '../../auth/auth-store.ts'
 export const TOKEN_LETTERS = 16
 const TOKEN = new RegExp(`^([A-Za-z]{${TOKEN_LETTERS}})\\.(\\d{1,16})$`)
 /**
- * Beyond it the token that was unused for longest is forgotten, and its client logs in again. A user
- * that has half of all tokens loses one of its own.
+ * Beyond this limit the least recently used token is evicted, and its client logs in again. A user
+ * that holds half of all tokens loses one of its own.
  */
 export const TOKENS_MAX = 100_000
 
@@ -29,12 +30,15 @@ export function digestOf(letters: string): Uint8Array {
 export class SimpleTokens {
   readonly #clock: Clock
   readonly #start: LogPosition
-  /** By log index; the one that was used last comes last. */
+  /** The tokens by log index. The most recently used one comes last. */
   readonly #known = new Map<number, TokenRecord>()
   /** The indexes of each user's tokens, in the same order. */
   readonly #byUser = new Map<string, Set<number>>()
 
-  /** `start` is the end of the log at the start: applying it again must not bring expired tokens back. */
+  /**
+   * `start` is the end of the log at startup. Replaying the log up to there must not bring expired
+   * tokens back.
+   */
   constructor(clock: Clock, start: LogPosition) {
     this.#clock = clock
     this.#start = start
@@ -42,7 +46,7 @@ export class SimpleTokens {
 
   add(login: Extract<ApplyOutcome, { type: 'login' }>): void {
     const { index, term, caller, ttlSeconds } = login
-    // A later leader may put a new login where that log had something else.
+    // A later leader may overwrite an entry of that log with a new login, so terms count too.
     if (term < this.#start.term || (term === this.#start.term && index <= this.#start.index)) return
     const nowMs = this.#clock.monotonicMs()
     const own = this.#byUser.get(caller.user)
@@ -57,12 +61,14 @@ export class SimpleTokens {
     this.#remember(index, { caller, digest, ttlMs: ttlSeconds * 1000, usedAtMs: nowMs })
   }
 
-  /** Its caller, unless the token is unknown or has expired. Its time begins anew. */
+  /**
+   * Returns the token's caller and restarts its TTL, unless the token is unknown or has expired.
+   */
   use(token: string): Caller | undefined {
     const [, letters, digits] = TOKEN.exec(token) ?? []
     const index = Number(digits)
     const known = this.#known.get(index)
-    // How far two digests agree says nothing about the letters.
+    // The time that a comparison of digests takes reveals nothing about the letters.
     if (known === undefined || known.digest !== hash('sha256', letters!, 'hex')) return undefined
     const nowMs = this.#clock.monotonicMs()
     this.#forget(index)

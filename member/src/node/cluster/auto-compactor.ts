@@ -1,5 +1,6 @@
-// Lets the leader compact history as the settings say (compaction-schedule.ts). The request goes into the leader's own log, in its
-// own term, and never a second time: the next leader decides anew.
+// Makes the leader compact history according to the settings (compaction-schedule.ts). The request
+// goes into the leader's own log, in its own term, and is never proposed again. The next leader
+// makes its own decision.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -51,7 +52,7 @@ export class AutoCompactor {
     const setting = settings.autoCompaction
     if (!this.#isBusy) {
       const { store } = stateMachine()
-      // What a full disk cannot take would only wait in memory.
+      // With a full disk, the request would only wait in memory.
       const isLeader = driver.raft.role === 'leader' && !driver.isDiskFull
       const nowMs = clock.monotonicMs()
       const revision = this.#schedule.due({ nowMs, setting, store, isLeader })
@@ -69,7 +70,7 @@ export class AutoCompactor {
       this.#schedule.done(clock.monotonicMs())
       log.info({ revision }, 'history compacted')
     } catch (err) {
-      // A compaction that went further has done what was due.
+      // A compaction to a later revision has already done the work.
       if (hasCode(err, 'REVISION_COMPACTED')) this.#schedule.done(clock.monotonicMs())
       else this.#failed(err)
     }
@@ -93,7 +94,7 @@ export class AutoCompactor {
     }
   }
 
-  /** Tried again by itself, and told once. */
+  /** The schedule retries the compaction. Only the first failure in a row logs a warning. */
   #failed(err: unknown): void {
     if (this.#isStopped) return
     const { log } = this.#options

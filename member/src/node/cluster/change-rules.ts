@@ -1,5 +1,6 @@
-// PURE: etcd's rules for changes of the membership, and how its clients see the members. A member that was added as a voter
-// counts as one here from the start, although it is a learner until it has caught up.
+// etcd's rules for membership changes, and the members as etcd's clients see them. A member that
+// was added as a voter counts as one here from the start, although it is a learner until it has
+// caught up. This module does no I/O.
 
 import { unreachable } from '../../../../lib/assert.ts'
 import { addedAs } from '../../../../lib/contracts/identity.ts'
@@ -7,13 +8,13 @@ import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
 import { CLUSTER_MEMBERS_MAX } from '../../config/limits.ts'
 import type { MemberId } from '../../raft/types.ts'
 
-/** What a client of etcd asks for. */
+/** A membership change as an etcd client requests it. */
 export type ClusterRequest =
   | { readonly action: 'add'; readonly peerUrls: readonly string[]; readonly isLearner: boolean }
   | { readonly action: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly action: 'promote' | 'remove'; readonly id: MemberId }
 
-/** Why a change was not made, and never will be. */
+/** The reason that a change was not made and never will be. */
 export type ChangeRefusal =
   | 'notFound'
   | 'peerUrlsExist'
@@ -23,13 +24,13 @@ export type ChangeRefusal =
   | 'tooManyMembers'
   | 'notEnoughStarted'
   | 'unhealthy'
-  /** An operator changes this membership, and nobody else. */
+  /** Only an operator may change this membership. */
   | 'managed'
-  /** A member of 0.1.0 is, or may be, in the way. */
+  /** A member of version 0.1.0 prevents the change, or may do so. */
   | 'needsLevel'
 
 export interface ChangeSettings {
-  /** As etcd's --max-learners and --strict-reconfig-check. */
+  /** These two are etcd's --max-learners and --strict-reconfig-check. */
   readonly learnersMax: number
   readonly isStrict: boolean
   /** This member has a membership file. */
@@ -44,14 +45,17 @@ export interface EtcdMemberView extends MemberRecord {
 export interface ChangeView {
   readonly members: readonly EtcdMemberView[]
   readonly settings: ChangeSettings
-  /** For how long the member that judges has been connected to that one: for ever to itself, undefined when it is not. */
+  /**
+   * Returns how long the validating member has been connected to `id`. The result is Infinity for
+   * the member itself, and undefined without a connection.
+   */
   readonly connectedMs: (id: MemberId) => number | undefined
 }
 
-/** As etcd has it: a younger connection says nothing about the health of a member. */
+/** As in etcd, a connection that is younger than this says nothing about a member's health. */
 const STEADY_MS = 5000
 
-/** Sorted by id. */
+/** Returns the members sorted by ID. */
 export function etcdMemberViews(
   { members, confState }: Pick<StateMachine, 'members' | 'confState'>,
   token: string,
@@ -65,7 +69,10 @@ export function etcdMemberViews(
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
 }
 
-/** Undefined: nothing speaks against it here. Only the leader knows whether a learner has caught up. */
+/**
+ * Returns undefined if this member has no objection. Only the leader knows whether a learner has
+ * caught up.
+ */
 export function validateChange(
   request: ClusterRequest,
   view: ChangeView,
@@ -92,7 +99,8 @@ function validateAdd(
 ): ChangeRefusal | undefined {
   const { members, settings } = view
   const voters = votersOf(members)
-  // The new member counts as dead. Without an exception for a single voter, no cluster could ever grow.
+  // The new member counts as down. Without the exception for a single voter, no cluster could ever
+  // grow.
   if (settings.isStrict && voters.length > 1) {
     const needed = majorityOf(voters.length + 1)
     if (!isLearner && startedCount(voters) < needed) return 'notEnoughStarted'
@@ -118,7 +126,7 @@ function validateRemove(target: EtcdMemberView, view: ChangeView): ChangeRefusal
   if (!view.settings.isStrict) return undefined
   const needed = majorityOf(staying.length)
   if (startedCount(staying) < needed) return 'notEnoughStarted'
-  // A member that is down is no part of the majority that works.
+  // A member that is down is not part of the working majority.
   if (view.connectedMs(target.id) === undefined) return undefined
   return steadyCount(voters, view) - 1 < needed ? 'unhealthy' : undefined
 }

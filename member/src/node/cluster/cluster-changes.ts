@@ -1,8 +1,9 @@
-// Changes of the membership as clients of etcd ask for them, of any voter. That member judges a change by etcd's rules
-// (change-rules.ts) and brings it to the leader (membership-coordinator.ts), together with the epoch in which it has judged.
+// Handles the membership changes that etcd clients may send to any voter. That member validates a
+// change by etcd's rules (change-rules.ts) and sends it to the leader (membership-coordinator.ts),
+// together with the epoch in which it was validated.
 //
-// Invariant: a change is made in that epoch or not at all. So it may be brought again, to the next leader too, and is still made
-// at most once.
+// Invariant: a change is made in that epoch or not at all. It can therefore be sent again, even to
+// the next leader, and is still made at most once.
 
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -32,14 +33,17 @@ type ChangeResult = MemberChangeResponse['verdict']
 type Change = Pick<MemberChangeRequest, 'action' | 'id' | 'peerUrls'>
 
 export type ChangeOutcome =
-  /** Of the member that was added or changed. The change is applied here, unless it removes this member. */
+  /**
+   * `id` is the member that was added or changed. The change has been applied locally, unless it
+   * removes this member.
+   */
   { readonly id: MemberId; readonly refusal?: undefined } | { readonly refusal: ChangeRefusal }
 
-/** Members below it know neither MemberAsk nor members without a name. */
+/** Members below this feature level support neither MemberAsk nor members without a name. */
 const CHANGES_LEVEL = 1
-/** Between two looks at what a change waits for. */
+/** The interval at which a pending change polls the condition that it waits for. */
 const POLL_MS = 10
-/** Before a change that the leader could not make is judged and brought again. */
+/** The delay before a change that the leader could not make is validated and sent again. */
 const PAUSE_MS = 50
 
 interface ClusterChangesOptions extends MembershipCoordinatorOptions {
@@ -47,13 +51,13 @@ interface ClusterChangesOptions extends MembershipCoordinatorOptions {
   readonly transport: Transport
   readonly clock: Clock
   readonly prng: Prng
-  /** A peer has said so; the log here may never tell. */
+  /** True if a peer has reported this member's removal. The local log may never get that entry. */
   readonly isRemoved: () => boolean
-  /** Resolves once the state holds everything that was acknowledged before. */
+  /** Resolves once the state has every write that was acknowledged before the call. */
   readonly confirm: (call: CallOptions) => Promise<void>
 }
 
-/** One request of a client, over all its attempts. */
+/** The state of one client request across all its attempts. */
 interface PendingChange {
   readonly request: ClusterRequest
   readonly caller: Caller | undefined
@@ -66,7 +70,7 @@ interface PendingChange {
 export class ClusterChanges {
   readonly #options: ClusterChangesOptions
   readonly #coordinator: MembershipCoordinator
-  /** By the number of its question: the verdict, once it has come. */
+  /** The leader's results by request number. A value is undefined until the response arrives. */
   readonly #results = new Map<number, ChangeResult | undefined>()
   readonly #wasAddedAsVoter: boolean
   #number = 0
@@ -78,7 +82,7 @@ export class ClusterChanges {
     this.#wasAddedAsVoter = addedAs(token, memberId) === 'voter'
   }
 
-  /** Whether clients see this member as a learner. */
+  /** True if clients see this member as a learner. */
   get isLearner(): boolean {
     const { stateMachine, identity } = this.#options.member
     const { voters, learners } = stateMachine.confState
@@ -86,13 +90,13 @@ export class ClusterChanges {
     return voters.length === 0 || (!this.#wasAddedAsVoter && learners.includes(identity.memberId))
   }
 
-  /** As clients see them, sorted by id. */
+  /** Returns the members as clients see them, sorted by ID. */
   members(): readonly EtcdMemberView[] {
     const { stateMachine, identity } = this.#options.member
     return etcdMemberViews(stateMachine, identity.token)
   }
 
-  /** The leader or the membership may be another one. */
+  /** Called when the leader or the membership may have changed. */
   wake(): void {
     this.#coordinator.wake()
   }
@@ -101,7 +105,7 @@ export class ClusterChanges {
     const { origin, number } = message
     if (message.type === 'MemberAsk') {
       void this.#coordinator.handle(message).then((result) => {
-        // An answer that is not sent is asked for again.
+        // If the response cannot be sent, the peer repeats its request.
         return this.#options.transport.sendToNode(from, {
           type: 'MemberTold',
           origin,
@@ -112,14 +116,17 @@ export class ClusterChanges {
     } else if (origin === this.#options.origin) this.#recordResult(number, message.verdict)
   }
 
-  /** Rejects with OUTCOME_UNKNOWN if the change may be made; after any other error or a refusal it never is. */
+  /**
+   * Rejects with OUTCOME_UNKNOWN if the change may have been made or may still be. After any other
+   * error or a refusal, it is never made.
+   */
   async change(
     request: ClusterRequest,
     { timeoutMs, caller }: CallOptions,
   ): Promise<ChangeOutcome> {
     const { settings, clock } = this.#options
     if (settings.changes.isManaged) return { refusal: 'managed' }
-    // Without a majority no read is confirmed: the client is told why at once.
+    // Without a majority no read can be confirmed, so the client gets the reason at once.
     if (!this.#reachesMajority() && this.#validate(request) === 'unhealthy') {
       return { refusal: 'unhealthy' }
     }
@@ -152,12 +159,12 @@ export class ClusterChanges {
     const isMade = (): boolean => pending.uncertainEpoch !== undefined && this.#isApplied(change)
     await this.#catchUp(pending, isMade)
     if (isMade()) return 'done'
-    // The front end has judged by a state that may have been behind.
+    // The front end authorized the caller against a state that may have been stale.
     member.access.mustHave(pending.caller, ROOT)
     const { leader, stateMachine } = member
     const epoch = stateMachine.membershipEpoch
     if (pending.uncertainEpoch !== undefined && pending.uncertainEpoch !== epoch) {
-      // These leave no trace once a later change has undone them.
+      // An update or a promotion leaves no trace once a later change has undone it.
       if (change.action === 'update' || change.action === 'promote') throw unknownOutcome()
       pending.uncertainEpoch = undefined
     }
@@ -252,7 +259,10 @@ export class ClusterChanges {
     return removed.has(id) || (id === member.identity.memberId && isRemoved())
   }
 
-  /** Confirms a read. A member that has removed itself gets no confirmation any more: `isMade` ends the wait then. */
+  /**
+   * Confirms a linearizable read. A member that has removed itself gets no more confirmations, so
+   * `isMade` also ends the wait.
+   */
   async #catchUp(pending: PendingChange, isMade: () => boolean): Promise<void> {
     const { confirm, clock } = this.#options
     const confirmed = confirm({ timeoutMs: Math.max(1, pending.deadlineMs - clock.monotonicMs()) })

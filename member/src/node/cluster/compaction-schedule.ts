@@ -1,5 +1,6 @@
-// When history is compacted, and to which revision. Pure: the time is an argument. Every member remembers which
-// revision its state had when, so that the next leader can go on where the one before has stopped.
+// Decides when history is compacted, and to which revision. It does no I/O and takes the time as an
+// argument. Every member records which revision its state had at which time, so that a new leader
+// can continue its predecessor's schedule.
 
 import type { AutoCompaction } from '../../config/compaction-config.ts'
 
@@ -7,24 +8,26 @@ export const KEEP_EVERYTHING: AutoCompaction = { mode: 'periodic', retentionMs: 
 
 const HOUR_MS = 3_600_000
 const REVISION_PERIOD_MS = 300_000
-/** Revisions are recorded so many times in a period of retention, of which an hour counts at the most. */
+/** How many times the revision is recorded per retention period, or per hour if that is shorter. */
 const RECORDS_PER_PERIOD = 10
-/** Of a retention of more than a hundred hours, no more than so many are kept in memory. */
+/** The most records that are kept in memory. It matters for a retention above a hundred hours. */
 const RECORDS_MAX = 1000
-/** The longest between two looks: a changed setting is seen by then. */
+/** The longest interval between two checks, and so the longest time to notice a changed setting. */
 const CHECK_INTERVAL_MS_MAX = 1000
 
 interface Compactable {
   readonly revision: number
-  /** -1 while never compacted. */
+  /** This is -1 until the first compaction. */
   readonly compactRevision: number
 }
 
 export class CompactionSchedule {
-  /** The first time each revision was seen; oldest first, both rising. */
+  /** The first time at which each revision was seen. Times and revisions both ascend. */
   #records: { readonly atMs: number; readonly revision: number }[] = []
   #recordedMs = Number.NEGATIVE_INFINITY
-  /** When history was compacted last, or, at first, since when it is looked at. */
+  /**
+   * The time of the last compaction. Before the first one, it stands for the start of the schedule.
+   */
   #compactedMs: number | undefined
   #attemptedMs = Number.NEGATIVE_INFINITY
   #setting = KEEP_EVERYTHING
@@ -34,7 +37,10 @@ export class CompactionSchedule {
     return this.#records.length
   }
 
-  /** The revision to compact to now, if there is one; its outcome is told by `done` or `failed`. */
+  /**
+   * Returns the revision to compact to now, if there is one. The caller reports success with
+   * `done`.
+   */
   due(options: {
     readonly nowMs: number
     readonly setting: AutoCompaction
@@ -52,13 +58,13 @@ export class CompactionSchedule {
     const revision = isPeriodic
       ? this.#revisionBefore(nowMs - setting.retentionMs)
       : store.revision - setting.retentionRevisions
-    // A store begins at revision 1: nothing is older.
+    // A store begins at revision 1, so there is nothing older to compact.
     if (revision === undefined || revision <= Math.max(1, store.compactRevision)) return undefined
     this.#attemptedMs = nowMs
     return revision
   }
 
-  /** What was due has been compacted, here or by somebody else. */
+  /** Records that the due compaction has happened, at the request of this member or of a client. */
   done(nowMs: number): void {
     this.#compactedMs = nowMs
   }
@@ -66,7 +72,8 @@ export class CompactionSchedule {
   /** A changed setting takes effect at once. */
   #applySetting(setting: AutoCompaction, nowMs: number): void {
     if (this.#compactedMs === undefined) {
-      // The first revision that is old enough is that of now, when the period is over.
+      // In periodic mode the retention itself is the first delay: no revision is old enough before
+      // it has passed.
       this.#compactedMs = setting.mode === 'revision' ? nowMs : Number.NEGATIVE_INFINITY
     } else if (
       setting !== this.#setting &&
@@ -84,7 +91,7 @@ export class CompactionSchedule {
     if (records.length > 0 && nowMs - this.#recordedMs < recordPeriodMs(retentionMs)) return
     this.#recordedMs = nowMs
     if (records.at(-1)?.revision !== revision) records.push({ atMs: nowMs, revision })
-    // The newest of those that are old enough is needed, and all after it.
+    // Keep the newest record that is old enough, and all records after it.
     const needed = records.findLastIndex(({ atMs }) => atMs <= nowMs - retentionMs)
     if (needed > 0) records.splice(0, needed)
   }
@@ -94,7 +101,7 @@ export class CompactionSchedule {
   }
 }
 
-/** How long nobody need look at the schedule. */
+/** Returns how long the caller may wait before it checks the schedule again. */
 export function checkIntervalMs(setting: AutoCompaction): number {
   if (isOff(setting) || setting.mode === 'revision') return CHECK_INTERVAL_MS_MAX
   return Math.min(CHECK_INTERVAL_MS_MAX, recordPeriodMs(setting.retentionMs))

@@ -1,13 +1,16 @@
-// A new cluster begins at the newest feature level, as soon as each of its members has said that it understands it; one that
-// older members have taken part in waits for `raftbase finalize`, so that it can go back.
+// Raises a new cluster to the newest feature level as soon as each of its members has published
+// that it supports that level. A cluster in which older members have participated waits for
+// `raftbase finalize`, so that it can be rolled back.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 
-/** After an attempt that failed. */
+/** The delay after a failed attempt. */
 const RETRY_MS = 1000
-/** How long a request waits for a level that is about to come: members start together as a rule. */
+/**
+ * How long a request waits for a level that is about to be raised. Members usually start together.
+ */
 const WAIT_MS = 3000
 
 interface FirstLevelOptions {
@@ -31,7 +34,10 @@ export class FirstLevel {
     this.#options = options
   }
 
-  /** A member told its level, the cluster's was raised, or another leads. */
+  /**
+   * Called when a member has published its level, the cluster's level was raised, or the leader has
+   * changed.
+   */
   changed(): void {
     if (!this.#isRaiseExpected) {
       this.#releaseWaiters()
@@ -42,7 +48,7 @@ export class FirstLevel {
     if (isLeader() && commonLevel >= knownLevel && !this.#isRaising) void this.#raise(knownLevel)
   }
 
-  /** Calls back once the level has come, or will not come soon. */
+  /** Calls back once the level has been raised, or is not going to be raised soon. */
   wait(callback: () => void): void {
     if (!this.#isRaiseExpected) {
       callback()

@@ -1,17 +1,17 @@
-// What a leader does about its leadership before it stops: tries to hand it over until it has, or time is up.
+// Transfers leadership before a leader stops. It retries until the transfer succeeds or times out.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { NodeSettings } from '../settings.ts'
 
-/** Between attempts. */
+/** The delay between attempts. */
 const PAUSE_MS = 50
 
 interface ShutdownTransferOptions {
   readonly timeoutMs: number
   readonly isLeader: () => boolean
-  /** Whether there are other voters. */
+  /** True if there are other voters. */
   readonly hasOthers: () => boolean
   readonly transfer: (timeoutMs: number) => Promise<unknown>
   readonly clock: Clock
@@ -23,7 +23,7 @@ interface ShutdownTransferOptions {
 /** Resolves at the latest after `timeoutMs`. */
 export async function handOver(options: ShutdownTransferOptions): Promise<void> {
   const { timeoutMs, isLeader, hasOthers, transfer, clock, timers, log, settings } = options
-  // One attempt lasts an election timeout in the core; another voter may have caught up by then.
+  // The core gives one attempt an election timeout. Another voter may have caught up by then.
   const attemptMs = 2 * settings.raft.electionTicks * settings.tickMs
   const deadlineMs = clock.monotonicMs() + timeoutMs
   for (;;) {
@@ -34,7 +34,7 @@ export async function handOver(options: ShutdownTransferOptions): Promise<void> 
       return
     } catch (err) {
       log.warn({ err }, 'leadership transfer failed')
-      // Nobody to hand it to: waiting would not bring one.
+      // No voter can take over, and waiting would not change that.
       if (hasCode(err, 'NO_LEADER')) return
     }
     await new Promise<void>((resolve) => void timers.after(PAUSE_MS, resolve))

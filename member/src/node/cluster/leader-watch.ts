@@ -1,4 +1,4 @@
-// Waits for leadership to arrive somewhere: at a target it was handed to.
+// Waits for the target of a leadership transfer to become the leader.
 
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -17,7 +17,9 @@ export class LeaderWatch {
     for (const listener of this.#listeners) listener(leader)
   }
 
-  /** Resolves once `target` leads; rejects with NOT_LEADER when another does, or with TIMEOUT. */
+  /**
+   * Resolves once `target` leads. Rejects with NOT_LEADER if another member does, or with TIMEOUT.
+   */
   waitForLeader(target: MemberId, { timeoutMs }: { readonly timeoutMs: number }): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#timers.after(timeoutMs, () => {

@@ -1,5 +1,6 @@
-// The leader's part in changes that clients of etcd ask for: it makes the changes that members bring to it, and promotes each
-// member that was added as a voter once that has caught up. It keeps nothing that the next leader would need.
+// The leader's part in membership changes that etcd clients request. It makes the changes that
+// members send to it, and promotes each member that was added as a voter once that member has
+// caught up. It keeps no state that the next leader would need.
 
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -17,9 +18,11 @@ import type { Membership, MembershipChange } from './membership.ts'
 
 type ChangeResult = MemberChangeResponse['verdict']
 
-/** Questions that are worked on at a time. One change is made at a time in any case. */
+/**
+ * The most requests that are handled concurrently. Only one change is made at a time in any case.
+ */
 const REQUESTS_MAX = 64
-/** Between two looks at a member that waits for its vote. */
+/** The interval between attempts to promote a member that was added as a voter. */
 const PROMOTION_CHECK_MS = 100
 
 export interface MembershipCoordinatorOptions {
@@ -57,7 +60,8 @@ export class MembershipCoordinator {
     try {
       if (this.#needsLeadershipTransfer(request)) return await this.#transferLeadership()
       await member.membership.change(changeOf(request), call)
-      // A founder that never started has kept the new cluster below its first level.
+      // An initial member that never started may have kept the new cluster below its first feature
+      // level.
       if (request.action === 'remove') member.firstLevel.changed()
       return 'done'
     } catch (err) {
@@ -70,14 +74,14 @@ export class MembershipCoordinator {
     }
   }
 
-  /** The leader or the membership may be another one. */
+  /** Called when the leader or the membership may have changed. */
   wake(): void {
     if (this.#isCheckScheduled || this.#pendingVoters().length === 0) return
     this.#isCheckScheduled = true
     this.#options.timers.after(PROMOTION_CHECK_MS, () => void this.#promoteWaiting())
   }
 
-  /** Of two voters the leader cannot remove itself (raft/membership.ts). */
+  /** With two voters, the leader cannot remove itself (raft/membership.ts). */
   #needsLeadershipTransfer({ action, id, epoch }: MemberChangeRequest): boolean {
     const { identity, leader, stateMachine } = this.#options.member
     const isOwnRemoval = action === 'remove' && id === identity.memberId && id === leader
@@ -96,7 +100,7 @@ export class MembershipCoordinator {
     }
   }
 
-  /** The learners that were added as voters; none unless this member leads. */
+  /** Returns the learners that were added as voters. The list is empty unless this member leads. */
   #pendingVoters(): readonly MemberId[] {
     const { member, isRunning } = this.#options
     const { memberId, token } = member.identity
@@ -130,7 +134,10 @@ function changeOf({ action, id, peerUrls }: MemberChangeRequest): MembershipChan
   return action === 'promote' ? { type: 'promote', ids: [id] } : { type: 'remove', id }
 }
 
-/** Of the errors of Membership.change. After `again`, the member that asked judges the change anew. */
+/**
+ * Maps an error of Membership.change to a result. After `again`, the requesting member validates
+ * the change again.
+ */
 function resultOf(error: unknown): ChangeResult {
   if (!(error instanceof RaftbaseError) || error.code === 'OUTCOME_UNKNOWN') return 'unknown'
   if (error.code === 'MEMBERSHIP_UNSAFE') return 'unhealthy'

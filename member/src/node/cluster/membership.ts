@@ -1,7 +1,11 @@
-// Changes of membership at run time, asked of the leader: a learner is added, promoted when it has caught up, a member is
-// removed or reached elsewhere, a dead one replaced by a learner in one joint change. Each call is safe to repeat: what is so already is answered
-// as done. Nothing is proposed that is stale, that another change is in the way of, or that would leave the cluster without
-// a majority that answers. Whether a change may follow a configuration at all is the core's to say.
+// Changes the membership at run time, on the leader. It adds a learner, promotes one that has
+// caught up, removes a member, updates a member's peer URLs, or replaces a dead member with a
+// learner in one joint change. Each call is idempotent: a change that is already in effect
+// succeeds.
+//
+// It proposes no change that is stale, that conflicts with a pending change, or that would leave
+// the cluster without a responsive majority. The core decides whether a change is valid for a
+// configuration at all.
 
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Timers } from '../../../../lib/clock.ts'
@@ -17,45 +21,56 @@ import type { CallOptions, MembershipOutcome, MembershipRequest } from '../types
 import { mustLead } from './must-lead.ts'
 import type { Proposals } from '../requests/proposals.ts'
 
-/** What the log takes: a member that joins has its id by then. */
+/** A change as it goes into the log. A joining member has its ID at this point. */
 export type MembershipChange =
   | Exclude<MembershipRequest, { readonly type: 'add' }>
   | {
       readonly type: 'addLearner'
       readonly id: MemberId
-      /** Empty: the member tells it when it starts. */
+      /** If this is empty, the member publishes its name when it starts. */
       readonly name: string
       readonly peerUrls: readonly string[]
     }
 
 export interface MembershipCall extends CallOptions {
-  /** The membership the caller means: that whose last change has this index. Another one: MEMBERSHIP_CONFLICT. */
+  /**
+   * The index of the last change of the membership that the caller means. In any other epoch the
+   * call rejects with MEMBERSHIP_CONFLICT.
+   */
   readonly expectedEpoch?: number
-  /** Throws if the caller may not. Asked after catching up, which may have brought other users. */
+  /**
+   * Throws if the caller lacks permission. It is called after catching up, which may have changed
+   * users and roles.
+   */
   readonly mustBeAllowed?: () => void
 }
 
 export interface MembershipResult {
-  /** Index of the last change in force. */
+  /** The index of the last change that is in effect. */
   readonly epoch: Index
-  /** May still be joint: the leader leaves it by itself. */
+  /** This may still be a joint configuration, which the leader leaves automatically. */
   readonly confState: ConfState
 }
 
 interface MembershipOptions {
   readonly id: MemberId
-  /** The cluster's: part of the id of a new member. */
+  /** The cluster token, from which the ID of a new member is derived. */
   readonly token: string
   readonly origin: string
   readonly driver: Driver
   readonly proposals: Proposals<ApplyResult>
   readonly stateMachine: () => StateMachine
   readonly timers: Timers
-  /** Resolves once the state holds everything that was acknowledged before. Rejects as a linearizable read. */
+  /**
+   * Resolves once the state has every write that was acknowledged before the call. Rejects as a
+   * linearizable read does.
+   */
   readonly confirm: (call: CallOptions) => Promise<void>
 }
 
-/** How long the answer to a joint change waits for its second half, which the leader makes by itself. */
+/**
+ * How long the response to a joint change waits for the leader to leave the joint configuration.
+ */
 const JOINT_MS_MAX = 1000
 
 /** How far a learner may be behind and still be promoted. */
@@ -69,7 +84,10 @@ export class Membership {
     this.#options = options
   }
 
-  /** As a front end asks for it: a member that is added gets the id that token, name and incarnation make. */
+  /**
+   * Handles a front end's request. A new member's ID is derived from the cluster token, its name
+   * and its incarnation.
+   */
   async request(request: MembershipRequest, call: MembershipCall): Promise<MembershipOutcome> {
     if (request.type !== 'add') {
       await this.change(request, call)
@@ -82,12 +100,15 @@ export class Membership {
     return { epoch, id }
   }
 
-  /** The configuration is another one. */
+  /** Called when the configuration has changed. */
   changed(): void {
     for (const wake of this.#waiters.splice(0)) wake()
   }
 
-  /** So that the epoch of the answer is the one a next change may expect. What was asked for is in force in any case. */
+  /**
+   * Waits for the joint configuration to end, so that the response has the epoch that the next
+   * change should expect. The requested change is in effect even if the wait times out.
+   */
   async #waitForJointExit(): Promise<void> {
     const { timers, stateMachine } = this.#options
     const over = Promise.withResolvers<'over'>()
@@ -100,9 +121,13 @@ export class Membership {
   }
 
   /**
-   * Leader only. Rejects with NOT_LEADER, MEMBERSHIP_CONFLICT (stale epoch, or another change is under way),
-   * MEMBERSHIP_UNSAFE, NOT_READY (a learner that is behind, or a leader that is too new), MEMBER_REMOVED (that id is used
-   * up), INVALID_ARGUMENT, NO_LEADER: it did not happen and will not; or with OUTCOME_UNKNOWN: ask again.
+   * Works only on the leader. After OUTCOME_UNKNOWN, the caller should repeat the request. After
+   * these errors, the change was not made and never will be:
+   *
+   * - NOT_LEADER, NO_LEADER, INVALID_ARGUMENT and MEMBERSHIP_UNSAFE
+   * - MEMBERSHIP_CONFLICT: the epoch is stale, or another change is in progress
+   * - NOT_READY: a learner is behind, or the leader was only just elected
+   * - MEMBER_REMOVED: the ID belonged to a removed member
    */
   async change(change: MembershipChange, call: MembershipCall): Promise<MembershipResult> {
     const { driver, origin, proposals, confirm } = this.#options
@@ -128,9 +153,10 @@ export class Membership {
   }
 
   /**
-   * Whether the answer depends on what a leader may not know that is new, or that was replaced and has not heard of it. Who has
-   * come or gone stays so, and an old memory of it is as good as a new one. Of whom it has never heard it knows nothing, and peer
-   * URLs change to and fro.
+   * True if the result depends on state that a new leader, or a deposed one that does not know it
+   * yet, may lack. Additions and removals are permanent, so a stale record of one is as good as a
+   * fresh one. But an unknown ID may belong to a recent addition, and peer URLs can change back and
+   * forth.
    */
   #needsReadIndex(change: MembershipChange): boolean {
     const { members, removed } = this.#options.stateMachine()
@@ -145,11 +171,11 @@ export class Membership {
     return { epoch, confState }
   }
 
-  /** Whether the change has happened already: a caller whose answer was lost repeats it. */
+  /** True if the change is already in effect, as when a caller repeats it after a lost response. */
   #isApplied(change: MembershipChange): boolean {
     const { confState, members } = this.#options.stateMachine()
     const { voters, votersOutgoing } = confState
-    // A joint change was answered as it came into force: a member on its way out then counts as gone.
+    // A joint change succeeds as soon as it takes effect, so an outgoing voter counts as removed.
     const isGone = (id: MemberId): boolean =>
       !members.has(id) || (votersOutgoing.includes(id) && !voters.includes(id))
     switch (change.type) {
@@ -159,7 +185,8 @@ export class Membership {
         if (known.name !== change.name)
           throw invalid('id', 'a member with this id has another name')
         if (known.peerUrls.join(' ') === change.peerUrls.join(' ')) return true
-        // Done would be untrue, and whoever starts a member there would not be found.
+        // Reporting success would be wrong: peers would not find a member started at the requested
+        // URLs.
         throw new RaftbaseError(
           'MEMBERSHIP_CONFLICT',
           'this member already exists with different peer URLs',
@@ -239,7 +266,7 @@ export class Membership {
         const known = members.get(change.id)
         if (known === undefined) throw invalid('id', 'a member of this cluster')
         this.#validatePeerUrls(change, known.name)
-        // Of the part it has already: what changes is where it is reached, with an epoch of its own.
+        // The member keeps its role. The change only updates its peer URLs and starts a new epoch.
         const isLearner = confState.learners.includes(change.id)
         return [{ type: isLearner ? 'addLearner' : 'addVoter', memberId: change.id }]
       }
@@ -254,7 +281,10 @@ export class Membership {
     if (error !== undefined) throw error
   }
 
-  /** Only the two lives of one name may share an address: those of a disk that was lost and of the one that replaces it. */
+  /**
+   * Only two incarnations of one name may share an address: the one whose disk was lost, and its
+   * replacement.
+   */
   #validatePeerUrls(
     { id, peerUrls }: { readonly id: MemberId; readonly peerUrls: readonly string[] },
     name: string,
@@ -289,14 +319,15 @@ export class Membership {
         details: { member: id, match, lastIndex, lagMax: PROMOTE_LAG_ENTRIES_MAX },
       })
     }
-    // Only this lets everybody know, for ever, that its disk may not come back blank: it will have voted.
+    // Only the published attributes tell every member permanently that this one may have voted, and
+    // so must not come back with a blank disk.
     if ((members.get(id)?.version ?? '') === '') {
       const message = 'the learner has not published its attributes to the cluster yet'
       throw new RaftbaseError('NOT_READY', message, { details: { member: id } })
     }
   }
 
-  /** Those who answer must be a majority of the voters before the change and after it. */
+  /** The responsive voters must be a majority, both before and after the change. */
   #mustKeepMajority(changes: readonly ConfChangeSingle[]): void {
     const { driver, id, stateMachine } = this.#options
     const { confState, members } = stateMachine()
@@ -339,14 +370,17 @@ export class Membership {
 const ANOTHER_LEADER_FIRST =
   'transfer leadership to another voter first, then ask that one to remove this member'
 
-/** In which order the same can be had safely: a fragment for a person. `silent` are voters that would stay. */
+/**
+ * Returns advice, as a sentence fragment, on how to reach the same result safely. `silent` names
+ * the unresponsive voters that would remain.
+ */
 function safeOrderAdvice(silent: readonly string[]): string {
   if (silent.length === 0) return 'add another member and promote it first'
   const names = silent.join(', ')
   return `bring ${names} back first, or replace or remove a failed member, then retry`
 }
 
-/** The members that it says are there. */
+/** Returns the members that the change expects to exist. */
 function idsOf(change: Exclude<MembershipChange, { type: 'addLearner' }>): readonly MemberId[] {
   switch (change.type) {
     case 'promote':

@@ -1,4 +1,5 @@
-// What only the leader does is refused elsewhere: with who leads, or, where nobody does, with what that takes.
+// Rejects leader-only operations on other members. The error names the leader or, if there is none,
+// says what an election needs.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberId } from '../../raft/types.ts'

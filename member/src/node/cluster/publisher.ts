@@ -1,18 +1,21 @@
-// Tells the cluster what this member is: name, URLs and version, through the log, whenever what the cluster has recorded
-// differs. Tries again until it is recorded; one attempt at a time. Where its peers reach it is told once for each start:
-// afterwards changes of the membership have the last word on that.
+// Publishes this member's name, URLs and version through the log whenever the cluster's record of
+// them differs. It retries until they are recorded, one attempt at a time. Peer URLs are published
+// only once per start, because later membership changes take precedence.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { MemberRecord } from '../../apply/state-machine.ts'
 
-/** Between attempts: long enough not to matter, short enough that a lost one is not missed. */
+/**
+ * The delay between attempts. It is long enough to cause no load, and short enough that a lost
+ * attempt goes unnoticed.
+ */
 const RETRY_MS = 1000
 
 interface PublisherOptions {
-  /** Without peer URLs: they stay as the cluster has them. */
+  /** If the record has no peer URLs, the cluster keeps the ones that it has. */
   readonly record: MemberRecord
-  /** What the state machine holds about this member now. */
+  /** Returns the state machine's current record of this member. */
   readonly recorded: () => MemberRecord | undefined
   /** A recovered cluster needs one request to fix its lineage, even if the record is up to date. */
   readonly lacksLineage?: () => boolean
@@ -33,7 +36,7 @@ export class Publisher {
     this.#options = options
   }
 
-  /** There is a leader: publishes if needed. */
+  /** Called when there is a leader. Publishes if needed. */
   wake(): void {
     if (this.#busy || this.#stopped || this.#isRecorded()) return
     this.#busy = true
@@ -42,8 +45,9 @@ export class Publisher {
   }
 
   /**
-   * Entries were applied: publishes if they changed what is recorded into something else. After a restart the state may be older
-   * than what an earlier process published last, and look right until then.
+   * Called after entries have been applied. Publishes if they made the record differ. After a
+   * restart, the state may look right at first and then replay what an earlier process published
+   * last.
    */
   applied(): void {
     const recorded = this.#options.recorded()
@@ -84,7 +88,7 @@ export class Publisher {
   }
 }
 
-/** All but its peer URLs. */
+/** Serializes every attribute except the peer URLs. */
 function describe(record: MemberRecord): string {
   const { id, name, clientUrls, apiUrls, version, level } = record
   return JSON.stringify([id, name, clientUrls, apiUrls, version, level])

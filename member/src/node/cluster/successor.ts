@@ -1,32 +1,38 @@
-// Who should lead next, as the present leader sees the others.
+// Chooses the target of a leadership transfer from the leader's view of its followers.
 
 import type { PeerProgress } from '../../raft/ready.ts'
 import { jointVotes, type RawNode } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 
-/** The voter whose log is closest to the leader's and that answers; undefined when there is none. */
+/**
+ * Returns the responsive voter whose log is closest to the leader's, or undefined if there is none.
+ */
 export function bestSuccessor(raft: RawNode): MemberId | undefined {
   return bestVoter(raft)?.id
 }
 
 /**
- * The voter to take over from a leader whose disk is slow: one that has stored what the leader has not. Undefined when there
- * is none, or when every majority needs a disk that is no faster: then a transfer would gain nothing.
+ * Returns the voter to take over from a leader whose disk is slow: one that has stored more than
+ * the leader. Returns undefined if there is none, or if every majority needs a disk that is no
+ * faster, because a transfer would then gain nothing.
  */
 export function fasterSuccessor(raft: RawNode): MemberId | undefined {
   return isMajorityAhead(raft) ? bestSuccessor(raft) : undefined
 }
 
 /**
- * The voter to take over from a leader that cannot store what it has: one that has stored everything. Undefined when there
- * is none, or when every majority needs a full disk, which could not store its vote.
+ * Returns the voter to take over from a leader whose disk is full: one that has stored the whole
+ * log. Returns undefined if there is none, or if every majority needs a full disk, which could not
+ * store its vote.
  */
 export function storingSuccessor(raft: RawNode): MemberId | undefined {
   const best = bestVoter(raft)
   return best?.match === raft.status().lastIndex && isMajorityAhead(raft) ? best.id : undefined
 }
 
-/** Whether the voters that respond and have stored more than the leader are a majority without it. */
+/**
+ * True if the responsive voters that have stored more than the leader are a majority without it.
+ */
 function isMajorityAhead(raft: RawNode): boolean {
   const { progress, persistedIndex } = raft.status()
   const isAhead = progress.map(

@@ -1,4 +1,4 @@
-// Handing leadership to another voter on request, and waiting until it is confirmed.
+// Transfers leadership to another voter on request, and waits until the transfer is confirmed.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -8,7 +8,7 @@ import type { CallOptions } from '../types.ts'
 import { mustLead } from './must-lead.ts'
 import { bestSuccessor } from './successor.ts'
 
-/** To `target`, or to the most caught-up voter; see `ServingMember.transferLeader`. */
+/** Transfers to `target`, or to the most caught-up voter. See `ServingMember.transferLeader`. */
 export async function transferLeader(
   member: { readonly id: MemberId; readonly driver: Driver; readonly leaderWatch: LeaderWatch },
   target: MemberId | undefined,
@@ -24,7 +24,7 @@ export async function transferLeader(
   if (chosen === id) return chosen
   const peer = driver.raft.status().progress.find((one) => one.id === chosen)
   if (peer?.recentlyActive === false) {
-    // Tried all the same, it would hold every write up for an election timeout.
+    // An attempt would block every write for an election timeout.
     throw new RaftbaseError('NOT_READY', 'the target of the leadership transfer does not respond', {
       details: { reason: 'silent', member: chosen },
     })

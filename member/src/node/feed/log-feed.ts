@@ -19,7 +19,7 @@ import { decodeEntries, type EncodedPage, encodeEntries, PAGE_BYTES_MAX } from '
 /** From this feature level on, the log has timestamps and a lineage. */
 const FEED_LEVEL = 2
 const READERS_MAX = 4
-/** So much of the tail is encoded between two looks at the clock. */
+/** At most this many bytes of the tail are encoded between two checks of the clock. */
 const PART_BYTES = 256 * 1024
 const CHECKSUMS_MAX = 16
 /** The reader's memory is freed this long after its last read. */
@@ -85,7 +85,7 @@ export class LogFeed {
     const timer = timers.after(Math.max(1, deadlineMs - clock.monotonicMs()), () =>
       late.reject(new RaftbaseError('TIMEOUT', 'the log was not read from the disk in time')),
     )
-    // A reader keeps its place until the disk has answered, even after its deadline.
+    // A reader keeps its slot until the disk read has returned, even after its deadline.
     this.#readerCount++
     const reading = this.#page(request, head).finally(() => {
       timer.cancel()

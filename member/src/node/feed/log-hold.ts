@@ -34,7 +34,7 @@ export class LogHold {
     this.#options = options
   }
 
-  /** A hold from before the start keeps everything until an archiver says how far it has come. */
+  /** A hold from before the restart keeps the whole log until an archiver reports its position. */
   start(): void {
     if (this.#options.wal.isHeld) this.keepAfter(0)
   }
@@ -80,7 +80,7 @@ export class LogHold {
     this.#isChecking = false
   }
 
-  /** Returns what may be held while the next snapshot and two more segments still fit. */
+  /** Returns how many bytes may be held while the next snapshot and two more segments still fit. */
   async #measureCapacity(): Promise<number> {
     const { diskRoom, wal, settings, stateMachine, snapshotter } = this.#options
     const wasSaving = snapshotter.isSaving
@@ -103,7 +103,7 @@ export class LogHold {
       await wal.hold(this.#index === Infinity ? undefined : { keepAfter: this.#index, bytesMax })
       this.#isFailing = false
     } catch (err) {
-      // The log has reported its own failure, which ends the member.
+      // The WAL has reported its own failure, which stops the member.
       if (wal.isFailed) return this.stop()
       if (!this.#isFailing) log.warn({ err }, 'the hold could not be recorded for the next start')
       this.#isFailing = true

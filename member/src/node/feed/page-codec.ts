@@ -9,7 +9,7 @@ import { malformed, Reader } from '../../wire/reader.ts'
 import { Writer } from '../../wire/writer.ts'
 import type { LogPage } from '../log-page.ts'
 
-/** A member takes a larger `bytesMax` for this one. */
+/** A member caps a request's `bytesMax` at this size. */
 export const PAGE_BYTES_MAX = 4 * 1024 * 1024
 
 const FORMAT_VERSION = 1

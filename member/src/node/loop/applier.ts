@@ -1,5 +1,6 @@
-// Applies committed entries in order, a bounded slice of a turn at a time, so that heartbeats and ticks never wait for a
-// long queue. Answers the requests of this process, and decides how much of the log's tail stays in memory.
+// Applies committed entries in order, in time-bounded slices, so that heartbeats and ticks never
+// wait for a long queue. It completes the requests of this process, and decides how much of the
+// log's tail stays in memory.
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
@@ -22,13 +23,16 @@ import { applyEntry, type EntryLog } from './apply-entry.ts'
 const SLICE_MS = 5
 /** etcd counts an apply as slow from this duration on. */
 const SLOW_MS = 100
-/** The clock is looked at after this many entries. */
+/** The clock is checked after this many entries. */
 const SLICE_ENTRIES = 4
 /** A slice also ends after this many pauses within entries, in case the clock stands still. */
 const SLICE_PAUSES = 256
-/** Granularity of forgetting the tail. */
+/** The tail is dropped from memory in steps of this size. */
 const CHECKPOINT_BYTES = 128 * 1024
-/** Of the tail so much stays although every member has it: one whose last record was torn off asks for it again. */
+/**
+ * This much of the tail stays even if every member has it, because a member whose last record was
+ * torn needs it again.
+ */
 const SPARE_TAIL_BYTES = 512 * 1024
 /** The tail may grow by a quarter of the state for a peer that catches up, within these bounds. */
 const CATCH_UP_BYTES_MIN = 16 * 1024 * 1024
@@ -45,13 +49,13 @@ interface ApplierOptions {
   readonly clock: Clock
   readonly log: EntryLog
   readonly metrics?: Pick<NodeObserver, 'count'> | undefined
-  /** This process: entries that carry it answer requests of ours. */
+  /** The ID of this process. An entry with this origin completes a local request. */
   readonly origin: string
   /** How many bytes of applied entries stay in memory for followers that lag, given the size of the state. */
   readonly tailBytesMax: (stateBytes: number) => number
-  /** The index and data bytes of what was applied, for the metrics. */
+  /** Reports the number and the data bytes of the applied entries, for the metrics. */
   readonly onApplied?: (entries: number, bytes: number) => void
-  /** Something other than the key space was asked to change. */
+  /** Reports the outcome of a request that is not a put, a delete or a transaction. */
   readonly onOutcome?: (outcome: ApplyOutcome) => void
   /** A snapshot is about to replace the state. */
   readonly onPaused?: () => void
@@ -59,10 +63,13 @@ interface ApplierOptions {
   readonly onInstalled?: () => void
 }
 
-/** What a start begins with. Nobody holds on to it: a snapshot replaces the state, and the log forgets. */
+/**
+ * The state at startup. The applier must keep no reference to this object, because a snapshot
+ * replaces the state and the log drops its entries.
+ */
 interface AppliedSoFar {
   readonly stateMachine: StateMachine
-  /** What the log holds in memory: of that, what is applied is part of the tail. */
+  /** The entries that the log holds in memory. The applied ones are part of the tail. */
   readonly entries: readonly Entry[]
 }
 
@@ -73,9 +80,12 @@ export class Applier {
   #next = 0
   #queuedBytes = 0
   #paused = false
-  /** What is left to do for the next entry, which is applied in slices. */
+  /** The remaining work for the next entry, if that entry is applied in slices. */
   #costly: Slices<void> | undefined
-  /** Stretches of at least CHECKPOINT_BYTES of applied entries still in memory, oldest first: last index and size. */
+  /**
+   * The applied entries that are still in memory, in runs of at least CHECKPOINT_BYTES, oldest
+   * first. Each run has its last index and its size.
+   */
   #checkpoints: { readonly index: Index; readonly bytes: number }[] = []
   #checkpointedBytes = 0
   #sinceCheckpointBytes = 0
@@ -93,7 +103,7 @@ export class Applier {
     return this.#stateMachine
   }
 
-  /** Whether a snapshot is about to replace the state. */
+  /** True if a snapshot is about to replace the state. */
   get isPaused(): boolean {
     return this.#paused
   }
@@ -132,7 +142,7 @@ export class Applier {
     }
   }
 
-  /** Applies one slice; returns the new applied index, or undefined when there was nothing to do. */
+  /** Applies one slice. Returns the new applied index, or undefined if there was nothing to do. */
   applySlice(): Index | undefined {
     if (!this.hasWork) return undefined
     const { clock, reads } = this.#options
@@ -171,8 +181,8 @@ export class Applier {
   }
 
   /**
-   * The index up to which the log's tail may be forgotten now; undefined when it is small enough. Entries behind `neededAfter`
-   * stay longer.
+   * Returns the index up to which the log's tail may be dropped now, or undefined if the tail is
+   * small enough. Entries after `neededAfter` stay longer.
    */
   compactable(neededAfter = Infinity): Index | undefined {
     const stateBytes = this.#stateMachine.store.bytes
@@ -192,7 +202,10 @@ export class Applier {
     return index
   }
 
-  /** The same for a tail of any size, where every member has the entries up to `heldByAll`. */
+  /**
+   * Works like `compactable`, but drops from a tail of any size, given that every member has the
+   * entries up to `heldByAll`.
+   */
   unneeded(heldByAll: Index): Index | undefined {
     let index: Index | undefined
     while (this.#checkpointedBytes > SPARE_TAIL_BYTES && this.#checkpoints[0]!.index <= heldByAll) {
@@ -201,7 +214,10 @@ export class Applier {
     return index
   }
 
-  /** Entries wait until `install`: a snapshot is being read into a new state. What waited is part of it. */
+  /**
+   * Stops applying until `install`, while a snapshot is read into a new state. The queued entries
+   * are dropped, because the snapshot covers them.
+   */
   pause(): void {
     this.#options.onPaused?.()
     this.#paused = true
@@ -223,12 +239,12 @@ export class Applier {
     this.#checkpointedBytes = 0
     this.#sinceCheckpointBytes = 0
     this.#options.proposals.snapshotInstalled(meta.term)
-    // Before the reads that waited for it are answered: the snapshot may have turned authentication on.
+    // This must precede the waiting reads, because the snapshot may have turned authentication on.
     this.#options.onInstalled?.()
     this.#options.reads.applied(meta.index)
   }
 
-  /** Returns whether the entry is done with. */
+  /** Returns true if the entry has been applied completely. */
   #step(entry: Entry): boolean {
     if (this.#costly === undefined) {
       const decoded = requestIn(entry.data)

@@ -1,6 +1,7 @@
-// What a slow, hung or full disk of this member means for it. Slow or full costs the leadership if a majority of other voters
-// has better disks; hung costs the life of the process. Full does not: writes are refused, reads go on, and what waits is stored when
-// there is space again (docs/testing.md, F27, F33; docs/decisions/storage.md#0014).
+// Decides how a member reacts to its own slow, hung or full disk. A leader with a slow or full disk
+// transfers leadership if a majority of other voters has better disks. A hung disk ends the
+// process. A full disk does not: writes are rejected, reads continue, and queued entries are stored
+// once there is space again (docs/testing.md, F27, F33; docs/decisions/storage.md#0014).
 
 import type { MemberId } from '../../raft/types.ts'
 import type { RawNode } from '../../raft/raw-node.ts'
@@ -8,9 +9,15 @@ import type { Ready } from '../../raft/ready.ts'
 import type { Persister } from './persister.ts'
 import { fasterSuccessor, storingSuccessor } from '../cluster/successor.ts'
 
-/** So long requests wait for another member to take over from a leader without space, before they are refused. */
+/**
+ * How long requests wait for another member to take over from a leader with a full disk before they
+ * are rejected.
+ */
 const TRANSFER_GRACE_MS = 100
-/** Writes are bounded in size, so a disk can fall far behind without any slow write. This many times `flushSlowMs` is too far. */
+/**
+ * Writes are bounded in size, so a disk can fall far behind without any slow write. A backlog that
+ * is older than this multiple of `fsyncSlowMs` also counts as slow.
+ */
 const BACKLOG_SLOW_FACTOR = 3
 
 interface Unstored {
@@ -22,9 +29,9 @@ interface Unstored {
 interface DiskWatchOptions {
   readonly persister: Persister
   readonly raft: RawNode
-  /** A flush that takes longer costs the leadership. */
+  /** An fsync that takes longer causes a leadership transfer. */
   readonly fsyncSlowMs: number
-  /** A flush that takes longer costs the life of the process. */
+  /** An fsync that takes longer ends the process. */
   readonly fsyncHungMs: number
   /** Followers can commit without the leader's disk, so nothing else bounds what waits for it. */
   readonly unstoredBytesMax: number
@@ -76,7 +83,10 @@ export class DiskWatch {
     return { kind: 'handOver', target, reason: isFull ? 'full' : 'slow' }
   }
 
-  /** Whether a leader may propose: not while it cannot store, first because somebody may take over, then for good. */
+  /**
+   * Decides whether a leader may propose. While it cannot store entries, the result is `later` at
+   * first, because another member may take over, and then `no`.
+   */
   mayPropose(nowMs: number): 'yes' | 'later' | 'no' {
     const { persister, raft, unstoredBytesMax } = this.#options
     const fullMs = persister.fullMs(nowMs)

@@ -1,6 +1,7 @@
-// The loop around the core and the only place that orders effects: nothing leaves before what it promises is durable.
-// Everything that arrives in one turn of the event loop is one batch: one round of proposals, one read-index round, one
-// write per peer. Leads no decision of its own; every input first lets the core see the time that has passed.
+// The loop around the core, and the only place that orders effects: no message leaves before what
+// it promises is durable. Everything that arrives in one turn of the event loop is one batch, with
+// one round of proposals, one read-index round and one write per peer. The driver makes no
+// decisions of its own. Before each input, it gives the core the ticks that have elapsed.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -42,16 +43,16 @@ import { Stamper } from '../time/stamper.ts'
 import type { Ticker } from './ticker.ts'
 import { logTrace } from './trace-log.ts'
 
-/** How often deadlines are looked at. */
+/** The interval between checks of request deadlines. */
 const SWEEP_MS = 20
-/** What compaction leaves behind is removed so many records a turn. */
+/** The records that a compaction has made obsolete are removed at this many per turn. */
 const COMPACTION_RECORDS = 500
 
 export interface DriverOptions {
   readonly id: MemberId
   readonly origin: string
   readonly raft: RawNode
-  /** As in MemberOptions. */
+  /** See MemberOptions. */
   readonly beatsAtOnce?: boolean
   readonly wal: LogWriter
   readonly transport: Transport
@@ -67,13 +68,13 @@ export interface DriverOptions {
   readonly timers: Timers
   readonly log: Logger
   readonly heartbeatMs: number
-  /** Bytes of requests proposed or carried in one go. */
+  /** The most bytes of requests that are proposed or forwarded in one batch. */
   readonly batchBytesMax: number
-  /** As in NodeSettings. */
+  /** See NodeSettings. */
   readonly unappliedBytesMax: number
-  /** A flush that takes longer costs the leadership. */
+  /** An fsync that takes longer causes a leadership transfer. */
   readonly fsyncSlowMs: number
-  /** A flush that takes longer costs the life of the process. */
+  /** An fsync that takes longer ends the process. */
   readonly fsyncHungMs: number
   readonly restore: (chunks: AsyncIterable<Uint8Array>) => Promise<Applier['stateMachine']>
   readonly onSoftState: (state: SoftState) => void
@@ -88,7 +89,7 @@ export interface DriverOptions {
     from: MemberId,
     message: MemberChangeRequest | MemberChangeResponse,
   ) => void
-  /** The disk failed or an invariant broke: the process must end. Called once. */
+  /** Called once if the disk fails or an invariant is violated. The process must then exit. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -103,7 +104,7 @@ export class Driver implements TransportHandler {
   readonly #stamper: Stamper
   readonly clusterClock: ClusterClock
   #scheduled = false
-  /** Whether the core was already given the elapsed time for the scheduled turn. */
+  /** True if the core has already been given the elapsed time for the scheduled turn. */
   #isTimeSeen = false
   #stopped = false
   #failed = false
@@ -154,7 +155,7 @@ export class Driver implements TransportHandler {
     return this.#raft
   }
 
-  /** Whether the log waits for space on its disk. */
+  /** True while the log waits for disk space. */
   get isDiskFull(): boolean {
     return this.#persister.fullMs(0) !== undefined
   }
@@ -164,20 +165,26 @@ export class Driver implements TransportHandler {
     this.#options.ticker.start(this.#options.timers, () => this.#guard(() => this.#onTick()))
   }
 
-  /** Stops deciding and sending; resolves when the disk is quiet. Waiting requests must have been closed before. */
+  /**
+   * Stops deciding and sending, and resolves when no disk write is in progress. The caller must
+   * have closed the waiting requests.
+   */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#options.ticker.stop()
     await this.#persister.stop()
   }
 
-  /** From now on the core hears, sends and applies nothing. `stop` must still be called. */
+  /** From now on the core receives, sends and applies nothing. `stop` must still be called. */
   halt(): void {
     this.#failed = true
     this.#options.ticker.stop()
   }
 
-  /** Work was queued in `proposals` or `reads`: it is picked up at the end of this turn. */
+  /**
+   * Called after work was queued in `proposals` or `reads`. It is picked up at the end of this
+   * turn.
+   */
   wake(): void {
     this.#schedule()
   }
@@ -190,12 +197,15 @@ export class Driver implements TransportHandler {
     return this.#callCore(() => this.#raft.proposeConfChange(change))
   }
 
-  /** Into this leader's own log, in its own term, or not at all: what leadership does by itself. */
+  /**
+   * Proposes into this leader's own log, in its own term, or not at all. This is for requests that
+   * the leader originates.
+   */
   proposeHere(data: Uint8Array): ProposeResult {
     return this.#callCore(() => this.#stamper.propose([data]))
   }
 
-  /** Resolves once the own log is durable up to `index`. */
+  /** Resolves once the local log is durable up to `index`. */
   persistedUpTo(index: Index): Promise<void> {
     if (this.#raft.status().persistedIndex >= index) return Promise.resolve()
     return new Promise((resolve) => this.#persistWaiters.push({ index, resolve }))
@@ -227,7 +237,8 @@ export class Driver implements TransportHandler {
       const { applier, unappliedBytesMax } = this.#options
       if (message.type === 'MsgApp' && applier.queuedBytes > unappliedBytesMax) return
       this.#raft.step(message)
-      // A snapshot that was accepted is out of reach of the next arrival before that can come.
+      // Run the turn now, so that an accepted snapshot is claimed before another one can arrive and
+      // replace it.
       if (message.type === 'MsgSnap') this.#turn()
       else this.#schedule()
     })
@@ -269,7 +280,8 @@ export class Driver implements TransportHandler {
         this.#schedule()
       }
       if (peer !== this.#leader) return
-      // What was carried on the old connection may be lost; the leader proposes each request once.
+      // Requests forwarded on the old connection may be lost. The leader proposes each request at
+      // most once.
       this.#options.proposals.sendAgain(this.#raft.status().term)
       this.#schedule()
     })
@@ -296,13 +308,19 @@ export class Driver implements TransportHandler {
     this.#options.timers.endOfTurn(this.#onEndOfTurn)
   }
 
-  /** A field: with a closure in it, `#schedule` would allocate for every request, also where it does nothing. */
+  /**
+   * This is a field because a closure in `#schedule` would be allocated for every request, even
+   * when nothing is scheduled.
+   */
   readonly #onEndOfTurn = (): void => {
     this.#scheduled = false
     this.#guard(() => this.#turn())
   }
 
-  /** A process that slept must see the time that has passed before it acts on what it finds in its sockets. */
+  /**
+   * A process that was suspended must see the elapsed time before it acts on the data in its
+   * sockets.
+   */
   #beforeInput(): void {
     if (this.#scheduled && this.#isTimeSeen) return
     this.#isTimeSeen = true
@@ -376,7 +394,7 @@ export class Driver implements TransportHandler {
       this.#install(ready, ready.snapshot)
     } else {
       this.#disk.enqueued(ready, this.#diskClock.monotonicMs())
-      // The own flush runs beside the sends to followers.
+      // The local fsync runs in parallel with the sends to followers.
       this.#persister.enqueue(ready)
     }
     // failpoint: beforeSendAsLeader if this.#raft.role === 'leader' && ready.messages.length > 0
@@ -427,7 +445,10 @@ export class Driver implements TransportHandler {
     this.#schedule()
   }
 
-  /** Makes the staged snapshot this member's state: file, then log, then memory. What is ready meanwhile waits behind it. */
+  /**
+   * Makes the staged snapshot this member's state: first the file, then the log, then the memory.
+   * Later Readies wait behind it.
+   */
   #install(ready: Ready, meta: SnapshotMeta): void {
     const { applier, restore, log } = this.#options
     const snapshotter = this.#options.snapshotter()

@@ -1,6 +1,7 @@
-// Stores Readies in their order, one write and flush at a time; what becomes ready meanwhile shares the next flush (group
-// commit). A Ready counts as persisted, and its dependent messages leave, only when its flush has returned. A disk without
-// space is waited for; any other failure of it is the end.
+// Stores Readies in order, with one write and fsync at a time. Readies that arrive meanwhile share
+// the next fsync (group commit). A Ready counts as persisted, and its dependent messages are sent,
+// only after its fsync has returned. The persister waits for a full disk to have space again. Any
+// other disk failure is fatal.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { hasCode } from '../../../../lib/errors.ts'
@@ -16,7 +17,10 @@ export interface LogBatch {
 }
 
 export interface LogWriter {
-  /** Rejects with NO_SPACE and `isFailed` false when nothing was written and the batch may be saved again. */
+  /**
+   * Rejects with NO_SPACE, while `isFailed` stays false, if nothing was written and the batch may
+   * be saved again.
+   */
   save(batch: LogBatch): Promise<void>
   readonly isFailed: boolean
 }
@@ -25,19 +29,22 @@ interface PersisterOptions {
   readonly wal: LogWriter
   readonly clock: Clock
   readonly timers: Timers
-  /** Called after the flush with the number of the newest Ready it covered. */
+  /** Called after the fsync with the number of the newest Ready that it covered. */
   readonly onPersisted: (number: number, messages: readonly PeerMessage[]) => void
-  /** There is no space for the next write, or there is again. */
+  /** Called when the disk has no space for the next write, and when it has space again. */
   readonly onSpace: (isFull: boolean) => void
-  /** The disk failed: the process must end, nothing is tried again. */
+  /** Called when the disk has failed. Nothing is retried, and the process must exit. */
   readonly onFailure: (error: unknown) => void
 }
 
-/** How often a disk without space is tried again. */
+/** The interval between retries on a full disk. */
 const SPACE_RETRY_MS = 250
 /** Once more Readies than this are waiting, those that will share a write are merged. */
 const QUEUE_MAX = 256
-/** Messages that wait for one write; of more the oldest are dropped, as if they were lost on their way. */
+/**
+ * The most messages that wait for one write. Beyond that the oldest are dropped, as if the network
+ * had lost them.
+ */
 const MESSAGES_MAX = 4096
 /**
  * A write takes no further Ready once it has this many bytes. A larger one would gain nothing, and
@@ -45,12 +52,12 @@ const MESSAGES_MAX = 4096
  */
 const WRITE_BYTES = 8 * 1024 * 1024
 
-/** What of a Ready is to be stored, and what leaves once it is. */
+/** The part of a Ready that must be stored, and the messages to send once it is. */
 interface Waiting {
   number: number
   readonly part: LogBatch | undefined
   messages: PeerMessage[]
-  /** Must be done before anything of it, or after it, is stored. */
+  /** This must finish before this item or any later one is stored. */
   readonly before: (() => Promise<void>) | undefined
 }
 
@@ -71,8 +78,9 @@ export class Persister {
   }
 
   /**
-   * Takes a Ready to be stored; returns at once. `before` runs when all earlier ones are stored, and this one and all later
-   * ones wait for it: the file of a snapshot has its name before the log goes on from it.
+   * Queues a Ready to be stored, and returns at once. `before` runs when all earlier Readies are
+   * stored, and this one and all later ones wait for it. That way a snapshot's file has its final
+   * name before the log continues from it.
    */
   enqueue(ready: Ready, before?: () => Promise<void>): void {
     const { number, messagesAfterPersist } = ready
@@ -94,17 +102,19 @@ export class Persister {
     if (!this.#running && !this.#failed) void this.#run()
   }
 
-  /** How long the write under way has been running; 0 when there is none. */
+  /** Returns how long the current write has been running, or 0 if there is none. */
   stalledMs(nowMs: number): number {
     return this.#writingSinceMs === undefined ? 0 : nowMs - this.#writingSinceMs
   }
 
-  /** How long there has been no space; undefined while there is. */
+  /** Returns how long the disk has been full, or undefined if it has space. */
   fullMs(nowMs: number): number | undefined {
     return this.#fullSinceMs === undefined ? undefined : nowMs - this.#fullSinceMs
   }
 
-  /** Resolves when everything enqueued so far is stored, or storing has failed, or there is no space for it. */
+  /**
+   * Resolves when everything queued so far is stored, or storing has failed, or the disk is full.
+   */
   stop(): Promise<void> {
     this.#stopped = true
     this.#retry?.cancel()
@@ -136,7 +146,10 @@ export class Persister {
     for (const resolve of this.#idleWaiters.splice(0)) resolve()
   }
 
-  /** The first that waits and those behind it, up to the next that has something to do before. */
+  /**
+   * Takes the items for one write from the front of the queue. It stops at the size limit, or at
+   * the next item with a `before` step.
+   */
   #take(): Waiting[] {
     let count = 0
     let bytes = 0
@@ -148,7 +161,10 @@ export class Persister {
     return this.#queue.splice(0, count)
   }
 
-  /** Returns whether the batch is stored; it is not when there was no space for it until the stop. */
+  /**
+   * Returns true if the batch is stored, and false if the disk stayed full until the member
+   * stopped.
+   */
   async #save(batch: LogBatch): Promise<boolean> {
     const { wal, clock, onSpace } = this.#options
     for (;;) {
@@ -159,7 +175,7 @@ export class Persister {
       } catch (error) {
         if (!hasCode(error, 'NO_SPACE') || wal.isFailed) throw error
       }
-      // Waiting for space is not a disk that hangs.
+      // The wait for space must not count as a hung disk.
       this.#writingSinceMs = undefined
       if (this.#fullSinceMs === undefined) {
         this.#fullSinceMs = clock.monotonicMs()
@@ -216,8 +232,9 @@ function isNothing(ready: Ready): boolean {
 }
 
 /**
- * One batch that leaves the log as the batches one after the other would: a later conflicting suffix replaces the earlier,
- * a snapshot voids what was before it. Undefined when there is nothing to write.
+ * Returns one batch that has the same effect on the log as the batches in sequence: a later
+ * conflicting suffix replaces the earlier one, and a snapshot voids the entries before it. Returns
+ * undefined if there is nothing to write.
  */
 export function merge(parts: readonly (LogBatch | undefined)[]): LogBatch | undefined {
   let entries: Entry[] = []

@@ -1,6 +1,7 @@
-// Turns elapsed monotonic time into ticks of the core. The process may have been stopped, or its event loop blocked, for
-// any time: the ticks that were missed are made up for before the next input is handled, so that a leader that slept
-// notices it before it acts as leader again (docs/testing.md, F6, F7).
+// Turns elapsed monotonic time into ticks of the core. The process may have been suspended, or its
+// event loop blocked, for any length of time. Missed ticks are delivered before the next input is
+// handled, so that a suspended leader notices the gap before it acts as leader again
+// (docs/testing.md, F6, F7).
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 
@@ -11,7 +12,7 @@ export class Ticker {
   readonly #onLeaderTicks: ((ticks: number) => void) | undefined
   #lastMs: number
   #timer: TimerHandle | undefined
-  /** While they are held: how many ticks are due at the release, at most. */
+  /** While ticks are held, this is the most that will be due at the release. */
   #heldMax: number | undefined
   #held = 0
   #ahead = 0
@@ -43,7 +44,7 @@ export class Ticker {
     this.#timer = timers.every(this.#tickMs, onTick)
   }
 
-  /** Until `release` no tick is due; then all that were missed are, up to so many. */
+  /** No tick is due until `release`. Then the missed ticks are due, up to `ticksMax`. */
   hold(ticksMax: number): void {
     this.#heldMax = ticksMax
   }
@@ -52,7 +53,7 @@ export class Ticker {
     this.#heldMax = undefined
   }
 
-  /** So many ticks are due at once, for a member that does not lead. Not while ticks are held. */
+  /** Makes this many ticks due at once. It has no effect on a leader, or while ticks are held. */
   skipAhead(ticks: number): void {
     this.#ahead = ticks
   }
@@ -61,7 +62,7 @@ export class Ticker {
     this.#timer?.cancel()
   }
 
-  /** Whole ticks since the last call; 0 when less than one has passed. */
+  /** Returns the whole ticks since the last call, which is 0 if less than one has passed. */
   due(leads: boolean): number {
     if (this.#ahead > 0) {
       const ahead = this.#ahead

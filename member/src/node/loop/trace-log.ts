@@ -1,16 +1,21 @@
-// Renders what the core traces as log lines: one per change of state, constant messages, everything variable in fields.
+// Renders the core's trace events as log lines, one per state change. Messages are constant, and
+// all variable data is in fields.
 
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { TraceEvent } from '../../raft/trace.ts'
 import { olderThanAcknowledged } from '../start/forgotten.ts'
 
-/** Throws WAL_CORRUPT for the one event after which a member must not go on (docs/architecture.md, promise 5). */
+/**
+ * Throws WAL_CORRUPT for the one event after which a member must stop (docs/architecture.md,
+ * guarantee 5).
+ */
 export function logTrace(log: Logger, event: TraceEvent): void {
   switch (event.type) {
     case 'roleChanged': {
       const { from, to, term, reason } = event
-      // A pre-vote changes nothing that others see; a follower that keeps asking would fill the log.
+      // A pre-vote changes nothing that peers see, and a follower that keeps retrying would fill
+      // the log.
       if (to === 'preCandidate' || from === 'preCandidate')
         log.debug({ from, to, term, reason }, 'role changed')
       else log.info({ from, to, term, reason }, 'role changed')

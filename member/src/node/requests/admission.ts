@@ -1,27 +1,35 @@
-// Which requests of clients begin, which wait for others to end, and which are refused before anything of them is read
-// (docs/decisions/network.md#0026). So many are carried out at a time; the others wait in line. A burst may wait longer than a line that does
-// not go away: then what waits would only make what comes later wait as well. How many are carried out follows from how long a
-// linearizable read of nothing takes at the moment, in which everything has its part but the disk: event loops that turn
-// slowly, here, on the leader or on a majority, and what has to be applied first. A slow disk makes requests wait without
-// being any work, and fewer of them would not make it faster. Each confined user waits in a line of its own, and
-// the lines take turns, so that one user's flood neither delays the others nor gets them refused.
+// Admission control: decides which client requests run, which wait in a queue, and which are
+// rejected before any of their data is read (docs/decisions/network.md#0026). A limited number run
+// concurrently. A burst may wait longer than a standing queue, in which waiting requests would only
+// delay the later ones too.
+//
+// The concurrency limit follows the current latency of an empty linearizable read. That latency
+// includes everything but the disk: slow event loops here, on the leader or on a majority, and the
+// entries that must be applied first. A slow disk delays requests without causing work, and
+// admitting fewer would not make it faster.
+//
+// Each confined user has its own queue, and the queues take turns, so that one user's flood neither
+// delays the others nor gets them rejected.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { AdmissionLimits } from '../../config/limits.ts'
 
-/** How often those that wait are looked at. */
+/** The interval between checks of the queued requests. */
 const SWEEP_MS = 20
-/** Between measurements, while there is anything to measure. */
+/** The interval between latency measurements while the member is busy. */
 const MEASURE_MS = 100
-/** Longer than this is overload whatever it is in the end. */
+/** A read that takes longer than this means overload, whatever its outcome. */
 const MEASURE_TIMEOUT_MS = 10_000
-/** Of the time, what refusing may take, however many have waited too long: it serves nobody. */
+/**
+ * The share of time that may be spent on rejecting late requests, however many there are. That work
+ * serves no client.
+ */
 const REFUSING_SHARE = 0.05
-/** Of the line, what is used in overload: enough to fill all places at once. */
+/** The share of the queue that is used during overload. It is enough to fill all slots at once. */
 const OVERLOADED_QUEUE_SHARE = 1 / 8
-/** How long there has to be little to do before it counts as quiet: an overload has its lulls. */
+/** How long the load must stay low to count as quiet, because an overload has its lulls. */
 const QUIET_MS = 1000
-/** What one measurement may make of the number carried out. */
+/** The factors by which one measurement may change the concurrency limit. */
 const SHRINK_MAX = 0.1
 const GROW = 1.25
 
@@ -29,25 +37,28 @@ interface AdmissionOptions {
   readonly limits: AdmissionLimits
   readonly clock: Clock
   readonly timers: Timers
-  /** One linearizable read of next to nothing, which is admitted without asking. */
+  /** Makes one minimal linearizable read, which bypasses admission control. */
   readonly read: (timeoutMs: number) => Promise<unknown>
 }
 
-/** Why a request was not begun; it never will be. */
+/** The reason that a request was not started and never will be. */
 export type NotBegun =
-  /** It waited too long, or too many wait. */
+  /** The request waited too long, or the queue is full. */
   | 'overloaded'
-  /** Its own time was over first. */
+  /** The request's own timeout expired first. */
   | 'timeout'
 
-/** A request in line. Exactly one of the two callbacks is called, once, or none if nobody waits for it any more. */
+/**
+ * A queued request. Exactly one of the two callbacks is called, once, or neither if the client has
+ * gone.
+ */
 export interface Waiter {
   readonly confinedUser?: string | undefined
-  /** Of the request's own patience, when it began to wait. */
+  /** The request's remaining timeout when it was queued. */
   readonly timeoutMs: number
-  /** Whether its client has gone. */
+  /** True if the client has gone. */
   readonly isAborted: boolean
-  /** It has a place now, which `leave` gives back. */
+  /** Called when the request has a slot, which `leave` releases. */
   begin(waitedMs: number): void
   refuse(reason: NotBegun): void
 }
@@ -59,11 +70,11 @@ interface QueuedRequest {
 
 interface Queue {
   requests: QueuedRequest[]
-  /** Nobody before this place waits any more. */
+  /** The position of the first request that still waits. */
   next: number
-  /** There has always been somebody in this line since then. */
+  /** The queue has not been empty since this time. */
   readonly standingSinceMs: number
-  /** Whether it has refused a request for want of room. */
+  /** True if a request was rejected because this queue was full. */
   hasRefused: boolean
 }
 
@@ -71,9 +82,15 @@ export class Admission {
   readonly #options: AdmissionOptions
   #running = 0
   #runningMax: number
-  /** Somebody found no place since the last measurement: more would be carried out if they were let. */
+  /**
+   * True if a request has found no free slot since the last measurement, so a higher limit would be
+   * used.
+   */
   #wasFull = false
-  /** By confined user, in the order of their turns. All other clients share one. None is empty. */
+  /**
+   * The queues by confined user, in the order of their turns. All other clients share one queue. No
+   * queue is empty.
+   */
   readonly #queues = new Map<string | undefined, Queue>()
   #waiting = 0
   #refused = 0
@@ -81,7 +98,7 @@ export class Admission {
   #isMeasuring = false
   #measuredAtMs = Number.NEGATIVE_INFINITY
   #sweptAtMs = Number.NEGATIVE_INFINITY
-  /** Since when there has been little to do; undefined while there is much. */
+  /** The time since which the load has been low, or undefined while it is high. */
   #quietSinceMs: number | undefined
 
   constructor(options: AdmissionOptions) {
@@ -89,7 +106,7 @@ export class Admission {
     this.#runningMax = options.limits.runningStart
   }
 
-  /** Of the clock that waits are measured by. */
+  /** Returns the time of the clock by which waits are measured. */
   nowMs(): number {
     return this.#options.clock.monotonicMs()
   }
@@ -98,7 +115,7 @@ export class Admission {
     return this.#running
   }
 
-  /** How many may be carried out at a time, as things are. */
+  /** The current concurrency limit. */
   get runningMax(): number {
     return this.#runningMax
   }
@@ -107,12 +124,18 @@ export class Admission {
     return this.#waiting
   }
 
-  /** Refused since the start, for having waited too long or for the length of the line. */
+  /**
+   * The number of requests rejected since the start, because they waited too long or the queue was
+   * full.
+   */
   get refused(): number {
     return this.#refused
   }
 
-  /** Takes a place, which `leave` gives back; false when there is none and the request has to `wait`. */
+  /**
+   * Takes a slot, which `leave` releases. Returns false if none is free and the request has to
+   * `wait`.
+   */
   maybeEnter(): boolean {
     if (!this.#hasFreeSlot) return false
     this.#enter()
@@ -120,8 +143,9 @@ export class Admission {
   }
 
   /**
-   * Refuses a request that would find neither a place nor room in the line, before anything is spent on it. A line that has turned
-   * requests away is kept short until it has gone: those that wait outlive the young generation, and are dear to collect.
+   * Rejects a request that would find neither a slot nor space in the queue, before any work is
+   * spent on it. A queue that has rejected requests is kept short until it has drained, because
+   * queued requests outlive V8's young generation and are expensive to collect.
    */
   maybeRefuse(waiter: Waiter): boolean {
     if (this.#hasFreeSlot) return false
@@ -133,7 +157,7 @@ export class Admission {
     return true
   }
 
-  /** Waits for a place, when there was none. May refuse at once. */
+  /** Queues a request that found no free slot. It may reject the request at once. */
   wait(waiter: Waiter): void {
     if (!this.#canQueue(waiter)) return this.#refuseAtOnce(waiter)
     this.#wasFull = true
@@ -157,7 +181,7 @@ export class Admission {
     return this.#running < this.#runningMax && this.waiting === 0
   }
 
-  /** A confined user's line grows no longer than the room that it leaves. */
+  /** A confined user's queue grows no longer than the free space that it leaves. */
   #canQueue({ confinedUser }: Waiter): boolean {
     const queue = confinedUser === undefined ? undefined : this.#queues.get(confinedUser)
     return (
@@ -178,7 +202,7 @@ export class Admission {
     if (this.#running >= this.#options.limits.runningMin) this.#startSweeping()
   }
 
-  /** Those at the front of the line take what places there are. */
+  /** Gives the free slots to the requests at the front of the queues. */
   #admit(): void {
     if (this.waiting === 0) return
     const nowMs = this.nowMs()
@@ -226,7 +250,7 @@ export class Admission {
     this.#quietSinceMs = undefined
     this.#timer?.cancel()
     this.#timer = undefined
-    // What was found out holds for a while only.
+    // The measured limit is only valid for a while.
     this.#runningMax = this.#options.limits.runningStart
   }
 
@@ -262,13 +286,13 @@ export class Admission {
       await read(MEASURE_TIMEOUT_MS)
       this.#adjustLimit(this.nowMs() - nowMs)
     } catch {
-      // No leader, or a stop: says nothing about how much work there is.
+      // A missing leader or a shutdown says nothing about the load.
     }
     this.#isMeasuring = false
   }
 
   #adjustLimit(readMs: number): void {
-    // It has become quiet meanwhile.
+    // The member has become quiet during the measurement.
     if (this.#timer === undefined) return
     const { runningMin, runningMax, readMsMax } = this.#options.limits
     const wasFull = this.#wasFull

@@ -1,24 +1,28 @@
-// Runs the reads that are too costly for one go (X12). A few take turns, slice by slice, and together hold the event loop for a
-// bounded time before other work goes on. The rest wait in line, and hold nothing of the key space until they begin.
-// Each confined user has a line of its own, and the lines take turns.
+// Runs the reads that are too costly to finish at once (X12). A few of them take turns, slice by
+// slice, and together hold the event loop for a bounded time before other work continues. The rest
+// are queued, and hold nothing of the key space until they begin. Each confined user has its own
+// queue, and the queues take turns.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { UserShares } from '../../auth/user-shares.ts'
 import type { Slices } from '../../mvcc/store.ts'
 
-/** Each holds a list of its rows, and versions that a compaction would remove. */
+/** Each running read holds a list of its rows, and versions that a compaction would remove. */
 export const RUNNING_MAX = 4
 export const WAITING_MAX = 4096
-/** A turn ends with whichever comes first. */
+/** A turn ends at whichever of these two limits comes first. */
 const TURN_MS = 2
 const TURN_SLICES = 128
 
 export interface CostlyReader {
   readonly confinedUser?: string | undefined
-  /** Its client has gone. */
+  /** True if the client has gone. */
   readonly isAborted: boolean
-  /** The work was refused (OVERLOADED), was given up (TIMEOUT), or has thrown. Must not throw. */
+  /**
+   * Called if the work was rejected (OVERLOADED), was given up (TIMEOUT), or has thrown. Must not
+   * throw.
+   */
   failed(error: unknown): void
 }
 
@@ -31,7 +35,9 @@ interface Read {
 interface CostlyReadsOptions {
   readonly clock: Clock
   readonly timers: Timers
-  /** How long a read may wait in line. One that has begun goes on for as long as its client waits. */
+  /**
+   * How long a read may be queued. A read that has begun continues for as long as its client waits.
+   */
   readonly requestTimeoutMs: number
 }
 
@@ -39,7 +45,7 @@ export class CostlyReads {
   readonly #options: CostlyReadsOptions
   readonly #running: Read[] = []
   readonly #runningShares = new UserShares()
-  /** By confined user, in the order of their turns. No line is empty. */
+  /** The queues by confined user, in the order of their turns. No queue is empty. */
   readonly #queues = new Map<string | undefined, Read[]>()
   readonly #waitingShares = new UserShares()
   #waitingCount = 0
@@ -49,7 +55,7 @@ export class CostlyReads {
     this.#options = options
   }
 
-  /** Runs `work` to its end, or tells `reader` why not. */
+  /** Runs `work` to its end, or reports the failure to `reader`. */
   add(work: Slices<void>, reader: CostlyReader): void {
     const user = reader.confinedUser
     const free = WAITING_MAX - this.#waitingCount
@@ -65,7 +71,7 @@ export class CostlyReads {
     this.#schedule()
   }
 
-  /** As `add`, for a caller that awaits. */
+  /** Works like `add`, but returns a promise. */
   resultOf<Result>(
     work: Slices<Result>,
     signal: Pick<AbortSignal, 'aborted'>,
@@ -124,7 +130,7 @@ export class CostlyReads {
   }
 }
 
-/** Returns whether more is left. */
+/** Runs one slice, and returns true if work remains. */
 function step(read: Read): boolean {
   try {
     if (!read.reader.isAborted) return read.work.next().done !== true

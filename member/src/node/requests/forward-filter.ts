@@ -1,13 +1,20 @@
-// Makes forwarded requests safe to send again: within its term a leader proposes each request of an origin at most once.
-// A leader of a term exists once (a restart loses it), so the memory of one term is enough.
+// Makes it safe to forward a request again: within its term, a leader proposes each request of an
+// origin at most once. An origin is one run of a peer's process. A restart ends a leader's term, so
+// it is enough to remember the current term in memory.
 
 import type { MemberId, Term } from '../../raft/types.ts'
 
-/** How far back a request may be sent again. Older ones are not proposed and not answered. */
+/**
+ * How many sequence numbers back a request may be resent. Older ones are not proposed and get no
+ * response.
+ */
 const WINDOW = 65_536
-/** Lives of a peer whose requests are told apart; those of earlier lives are not proposed any more. */
+/** How many origins of one peer are tracked. Requests of earlier origins are no longer proposed. */
 const ORIGINS_MAX = 2
-/** Ended lives of a peer that are remembered within a term: far more than a process can start in one. */
+/**
+ * How many ended origins of one peer are remembered within a term. It is far more than a process
+ * can restart in one term.
+ */
 const ENDED_MAX = 10_000
 
 type FilterResult = 'new' | 'seen' | 'tooOld'
@@ -15,23 +22,23 @@ type FilterResult = 'new' | 'seen' | 'tooOld'
 interface OriginWindow {
   readonly origin: string
   highest: number
-  /** One byte per sequence modulo WINDOW: 1 when it was accepted. */
+  /** One byte per sequence number modulo WINDOW, which is 1 if that request was accepted. */
   readonly accepted: Uint8Array
 }
 
 interface PeerOrigins {
-  /** Newest first. Invariant: at most LIVES_MAX. */
+  /** The newest comes first. Invariant: there are at most ORIGINS_MAX. */
   readonly windows: OriginWindow[]
-  /** A message of one of these was under way all the time: nobody waits for it. */
+  /** A message from one of these origins was delayed in transit, and no client waits for it. */
   readonly ended: Set<string>
 }
 
-/** A window for each life of a peer that may still have requests under way. */
+/** Keeps a window for each origin of a peer that may still have requests in flight. */
 export class ForwardFilter {
   #term: Term = 0
   readonly #peers = new Map<MemberId, PeerOrigins>()
 
-  /** Whether this request may be proposed in `term`; it is remembered only by `accept`. */
+  /** Checks whether this request may be proposed in `term`. Only `accept` records the request. */
   check(term: Term, from: MemberId, origin: string, sequence: number): FilterResult {
     const window = this.#windowOf(term, from, origin)
     if (window === undefined) return 'tooOld'
@@ -52,7 +59,7 @@ export class ForwardFilter {
     window.accepted[sequence % WINDOW] = 1
   }
 
-  /** Undefined for a life that has ended. */
+  /** Returns undefined for an origin that has ended. */
   #windowOf(term: Term, from: MemberId, origin: string): OriginWindow | undefined {
     if (term !== this.#term) {
       this.#peers.clear()

@@ -1,5 +1,5 @@
-// Lists, conditional writes and watches of the REST API, made of what the member has for clients of etcd: ranges,
-// transactions and watchers.
+// Implements the REST API's lists, conditional writes and watches with the ranges, transactions and
+// watchers that the member has for etcd clients.
 
 import { invariant } from '../../../../lib/assert.ts'
 import { compareBytes, prefixEnd } from '../../../../lib/bytes.ts'
@@ -21,7 +21,7 @@ import type { CallOptions, DeleteResult, PutResult } from '../types.ts'
 import { rangeResult, txnResult } from './outcomes.ts'
 import type { ServingMember } from '../facade.ts'
 
-/** Keys and values of one list. */
+/** The most bytes of keys and values in one list. */
 const LIST_BYTES_MAX = 4 * 1024 * 1024
 const FIRST_KEY = new Uint8Array(1)
 
@@ -29,7 +29,7 @@ export class Keys implements KeyNode {
   readonly #member: () => ServingMember
   readonly #watches = new Set<PrefixWatch>()
 
-  /** `member` throws NOT_READY while there is none. */
+  /** `member` throws NOT_READY while no member is serving. */
   constructor(member: () => ServingMember) {
     this.#member = member
   }
@@ -44,7 +44,7 @@ export class Keys implements KeyNode {
     const key = after === undefined || compareBytes(after, first) < 0 ? first : keyAfter(after)
     const at = revision === undefined ? {} : { revision }
     const query = { key, rangeEnd: prefixEnd(prefix), limit, countMax: limit + 1, ...at }
-    // A page of the past may have to pass any number of keys that did not exist then.
+    // A page at a past revision may have to skip any number of keys that did not exist then.
     const isCostly = (revision !== undefined || store.isWriting) && store.isCostlyRange(query)
     const found = isCostly
       ? await member.requests.inSlices(store.rangeInSlices(query), options)
@@ -119,7 +119,7 @@ export class Keys implements KeyNode {
     return watch
   }
 
-  /** The member takes part no more. */
+  /** Ends all watches, because the member no longer participates. */
   close(): void {
     for (const watch of this.#watches) watch.end()
   }
@@ -216,7 +216,7 @@ function needOf(prefix: Uint8Array): Need {
   return { type: 'read', key: firstOf(prefix), rangeEnd: prefixEnd(prefix) }
 }
 
-/** No key is empty. */
+/** Returns the first key of a prefix. The empty key does not exist. */
 function firstOf(prefix: Uint8Array): Uint8Array {
   return prefix.length === 0 ? FIRST_KEY : prefix
 }

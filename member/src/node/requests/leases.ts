@@ -1,7 +1,8 @@
-// Leases as a running member serves them. Only the leader knows how long one lasts, and says so once a majority has confirmed
-// that it still leads; the others carry their questions to it. What has run out is revoked through the log, in the term of the
-// leader that saw it: one that was deposed meanwhile revokes nothing. A question may be asked twice without harm, so one that
-// gets no answer is asked again until its deadline.
+// Serves leases on a running member. Only the leader knows a lease's remaining time, and it
+// responds once a majority has confirmed its leadership. Other members forward their lease requests
+// to it. Expired leases are revoked through the log, in the term of the leader that saw them
+// expire, so a deposed leader revokes nothing. Lease requests are idempotent, so one without a
+// response is resent until its deadline.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -24,28 +25,40 @@ import { ownCaller } from './requests.ts'
 import type { NodeSettings } from '../settings.ts'
 import type { NodeObserver } from '../types.ts'
 
-/** How often the leader looks for leases that have run out, and everybody for questions without an answer. */
+/**
+ * The interval at which the leader checks for expired leases, and every member for requests without
+ * a response.
+ */
 const CHECK_MS = 100
 /** At most this many revocations are in flight, so that writes of clients get their turn. */
 const REVOKED_MAX = 500
 const LISTED_PER_SLICE = 1000
-/** Questions that wait, and those in one message. */
+/** The most requests that may wait, and the most in one message. */
 const REQUESTS_MAX = 200_000
 const MESSAGE_REQUESTS_MAX = 10_000
 
-/** Each life of a member begins to count at a random multiple of this, so that hardly ever two use the same numbers. */
+/**
+ * Each process numbers its requests from a random multiple of this, so that two runs of a member
+ * hardly ever use the same numbers.
+ */
 const REQUESTS_PER_PROCESS = 2 ** 20
 
-/** One object a question: a front end brings its own, and this table fills in the fields. */
+/**
+ * A keep-alive or time-to-live request. A front end supplies the object, and `Leases` fills in the
+ * fields.
+ */
 export interface WaitingLease {
   readonly lease: string
-  /** Whether its time shall begin anew. */
+  /** True if the request restarts the lease's TTL. */
   readonly renews: boolean
   number: number
   deadlineMs: number
-  /** When it was sent to a leader last; undefined while it waits to be. */
+  /** The time at which the request was last sent to a leader, or undefined until it is sent. */
   sentAtMs: number | undefined
-  /** What is left of it; undefined for one that does not exist. Must not throw. This or `failed` is called, once. */
+  /**
+   * Receives the lease's remaining time, or undefined if it does not exist. Must not throw. Either
+   * this or `failed` is called, once.
+   */
   told(remaining: Remaining | undefined): void
   failed(error: unknown): void
 }
@@ -70,9 +83,14 @@ export class Leases {
   readonly #waiting = new Map<number, WaitingLease>()
   #unsent: WaitingLease[] = []
   #sentToLeader: MemberId | undefined
-  /** These leases were revoked since the last look, so questions about them have an answer now. */
+  /**
+   * These leases were revoked since the last check, so requests about them can get a response now.
+   */
   readonly #revoked = new Set<string>()
-  /** Of the last question. An answer to an earlier life of this member has a number that this one never gave. */
+  /**
+   * The number of the last request. A response to an earlier run of this member has a number that
+   * this process never used.
+   */
   #number: number
   #isSendScheduled = false
   #lessor: Lessor | undefined
@@ -86,17 +104,20 @@ export class Leases {
     this.#number = Number.parseInt(options.origin.slice(0, 8), 16) * REQUESTS_PER_PROCESS
   }
 
-  /** The shortest time, in whole seconds, that a lease is granted for: clients must be able to outlive an election. */
+  /**
+   * The shortest TTL that is granted, in whole seconds. A lease must be able to outlast an
+   * election.
+   */
   get ttlSecondsMin(): number {
     return Math.ceil((1.5 * this.#electionMs) / 1000)
   }
 
-  /** How many more questions may wait. */
+  /** How many more requests may wait. */
   get freeQuestions(): number {
     return REQUESTS_MAX - this.#waiting.size
   }
 
-  /** Every lease here, the one that ends first in front as far as this member can tell. */
+  /** Returns every lease, ordered by expiry as far as this member knows it. */
   list(): string[] {
     const { leases } = this.#options.stateMachine()
     const lessor = this.#currentLessor()
@@ -108,7 +129,10 @@ export class Leases {
       .map(({ id }) => id)
   }
 
-  /** As `list`, for the leases that exist at the first slice. The order is exact to the second. */
+  /**
+   * Works like `list`, for the leases that exist at the first slice. The order is exact to the
+   * second.
+   */
   *listInSlices(): Slices<Iterable<string>> {
     const { stateMachine, clock } = this.#options
     const ids = [...stateMachine().leases.keys()]
@@ -135,7 +159,7 @@ export class Leases {
     return inOrder(bySecond)
   }
 
-  /** Asks the leader, wherever it is. */
+  /** Sends the request to the leader, which may be this member. */
   enter(request: WaitingLease, timeoutMs: number): void {
     if (this.#closed !== undefined) {
       request.failed(this.#closed)
@@ -157,12 +181,12 @@ export class Leases {
     this.wake()
   }
 
-  /** The client has gone. */
+  /** Drops a request whose client has gone. */
   abandon(request: WaitingLease): void {
     this.#waiting.delete(request.number)
   }
 
-  /** There may be leases to look after from now on. */
+  /** Starts the periodic check if there are leases or waiting requests. */
   wake(): void {
     if (this.#timer !== undefined || this.#closed !== undefined) return
     if (this.#waiting.size === 0 && this.#options.stateMachine().leases.size === 0) return
@@ -173,7 +197,7 @@ export class Leases {
     })
   }
 
-  /** An entry about a lease was applied. */
+  /** Called after an entry about a lease has been applied. */
   applied(outcome: ApplyOutcome): void {
     if (outcome.type === 'leaseGrant') {
       this.#options.metrics?.count('leaseGranted')
@@ -195,7 +219,7 @@ export class Leases {
     this.#waiting.clear()
   }
 
-  /** A member asks this one, which may lead. */
+  /** Handles a peer's lease requests. This member may or may not be the leader. */
   onAsk(from: MemberId, { questions }: LeaseAsk): void {
     this.#respond(questions, (answers) => {
       this.#options.transport.sendToNode(from, { type: 'LeaseTold', answers })
@@ -229,7 +253,7 @@ export class Leases {
     const { id, driver, transport, clock } = this.#options
     const { leader } = driver
     if (leader !== this.#sentToLeader) {
-      // The previous leader will not answer, and a renewal cannot afford to wait for it.
+      // The previous leader will not respond, and a renewal cannot afford to wait for it.
       this.#sentToLeader = leader
       this.#unsent = [...this.#waiting.values()]
     }
@@ -248,7 +272,10 @@ export class Leases {
     }
   }
 
-  /** Only while this member certainly leads; else, and for a lease whose end is under way, nobody is told anything. */
+  /**
+   * Responds only once this member's leadership is confirmed. A request about a lease that is being
+   * revoked gets no response.
+   */
   #respond(
     questions: LeaseAsk['questions'],
     sendResponses: (answers: LeaseTold['answers']) => void,
@@ -307,7 +334,10 @@ export class Leases {
     if (!this.#isRevoking) void this.#revokeExpired()
   }
 
-  /** The leases as the leader of this term counts them; undefined elsewhere, and before it has applied an entry of its own. */
+  /**
+   * Returns the lease timers of this term's leader. Returns undefined on other members, and until
+   * the leader has applied an entry of its own term.
+   */
   #currentLessor(): Lessor | undefined {
     const { driver, stateMachine, clock } = this.#options
     const { term, role } = driver.raft.status()
@@ -364,7 +394,7 @@ export class Leases {
     return [...due]
   }
 
-  /** Proposes the end of each, and returns those that have ended. */
+  /** Proposes to revoke each lease, and returns those that are gone. */
   async #revoke(ids: readonly string[]): Promise<string[]> {
     const { origin, driver, proposals, settings } = this.#options
     if (this.#options.stateMachine().alarms.has('CORRUPT')) return []
@@ -380,14 +410,14 @@ export class Leases {
           return driver.proposeHere(encodeRequest({ origin, sequence, caller, request }))
         },
       )
-      // Whether it was in time is seen at the next look, when the lease is there or not.
+      // After a timeout, the next check sees whether the lease still exists.
       return 'answer' in proposed ? proposed.answer.catch(() => undefined) : undefined
     })
     return (await Promise.all(outcomes)).filter((id) => id !== undefined)
   }
 }
 
-/** Whether a lease is still there after its end was applied. */
+/** True if a lease still exists after its revocation was applied. */
 function isKept(outcome: ApplyOutcome): boolean {
   return outcome.type === 'refused' && outcome.reason !== 'leaseNotFound'
 }

@@ -1,4 +1,4 @@
-// What became of a request, in the words of the front ends.
+// Translates the outcome of a request into the results and errors that front ends use.
 
 import { RaftbaseError, type ErrorCode } from '../../../../lib/errors.ts'
 import { invariant, unreachable } from '../../../../lib/assert.ts'
@@ -128,19 +128,25 @@ export function loginIndex({ outcome }: ApplyResult): number {
   return outcome.index
 }
 
-/** Tells nothing about the store. */
+/** The error reveals nothing about the store. */
 export function authError(reason: AuthRefusal): RaftbaseError {
   const [code, message] = AUTH_REFUSALS[reason]
   return new RaftbaseError(code, message, { details: { reason } })
 }
 
-/** The highest that all members understand. One that waits to be added does not know who they are. */
+/**
+ * Returns the highest feature level that all members support. Throws NOT_READY on a joining member
+ * that does not know the members yet.
+ */
 export function commonLevel({ members, commonLevel: level }: StateMachine): number {
   if (members.size > 0) return level
   throw new RaftbaseError('NOT_READY', "this member has not received the cluster's membership yet")
 }
 
-/** Says who is in the way: `stateMachine` is as the request has left it. */
+/**
+ * The error names the members that lack the level. `stateMachine` is the state right after the
+ * request.
+ */
 export function finalizeResult(
   { outcome }: ApplyResult,
   { membershipEpoch: epoch, members }: StateMachine,
@@ -165,7 +171,7 @@ export function finalizeResult(
   return { level: finalizedLevel({ outcome }), epoch }
 }
 
-/** Throws for whatever keeps the level from being raised. */
+/** Throws if the level could not be raised. */
 export function finalizedLevel({ outcome }: Pick<ApplyResult, 'outcome'>): number {
   mustBeDone(outcome)
   invariant(outcome.type === 'finalize', 'a finalize was answered as something else', {
@@ -206,7 +212,7 @@ function refused(
   })
 }
 
-/** Certainly not done; compacting makes room. */
+/** The write was definitely not applied. A compaction frees space. */
 export function historyFull({
   revision,
   compactRevision,
@@ -229,7 +235,7 @@ export function noSpace(): RaftbaseError {
   )
 }
 
-/** What a request that was carried ends with; undefined when it waits for the next chance. */
+/** Returns the error with which a forwarded request fails, or undefined if it should be retried. */
 export function refusalOf(reason: ForwardRefused['reason']): RaftbaseError | undefined {
   switch (reason) {
     case 'overloaded':

@@ -1,7 +1,10 @@
-// The requests of this process that wait for their entry to be applied. Each is answered once: done, failed (certainly
-// not done) or unknown. None is applied twice: a request that was handed to the leader of a term goes to that leader again
-// (which proposes it at most once in its term) or waits until an entry of a later term has been applied. Terms never fall
-// along the log (§5.3), so what has not been applied by then never will be, and it may be proposed anew.
+// The requests of this process that wait for their entry to be applied. Each completes once: as
+// applied, as failed (definitely not applied), or with an unknown outcome.
+//
+// No request is applied twice. A request that was sent to the leader of a term is either resent to
+// that leader, which proposes it at most once in its term, or waits until an entry of a later term
+// has been applied. Terms never decrease along the log (§5.3), so a request that has not been
+// applied by then never will be, and may be proposed again.
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
@@ -12,24 +15,33 @@ import type { CallOptions } from '../types.ts'
 import type { ProposeRefusal, ProposeResult } from '../../raft/ready.ts'
 import type { Term } from '../../raft/types.ts'
 
-/** One object a request: a front end may bring its own, and this table fills in the fields. */
+/** One object per request. A front end may supply its own, and `Proposals` fills in the fields. */
 export interface PendingProposal<Result> {
   sequence: number
-  /** The encoded replicated request; empty for one that is proposed only once. */
+  /** The encoded replicated request. It is empty for a request that is proposed only once. */
   data: Uint8Array
   deadlineMs: number
-  /** It counts towards this user's share of the table. Whoever brings the object sets it. */
+  /** The request counts towards this user's share of the table. The object's creator sets it. */
   readonly confinedUser?: string | undefined
-  /** Proposed when it was made, and never again: what it means depends on that moment. */
+  /**
+   * True if the request is proposed at its creation and never again, because its meaning depends on
+   * that moment.
+   */
   isOnce: boolean
-  /** Its entry was applied. Must not throw. This or `failed` is called, once. */
+  /**
+   * Called when the entry has been applied. Must not throw. Either this or `failed` is called,
+   * once.
+   */
   applied(result: Result): void
   failed(error: unknown): void
-  /** The term whose leader may have proposed it; undefined while it certainly is in no log that can still commit. */
+  /**
+   * The term whose leader may have proposed the request. It is undefined while the request is
+   * definitely in no log that can still commit.
+   */
   sentTerm: Term | undefined
-  /** Whether it waits to be sent (again). */
+  /** True while the request waits to be sent or resent. */
   queued: boolean
-  /** Set when it leaves the table; a queue that still names it passes over it. */
+  /** Set when the request leaves the table. A queue that still refers to it skips it. */
   settled: boolean
 }
 
@@ -47,15 +59,18 @@ export class Proposals<Result> {
   readonly #limits: ProposalLimits
   readonly #onFailed: (() => void) | undefined
   readonly #pending = new SerialTable<PendingProposal<Result>>()
-  /** Invariant: together with `#refused`, names every unsettled proposal that is `queued`. */
+  /** Invariant: this and `#refused` together hold every unsettled proposal that is `queued`. */
   #unsent: PendingProposal<Result>[] = []
-  /** Refused for now: sent again at the next tick, lest they go back and forth as fast as the network can. */
+  /**
+   * Temporarily refused proposals. They are resent at the next tick, so that they do not bounce at
+   * the speed of the network.
+   */
   #refused: PendingProposal<Result>[] = []
   #bytes = 0
   readonly #countShares = new UserShares()
   readonly #byteShares = new UserShares()
   #sequence = 0
-  /** No deadline lies before it. */
+  /** No deadline is earlier than this time. */
   #sweepAtMs = Infinity
   #closed: RaftbaseError | undefined
 
@@ -83,8 +98,9 @@ export class Proposals<Result> {
   }
 
   /**
-   * Resolves with what `read` makes of the result; what it throws rejects. Rejects at once with OVERLOADED when the table is
-   * full. The one promise of a request: another one around it would cost as much as encoding it.
+   * Resolves with what `read` returns for the result, and rejects with what it throws. Rejects at
+   * once with OVERLOADED if the table is full. This is a request's only promise, because a second
+   * one would cost as much as encoding the request.
    */
   add<Answer>(options: {
     data: Uint8Array
@@ -101,7 +117,7 @@ export class Proposals<Result> {
     })
   }
 
-  /** As `add`, for a caller that brings the object which waits. */
+  /** Works like `add`, for a caller that supplies the pending object. */
   enter(proposal: PendingProposal<Result>, data: Uint8Array, timeoutMs: number): void {
     if (this.#closed !== undefined) {
       proposal.settled = true
@@ -131,8 +147,9 @@ export class Proposals<Result> {
   }
 
   /**
-   * Hands a request that must not be proposed a second time to `propose`, now, and waits for it as for any other; or returns
-   * why it was refused. If another term begins before it is applied it fails for certain.
+   * Calls `propose` now for a request that must not be proposed twice, and waits for it like any
+   * other, or returns why it was refused. If another term begins before the request is applied, it
+   * definitely fails.
    */
   addOnce<Answer>(
     options: { timeoutMs: number; read: (result: Result) => Answer },
@@ -158,8 +175,9 @@ export class Proposals<Result> {
   }
 
   /**
-   * Removes and returns proposals that may be handed to the leader of `term`, oldest first, up to `bytesMax` (at least
-   * one). The caller marks what it handed over with `sent` and gives the rest back with `putBack`.
+   * Removes and returns the proposals that may be sent to the leader of `term`, oldest first, up to
+   * `bytesMax` but at least one. The caller marks the ones that it sent with `sent`, and returns
+   * the rest with `putBack`.
    */
   takeUnsent(term: Term, bytesMax: number): PendingProposal<Result>[] {
     const taken: PendingProposal<Result>[] = []
@@ -182,7 +200,7 @@ export class Proposals<Result> {
     return taken
   }
 
-  /** These were handed to the leader of `term`. */
+  /** Records that these proposals were sent to the leader of `term`. */
   sent(term: Term, proposals: readonly PendingProposal<Result>[]): void {
     for (const proposal of proposals) {
       proposal.sentTerm = term
@@ -190,7 +208,10 @@ export class Proposals<Result> {
     }
   }
 
-  /** Puts proposals back in front of the queue: they could not be handed over, or must be once more. */
+  /**
+   * Puts proposals back at the front of the queue, because they could not be sent or must be
+   * resent.
+   */
   putBack(proposals: readonly PendingProposal<Result>[]): void {
     const back = proposals.filter((proposal) => !proposal.settled)
     if (back.length === 0) return
@@ -198,7 +219,10 @@ export class Proposals<Result> {
     this.#unsent = back.concat(this.#unsent)
   }
 
-  /** The leader of `term` refused these: they wait for the next chance, or fail with `error` if it will never take them. */
+  /**
+   * Records that the leader of `term` refused these proposals. They fail with `error` if there is
+   * one, and are retried otherwise.
+   */
   refused(term: Term, sequences: readonly number[], error: RaftbaseError | undefined): void {
     const back: PendingProposal<Result>[] = []
     for (const sequence of sequences) {
@@ -211,7 +235,7 @@ export class Proposals<Result> {
     this.#refused.push(...back)
   }
 
-  /** A tick has passed: what was refused for now may be sent again. */
+  /** Called at each tick to queue the temporarily refused proposals again. */
   retryRefused(): void {
     if (this.#refused.length === 0) return
     const refused = this.#refused
@@ -219,7 +243,7 @@ export class Proposals<Result> {
     this.putBack(refused)
   }
 
-  /** Queues what was handed to the leader of `term` once more: the connection to it was made anew. */
+  /** Queues the proposals that were sent to the leader of `term` again, after a reconnection. */
   sendAgain(term: Term): void {
     const again = [...this.#pending.values()].filter(
       (proposal) => proposal.sentTerm === term && !proposal.queued && !proposal.isOnce,
@@ -227,14 +251,14 @@ export class Proposals<Result> {
     this.putBack(again)
   }
 
-  /** An entry of this process was applied: answers its request, if that still waits. */
+  /** Completes the request of an applied entry of this process, if the request still waits. */
   applied(sequence: number, result: Result): void {
     const proposal = this.#pending.get(sequence)
     if (proposal === undefined) return
     this.#settle(proposal).applied(result)
   }
 
-  /** Its entry is being applied in slices. It does not time out while those go on. */
+  /** Extends a request's deadline while its entry is being applied in slices. */
   applying(sequence: number): void {
     const proposal = this.#pending.get(sequence)
     if (proposal === undefined) return
@@ -242,7 +266,10 @@ export class Proposals<Result> {
     proposal.deadlineMs = Math.max(proposal.deadlineMs, graceEndMs)
   }
 
-  /** The first entry of `term` is being applied: what was sent in earlier terms and is not applied never will be. */
+  /**
+   * Called before the first entry of `term` is applied. Requests from earlier terms that have not
+   * been applied by now never will be.
+   */
   termApplied(term: Term): void {
     const lost: PendingProposal<Result>[] = []
     for (const proposal of this.#pending.values()) {
@@ -258,7 +285,10 @@ export class Proposals<Result> {
     this.putBack(lost)
   }
 
-  /** A snapshot replaced the state: what was sent up to its term may be inside it, and nobody can tell. */
+  /**
+   * Called when a snapshot has replaced the state. Requests that were sent up to its term may be
+   * part of it, so their outcome is unknown.
+   */
   snapshotInstalled(term: Term): void {
     for (const proposal of this.#pending.values()) {
       if (proposal.sentTerm !== undefined && proposal.sentTerm <= term) {
@@ -267,7 +297,7 @@ export class Proposals<Result> {
     }
   }
 
-  /** Ends what is past its deadline. */
+  /** Fails the requests that are past their deadline. */
   sweep(nowMs: number): void {
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = Infinity
@@ -283,7 +313,10 @@ export class Proposals<Result> {
     }
   }
 
-  /** Answers everything: what waits to be sent with `error`, what was sent with OUTCOME_UNKNOWN. Later adds fail. */
+  /**
+   * Fails every request: unsent ones with `error`, and sent ones with OUTCOME_UNKNOWN. Later
+   * requests fail too.
+   */
   close(error: RaftbaseError): void {
     this.#closed = error
     for (const proposal of this.#pending.values()) {
@@ -296,7 +329,7 @@ export class Proposals<Result> {
     this.#refused = []
   }
 
-  /** The client has gone: drop the request if it was not sent, else let it run its course unwatched. */
+  /** Drops the request of a client that has gone, unless it was already sent. */
   abandon(proposal: PendingProposal<Result>): void {
     if (proposal.settled || proposal.sentTerm !== undefined) return
     this.#giveUp(proposal).failed(new RaftbaseError('TIMEOUT', 'the client went away'))
@@ -312,7 +345,7 @@ export class Proposals<Result> {
     )
   }
 
-  /** Takes out one that has not been applied. */
+  /** Removes a proposal that has not been applied. */
   #giveUp(proposal: PendingProposal<Result>): PendingProposal<Result> {
     this.#onFailed?.()
     return this.#settle(proposal)
@@ -329,10 +362,10 @@ export class Proposals<Result> {
   }
 }
 
-/** One that answers a promise. */
+/** Returns a pending proposal that settles a promise. */
 function promised<Result, Answer>(options: {
   readonly confinedUser?: string | undefined
-  /** Turns the result into the answer, or throws why it is none. */
+  /** Turns the result into the promise's value, or throws the error to reject with. */
   readonly read: (result: Result) => Answer
   readonly resolve: (answer: Answer) => void
   readonly reject: (error: unknown) => void

@@ -1,17 +1,21 @@
-// The linearizable reads of this process (§6.4): all that arrive in one turn share one read-index round; each is let
-// through once the state machine has applied the index the round returned. Asking again is always safe, so a round whose
-// answer is late or refused is asked again until the reads' deadlines.
+// The linearizable reads of this process (§6.4). All reads that arrive in one turn share one
+// read-index round, and proceed once the state machine has applied the index that the round
+// returned. A retry is always safe, so a round that is late or refused is retried until the reads'
+// deadlines.
 
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Index } from '../../raft/types.ts'
 import type { NodeObserver } from '../types.ts'
 
-/** One object a read: a front end may bring its own, and this table fills in the fields. */
+/** One object per read. A front end may supply its own, and `Reads` fills in the fields. */
 export interface WaitingRead {
   deadlineMs: number
   settled: boolean
-  /** A read of the state here is linearizable now. Must not throw. This or `failed` is called, once. */
+  /**
+   * Called when a read of the local state is linearizable. Must not throw. Either this or `failed`
+   * is called, once.
+   */
   confirmed(): void
   failed(error: unknown): void
 }
@@ -30,14 +34,20 @@ export class Reads {
   #round = 0
   #count = 0
   #unsent: WaitingRead[] = []
-  /** Refused: asked again at the next tick, lest a member without a leader asks itself in every turn. */
+  /**
+   * Refused reads are retried at the next tick, so that a member without a leader does not retry in
+   * every turn.
+   */
   #refused: WaitingRead[] = []
   readonly #rounds = new Map<string, Round>()
-  /** Confirmed, waiting for the state machine. Few: one element per round. */
+  /** The confirmed rounds that wait for the state machine. There are few: one element per round. */
   #confirmed: { readonly index: Index; readonly reads: WaitingRead[] }[] = []
   #closed: RaftbaseError | undefined
 
-  /** @param options.origin 16 hex digits, new at each start: makes every context unique for ever. */
+  /**
+   * `options.origin` is 16 hex digits, new at each start, which makes every context unique for
+   * ever.
+   */
   constructor(options: {
     clock: Clock
     readsMax: number
@@ -60,14 +70,16 @@ export class Reads {
     return this.#unsent.length > 0
   }
 
-  /** Resolves when a local read is linearizable; rejects with TIMEOUT, OVERLOADED or SHUTTING_DOWN. */
+  /**
+   * Resolves when a local read is linearizable. Rejects with TIMEOUT, OVERLOADED or SHUTTING_DOWN.
+   */
   wait(timeoutMs: number): Promise<void> {
     return new Promise<void>((confirmed, failed) => {
       this.enter({ deadlineMs: 0, settled: false, confirmed, failed }, timeoutMs)
     })
   }
 
-  /** As `wait`, for a caller that brings the object which waits. */
+  /** Works like `wait`, for a caller that supplies the waiting object. */
   enter(read: WaitingRead, timeoutMs: number): void {
     if (this.#closed !== undefined) {
       read.settled = true
@@ -86,7 +98,9 @@ export class Reads {
     this.#unsent.push(read)
   }
 
-  /** Starts a round for everything that waits and returns its context; undefined when nothing waits. */
+  /**
+   * Starts a round for all waiting reads and returns its context, or undefined if no read waits.
+   */
   startRound(): string | undefined {
     if (this.#unsent.length === 0) return undefined
     const context = `${this.#origin}.${++this.#round}`
@@ -95,7 +109,10 @@ export class Reads {
     return context
   }
 
-  /** The leader answered a round. A round asked again meanwhile is unknown here and ignored. */
+  /**
+   * Handles the leader's response to a round. A round that has been retried meanwhile is unknown
+   * here and is ignored.
+   */
   confirmed(context: string, index: Index, applied: Index): void {
     const round = this.#rounds.get(context)
     if (round === undefined) return
@@ -111,7 +128,7 @@ export class Reads {
     for (const read of round.reads) if (!read.settled) this.#refused.push(read)
   }
 
-  /** A tick has passed: what was refused may be asked again. */
+  /** Called at each tick to queue the refused reads again. */
   retryRefused(): void {
     if (this.#refused.length === 0) return
     this.#unsent = this.#unsent.length === 0 ? this.#refused : [...this.#refused, ...this.#unsent]
@@ -126,7 +143,7 @@ export class Reads {
     for (const { reads } of ready) this.#release(reads)
   }
 
-  /** Ends what is past its deadline and asks late rounds again. */
+  /** Fails the reads that are past their deadline, and retries late rounds. */
   sweep(nowMs: number): void {
     if (this.#count === 0) return
     for (const [context, round] of this.#rounds) {

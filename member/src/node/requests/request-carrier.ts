@@ -1,5 +1,6 @@
-// Carries the requests of this process to the leader, wherever it is, and those of other members into the core while this one
-// leads. A request is proposed at most once in a term, however often it arrives.
+// Forwards the requests of this process to the leader. On the leader, it proposes them and the
+// requests that other members forward. A request is proposed at most once in a term, however often
+// it arrives.
 
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Clock } from '../../../../lib/clock.ts'
@@ -20,7 +21,7 @@ const FORWARD_BACKLOG_BYTES = 1024 * 1024
 
 interface RequestForwarderOptions {
   readonly id: MemberId
-  /** This process, in every message that it sends. */
+  /** The ID of this process, which is part of every message that it sends. */
   readonly origin: string
   readonly raft: Pick<RawNode, 'status' | 'noteContact'>
   readonly propose: RawNode['propose']
@@ -30,7 +31,7 @@ interface RequestForwarderOptions {
   /** The clock that times the disk. */
   readonly clock: Clock
   readonly heartbeatMs: number
-  /** Bytes of requests proposed or carried in one go. */
+  /** The most bytes of requests that are proposed or forwarded in one batch. */
   readonly batchBytesMax: number
 }
 
@@ -43,7 +44,9 @@ export class RequestForwarder {
     this.#options = options
   }
 
-  /** What waits goes into the core's log here, or to the leader in messages. */
+  /**
+   * Proposes the queued requests if this member leads, and forwards them to the leader otherwise.
+   */
   propose(leader: MemberId): void {
     const { proposals, batchBytesMax, id, raft, transport } = this.#options
     while (proposals.hasUnsent) {
@@ -73,7 +76,7 @@ export class RequestForwarder {
     if (current === leader) this.#forward(leader, term, [])
   }
 
-  /** Returns whether the core took the batch or it was refused for good. */
+  /** Returns true if the core accepted the batch, or if the batch was refused permanently. */
   #proposeHere(batch: readonly PendingProposal<ApplyResult>[]): boolean {
     const { proposals, clock } = this.#options
     const mayPropose = this.#options.disk.mayPropose(clock.monotonicMs())
@@ -108,7 +111,7 @@ export class RequestForwarder {
     return sent
   }
 
-  /** Another member carries requests to this one, which may lead. */
+  /** Handles requests that a peer has forwarded. This member may or may not be the leader. */
   onForward(from: MemberId, forward: Forward): void {
     const { term, role } = this.#options.raft.status()
     if (role !== 'leader' || term !== forward.term) {
@@ -121,7 +124,7 @@ export class RequestForwarder {
     )
     if (fresh.length === 0) return
     const reason = this.#proposeForwarded(fresh)
-    // A request that was refused for good must not be taken from a copy that arrives later.
+    // A request that was refused permanently must not be proposed from a copy that arrives later.
     if (reason === undefined || reason === 'overloaded' || reason === 'noSpace') {
       for (const request of fresh) this.#filter.accept(term, from, forward.origin, request.sequence)
     }
@@ -130,7 +133,7 @@ export class RequestForwarder {
     this.#refuse({ from, forward, sequences, reason })
   }
 
-  /** Returns why the requests were not proposed; undefined when they were. */
+  /** Returns why the requests were not proposed, or undefined if they were. */
   #proposeForwarded(requests: Forward['requests']): ForwardRefused['reason'] | undefined {
     const mayPropose = this.#options.disk.mayPropose(this.#options.clock.monotonicMs())
     if (mayPropose !== 'yes') return mayPropose === 'no' ? 'noSpace' : 'transferring'
@@ -148,7 +151,7 @@ export class RequestForwarder {
   }): void {
     const { from, forward, sequences, reason } = options
     const { term, origin } = forward
-    // If it cannot be sent the requests wait for their deadline or for the next term.
+    // If the refusal cannot be sent, the requests wait for their deadline or for the next term.
     this.#options.transport.sendToNode(from, {
       type: 'ForwardRefused',
       term,

@@ -1,5 +1,6 @@
-// How large a request may be: as the settings say, and no larger than every member of the cluster can be sent. One that a
-// follower cannot be sent would stand in the log for good, and nothing behind it would ever be committed.
+// Limits the size of a request to the setting, and to what every member of the cluster can receive.
+// An entry that cannot be sent to a follower would stay in the log for ever, and no later entry
+// would be committed.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { WIDE_LIMITS_LEVEL } from '../../apply/request.ts'
@@ -7,10 +8,13 @@ import type { StateMachine } from '../../apply/state-machine.ts'
 import type { NodeSettings } from '../settings.ts'
 
 const BYTES_MAX_OF_0_2 = 16 * 1024 * 1024
-/** Members of version 0.1 take messages of 16 MiB: less what a message adds to its request. */
+/** Members of version 0.1 accept messages of 16 MiB, which includes the overhead of the message. */
 const BYTES_MAX_OF_0_1 = BYTES_MAX_OF_0_2 - 4096
 
-/** Why a request whose encoding is `bytes` long is not proposed; undefined when it may be. */
+/**
+ * Returns why a request whose encoding is `bytes` long must not be proposed, or undefined if it may
+ * be.
+ */
 export function whyTooLarge(
   bytes: number,
   {

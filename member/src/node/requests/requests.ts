@@ -1,6 +1,7 @@
-// How a request of a client enters a member: writes are encoded, judged by size and room and handed to the table that waits
-// for their entry; reads wait until the state here has everything they must see. Front ends that serve many requests bring
-// the object that waits, so that a request needs no promise, closure or timer; the others get a promise.
+// The entry point for client requests. Writes are encoded, checked against the size limits and the
+// quota, and added to the table of pending proposals. Reads wait until the local state has every
+// write that they must see. Front ends that serve many requests supply the waiting object, so that
+// a request needs no promise, closure or timer. The others get a promise.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -24,7 +25,7 @@ import type { NodeSettings } from '../settings.ts'
 import { isFullOfHistory } from '../status.ts'
 import { LoadSampler } from '../usage/load-sampler.ts'
 
-/** How long a costly read may wait for its turn, however patient its client is. */
+/** How long a costly read may be queued, whatever its client's timeout is. */
 const QUEUED_READ_MS_MAX = 5000
 
 interface RequestsOptions {
@@ -33,15 +34,18 @@ interface RequestsOptions {
   readonly proposals: Proposals<ApplyResult>
   readonly reads: Reads
   readonly stateMachine: () => StateMachine
-  /** This process, in every entry that it proposes. */
+  /** The ID of this process, which is part of every entry that it proposes. */
   readonly origin: string
   readonly id: MemberId
   readonly settings: NodeSettings
-  /** There is something new to propose or to ask. */
+  /** Called when there is a new proposal or read to send. */
   readonly wake: () => void
 }
 
-/** The caller of an entry that a member proposes for itself. None before there are users: the entry stays as 0.1 wrote it. */
+/**
+ * Returns the caller for an entry that a member proposes for itself. There is none until users
+ * exist, so that the entry stays as version 0.1 wrote it.
+ */
 export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefined {
   return auth.isUsed ? OWN_WORK : undefined
 }
@@ -64,7 +68,10 @@ export class Requests {
     this.storedShares = new StoredShares(options.stateMachine, options.proposals)
   }
 
-  /** Not async, nor are its callers: the promise of `Proposals` is the only one of a request. */
+  /**
+   * Neither this method nor its callers are async, so the promise of `Proposals` is a request's
+   * only one.
+   */
   propose<Answer>(
     request: RequestBody,
     options: CallOptions,
@@ -81,7 +88,7 @@ export class Requests {
     return outcome
   }
 
-  /** As `propose`, for a caller that brings the object which waits. */
+  /** Works like `propose`, for a caller that supplies the waiting object. */
   enterWrite(
     request: RequestBody,
     waiting: PendingProposal<ApplyResult>,
@@ -100,7 +107,7 @@ export class Requests {
     wake()
   }
 
-  /** Resolves once the state here has everything that a read of this consistency must see. */
+  /** Resolves once the local state has everything that a read of this consistency must see. */
   async confirm(consistency: Consistency, { timeoutMs }: CallOptions): Promise<void> {
     if (consistency === 'serializable') return
     const { reads, wake } = this.#options
@@ -109,7 +116,7 @@ export class Requests {
     await confirmed
   }
 
-  /** As `confirm` of a linearizable read, for a caller that brings the object which waits. */
+  /** Works like a linearizable `confirm`, for a caller that supplies the waiting object. */
   enterRead(waiting: WaitingRead, timeoutMs: number): void {
     const { reads, wake } = this.#options
     reads.enter(waiting, timeoutMs)
@@ -131,7 +138,7 @@ export class Requests {
     return this.#costlyReads.resultOf(work, abortSignal, this.#confinedUser(caller))
   }
 
-  /** The client has gone: what was not sent yet is dropped. */
+  /** Drops the request of a client that has gone, unless it was already sent. */
   abandon(waiting: PendingProposal<ApplyResult>): void {
     this.#options.proposals.abandon(waiting)
   }
@@ -153,7 +160,7 @@ export class Requests {
     )
   }
 
-  /** The bytes of its entry, or why there will be none. */
+  /** Returns the bytes of the request's entry, or the error that rejects the request. */
   #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()

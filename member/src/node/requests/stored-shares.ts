@@ -59,7 +59,7 @@ export class StoredShares {
     const { store, auth, members } = this.#stateMachine()
     const { write } = auth.rightsOf(user)
     const isWritable = (key: Uint8Array): boolean => write.covers({ key, rangeEnd: prefixEnd(key) })
-    // A known prefix takes no room, and one without permission is refused when it is applied.
+    // A known prefix takes no space, and one without permission is refused when it is applied.
     if (store.trimmed.has(prefix) || !isWritable(prefix)) return undefined
     const { prefixes, bytes } = store.trimmed
     const ownBytes = prefixes.filter(isWritable).reduce((sum, { length }) => sum + length, 0)

@@ -1,6 +1,6 @@
 // The limits that a transaction must meet before it is proposed: every member can decode its log
 // entry, and applying it does not hold up later entries for long. Committed entries are never
-// judged by these limits, so members with other versions or settings reach the same state.
+// checked against these limits, so members with other versions or settings reach the same state.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { TxnBody } from '../../apply/request.ts'

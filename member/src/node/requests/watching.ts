@@ -1,4 +1,5 @@
-// Lets watchers hear of changes: at once those in step, in slices between other work those that read history.
+// Delivers changes to watchers. Synced watchers get them at once. Watchers that read history get
+// them in slices, between other work.
 
 import type { Timers } from '../../../../lib/clock.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
@@ -11,7 +12,10 @@ import {
   type WatchRequest,
 } from '../../mvcc/store.ts'
 
-/** So much history is looked at in one go: a few milliseconds, and bounded memory for readers that are slow. */
+/**
+ * The amount of history that one slice reads. It takes a few milliseconds, and bounds the memory
+ * for slow readers.
+ */
 const SLICE: HistorySlice = { recordsMax: 500, bytesMax: 1024 * 1024 }
 
 export class Watching {
@@ -33,7 +37,7 @@ export class Watching {
     return this.#watchers.counts
   }
 
-  /** The interval is not empty. */
+  /** The key range must not be empty. */
   watch(request: WatchRequest, owner: WatchOwner): Watcher {
     const watcher = this.#watchers.add(request, owner)
     this.#schedule()
@@ -44,7 +48,7 @@ export class Watching {
     this.#watchers.remove(watcher)
   }
 
-  /** Its owner takes more again. */
+  /** Called when the watcher's owner can take changes again. */
   resume(watcher: Watcher): void {
     this.#watchers.resume(watcher)
     this.#schedule()
@@ -58,13 +62,13 @@ export class Watching {
     return this.#watchers.before(key, main)
   }
 
-  /** Entries were applied. */
+  /** Called after entries have been applied. */
   applied(): void {
     this.#watchers.changed()
     this.#schedule()
   }
 
-  /** A snapshot has replaced the state. */
+  /** Called when a snapshot has replaced the state. */
   installed(store: StateMachine['store']): void {
     this.#watchers.install(store)
     this.#schedule()

@@ -1,18 +1,21 @@
-// Which entries the leader still needs for peers that got a snapshot. Writes go on during a transfer; if the log forgot them
-// meanwhile, the peer would need the next snapshot at once, and so on for as long as the load lasts.
+// Tracks which entries the leader still needs for peers that were sent a snapshot. Writes continue
+// during a transfer. If the log dropped them meanwhile, the peer would need another snapshot at
+// once, and so on for as long as the load lasts.
 
 import type { RawNode } from '../../raft/raw-node.ts'
 import type { Index, MemberId } from '../../raft/types.ts'
 
 export class CatchUp {
-  /** The index of the snapshot that each was offered last. */
+  /** The index of the last snapshot that was offered to each peer. */
   readonly #offered = new Map<MemberId, Index>()
 
   offered(peer: MemberId, index: Index): void {
     this.#offered.set(peer, index)
   }
 
-  /** The entries behind this index are needed; undefined while nobody catches up. */
+  /**
+   * Returns the index after which entries are still needed, or undefined if no peer is catching up.
+   */
   neededAfter(raft: Pick<RawNode, 'status'>): Index | undefined {
     if (this.#offered.size === 0) return undefined
     const { progress, applied, firstIndex } = raft.status()

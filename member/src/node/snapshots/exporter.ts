@@ -1,7 +1,8 @@
-// Hands the whole state out to a client, as a snapshot file in pieces. It does not stop writes: the state is captured in an
-// instant and read piece by piece, as fast as the client takes it, and half as fast while requests wait. A capture holds
-// memory that writes replace meanwhile, so there are few at a time, and each ends with the member. The hash of the key space
-// reads as much, and is made at the same pace.
+// Streams the whole state to a client as a snapshot file. It does not block writes: the state is
+// captured in an instant and read in pieces, as fast as the client takes them, and half as fast
+// while requests wait. A capture pins memory that writes replace meanwhile, so only a few exist at
+// a time, and all end when the member stops. The hash of the key space reads just as much, and is
+// computed at the same pace.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -13,7 +14,10 @@ import { encodeSnapshotStream, SNAPSHOT_FORMAT_VERSION } from '../../wal/snapsho
 import type { CallOptions, SnapshotExport } from '../types.ts'
 import { paced } from '../paced.ts'
 
-/** Records that are hashed before anybody looks at the time: fewer if they are large. */
+/**
+ * The number of records that are hashed between two checks of the clock, or fewer if they are
+ * large.
+ */
 const HASHED_AT_ONCE = 2000
 /** A hash gets this much more time for each whole GiB, because request timeouts are capped. */
 const HASH_MS_PER_GIB = 5000
@@ -23,7 +27,7 @@ interface ExporterOptions {
   readonly clock: Clock
   readonly timers: Timers
   readonly stateMachine: () => StateMachine
-  /** Whether requests wait for their outcome. */
+  /** True while requests wait for their outcome. */
   readonly isBusy: () => boolean
   readonly settings?: { readonly exportedBytesMax: number }
 }
@@ -37,7 +41,7 @@ interface Pin {
 }
 
 export interface SizedExport extends SnapshotExport {
-  /** Reads the whole state to count them. */
+  /** Reads the whole state to count the bytes. */
   bytesBeforeDigest(): Promise<number>
 }
 
@@ -51,7 +55,9 @@ export class Exporter {
     this.#options = options
   }
 
-  /** The state as it is now; to be released. Throws OVERLOADED or SHUTTING_DOWN. */
+  /**
+   * Captures the current state, which the caller must release. Throws OVERLOADED or SHUTTING_DOWN.
+   */
   open(): SizedExport {
     this.#checkPins()
     this.#enter()
@@ -88,8 +94,8 @@ export class Exporter {
   }
 
   /**
-   * The hash of the key space at `revision`, 0 for the latest: equal on all members. Rejects with OVERLOADED, SHUTTING_DOWN or
-   * TIMEOUT.
+   * Returns the hash of the key space at `revision`, or at the latest revision for 0. It is equal
+   * on all members. Rejects with OVERLOADED, SHUTTING_DOWN or TIMEOUT.
    */
   async hash(
     revision: number,
@@ -118,7 +124,7 @@ export class Exporter {
     let hashing = store.hashing(revision)
     for (;;) {
       if (store !== stateMachine().store) {
-        // A snapshot of the leader has taken its place.
+        // A snapshot from the leader has replaced the store.
         ;({ store } = stateMachine())
         hashing = store.hashing(revision)
       }
@@ -157,7 +163,7 @@ export class Exporter {
     this.#count++
   }
 
-  /** Whoever still reads a snapshot gets an error instead of the rest. */
+  /** A client that is still reading a snapshot gets an error instead of the rest. */
   stop(): void {
     this.#abort.abort(new RaftbaseError('SHUTTING_DOWN', 'the member is stopping'))
   }

@@ -1,7 +1,7 @@
-// A snapshot file read whole, and the data directory of a new cluster's member made from it. Nothing is touched before the
-// file, the directory and the space on the disk have been found good. Killed or failing at any point, it leaves a directory
-// that is as blank as before, or one that says of itself that it is unfinished: no member starts in that, and the same
-// restore again completes it.
+// Reads a whole snapshot file, and creates the data directory of a new cluster's member from it.
+// Nothing is written until the file, the directory and the free disk space have been checked. A
+// restore that is killed or fails at any point leaves the directory either blank or marked as
+// unfinished. No member starts in an unfinished directory, and repeating the restore completes it.
 
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import { join } from 'node:path'
@@ -28,35 +28,40 @@ import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
 import { type Identity, identityOf } from '../identity.ts'
 import { initialMembershipOf } from '../start/recovery.ts'
 
-/** The space that must be free, in sizes of the file: the snapshot, and the log and next snapshot that a member adds. */
+/**
+ * The free space that is needed, as a multiple of the file's size: for the snapshot, and for the
+ * log and the next snapshot that a member adds.
+ */
 const SPACE_FACTOR = 2
 const SNAPSHOT_DIRECTORY = 'snap'
-/** What may lie in a directory that is blank all the same. */
+/** A directory that has only these files still counts as blank. */
 const IGNORED_FILES: readonly string[] = [
   LOCK_FILE,
-  // Of the lock, while it is held or since its holder was killed.
+  // This file exists while the lock is held, and after its holder was killed.
   `${LOCK_FILE}-journal`,
   'lost+found',
   ETCD_GUARD_FILE,
   `${RESTORING_FILE}.tmp`,
-  // Of a member that was killed before it had its identity there.
+  // These are left by a member that was killed before it had recorded its identity.
   DIRECTORY_IDS_FILE,
   `${DIRECTORY_IDS_FILE}.tmp`,
 ]
 
-/** What a snapshot holds. */
+/** A summary of a snapshot's contents. */
 export interface SnapshotDescription {
   readonly bytes: number
-  /** SHA-256 of the file without its last 32 bytes, which say it. */
+  /** The SHA-256 of the file without its last 32 bytes, which hold this digest. */
   readonly digest: string
   readonly clusterId: string
   readonly index: number
   readonly term: number
   readonly revision: number
-  /** 0: never compacted. */
+  /** This is 0 if the history was never compacted. */
   readonly compactRevision: number
   readonly keyCount: number
-  /** Of the key space, 8 hex digits: equal for equal keys, values and histories. */
+  /**
+   * The hash of the key space, as 8 hex digits. It is equal for equal keys, values and histories.
+   */
   readonly hash: string
   /** Names of the cluster's members at the time, sorted. */
   readonly members: readonly string[]
@@ -71,8 +76,9 @@ export interface LoadedSnapshot {
 }
 
 /**
- * Reads a file to its end, verifies all of it and builds the state. Rejects with NOT_FOUND, SNAPSHOT_CORRUPT (damaged, cut
- * short; details: file, offset), SNAPSHOT_REFUSED (of a newer version) or DISK_FAILED. Memory: that of a member.
+ * Reads and verifies a whole file and builds the state, which takes as much memory as in a member.
+ * Rejects with NOT_FOUND, SNAPSHOT_CORRUPT (damaged or truncated; details: file, offset),
+ * SNAPSHOT_REFUSED (written by a newer version) or DISK_FAILED.
  */
 export async function loadSnapshot(fs: FileSystem, path: string): Promise<LoadedSnapshot> {
   const builder = new SnapshotBuilder()
@@ -131,18 +137,26 @@ export function describeState(
 
 export interface RestoreOptions {
   readonly fs: FileSystem
-  /** Absolute, both. */
+  /** Both paths are absolute. */
   readonly file: string
   readonly directory: string
-  /** Of the new member, which is one of `members`: all that the new cluster is made of. */
+  /** The name of the new member. It is one of `members`, the new cluster's initial members. */
   readonly name: string
   readonly token: string
   readonly members: readonly InitialMember[]
-  /** By how much the revision is raised: more than anybody has seen the old cluster go on after the snapshot. */
+  /**
+   * The amount by which the revision is raised. It should exceed all revisions that clients saw the
+   * old cluster add after the snapshot.
+   */
   readonly raiseRevisionBy: number
-  /** Whether earlier revisions become unreadable, so that watchers of the old cluster start anew. */
+  /**
+   * If true, earlier revisions become unreadable, so that watchers of the old cluster start over.
+   */
   readonly compacts: boolean
-  /** Of the file system that `directory` is or will be on; undefined where nobody knows. */
+  /**
+   * Returns the free space of the file system that has or will have `directory`, or undefined if it
+   * is unknown.
+   */
   readonly freeBytes: () => Promise<number | undefined>
   /** Reads the snapshot where `file` is not on this disk. */
   readonly load?: () => Promise<LoadedSnapshot>
@@ -152,15 +166,16 @@ export interface RestoreOptions {
 
 export interface RestoredMember {
   readonly identity: Identity
-  /** Of the file. */
+  /** The description of the snapshot file. */
   readonly source: SnapshotDescription
-  /** With which the new cluster begins. */
+  /** The revision at which the new cluster begins. */
   readonly revision: number
 }
 
 /**
- * Makes the data directory of one member; durable when it resolves. Rejects, having touched nothing, with loadSnapshot's
- * codes, DATA_DIR_UNUSABLE (not empty) or NO_SPACE; later with DATA_DIR_LOCKED, NO_SPACE or DISK_FAILED.
+ * Creates the data directory of one member, which is durable when the promise resolves. Before it
+ * has written anything, it may reject with loadSnapshot's codes, DATA_DIR_UNUSABLE (not empty) or
+ * NO_SPACE. Later it may reject with DATA_DIR_LOCKED, NO_SPACE or DISK_FAILED.
  */
 export async function restoreDirectory(options: RestoreOptions): Promise<RestoredMember> {
   const { fs, directory, load = () => loadSnapshot(fs, options.file) } = options
@@ -181,8 +196,9 @@ export async function restoreDirectory(options: RestoreOptions): Promise<Restore
 }
 
 /**
- * Whether the directory is this member's already, restored before or made otherwise: then there is nothing to restore. Rejects
- * with METADATA_CORRUPT, DATA_DIR_UNUSABLE (of a newer version) or DISK_FAILED; reads only.
+ * Returns true if the directory already belongs to this member, from an earlier restore or
+ * otherwise, so that there is nothing to restore. It only reads. Rejects with METADATA_CORRUPT,
+ * DATA_DIR_UNUSABLE (written by a newer version) or DISK_FAILED.
  */
 export async function isMembersOwn(
   options: Pick<RestoreOptions, 'fs' | 'directory' | 'name' | 'token'>,
@@ -193,7 +209,7 @@ export async function isMembersOwn(
   // A restored member may have taken another name at its first start.
   for (const file of [METADATA_FILE, RESTORED_FILE].filter((one) => names.includes(one))) {
     const stored = await readMetadata(fs, directory, file)
-    // The member looks at its founders when it starts.
+    // The member checks its initial members when it starts.
     if (stored?.name === name && stored.token === token) return true
   }
   return false
@@ -216,7 +232,10 @@ function rebootstrap(
   return { machine, identity: { ...made, clusterId } }
 }
 
-/** The file with the identity comes first and gets its real name last: it marks what lies between as unfinished. */
+/**
+ * The identity file is written first and gets its final name last. In between, it marks the restore
+ * as unfinished.
+ */
 async function write(
   options: RestoreOptions,
   identity: Identity,
@@ -235,7 +254,8 @@ async function write(
     await completeRestore(fs, directory)
   } catch (error) {
     if (hasCode(error, 'NO_SPACE')) {
-      // The mark goes last: what cannot be removed stays marked as unfinished.
+      // The marker is removed last, so that a directory which cannot be cleared stays marked as
+      // unfinished.
       await SnapshotStore.clear(fs, snapshotPath)
       await abandonRestore(fs, directory)
     }
@@ -243,7 +263,7 @@ async function write(
   }
 }
 
-/** Throws unless the directory is blank, not there, or the leftover of a restore that was not finished. */
+/** Throws unless the directory is blank, missing, or left over from an unfinished restore. */
 async function refuseUsed(fs: FileSystem, directory: string): Promise<void> {
   const names = await namesIn(fs, directory)
   const isUnfinished = names.includes(RESTORING_FILE)

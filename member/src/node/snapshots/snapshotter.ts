@@ -1,6 +1,7 @@
-// Snapshots in both directions: to this member's disk when one is due (snapshot-policy.ts), to a peer
-// whose entries are gone from memory, and from a leader. None of them stops writes: the state is captured in an instant
-// and read piece by piece. One save, one transfer per peer and one arrival at a time.
+// Saves a snapshot to this member's disk when one is due (snapshot-policy.ts), sends one to a peer
+// whose entries are no longer in memory, and receives one from a leader. None of these blocks
+// writes: the state is captured in an instant and read in pieces. At most one save, one transfer
+// per peer and one incoming snapshot run at a time.
 
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
@@ -18,7 +19,7 @@ import {
 import { paced } from '../paced.ts'
 import { isSnapshotDue } from './snapshot-policy.ts'
 
-/** A snapshot there was no space for is tried again after this time. */
+/** A save that failed for lack of space is retried after this time. */
 const SPACE_RETRY_MS = 10_000
 /** A snapshot tries to be this much faster than writes, whose entries must be kept until it ends. */
 const BYTES_PER_APPLIED_BYTE = 4
@@ -37,7 +38,7 @@ interface SnapshotterOptions {
   readonly persistedUpTo: (index: Index) => Promise<void>
   readonly onSnapStatus: (peer: MemberId, ok: boolean) => void
   readonly onSaved?: (durationMs: number) => void
-  /** A snapshot could not be written: the disk failed. */
+  /** Called if a snapshot could not be written because the disk failed. */
   readonly onFailure: (error: unknown) => void
   /** The log grows by at least this much between two snapshots. */
   readonly snapshotLogBytes: () => number
@@ -47,7 +48,10 @@ export class Snapshotter {
   readonly #options: SnapshotterOptions
   readonly #abort = new AbortController()
   readonly #sending = new Set<MemberId>()
-  /** Peers whose last transfer failed: that was said once and is not worth a line each second. */
+  /**
+   * The peers whose last transfer failed. That was logged once, and is not worth a line each
+   * second.
+   */
   readonly #failing = new Set<MemberId>()
   #isOutOfSpace = false
   #appliedBytes = 0
@@ -55,14 +59,20 @@ export class Snapshotter {
   #notBeforeMs = 0
   #saving: Promise<void> | undefined
   #receiving = false
-  /** Stored, for the core to decide on. */
+  /** A received snapshot that is stored, and that the core has yet to accept or ignore. */
   #staged: StagedSnapshot | undefined
-  /** The core has accepted it: it becomes this member's newest when its turn has come in the order of effects. */
+  /**
+   * A snapshot that the core has accepted. It becomes this member's newest when its turn comes in
+   * the order of disk writes.
+   */
   #accepted: StagedSnapshot | undefined
-  /** Index of the newest snapshot on this disk; 0 before the first. */
+  /** The index of the newest snapshot on this disk, or 0 if there is none. */
   #index: Index
 
-  /** @param options.replayedBytes what of the log behind the newest snapshot was applied at the start */
+  /**
+   * `options.replayedBytes` is the size of the entries after the newest snapshot that were applied
+   * at startup.
+   */
   constructor(
     options: SnapshotterOptions & { readonly index: Index; readonly replayedBytes: number },
   ) {
@@ -75,12 +85,15 @@ export class Snapshotter {
     return this.#index
   }
 
-  /** Whether one is being written to this disk. */
+  /** True while a snapshot is being written to this disk. */
   get isSaving(): boolean {
     return this.#saving !== undefined
   }
 
-  /** Starts a snapshot to disk when one is due. `appliedBytes`: bytes applied since the process started. */
+  /**
+   * Starts to save a snapshot if one is due. `appliedBytes` counts the bytes applied since the
+   * process started.
+   */
   maybeSave(appliedBytes: number): void {
     this.#appliedBytes = appliedBytes
     if (this.#saving !== undefined || this.#abort.signal.aborted) return
@@ -99,7 +112,7 @@ export class Snapshotter {
     this.#saving = this.#save()
       .catch((error: unknown) => {
         if (!hasCode(error, 'NO_SPACE')) return onFailure(error)
-        // The log keeps everything meanwhile, and the snapshot before.
+        // Meanwhile the whole log and the previous snapshot are kept.
         log[this.#isOutOfSpace ? 'debug' : 'warn']({ err: error }, 'no space for a snapshot')
         this.#isOutOfSpace = true
         this.#savedAtBytes = savedAtBytes
@@ -110,14 +123,17 @@ export class Snapshotter {
       })
   }
 
-  /** Streams the state to the peer the core wants to send a snapshot to, and tells the core how it went. */
+  /** Streams the state to the peer that the core has chosen, and reports the result to the core. */
   send(message: MsgSnap): void {
     if (this.#sending.has(message.to) || this.#abort.signal.aborted) return
     this.#sending.add(message.to)
     void this.#send(message).finally(() => this.#sending.delete(message.to))
   }
 
-  /** Stores a snapshot that a leader streams; the core decides on it when the leader's MsgSnap follows. */
+  /**
+   * Stores a snapshot that a leader streams. The core decides on it when the leader's MsgSnap
+   * follows.
+   */
   async receive(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     if (this.#receiving) {
       throw new RaftbaseError('SNAPSHOT_REFUSED', 'another snapshot is arriving')
@@ -135,13 +151,15 @@ export class Snapshotter {
     }
   }
 
-  /** The meta of a snapshot that is stored and may be stepped into the core. */
+  /** True if this snapshot is stored, so that its message may be stepped into the core. */
   isStaged(meta: SnapshotMeta): boolean {
     const staged = this.#staged?.meta
     return staged !== undefined && staged.index === meta.index && staged.term === meta.term
   }
 
-  /** The core has accepted it: no later arrival takes its place any more. */
+  /**
+   * Records that the core has accepted the staged snapshot. A later one can no longer replace it.
+   */
   accept(meta: SnapshotMeta): void {
     const staged = this.#staged
     invariant(staged !== undefined && this.isStaged(meta), 'the accepted snapshot is not there', {
@@ -154,7 +172,7 @@ export class Snapshotter {
     this.#staged = undefined
   }
 
-  /** Makes the accepted one this member's newest snapshot and returns its chunks. */
+  /** Makes the accepted snapshot this member's newest one, and returns its chunks. */
   async commitAccepted(): Promise<AsyncIterable<Uint8Array>> {
     const accepted = this.#accepted
     invariant(accepted !== undefined, 'no snapshot was accepted')
@@ -165,7 +183,7 @@ export class Snapshotter {
     return this.#options.snapshots.read(path)
   }
 
-  /** Removes what the newest snapshot makes superfluous. */
+  /** Removes the older snapshots and the log that the newest snapshot covers. */
   async cleanUp(): Promise<void> {
     // failpoint: await snapshotCleanup
     await this.#options.snapshots.purge(this.#index)
@@ -239,7 +257,7 @@ export class Snapshotter {
     }
   }
 
-  /** The state in pieces that leave room for writes; ends with an error once this member stops. */
+  /** Yields the state in pieces, paced so that writes continue. Throws once this member stops. */
   async *#paced(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const { clock, timers } = this.#options
     const appliedBefore = this.#appliedBytes
@@ -264,7 +282,7 @@ export class Snapshotter {
   }
 }
 
-/** A disk that takes nothing must not keep the member from stopping. */
+/** A disk that accepts no writes must not keep the member from stopping. */
 async function unlessAborted(promise: Promise<void>, signal: AbortSignal): Promise<void> {
   const aborted = Promise.withResolvers<never>()
   const onAbort = (): void => aborted.reject(signal.reason)
