@@ -1,4 +1,4 @@
-// The texts that tell users where a release is: its notes, and the README of its npm package.
+// The texts that show users where to get a release: its notes, and the README of its npm package.
 
 export interface Release {
   readonly version: string

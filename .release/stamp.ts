@@ -44,7 +44,7 @@ function chartOrigin(release: Release): string {
     .join('')
 }
 
-/** A clone's package stays private, so that nobody publishes one without its addresses. */
+/** A clone's package stays private, so that it cannot be published without its addresses. */
 function publishableManifest(text: string, release: Release): string {
   const manifest = {
     ...(JSON.parse(text) as object),

@@ -1,16 +1,20 @@
-// Failpoints: named places in the sources where a test makes a process exit, wait or fail. A place is a comment,
+// Failpoints are named places in the sources where a test makes a process exit, wait or fail. Each
+// is only a comment:
 //
-//   // failpoint: await walBeforeWrite
-//   // failpoint: beforeSendAsLeader if this.#raft.role === 'leader'
+//    // failpoint: await walBeforeWrite
+//    // failpoint: beforeSendAsLeader if this.#raft.role === 'leader'
 //
-// and nothing more: it becomes a call while a working copy is loaded with RAFTBASE_FAILPOINTS in its environment, so it
-// costs nothing and cannot happen otherwise. This file is no part of a release, to which the variable means nothing.
+// The comment becomes a call when a working copy is loaded with RAFTBASE_FAILPOINTS in its
+// environment. Otherwise it costs nothing and cannot trigger. Releases do not contain this file,
+// and ignore the variable.
 //
-//   RAFTBASE_FAILPOINTS="walAfterFlush=exit@40;beforeApply=sleep(0..200)"    from the 40th time on; at random up to 200 ms
-//   RAFTBASE_FAILPOINTS="walBeforeWrite=error(DISK_FAILED)*1"                once
+//    RAFTBASE_FAILPOINTS="walAfterFlush=exit@40"                  from the 40th time on
+//    RAFTBASE_FAILPOINTS="beforeApply=sleep(0..200)"              at random up to 200 ms
+//    RAFTBASE_FAILPOINTS="walBeforeWrite=error(DISK_FAILED)*1"    once
 //
-// An empty value sets none; the process that started this one sets others later, by a message { failpoints: '…' }. What
-// happens is written to standard error when it happens first. Places without `await` wait by blocking the event loop.
+// Semicolons separate several entries, and an empty value sets none. The parent process can set
+// others later with the message { failpoints: '…' }. Each failpoint is reported on standard error
+// when it first triggers. Those without `await` wait by blocking the event loop.
 
 import { writeSync } from 'node:fs'
 import module from 'node:module'
@@ -20,7 +24,7 @@ import { type Prng, systemPrng } from '../lib/prng.ts'
 
 const FAILPOINTS_VARIABLE = 'RAFTBASE_FAILPOINTS'
 
-/** Every place there is. A test compares it with the comments in the sources. */
+/** All failpoints. A test compares this list with the comments in the sources. */
 export const FAILPOINTS = [
   'afterAppliedIndex',
   'afterApply',
@@ -68,7 +72,7 @@ export type FailpointName = (typeof FAILPOINTS)[number]
 
 type FailpointAction =
   | { readonly type: 'exit' }
-  /** Takes memory until the limit of the process ends it. */
+  /** Allocates memory until the process dies at its limit. */
   | { readonly type: 'exhaust' }
   | { readonly type: 'sleep'; readonly fromMs: number; readonly toMs: number }
   | { readonly type: 'error'; readonly code: ErrorCode }
@@ -76,9 +80,9 @@ type FailpointAction =
 interface Failpoint {
   readonly name: FailpointName
   readonly action: FailpointAction
-  /** The first time it acts, counted from 1. */
+  /** The first hit at which it triggers, counted from 1. */
   readonly first: number
-  /** How often it acts. */
+  /** The number of times that it triggers. */
   readonly count: number
 }
 
@@ -86,7 +90,7 @@ const PLACE = /^([ \t]*)\/\/ failpoint: (await )?([A-Za-z]+)(?: if (.+))?$/gm
 const ENTRY =
   /^([A-Za-z]+)=(?:(exit|exhaust)|sleep\((\d+)(?:\.\.(\d+))?\)|error\(([A-Z_]+)\))(?:@(\d+))?(?:\*(\d+))?$/
 
-/** Throws CONFIG_INVALID for anything but what is described above. */
+/** Throws CONFIG_INVALID unless the text has the syntax described above. */
 export function parseFailpoints(text: string): Failpoint[] {
   return text
     .split(';')
@@ -113,7 +117,7 @@ function parseFailpoint(entry: string): Failpoint {
   }
 }
 
-/** The source with its places made calls, line for line; the same text when it has none. */
+/** Replaces each failpoint comment by a call, without moving any line. */
 export function activateFailpoints(source: string): string {
   return source.replace(PLACE, (_, indent: string, wait = '', name: string, condition = '') => {
     const call = `${wait}globalThis.raftbaseFailpoint(${wait === '' ? 'false' : 'true'}, '${name}')`
@@ -121,7 +125,7 @@ export function activateFailpoints(source: string): string {
   })
 }
 
-/** Names of the places in a source. */
+/** Returns the names of the failpoints in a source file. */
 export function failpointsIn(source: string): string[] {
   return [...source.matchAll(PLACE)].map((match) => match[3]!)
 }
@@ -135,7 +139,7 @@ export class Failpoints {
     this.#points = new Map(points.map((point) => [point.name, { point, hits: 0, isSaid: false }]))
   }
 
-  /** A place was reached; returns what to wait for if it can wait. */
+  /** Runs at a failpoint. Returns a promise for a sleep if the caller can await it. */
   reached(canWait: boolean, name: string): Promise<void> | undefined {
     const entry = this.#points.get(name)
     if (entry === undefined) return undefined
@@ -159,7 +163,10 @@ export class Failpoints {
   }
 }
 
-/** To be called before anything of the member is loaded. Takes the variable out of the environment. */
+/**
+ * Call this before any of the member's modules is loaded. It removes the variable from the
+ * environment.
+ */
 export function installFailpoints(environment: NodeJS.ProcessEnv): void {
   const failpoints = new Failpoints()
   failpoints.set(parseFailpoints(environment[FAILPOINTS_VARIABLE] ?? ''))

@@ -74,12 +74,14 @@ function supportedFlags(flags) {
   if (major * 100 + minor <= KNOWN_V8_MAX) return flags
   const { spawnSync } = process.getBuiltinModule('node:child_process')
   const options = { encoding: 'utf8', timeout: 10_000 }
-  // A member works without the flags, so it gets none if there is no answer.
+  // A member works without the flags, so it gets none if Node.js does not list them.
   const listed = spawnSync(process.execPath, ['--v8-options'], options).stdout ?? ''
   return flags.filter((flag) => listed.includes(`  --${flag.replace(/^--(no-)?|=.*/g, '')} (`))
 }
 
-/** Tells whether the parent has passed an open file or directory, as `flock` does for its lock. */
+/**
+ * Returns true if the parent has passed an open file or directory, as `flock` does for its lock.
+ */
 function holdsFile() {
   if (!existsSync('/dev/fd')) return false
   return readdirSync('/dev/fd').some((fd) => {

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OUTPUTS = ['dist/lib', 'dist/member'].map((path) => join(ROOT, path))
-/** What programs import, and what their tests do. */
+/** The entry points for programs, and for their tests. */
 const ENTRIES = ['member/src/sdk/index', 'member/src/simulator/simulate-machine']
 const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc')
 
@@ -20,12 +20,12 @@ if (existsSync(COMPILER) && process.features.typescript) {
   process.stderr.write(
     'raftbase: not compiled, because TypeScript (--omit=dev) or Node.js 24 is missing\n',
   )
-  // A clone runs without; a package does not.
+  // A clone runs without dist/, but a package does not.
   if (!['ci', 'install'].includes(process.env.npm_command)) process.exit(1)
 }
 
 function writeDeclarations() {
-  // What a source left that is gone would be packed with the rest.
+  // Otherwise the output of deleted sources would be packed too.
   for (const output of OUTPUTS) rmSync(output, { recursive: true, force: true })
   const { status, error } = spawnSync(process.execPath, [COMPILER, '-p', 'member/package'], {
     cwd: ROOT,

@@ -1,5 +1,5 @@
-// What `import 'raftbase'` loads from the npm package: first the check that this Node.js can run it, then the bundled
-// member/src/sdk/index.ts.
+// `import 'raftbase'` loads this file from the npm package. It checks the version of Node.js, and
+// then loads the bundled member/src/sdk/index.ts.
 
 // oxlint-disable-next-line import/no-unassigned-import -- it has to run before the rest does
 import './refuse-old-node.cjs'

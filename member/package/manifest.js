@@ -1,7 +1,7 @@
-// Takes out of a package.json what only a clone needs. npm would warn whoever installs the package of a script that never
-// runs there.
+// Removes from a package.json the fields that only a clone needs. npm would otherwise warn users of
+// the package about a script that never runs for them.
 //
-//   node member/package/manifest.js FILE
+//    node member/package/manifest.js FILE
 
 import { readFileSync, writeFileSync } from 'node:fs'
 

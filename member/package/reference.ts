@@ -1,5 +1,5 @@
-// Writes docs/embedding-reference.md: what the package exports, as its type declarations have it. `make generate` runs it; a test
-// holds the page to what it returns.
+// Generates docs/embedding-reference.md from the type declarations of the package's exports. `make
+// generate` runs it, and a test checks that the page is up to date.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 
 const ROOT = join(import.meta.dirname, '../..')
 export const REFERENCE_PATH = join(ROOT, 'docs/embedding-reference.md')
-/** A name and where it is declared, as compiled. */
+/** A name, and the compiled declaration file that has it. */
 interface Place {
   readonly path: string
   readonly name: string
@@ -52,7 +52,7 @@ function declaredIn(path: string): readonly Place[] {
   return [...names].map(([, name = '']) => ({ path, name }))
 }
 
-/** What a file takes from others of ours by `import` or `export`. */
+/** Returns the names that a file imports or re-exports from other files of this project. */
 function importsOf(text: string, path: string, keyword: 'import' | 'export'): readonly Place[] {
   const statements = text.matchAll(
     new RegExp(String.raw`^${keyword} (?:type )?\{([^}]*)\} from '(\.[^']+)'`, 'gm'),
@@ -64,7 +64,7 @@ function importsOf(text: string, path: string, keyword: 'import' | 'export'): re
   })
 }
 
-/** Types that the declarations use, and that these use in turn, of ours alone. */
+/** Returns this project's types that the declarations use, directly or indirectly. */
 function mentionedBy(shown: readonly Place[]): readonly Place[] {
   const known = new Set(shown.map(({ name }) => name))
   const found: Place[] = []
@@ -90,7 +90,7 @@ function withoutComments(text: string): string {
 
 const DECLARED = /^(?:export )?(?:declare )?(?:const|class|interface|type|function) (\w+)/gm
 
-/** The declaration with its comment, and without what is not for users. */
+/** Returns the declaration with its comment, without internal and private members. */
 function declarationOf(text: string, name: string): string {
   const lines = text.split('\n')
   const begins = new RegExp(
@@ -109,12 +109,12 @@ function declarationOf(text: string, name: string): string {
     .join('\n')
 }
 
-/** Members of a class whose comment says that they are internal go, and with them their comment. */
+/** Removes the members whose comment marks them as internal, together with the comment. */
 function withoutInternals(lines: readonly string[]): readonly string[] {
   const kept: string[] = []
   let isInternal = false
   for (const line of lines) {
-    // Only what stands directly in the declaration begins a member.
+    // Only a line at the declaration's first level of indentation begins a member.
     const beginsMember = /^ {4}[^\s}*]/.test(line)
     if (line.startsWith('    /**')) isInternal = line.includes('@internal')
     else if (beginsMember && kept.at(-1)?.endsWith('*/') !== true && !isInternal) isInternal = false

@@ -11,7 +11,7 @@ if (Number(node.split('.')[0]) < NODE_MAJOR_MIN) {
     process.exit(1)
   }
   process.once('uncaughtException', onUncaught)
-  // Node.js reports what nobody has caught before it comes here.
+  // Node.js reports an uncaught error before this callback runs.
   setImmediate(() => process.off('uncaughtException', onUncaught))
   throw error
 }

@@ -1,5 +1,6 @@
-// Writes member/src/sdk/embed/settings.gen.ts: the settings of a member inside a program, each with its type and what the command
-// line says about it. `make generate` runs it; a test holds the file to what it returns.
+// Generates member/src/sdk/embed/settings.gen.ts: the settings of an embedded member, each with its
+// type and its help from the command line. `make generate` runs it, and a test checks that the file
+// is up to date.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +29,7 @@ const TYPES = {
   address: 'number | string',
   members: 'string | Readonly<Record<string, string | readonly string[]>>',
 } as const
-/** Where a member inside a program begins otherwise than one with a process of its own. */
+/** The defaults of an embedded member, where they differ from those of a standalone process. */
 const FALLBACKS: Partial<Record<EmbeddedSetting, string>> = {
   'api-addr': '127.0.0.1:8080',
   'initial-cluster': 'this member alone',

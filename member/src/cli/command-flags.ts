@@ -1,5 +1,5 @@
-// Flags and arguments of the commands beside the member itself: the command line, and for some the environment.
-// The commands that restore also read a member's variables and -config file.
+// Reads the flags and arguments of every command except the member itself. Some flags may also come
+// from the environment. The commands that restore also read a member's variables and -config file.
 
 import {
   type ConfigProblem,
@@ -20,7 +20,7 @@ import { commandHelp } from './help.ts'
 import { describeIgnoredVariables } from './ignored-variables.ts'
 import { withMemberSettings } from './snapshot/member-sources.ts'
 
-/** What was given, or the exit code when there is nothing to run: help was shown. */
+/** Returns the flags, or an exit code if help was printed and there is nothing to run. */
 export function readCommandFlags(
   command: Command,
   argv: readonly string[],
@@ -63,7 +63,7 @@ export class CommandFlags {
   readonly #switches: ReadonlySet<string>
   readonly #problems: ConfigProblem[]
   readonly #warnings: string[] = []
-  /** The arguments, as many as the command takes. */
+  /** The positional arguments. */
   readonly words: readonly string[]
 
   constructor(options: {
@@ -97,15 +97,18 @@ export class CommandFlags {
     return fallback
   }
 
-  /** A value with its source, for one that must be neither tidied nor shown in a message. */
+  /**
+   * Returns a raw value with its source, for values that must not be normalized or quoted in a
+   * message.
+   */
   given(name: string): ReturnType<GivenValues['get']> {
     return this.#values.get(name)
   }
 
-  /** The argument at `position`, which names a file, as an absolute path. */
+  /** Returns the argument at `position`, which names a file, as an absolute path. */
   readPath(position: number): string {
     const word = this.words[position]
-    // That it is missing has been said.
+    // A missing argument has already been reported.
     if (word === undefined) return ''
     const parsed = parseLocalPath(word, process.cwd())
     if (parsed.ok) return parsed.value
@@ -125,7 +128,7 @@ export class CommandFlags {
     return this.#values.has(name) || this.#switches.has(name)
   }
 
-  /** Files a problem with an argument or a flag, under the name help gives it. */
+  /** Records a problem with an argument or a flag, under the name that the help uses. */
   refuse(problem: Omit<ConfigProblem, 'kind'>): void {
     this.#problems.push({ kind: 'usage', ...problem })
   }
@@ -153,12 +156,15 @@ export class CommandFlags {
     return this.#warnings
   }
 
-  /** Every problem so far, each as a line. */
+  /** The problems so far, one line each. */
   get problems(): readonly string[] {
     return this.#problems.map((problem) => describeProblem(problem))
   }
 
-  /** Prints every problem; the exit code when there is one. Called after the last `read`. */
+  /**
+   * Prints every problem, and returns the exit code if there is any. Call this after the last
+   * `read`.
+   */
   refusal(): number | undefined {
     const { name } = this.#command
     for (const problem of this.#problems) {

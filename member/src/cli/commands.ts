@@ -1,4 +1,4 @@
-// The commands: the only list of them. Finding one, help and completion are made from it.
+// The only list of the commands. Lookup, help and completion are all derived from it.
 
 import { ETCD_COMMAND } from '../etcd-command/command.ts'
 import { DEV_SETTINGS } from '../config/settings.ts'

@@ -23,7 +23,10 @@ export async function runCompletion(
 
 type Shell = 'bash' | 'zsh' | 'fish'
 
-/** What may follow the words of a context: `member`, `member add`, `member add --output`; the program itself is ''. */
+/**
+ * The words that may follow a context such as `member`, `member add` or `member add --output`. The
+ * context of the program itself is ''.
+ */
 interface Context {
   readonly words: string
   readonly next: readonly string[]
@@ -40,7 +43,7 @@ export function completionScript(shell: Shell, table: CommandTable): string {
   }
 }
 
-/** Pure: every context, those of commands before those of their flags. */
+/** Returns every context, with each command before its flags. */
 function contexts(table: CommandTable): readonly Context[] {
   const { commands, groups } = table
   const member = flagsOf([...MEMBER_SETTINGS, ...MEMBER_SWITCHES])
@@ -62,7 +65,10 @@ function flagsOf(settings: readonly Setting[]): readonly string[] {
   return settings.map(({ name }) => `--${name}`)
 }
 
-/** Of a flag that takes a value: its words, or nothing, which leaves it to the shell to offer files. */
+/**
+ * Returns the contexts of a flag that takes a value. If it has no list of values, the shell offers
+ * files.
+ */
 function valuesOf(command: string, setting: CommandSetting): readonly Context[] {
   if (setting.isSwitch === true) return []
   return [setting.name, ...setting.aliases].map((name) => ({
@@ -71,7 +77,10 @@ function valuesOf(command: string, setting: CommandSetting): readonly Context[] 
   }))
 }
 
-/** The words of the command before the cursor, without flags and their values, and the flag just before it choose the context. */
+/**
+ * The script chooses the context from the command's words before the cursor, without flags and
+ * their values, and from the flag just before the cursor.
+ */
 function bashScript(table: CommandTable): string {
   const { groups } = table
   const cases = contexts(table)

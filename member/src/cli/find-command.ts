@@ -1,4 +1,4 @@
-// PURE: which command words mean, and what was probably meant by those that mean none.
+// Finds the command that the words name, or suggests the one that was probably meant.
 
 import { quoteGiven } from '../../../lib/config/config.ts'
 import { suggest } from '../../../lib/config/suggest.ts'
@@ -6,12 +6,12 @@ import type { Command, CommandTable } from './command.ts'
 
 type FoundCommand =
   | { readonly kind: 'command'; readonly command: Command; readonly rest: readonly string[] }
-  /** A word that begins the names of several commands, and nothing behind it but flags. */
+  /** The name of a group of commands, followed only by flags. */
   | { readonly kind: 'group'; readonly group: string; readonly rest: readonly string[] }
   /** `problem` is one line for standard error. */
   | { readonly kind: 'unknown'; readonly problem: string }
 
-/** `argv` begins with a word; what follows the name of the command is `rest`. */
+/** `argv` must begin with a word. The result's `rest` has what follows the command's name. */
 export function findCommand(argv: readonly string[], table: CommandTable): FoundCommand {
   const { commands, groups } = table
   const [first = '', second] = argv
@@ -39,7 +39,7 @@ export function commandsOf(group: string, { commands }: CommandTable): readonly 
   return commands.filter(({ name }) => name.startsWith(`${group} `))
 }
 
-/** What may stand first. */
+/** Returns the words that may come first on a command line. */
 export function topLevelNames({ commands, groups }: CommandTable): readonly string[] {
   const single = commands.map(({ name }) => name).filter((name) => !name.includes(' '))
   return [...groups.keys(), ...single]
@@ -47,7 +47,7 @@ export function topLevelNames({ commands, groups }: CommandTable): readonly stri
 
 const WITH_ETCDCTL = 'etcdctl does this, with the client URL as its endpoint'
 
-/** What etcdctl calls otherwise. */
+/** The hints for commands that etcdctl names differently. */
 const INSTEAD: ReadonlyMap<string, string> = new Map([
   ['del', 'did you mean delete?'],
   ...['txn', 'lease', 'lock', 'elect'].map((word) => [word, WITH_ETCDCTL] as const),

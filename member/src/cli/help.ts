@@ -1,4 +1,5 @@
-// What `--help` says of one command: made from its entry in the table, so that it cannot differ from what is accepted.
+// Renders the `--help` of one command from its entry in the table, so that it always matches what
+// the command accepts.
 
 import { variable } from '../../../lib/config/config.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../config/settings.ts'
@@ -51,7 +52,9 @@ function paragraph(text: string): string {
   return `${wrap(text.replaceAll('\n', ' '), 0).join('\n')}\n`
 }
 
-/** Lines that fit beside `indentation`; where there is one, all but the first stand two further in. */
+/**
+ * Wraps text to fit beside `indentation`. If that is not 0, continuation lines get two more spaces.
+ */
 function wrap(text: string, indentation: number): string[] {
   const hanging = indentation === 0 ? '' : '  '
   const lines: string[] = []

@@ -1,5 +1,5 @@
-// Finds the RAFTBASE_ variables that a command does not read. They earn a warning and no refusal,
-// because the shell may have been set up for a member. No warning shows a value. Pure.
+// Finds the RAFTBASE_ variables that a command does not read. They cause a warning rather than an
+// error, because the shell may have been set up for a member. No warning shows a value.
 
 import { variable } from '../../../lib/config/config.ts'
 import { suggest } from '../../../lib/config/suggest.ts'

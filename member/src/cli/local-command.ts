@@ -1,4 +1,4 @@
-// What the commands that work on files of this machine have in common: one flag for the output, no cluster.
+// The common part of the commands that work on local files. They have an output flag and no client.
 
 import type { EtcdFileOptions } from '../backup/etcd/load.ts'
 import type { CommandFlags } from './command-flags.ts'
@@ -17,7 +17,10 @@ export function readFileRequest(flags: CommandFlags): FileRequest {
   return { file: flags.readPath(0), hashCheck, warn: printWarning }
 }
 
-/** Reads the flags that `read` reads and runs `run`. Returns the exit code, as runClientCommand does. */
+/**
+ * Reads the command's flags with `read`, and runs `run`. Returns the exit code, as
+ * `runClientCommand` does.
+ */
 export async function runLocalCommand<Own>(options: {
   readonly command: Command
   readonly argv: readonly string[]

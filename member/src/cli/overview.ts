@@ -1,4 +1,5 @@
-// What `--help` says of the program, and of a group of commands: made from the table of commands and that of settings.
+// Renders the `--help` of the program and of a group of commands, from the tables of commands and
+// settings.
 
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
 import { printError, printOut } from '../../../lib/process/terminal.ts'
@@ -26,7 +27,7 @@ a second signal makes it exit immediately.
 Exit codes: 0 stopped cleanly, 1 refused or failed, 2 malformed command line.
 `
 
-/** `raftbase help [command]`; returns the exit code. */
+/** Runs `raftbase help [command]`, and returns the exit code. */
 export async function runHelp(argv: readonly string[], table: CommandTable): Promise<number> {
   const words = argv.filter((word) => !word.startsWith('-'))
   if (words.length === 0) return show(memberHelp(table))
@@ -37,7 +38,7 @@ export async function runHelp(argv: readonly string[], table: CommandTable): Pro
   return EXIT_USAGE
 }
 
-/** The program's own text: every command, and the flags of a member. */
+/** Returns the program's own help, with every command and the flags of a member. */
 export function memberHelp(table: CommandTable): string {
   const lines: [string, string][] = [['[flags]', 'run a member until SIGINT or SIGTERM']]
   for (const name of topLevelNames(table)) {

@@ -1,4 +1,4 @@
-// `raftbase --version`: four lines as etcd prints them; tools parse the first.
+// `raftbase --version` prints four lines, as etcd does. Tools parse the first.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { printOut } from '../../../lib/process/terminal.ts'

@@ -1,5 +1,6 @@
-// etcd's rules for the flags that begin with `initial-`. They count at the first start only, and the advertised peer URL may be
-// another name for the member's entry in --initial-cluster. Changes the settings so that the member's own rules give the same.
+// Applies etcd's rules for the flags that begin with `initial-`. They count only at the first
+// start, and the advertised peer URL may be an alias of the member's entry in --initial-cluster.
+// This file adjusts the settings so that the member's own rules give the same result.
 
 import { join } from 'node:path'
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
@@ -12,9 +13,9 @@ import type { Findings, Given } from './given.ts'
 import type { Settings } from './translation.ts'
 
 interface BootstrapOptions {
-  /** Whether the data directory has a member's data. */
+  /** True if the data directory has a member's data. */
   readonly isInitialized: boolean
-  /** The addresses of a host; none if it has no name. Never rejects. */
+  /** Returns the addresses of a host, or none if its name does not resolve. Never rejects. */
   readonly resolve: (host: string) => Promise<readonly string[]>
   readonly found: Findings
 }
@@ -41,7 +42,8 @@ export async function bootstrap(given: Settings, options: BootstrapOptions): Pro
       `--${ADVERTISED} has ${unlisted.join(',')} but missing from ${cluster}`,
     )
   }
-  // etcd takes the address of the machine where it listens on every address, and the entry says which that is.
+  // When it listens on every address, etcd advertises the machine's address. The entry shows which
+  // one that is.
   const isDerived = typed === undefined && listened.includes('//0.0.0.0:') && entry.length > 0
   const isEntry = isDerived || (await areSame({ urls, entry }, options.resolve))
   return settings.set(ADVERTISED, (isEntry ? entry : urls).join(','))
@@ -49,8 +51,9 @@ export async function bootstrap(given: Settings, options: BootstrapOptions): Pro
 
 /**
  * Without a directory, `raftbase snapshot restore` writes to `data/NAME`, and etcd's default is
- * `NAME.etcd`. A member that is given none takes the restored one unless its default has data.
- * It founds no empty cluster beside a restore that was given no name and has never been started.
+ * `NAME.etcd`. A member that is given none takes the restored one unless its default has data. It
+ * does not bootstrap an empty cluster beside a restore that was given no name and has never been
+ * started.
  */
 export function withRestoredDirectory(
   settings: Settings,
@@ -91,7 +94,7 @@ function ownEntry(settings: Settings): readonly string[] {
   return listedMembers(settings).find(({ name }) => name === settings.get('name'))?.peerUrls ?? []
 }
 
-/** What is no URL stays as it is, for the member to refuse. */
+/** Leaves an invalid URL unchanged, for the member to refuse. */
 function canonical(list: string): readonly string[] {
   return splitList(list).map((url) => {
     const parsed = parsePeerUrl(url)
@@ -99,7 +102,7 @@ function canonical(list: string): readonly string[] {
   })
 }
 
-/** Whether each URL of either list is in the other, perhaps under another name of its host. */
+/** True if each URL of either list is in the other, perhaps under another name of its host. */
 async function areSame(
   { urls, entry }: { readonly urls: readonly string[]; readonly entry: readonly string[] },
   resolve: BootstrapOptions['resolve'],

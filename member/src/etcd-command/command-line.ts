@@ -1,5 +1,6 @@
-// Reads etcd's command line and its ETCD_ variables, by etcd's rules: one dash or two, a boolean takes its value only behind `=`,
-// the last of several wins, and a flag must not be given in both places. Pure.
+// Reads etcd's command line and its ETCD_ variables by etcd's rules: a flag has one dash or two, a
+// boolean takes its value only after `=`, the last of several wins, and a flag must not be given in
+// both places.
 
 import { escapeControls, quoteGiven, variable } from '../../../lib/config/config.ts'
 import { suggest } from '../../../lib/config/suggest.ts'
@@ -12,16 +13,16 @@ export type Environment = Readonly<Record<string, string | undefined>>
 
 export type CommandLine =
   | { readonly kind: 'help' | 'version' }
-  /** Exit code 2. */
+  /** This leads to exit code 2. */
   | { readonly kind: 'malformed'; readonly problem: string }
-  /** A word that is no flag: exit code 1. */
+  /** A word that is not a flag, which leads to exit code 1. */
   | { readonly kind: 'stray'; readonly problem: string }
   | { readonly kind: 'flags'; readonly given: Given }
 
 const PREFIX = 'ETCD_'
 const NAMES = FLAGS.filter(({ type }) => type !== 'obsolete').map(({ name }) => name)
 const SHADOWED = 'conflicting environment variable is shadowed by corresponding command-line flag'
-/** What Kubernetes tells each pod of a service named etcd or etcd-…. */
+/** Matches the variables that Kubernetes sets in each pod for a service named etcd or etcd-…. */
 const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_[0-9]+_.*)?)$/
 
 export function readCommandLine(typed: readonly string[]): CommandLine {
@@ -54,7 +55,9 @@ export function readCommandLine(typed: readonly string[]): CommandLine {
   return wantsVersion ? { kind: 'version' } : { kind: 'flags', given }
 }
 
-/** The flags, and what ETCD_ variables add to them. An empty variable is not set. */
+/**
+ * Returns the flags together with those from ETCD_ variables. An empty variable counts as unset.
+ */
 export function withEnvironment(flags: Given, environment: Environment, found: Findings): Given {
   const given = new Map(flags)
   for (const field of Object.keys(environment).toSorted()) {
@@ -63,7 +66,7 @@ export function withEnvironment(flags: Given, environment: Environment, found: F
     const name = field.slice(PREFIX.length).toLowerCase().replaceAll('_', '-')
     const flag = field === field.toUpperCase() ? findFlag(name) : undefined
     if (flag === undefined) {
-      // Never its value: charts keep passwords in such variables.
+      // The value is never logged, because charts keep passwords in such variables.
       const meant = suggest(name, NAMES)
       const guess = meant === undefined ? {} : { meant: variable(PREFIX, meant) }
       const fields = { 'environment-variable': field, ...guess }
@@ -80,7 +83,10 @@ export function withEnvironment(flags: Given, environment: Environment, found: F
   return given
 }
 
-/** RAFTBASE_ variables give what etcd has no flag for, and the data directory, which the image sets. All else wins over them. */
+/**
+ * Adds the RAFTBASE_ variables for settings that etcd lacks, and for the data directory, which the
+ * image sets. Every other source takes precedence over them.
+ */
 export function withOwnVariables(given: Given, environment: Environment): Given {
   const own = FLAGS.filter(({ name, fate }) => fate === 'own' || name === 'data-dir')
   const set = own.flatMap((flag): [string, GivenFlag][] => {

@@ -1,5 +1,6 @@
-// Reads etcd's configuration file, YAML or JSON, into flags. Its keys are the names of flags, but for those of TLS, sockets and
-// discovery, which stand in sections. As in etcd, any other key has no effect; here the log says so. The only importer of yaml.
+// Reads etcd's configuration file, in YAML or JSON, into flags. Its keys are the names of flags,
+// except that those for TLS, sockets and discovery are in sections. As in etcd, any other key has
+// no effect, but here it causes a warning. This is the only importer of yaml.
 
 import { inspect } from 'node:util'
 import { parseAllDocuments } from 'yaml'
@@ -10,7 +11,7 @@ import { type Findings, type Given, type GivenFlag, invalidValue, whyMalformed }
 
 type Mapping = Readonly<Record<string, unknown>>
 
-/** The flag behind each key that has a dot. */
+/** The flag for each key of a section, written as `section.key`. */
 const NESTED: ReadonlyMap<string, string> = new Map([
   ...section('client-transport-security', '', {
     same: 'cert-file key-file client-cert-file client-key-file client-cert-auth trusted-ca-file auto-tls',
@@ -32,7 +33,7 @@ const NESTED: ReadonlyMap<string, string> = new Map([
   ...section('discovery-config', 'discovery-', { same: 'token endpoints', other: {} }),
 ])
 
-/** The key with a dot, by its flag. */
+/** The `section.key` for each of those flags. */
 const PLACES: ReadonlyMap<string, string> = new Map([...NESTED].map(([key, name]) => [name, key]))
 const KEYS = FLAGS.map(({ name }) => PLACES.get(name) ?? name)
 const NANOSECONDS_PER_MS = 1e6
@@ -68,7 +69,10 @@ export function readConfigFile(
   return given
 }
 
-/** Every scalar stays text: the flag says what it is, so that a name such as `007` or `no` survives. */
+/**
+ * Every scalar stays text and the flag decides its type, so that a name such as `007` or `no`
+ * survives.
+ */
 function parseMapping(text: string): Parsed<Mapping> {
   const options = { schema: 'failsafe', merge: true, uniqueKeys: false, logLevel: 'error' } as const
   const documents = parseAllDocuments(text.replaceAll(/\r(?!\n)/g, '\n'), options)
@@ -78,10 +82,12 @@ function parseMapping(text: string): Parsed<Mapping> {
   try {
     contents = documents.map((document): unknown => document.toJS()).filter((one) => !isNull(one))
   } catch (cause) {
-    // An alias without an anchor, or so many that they would fill the memory.
+    // This happens for an alias without an anchor, or for so many aliases that they would fill the
+    // memory.
     return noYaml(cause as Error)
   }
-  // etcd would start from an empty file, and make a new cluster where a deployment has failed to write it.
+  // etcd would accept an empty file, and bootstrap a new cluster if a deployment failed to write
+  // it.
   const [content, second] = contents
   if (second !== undefined) return { ok: false, reason: 'has several documents: keep one' }
   if (isMapping(content)) return { ok: true, value: content }
@@ -92,7 +98,7 @@ function noYaml({ message }: Error): Parsed<never> {
   return { ok: false, reason: `is neither YAML nor JSON: ${message.split(/:?\n/)[0]}` }
 }
 
-/** Keys of sections as `section.key`. Capitals make no difference, as in etcd. */
+/** Returns the entries, with the keys of sections as `section.key`. Case is ignored, as in etcd. */
 function flattened(content: Mapping): readonly (readonly [string, unknown])[] {
   return Object.entries(content).flatMap(([typed, value]): [string, unknown][] => {
     const key = typed.toLowerCase()
@@ -106,7 +112,7 @@ function flagOf(key: string): Flag | undefined {
   return findFlag(NESTED.get(key) ?? key)
 }
 
-/** As it would stand on the command line; undefined for what cannot. */
+/** Returns the value as it would be written on the command line, or undefined if it cannot be. */
 function textOf({ type }: Flag, value: unknown): string | undefined {
   const items: readonly unknown[] = Array.isArray(value) ? value : [value]
   if (!items.every((item) => typeof item === 'string')) return undefined
@@ -132,7 +138,7 @@ function isNull(value: unknown): boolean {
   return value === null || (typeof value === 'string' && /^(|~|null|Null|NULL)$/.test(value))
 }
 
-/** `same`: keys whose flag is the key behind `prefix`. */
+/** `same` lists the keys whose flag is `prefix` followed by the key. */
 function section(
   name: string,
   prefix: string,

@@ -1,5 +1,6 @@
-// From etcd's flags to the configuration of a member: gathers them from their sources, looks into the data directory, and has the
-// member judge the settings. Nothing is written. Each problem is told under the name that the user wrote.
+// Turns etcd's flags into a member's configuration: it gathers them from their sources, inspects
+// the data directory, and has the member validate the settings. It writes nothing. Each problem is
+// reported under the name that the user wrote.
 
 import { resolve } from 'node:path'
 import { type ConfigProblem, describeProblem } from '../../../lib/config/config.ts'
@@ -26,18 +27,18 @@ export interface ProcessContext {
 
 export interface Gathered {
   readonly given: Given
-  /** As it was typed; undefined without a file. */
+  /** The path of the configuration file as it was typed, if there is one. */
   readonly file: string | undefined
 }
 
 export interface Configured {
-  /** Undefined where there are problems. */
+  /** This is undefined if there are problems. */
   readonly config: MemberConfig | undefined
-  /** Whether the data directory has a member's data. */
+  /** True if the data directory has a member's data. */
   readonly isInitialized: boolean
 }
 
-/** With a file, other flags and ETCD_ variables do not count. */
+/** With a configuration file, other flags and ETCD_ variables are ignored. */
 export async function gather(
   flags: Given,
   place: ProcessContext,
@@ -119,7 +120,9 @@ function describe(problem: ConfigProblem, given: Given): string {
   })
 }
 
-/** Returns none if the name does not appear in time. The caller then says that two URLs differ. */
+/**
+ * Returns none if the name does not resolve in time. The caller then reports that two URLs differ.
+ */
 export async function addressesOf(host: string, dns = systemDns): Promise<readonly string[]> {
   const answer = await retry(() => dns.addresses(host), dns.patienceMs)
   return answer.ok ? answer.value : []

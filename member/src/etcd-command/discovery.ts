@@ -1,6 +1,6 @@
-// Makes an initial cluster of the SRV records that --discovery-srv names. Records carry no member
-// names, so every founder derives the same placeholders from them, and with those the same ids.
-// Each member publishes its real name once the cluster runs.
+// Builds the initial cluster from the SRV records that --discovery-srv names. Records carry no
+// member names, so every initial member derives the same placeholders from them, and with those the
+// same IDs. Each member publishes its real name once the cluster runs.
 
 import { splitInitialCluster } from '../../../lib/contracts/membership-file.ts'
 import { type Parsed, parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
@@ -33,7 +33,7 @@ interface Query {
 interface Records {
   /** These are sorted. */
   readonly urls: readonly string[]
-  /** The query for one of the two names failed like this, so `urls` may be incomplete. */
+  /** The error of the query for one of the two names. If it is set, `urls` may be incomplete. */
   readonly failure: string | undefined
 }
 
@@ -49,7 +49,8 @@ export async function discover(
   options: DiscoveryOptions,
 ): Promise<Settings | undefined> {
   const { given, isInitialized, dns, found } = options
-  // `etcdctl member add` and our own advice print a list, which users add to the flags they have.
+  // `etcdctl member add` and `raftbase member add` print a list, which users add to their existing
+  // flags.
   const joinsByList =
     settings.has('initial-cluster') && settings.get('initial-cluster-state') === 'existing'
   const knowsCluster = isInitialized || joinsByList
@@ -63,7 +64,8 @@ export async function discover(
   const query = { domain, suffix: name === '' ? '' : `-${name}`, advertised }
   if (await isRestoredAlone(options.dataDir)) await refuseSplitRestore(query, options)
   if (knowsCluster) return undefined
-  // A lone founder compares its list with nobody, so the others' records get time to appear.
+  // A lone initial member has no peer to compare its list with, so the other records get time to
+  // appear.
   const members = await retry(
     () => findMembers(query, dns),
     dns.patienceMs,
@@ -86,7 +88,7 @@ export async function discover(
   return new Map(settings).set('initial-cluster', list.join(',')).set(ADVERTISED, own)
 }
 
-/** Lists this member under its placeholder too, as the other founders do. */
+/** Lists this member under its placeholder too, as the other initial members do. */
 export function asDiscoveredFounder(config: MemberConfig): MemberConfig {
   if (config.initialClusterState !== 'new') return config
   const discoveredAs = placeholder(config.advertisePeerUrls[0]!)
@@ -96,7 +98,7 @@ export function asDiscoveredFounder(config: MemberConfig): MemberConfig {
   return { ...config, initialCluster, cluster: { ...config.cluster, discoveredAs } }
 }
 
-/** Whether the directory has a restore for a cluster of one, which has never been started. */
+/** True if the directory has a restore for a cluster of one, which has never been started. */
 async function isRestoredAlone(dataDir: string): Promise<boolean> {
   if (!isUnstartedRestore(dataDir)) return false
   try {
@@ -201,7 +203,7 @@ async function findRecords(query: Query, dns: Dns): Promise<Parsed<Records>> {
   return { ok: false, reason }
 }
 
-/** The URLs that this member advertises, or else those that resolve to the same address. */
+/** Returns the URLs that this member advertises, or else those that resolve to the same address. */
 async function ownUrls(
   urls: readonly string[],
   { advertised }: Query,

@@ -28,7 +28,9 @@ export const systemDns: Dns = {
   patienceMs: 30_000,
 }
 
-/** Whether a query failed because the name has no records. After other failures, nobody knows. */
+/**
+ * True if a query failed because the name has no records. After other failures, that is unknown.
+ */
 export function isAbsence(reason: string): boolean {
   return reason === 'ENOTFOUND' || reason === 'ENODATA'
 }

@@ -1,9 +1,10 @@
-// Every flag of etcd 3.7, and what becomes of it here: it is served, ignored with a line in the log, or refused with the cure.
-// Help, docs/etcd-command.md and the tests follow this table. translation.ts makes the member's settings of it.
+// Lists every flag of etcd 3.7 and how it is handled: served, ignored with a warning, or refused
+// with a remedy. The help, docs/etcd-command.md and the tests follow this table. translation.ts
+// turns the flags into a member's settings.
 
 import { MEMBER_SETTINGS } from '../config/settings.ts'
 
-/** What a value has to look like. Its range is for the member's setting to judge. */
+/** The syntax of a flag's value. The member's setting validates its range. */
 export type FlagType =
   | 'text'
   | 'boolean'
@@ -12,7 +13,7 @@ export type FlagType =
   | 'urls'
   | 'state'
   | 'gates'
-  /** The flag stands alone, or has any value behind `=`. */
+  /** The flag stands alone, or has any value after `=`. */
   | 'obsolete'
 
 export type Flag = { readonly name: string; readonly type: FlagType } & (
@@ -20,11 +21,11 @@ export type Flag = { readonly name: string; readonly type: FlagType } & (
   /** A setting of raftbase that etcd does not have. */
   | { readonly fate: 'own' }
   | { readonly fate: 'ignored'; readonly reason: string }
-  /** Unless it is empty or false. */
+  /** The flag is refused unless it is empty or false. */
   | { readonly fate: 'refused'; readonly reason: string }
 )
 
-/** Names, separated by spaces, by their type. */
+/** Space-separated names of flags, by type. */
 type Names = Partial<Record<FlagType, string>>
 
 const SERVED: Names = {
@@ -164,12 +165,15 @@ export const DISCOVERY_FLAGS: readonly string[] = FLAGS.filter(
   ({ name, fate }) => name.startsWith('discovery') && fate !== 'ignored',
 ).map(({ name }) => name)
 
-/** Also under the name that it had up to etcd 3.6, with `experimental-` in front. */
+/** Also finds a flag by its name up to etcd 3.6, with the prefix `experimental-`. */
 export function findFlag(name: string): Flag | undefined {
   return FLAGS.find((flag) => flag.name === name || `experimental-${flag.name}` === name)
 }
 
-/** The flag that sets the member's setting of this name: `listen-peer-urls` for `peer-url`. */
+/**
+ * Returns the flag for the member's setting of this name, such as `listen-peer-urls` for
+ * `peer-url`.
+ */
 export function flagOfSetting(name: string): string {
   const aliases: readonly string[] =
     MEMBER_SETTINGS.find((setting) => setting.name === name)?.aliases ?? []

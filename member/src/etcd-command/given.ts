@@ -1,5 +1,5 @@
-// What the user of etcd's command line has given, from whichever source, and the form that each value must have. Also the two
-// things that come of it besides settings: notices for the log, and refusals. Pure.
+// The flags that the user has given, from any source, and the syntax of their values. It also
+// defines the notices and problems that reading them produces.
 
 import { escapeControls, quoteGiven } from '../../../lib/config/config.ts'
 import { parseBoolean, parseDuration, splitList } from '../../../lib/config/typed-text.ts'
@@ -7,28 +7,32 @@ import { FEATURE_GATES, type Flag } from './flags.ts'
 
 export interface GivenFlag {
   readonly flag: Flag
-  /** Without spaces and quotes around it. Empty means what leaving it out means. */
+  /**
+   * The value without surrounding spaces and quotes. An empty value is the same as an absent flag.
+   */
   readonly text: string
-  /** As the user wrote it: `--name`, `ETCD_NAME` or `etcd.yml: name`. */
+  /** The name as the user wrote it: `--name`, `ETCD_NAME` or `etcd.yml: name`. */
   readonly field: string
 }
 
-/** By the name of the flag. */
+/** The given flags, by name. */
 export type Given = ReadonlyMap<string, GivenFlag>
 
-/** A warning for the log, which does not exist yet. */
+/** A warning that is kept until the log is open. */
 export interface Notice {
   readonly message: string
   readonly fields: Readonly<Record<string, string>>
 }
 
-/** What was found while reading. Any problem ends the start with exit code 1. */
+/**
+ * The notices and problems from reading the flags. Any problem aborts the start with exit code 1.
+ */
 export interface Findings {
   readonly notices: Notice[]
   readonly problems: string[]
 }
 
-/** Why the value does not have the form of the flag; undefined if it has. */
+/** Returns why the value does not have the flag's syntax, or undefined if it does. */
 export function whyMalformed({ type }: Flag, text: string): string | undefined {
   switch (type) {
     case 'boolean':
@@ -55,7 +59,7 @@ export function durationMs(text: string): number | undefined {
   return text.startsWith('-') ? -parsed.value : parsed.value
 }
 
-/** One line, which begins as etcd's does. */
+/** Returns a one-line message that begins as etcd's does. */
 export function invalidValue(text: string, field: string, why: string): string {
   return escapeControls(`invalid value ${quoteGiven(text)} for ${field}: ${why}`)
 }

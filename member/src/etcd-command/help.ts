@@ -1,14 +1,15 @@
-// What `raftbase etcd` says for --help and --version. The help is made from the table of flags.
+// The output of `raftbase etcd` for --help and --version. The help is derived from the table of
+// flags.
 
 import { ETCD_VERSION } from '../config/etcd-version.ts'
 import { VERSION } from '../version.ts'
 import { FLAGS, type Flag } from './flags.ts'
 
 const WIDTH = 100
-/** As Go names them. */
+/** Go's names for the architectures that Node.js names differently. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64le' }
 
-/** The four lines of etcd; tools parse the first. */
+/** Returns etcd's four lines. Tools parse the first. */
 export function versionText(environment: NodeJS.ProcessEnv): string {
   return `etcd Version: ${ETCD_VERSION}
 Git SHA: ${environment['RAFTBASE_GIT_SHA'] ?? 'unknown'}

@@ -1,5 +1,6 @@
-// The member's log in etcd's form: `level`, `ts` with microseconds, `caller`, `msg`, and a failure as text under `error`; as JSON
-// or in columns, to the places of --log-outputs. Each line of the member's logger is written anew; there are few of them.
+// Writes the member's log in etcd's format: `level`, `ts` with microseconds, `caller`, `msg`, and a
+// failure as text under `error`. The lines go to --log-outputs, as JSON or in columns. Each line of
+// the member's logger is parsed and rewritten, which is affordable because there are few.
 
 import { openSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
@@ -23,17 +24,17 @@ export interface EtcdLog {
 const FORMATS = ['json', 'console'] as const
 type Format = (typeof FORMATS)[number]
 
-/** Under systemd standard error is the journal. */
+/** These outputs all mean standard error, which under systemd is the journal. */
 const STANDARD_ERROR = ['default', 'stderr', 'systemd/journal']
 const STDOUT_FD = 1
 const OUTPUTS_MAX = 8
-/** Above the code that logs are two frames of pino, our destination and `callerOfLog`. */
+/** Above the code that logs are two frames of pino, this file's destination and `callerOfLog`. */
 const CALLER_DEPTH = 4
 
-/** Messages that tools look for, by ours. */
+/** Maps raftbase's messages to the ones of etcd that tools look for. */
 const MESSAGES: ReadonlyMap<unknown, string> = new Map([['start failed', 'discovery failed']])
 
-/** What is wrong with the flags of the log is added to `found`; their defaults stand in. */
+/** Adds problems with the log's flags to `found`, and uses their defaults instead. */
 export function openLog(given: Given, found: Findings): EtcdLog {
   const word = <T extends string>(name: string, words: readonly T[], fallback: T): T => {
     const { text = '', field = '' } = given.get(name) ?? {}
@@ -55,7 +56,7 @@ export function openLog(given: Given, found: Findings): EtcdLog {
   return { log: createLogger({ level, destination: { write } }), flush }
 }
 
-/** `line` is one of lib/telemetry/logger.ts. */
+/** Converts a line from lib/telemetry/logger.ts to etcd's format. */
 export function etcdLine(
   line: string,
   { format, caller }: { readonly format: Format; readonly caller: string },
@@ -73,7 +74,9 @@ export function etcdLine(
   return `${[head.ts, level, caller, head.msg, ...tail].join('\t')}\n`
 }
 
-/** The member names its own flags in what it says: `-peer-url` is `--listen-peer-urls` here. */
+/**
+ * Replaces the member's flags in a message by etcd's, such as `-peer-url` by `--listen-peer-urls`.
+ */
 export function withEtcdNames(text: string): string {
   return text.replaceAll(/(?<=^|[ (])-([a-z]+(?:-[a-z]+)*)(?![\w=-])/g, (_, name: string) => {
     return `--${flagOfSetting(name)}`
@@ -133,7 +136,7 @@ function openOutputs(given: Given, found: Findings): readonly LogWriter[] {
 }
 
 function standardOutput(): number {
-  // Node.js then has a pipe refuse what its reader has no room for, instead of waiting.
+  // Accessing this makes a pipe non-blocking, so a write to a full one fails instead of waiting.
   void process.stdout
   return STDOUT_FD
 }

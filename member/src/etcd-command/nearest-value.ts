@@ -1,6 +1,6 @@
-// etcd accepts almost any number, and passes over options that it does not know. This file replaces
+// etcd accepts almost any number, and ignores options that it does not know. This file replaces
 // such a value by the nearest one that a member accepts, with a warning. It never lets in a client
-// or peer that the given value would keep out. Pure.
+// or peer that the given value would keep out.
 
 import { hash } from 'node:crypto'
 import { splitList } from '../../../lib/config/typed-text.ts'
@@ -85,7 +85,7 @@ function nearest(name: string, text: string, given: Given): string {
       )
     }
     case 'initial-cluster-token':
-      // A token only tells clusters apart, which its hash does as well.
+      // A token only distinguishes clusters, which its hash does as well.
       return parseToken(text).ok ? text : hash('sha256', text)
     case 'cors':
       return keeping(text, (item) => parseOrigins(item).ok)

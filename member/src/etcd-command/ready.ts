@@ -1,5 +1,6 @@
-// The lines by which etcd says that it serves. Scripts and test harnesses wait for them, so they come only when the cluster knows
-// this member and its requests are answered. A learner is ready too, although its /readyz says no.
+// Logs the lines with which etcd announces that it serves. Scripts and test harnesses wait for
+// them, so they appear only once the cluster knows this member and it can serve requests. A learner
+// counts as ready too, although its /readyz fails.
 
 import { systemTimers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -7,10 +8,13 @@ import { httpUrl, type ListenAddress, withoutPlainTwins } from '../config/addres
 import type { MemberConfig } from '../config/config.ts'
 import type { MemberView } from '../node/facade.ts'
 
-/** The member does not tell its listeners when its client URLs are recorded. */
+/**
+ * Readiness is polled, because the member does not notify its listeners when its client URLs are
+ * recorded.
+ */
 const LOOK_MS = 25
 
-/** Resolves once; never if the member does not get so far. */
+/** Resolves when the member is ready, which may never happen. */
 export function whenReady(node: MemberView, config: MemberConfig): Promise<void> {
   const ready = Promise.withResolvers<void>()
   const timer = systemTimers.every(LOOK_MS, () => {

@@ -1,5 +1,5 @@
-// Follows the SRV records while a founder waits for the others. Founders that got different answers
-// found nothing, so each starts anew when its answer changes, until they agree.
+// Follows the SRV records while an initial member waits for the others. Members that got different
+// records cannot bootstrap, so each restarts when its records change, until they agree.
 
 import { describeInitialCluster } from '../../../lib/contracts/identity.ts'
 import type { Running } from '../../../lib/process/lifecycle.ts'
@@ -16,12 +16,15 @@ export interface StartContext {
   readonly log: Logger
 }
 
-/** A founder that still waits after this many queries says why. */
+/** An initial member that still waits after this many queries logs the reason. */
 const QUIET_QUERIES = 3
 const WAITING =
   'waiting until all of these members run with the same SRV records: start them, or remove their records'
 
-/** Resolves once the member has data, has failed or is to stop. Without DNS it resolves at once. */
+/**
+ * Resolves once the member has data, has failed or must stop. Without DNS discovery it resolves at
+ * once.
+ */
 export async function startFollowingDns<Member extends Running>(
   first: MemberConfig,
   start: (config: MemberConfig) => Promise<Member>,
@@ -55,7 +58,7 @@ async function changedConfig(
     const found: Findings = { notices: [], problems: [] }
     const { config } = await configure(given, { ...place, dns }, found)
     if (!isWaiting()) break
-    // A founder that has seen others in DNS does not found a cluster alone when they vanish.
+    // An initial member that has seen others in DNS does not bootstrap alone when they vanish.
     const listed = config?.initialCluster ?? []
     if (listed.length > 1 && describeInitialCluster(listed) !== members) return config
     const error = found.problems.join('; ')

@@ -1,5 +1,5 @@
-// `raftbase etcd`: runs a member from etcd's flags, environment or file, and behaves as a process of etcd does: its log lines, its
-// exit codes, and its end by the signal that stopped it.
+// `raftbase etcd` runs a member from etcd's flags, environment or file. It behaves like an etcd
+// process: it has etcd's log lines and exit codes, and re-raises the signal that stopped it.
 
 import { describeProblem } from '../../../lib/config/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -23,7 +23,9 @@ import { openLog } from './log.ts'
 import { logReady, whenReady } from './ready.ts'
 import { type StartContext, startFollowingDns } from './rediscovery.ts'
 
-/** What etcd finds only when it starts, and not when it reads its flags. */
+/**
+ * Matches the problems that etcd detects only when it starts, rather than when it reads its flags.
+ */
 const FOUND_AT_START =
   /couldn't find local name|but missing from --|has duplicate url|error setting up initial|TLS key\/cert/
 const NOTIFY_ACCESS =
@@ -70,7 +72,7 @@ async function start(flags: Given): Promise<number> {
   // Only root may send a notification in the name of another process.
   if (process.env['NOTIFY_SOCKET'] && process.getuid?.() !== 0) log.warn(NOTIFY_ACCESS)
   const { code, signal } = await serve(config, { given, place, log })
-  // The kernel spares process 1 a signal that it sends itself.
+  // The kernel ignores a signal that process 1 sends to itself.
   if (code !== EXIT_CLEAN || signal === undefined || process.pid === 1) return code
   flush()
   process.removeAllListeners(signal)
@@ -108,7 +110,8 @@ async function open(
     return { ...member, serving: ready.then(() => logReady(log, config, member.clientPorts)) }
   } catch (error) {
     if (!hasCode(error, 'MEMBER_REMOVED')) throw error
-    // For etcd this too is an end in order: a unit that restarts on failure leaves it alone.
+    // etcd treats removal as a clean exit too, so a unit that restarts on failure leaves it
+    // stopped.
     const never = new Promise<void>(() => {})
     return {
       stop: () => Promise.resolve(),
@@ -126,7 +129,7 @@ function tellIfRemoved(error: Error, log: Logger): Error {
   return error
 }
 
-/** What counts, from whichever source. Values that may hold a password are left out. */
+/** Returns the effective flags from all sources. Values that may hold a password are masked. */
 function argumentsOf(given: Given): readonly string[] {
   return [...given].map(([name, { text }]) => `--${name}=${isSecretFlag(name) ? '***' : text}`)
 }

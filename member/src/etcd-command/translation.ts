@@ -1,5 +1,6 @@
-// Makes the settings of a member of the flags that were given: etcd's defaults, and a value of the same meaning where etcd takes
-// one that the member does not. The member judges the result (config.ts). Pure.
+// Translates the given flags into a member's settings. It applies etcd's defaults, and substitutes
+// an equivalent value where etcd accepts one that the member does not. The member validates the
+// result (config.ts).
 
 import { parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
 import { STREAMS_MAX } from '../config/limits.ts'
@@ -9,10 +10,13 @@ import { DISCOVERY_FLAGS } from './flags.ts'
 import { durationMs, type Findings, type Given, type GivenFlag } from './given.ts'
 import { useNearestValues } from './nearest-value.ts'
 
-/** Texts by the names of etcd's flags, which the member knows too. */
+/** The values by the names of etcd's flags, which the member accepts too. */
 export type Settings = ReadonlyMap<string, string>
 
-/** Where the member's own differ. The data directory and the advertised peer URL follow from other flags. */
+/**
+ * etcd's defaults, where they differ from the member's. The data directory and the advertised peer
+ * URL are derived from other flags.
+ */
 const DEFAULTS: Readonly<Record<string, string>> = {
   name: 'default',
   'listen-client-urls': 'http://localhost:2379',
@@ -26,7 +30,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'trust-data-dir': 'true',
 }
 
-/** The command serves these itself. */
+/** The command handles these flags itself. */
 const NOT_OF_THE_MEMBER = [
   'config-file',
   'force-new-cluster',
@@ -38,7 +42,10 @@ const NOT_OF_THE_MEMBER = [
   ...DISCOVERY_FLAGS,
 ]
 const ADVERTISED = ['advertise-client-urls', 'initial-advertise-peer-urls', 'initial-cluster']
-/** Suites without forward secrecy or with CBC, which are not spoken here, and those of TLS 1.3, which always are. */
+/**
+ * Matches suites without forward secrecy or with CBC, which are not supported, and those of TLS
+ * 1.3, which are always enabled.
+ */
 const OTHER_SUITE = /^TLS_(RSA_WITH_\w+|ECDHE_\w+_(CBC|RC4)_\w+|AES_\w+|CHACHA20_\w+)$/
 
 export function translate(given: Given, found: Findings): Settings {
@@ -71,7 +78,7 @@ function isOff({ flag, text }: GivenFlag): boolean {
   return flag.type === 'boolean' && parsed.ok && !parsed.value
 }
 
-/** Undefined: the default. */
+/** Returns undefined to use the default. */
 function valueOf(given: GivenFlag, found: Findings): string | undefined {
   const { flag, text } = given
   const reachable = ADVERTISED.includes(flag.name) ? withLoopback(given, found) : text
@@ -93,7 +100,7 @@ function valueOf(given: GivenFlag, found: Findings): string | undefined {
   }
 }
 
-/** Recipes for one container advertise 0.0.0.0. Who dials that reaches the own machine. */
+/** Single-container recipes advertise 0.0.0.0. A client that dials it reaches its own machine. */
 function withLoopback({ text, field }: GivenFlag, found: Findings): string {
   const advertised = text.replaceAll('//0.0.0.0:', '//127.0.0.1:').replaceAll('//[::]:', '//[::1]:')
   if (advertised !== text) {
@@ -103,7 +110,10 @@ function withLoopback({ text, field }: GivenFlag, found: Findings): string {
   return advertised
 }
 
-/** A list allows suites: the shorter one allows nothing that the user did not. The member refuses one with nothing left. */
+/**
+ * Drops unsupported suites, which allows nothing that the user did not. The member refuses a list
+ * without any supported suite.
+ */
 function spokenSuites({ text, field }: GivenFlag, found: Findings): string {
   const names = splitList(text)
   const kept = names.filter((name) => !OTHER_SUITE.test(name))

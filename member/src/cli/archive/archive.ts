@@ -28,7 +28,7 @@ interface TimelineStatus {
   readonly timeline: string
   readonly clusterId: string | undefined
   readonly windows: readonly ArchiveSpan[]
-  /** Each follows a window, except for a first one whose files were lost from the beginning. */
+  /** Each gap follows a window, except for a first gap if the earliest files were lost. */
   readonly gaps: readonly (ArchiveSpan & { readonly cause: 'files missing' | 'fell behind' })[]
   readonly baseCount: number
   readonly fileCount: number
@@ -40,7 +40,7 @@ interface ArchiveStatus {
   readonly timelines: readonly TimelineStatus[]
 }
 
-/** Each returns the exit code. */
+/** This and the following functions return the exit code. */
 export function runStatus(command: Command, argv: readonly string[]): Promise<number> {
   return runSurvey(command, argv, 'listed')
 }
@@ -114,7 +114,7 @@ function runSurvey(
 }
 
 function readArchive(flags: CommandFlags): (context: Context) => Promise<ReplayOptions> {
-  // A missing argument has been reported.
+  // A missing argument has already been reported.
   const open = readArchiveFlags(flags, { field: 'LOCATION', text: flags.words[0] ?? '.' })
   const timeline = flags.read<string | undefined>('timeline', undefined, (text) =>
     /^[\da-f]{16}-\d+$/.test(text)

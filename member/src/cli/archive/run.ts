@@ -1,4 +1,4 @@
-// `raftbase archive run`: the archiver as a process. It logs as a member does.
+// `raftbase archive run` runs the archiver as a process, with the same log format as a member.
 
 import { existsSync } from 'node:fs'
 import type { Server } from 'node:http'
@@ -105,7 +105,7 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
 
 /** "run" may be left out, so a misplaced subcommand would become the name of a new directory. */
 function readLocation(flags: CommandFlags): ReturnType<typeof readArchiveFlags> {
-  // A missing argument has been reported.
+  // A missing argument has already been reported.
   const [text = '.'] = flags.words
   const subcommand = /^(run|status|verify|restore|delete)(\.+\/|$)/.exec(text)?.[1]
   if (subcommand !== undefined && !existsSync(text)) {

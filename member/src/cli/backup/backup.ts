@@ -21,7 +21,7 @@ import type { Command } from '../command.ts'
 import { readRestoreTarget } from '../snapshot/restore.ts'
 import { type Context, runStorageCommand } from './storage-command.ts'
 
-/** Each returns the exit code. */
+/** This and the following functions return the exit code. */
 export function runTake(command: Command, argv: readonly string[]): Promise<number> {
   return run(command, argv, (flags) => {
     const location = readStoreLocation(flags)

@@ -18,10 +18,10 @@ import { oneOf } from '../../config/setting-values.ts'
 import type { CommandFlags } from '../command-flags.ts'
 
 const S3_ENDPOINT_VARIABLES = ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL']
-/** Stands in for one that is refused. */
+/** The placeholder for a location that was refused. */
 export const NOWHERE: StoreLocation = { kind: 'file', path: '' }
 
-/** Of a backup that is read. */
+/** Reads the location of a backup that will be read. */
 export function readSourceLocation(flags: CommandFlags): Location {
   const [word] = flags.words
   if (word !== undefined) return locationOf(flags, 'LOCATION', word)
@@ -31,10 +31,10 @@ export function readSourceLocation(flags: CommandFlags): Location {
   return NOWHERE
 }
 
-/** Of a backup that is written or deleted. */
+/** Reads the location of a backup that will be written or deleted. */
 export function readStoreLocation(flags: CommandFlags): StoreLocation {
   const [word] = flags.words
-  // That it is missing has been said.
+  // A missing argument has already been reported.
   const location = word === undefined ? NOWHERE : locationOf(flags, 'LOCATION', word)
   if (location.kind !== 'url') return location
   const accepted = 's3://BUCKET/KEY with -s3-endpoint, or a file'
@@ -143,7 +143,7 @@ function readEncryption(
 
 type Parse = (text: string) => Parsed<string>
 
-/** The first of these variables that is set. */
+/** Returns the value of the first of these variables that is set and valid. */
 function readVariable(
   flags: CommandFlags,
   names: readonly string[],
@@ -159,7 +159,7 @@ function readVariable(
   return undefined
 }
 
-/** Without a scheme it is https, as providers print it. */
+/** The default scheme is https, because providers print their endpoints without one. */
 function parseEndpoint(text: string): Parsed<string> {
   const url = URL.parse(text.includes('://') ? text : `https://${text}`)
   if (url === null || !['http:', 'https:'].includes(url.protocol)) {

@@ -1,5 +1,5 @@
-// Runs a command of `backup` or `archive`. However it ends, it prints one result and leaves the
-// same as its termination message. Progress and warnings go to the standard error.
+// Runs a `backup` or `archive` command. However the command ends, it prints one result and writes
+// the same result as its termination message. Progress and warnings go to standard error.
 
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { type BackupProgress, EXIT_REFUSED } from '../../../../lib/contracts/backup-result.ts'
@@ -29,7 +29,7 @@ export interface Context extends StorageContext {
 
 export interface Work<Result> {
   readonly perform: (context: Context) => Promise<Result>
-  /** Without it, the command prints only JSON. */
+  /** Renders the result as text. Without it, the command prints only JSON. */
   readonly describe?: (result: Result) => string
 }
 
@@ -49,7 +49,7 @@ export async function runStorageCommand<Result extends CommandResult>(
   for (const warning of flags.warnings) reporter.note({ warning })
   if (flags.problems.length > 0) return reporter.refuse(flags)
   const progress = new Progress((line) => reporter.note(line), isText ? TEXT_PERIOD_MS : undefined)
-  // A signal lets the work clean up behind itself.
+  // A signal aborts the work instead of the process, so that the work can clean up.
   const interrupted = new AbortController()
   const onSignal = (name: string): void => {
     const cure = 'run it again; if the deadline of a Job ended it, allow more time'
@@ -71,7 +71,7 @@ export async function runStorageCommand<Result extends CommandResult>(
   }
 }
 
-/** Prints for people or as JSON lines. */
+/** Prints progress and results, as text or as JSON lines. */
 export class Reporter {
   readonly #command: Command
   readonly #isText: boolean
@@ -115,7 +115,7 @@ export class Reporter {
     return retryable ? EXIT_FAILED : EXIT_REFUSED
   }
 
-  /** Returns whether the termination message is written, where one is wanted. */
+  /** Returns false if a termination message was wanted and could not be written. */
   finish(message: CommandResult): boolean {
     if (!this.#isText) printOut(`${JSON.stringify(message)}\n`)
     if (!this.#command.settings.some(({ name }) => name === 'termination-log')) return true

@@ -1,4 +1,5 @@
-// What every command that talks to a running cluster has in common: its flags, its client, and how it says that it failed.
+// The common part of the commands that contact a running cluster: their flags, their client and
+// their error output.
 
 import { InvariantViolation } from '../../../../lib/assert.ts'
 import { escapeControls } from '../../../../lib/config/config.ts'
@@ -13,13 +14,13 @@ import type { Command } from '../command.ts'
 import { ProblemError } from '../../rest-client/member-client.ts'
 import { describeRefusal, type Failure, type KnownNodes } from '../../rest-client/refusals.ts'
 
-/** What a command prints: JSON for programs, text for people. */
+/** A command's result, as JSON and as text. */
 export interface Printed {
   readonly json: object
   readonly text: string | Uint8Array
 }
 
-/** A refusal of the command's own, before or after a member was asked. */
+/** An error of the command itself, rather than a member's refusal. */
 export class CommandError extends Error {
   readonly code: string
 
@@ -31,8 +32,8 @@ export class CommandError extends Error {
 }
 
 /**
- * Reads the flags of every client, then those that `read` reads, and runs `run` with both. Returns the exit code: 0 when
- * `run` resolves, 1 when it rejects, 2 when the command line is malformed.
+ * Reads the common client flags and then the command's own, and runs `run` with both. Returns the
+ * exit code: 0 if `run` resolves, 1 if it rejects, and 2 if the command line is malformed.
  */
 export async function runClientCommand<Own>(options: {
   readonly command: Command
@@ -65,11 +66,11 @@ export function printWarning(text: string): void {
 interface Outlet {
   readonly command: Command
   readonly output: ClientFlags['output']
-  /** The members, as far as somebody has told who they are. */
+  /** Returns the members, if the client has learned them. */
   readonly nodes?: () => KnownNodes
 }
 
-/** Prints what `run` resolves with, or why it rejects. Returns the exit code. */
+/** Prints the result or the error of `run`. Returns the exit code. */
 export async function printOutcome(to: Outlet, run: () => Promise<Printed>): Promise<number> {
   try {
     const { json, text } = await run()
@@ -81,7 +82,7 @@ export async function printOutcome(to: Outlet, run: () => Promise<Printed>): Pro
   }
 }
 
-/** One line; with `-o json` an object whose `code` is one of docs/errors.md. */
+/** Returns one line. With `-o json`, it is an object whose `code` is from docs/errors.md. */
 export function describeFailure(error: unknown, { command, output, nodes }: Outlet): string {
   const failure = failureOf(error)
   if (output === 'json') return `${JSON.stringify(failure)}\n`

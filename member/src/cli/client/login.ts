@@ -1,5 +1,5 @@
-// Who a command is once authentication is on: --user, --password and --password-file.
-// No message here ever shows a password.
+// Reads the user of a command from --user, --password and --password-file. No message here ever
+// shows a password.
 
 import { variable } from '../../../../lib/config/config.ts'
 import { readTextFile, UnreadableFile } from '../../../../lib/config/text-file.ts'
@@ -40,8 +40,8 @@ export const LOGIN_SETTINGS: readonly CommandSetting[] = [
 ]
 
 /**
- * Undefined without a user, and where a problem was filed. Of several passwords, a flag's wins over the environment's. The names of
- * the flags begin with `prefix`.
+ * Returns undefined if no user is given or a problem was recorded. A password in a flag takes
+ * precedence over one in the environment. The names of the flags begin with `prefix`.
  */
 export function readClientLogin(flags: CommandFlags, prefix = ''): ClientLogin | undefined {
   const [user, typed, file] = LOGIN_SETTINGS.map(({ name }) => flags.given(prefix + name))
@@ -70,7 +70,7 @@ export function readClientLogin(flags: CommandFlags, prefix = ''): ClientLogin |
   } else if (chosen === file) {
     return { user: name, password: flags.read(`${prefix}password-file`, '', readPasswordFile) }
   } else {
-    // As it was typed: quotes and spaces may be part of a password.
+    // The password is used as typed, because quotes and spaces may be part of it.
     const text = chosen.typed ?? chosen.text
     const isWrapped = chosen === user && !text.startsWith(`${name}:`)
     const whole = isWrapped ? chosen.text : text
@@ -79,7 +79,7 @@ export function readClientLogin(flags: CommandFlags, prefix = ''): ClientLogin |
   return undefined
 }
 
-/** Line ends behind the password are the editor's. */
+/** Ignores trailing line breaks, which editors add. */
 function readPasswordFile(text: string): Parsed<string> {
   const path = parsePath(text, process.cwd())
   if (!path.ok) return path

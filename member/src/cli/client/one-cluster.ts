@@ -9,7 +9,7 @@ import { CommandError } from './command.ts'
 interface Belonging {
   readonly endpoint: string
   readonly clusterId: string
-  /** This tells apart clusters that were created with the same flags, and so have the same ID. */
+  /** This distinguishes clusters that were created with the same flags, and so have the same ID. */
   readonly lineage: string | undefined
 }
 
@@ -19,14 +19,16 @@ type Endpoints = Pick<ClusterClient, 'endpoints' | 'members'>
 const PROBE_MS = 2000
 const PROBE_SHARE = 1 / 4
 
-/** Returns undefined if they agree. An endpoint that does not answer, or is parked, has no say. */
+/**
+ * Returns undefined if the endpoints agree. Those that do not respond, or are parked, are ignored.
+ */
 export async function whyDifferentClusters(cluster: Endpoints): Promise<string | undefined> {
   return describeDifference(await askAll(cluster))
 }
 
 /**
- * Throws CLUSTER_MISMATCH unless they agree. Returns the endpoints that have named their cluster,
- * or all if none has, so that the command reports why.
+ * Throws CLUSTER_MISMATCH unless the endpoints agree. Returns those that have reported their
+ * cluster, or all if none has, so that the command reports their errors.
  */
 export async function endpointsOfOneCluster(cluster: ClusterClient): Promise<readonly string[]> {
   const known = await askAll(cluster, Math.ceil(Math.min(PROBE_MS, cluster.leftMs * PROBE_SHARE)))
@@ -73,7 +75,9 @@ async function askBelonging(
   return { endpoint: apiUrl, clusterId: status.clusterId, lineage }
 }
 
-/** The table reports members that do not answer, and older versions have no lineage. */
+/**
+ * Errors are ignored: the table reports unreachable members, and older versions have no lineage.
+ */
 function noAnswer(): undefined {
   return undefined
 }

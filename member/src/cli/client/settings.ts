@@ -1,4 +1,4 @@
-// The flags of every command that talks to a running cluster, and what they say.
+// Defines and reads the flags of every command that contacts a running cluster.
 
 import { statSync } from 'node:fs'
 import { parseDuration, type Parsed } from '../../../../lib/config/typed-text.ts'
@@ -98,7 +98,9 @@ function parseTimeout(text: string): Parsed<number> {
   return isInRange ? parsed : { ok: false, reason: 'is out of range' }
 }
 
-/** As etcdctl takes them, also without a scheme: what is given for TLS is meant to be used. */
+/**
+ * Accepts an endpoint without a scheme, as etcdctl does. It then uses https if a TLS flag is given.
+ */
 export function parseEndpoint(
   flags: CommandFlags,
   reason = 'is not a valid REST API address',

@@ -1,4 +1,5 @@
-// What a command shows and trusts when it talks https: the files of --cacert, --cert and --key.
+// Reads the CAs that a command trusts and the certificate that it presents over https, from
+// --cacert, --cert and --key.
 
 import { REVOCATION_BYTES_MAX } from '../../../../lib/pki/revocation.ts'
 import { readAtMost } from '../../../../lib/config/text-file.ts'
@@ -37,8 +38,8 @@ export const TLS_CLIENT_SETTINGS: readonly CommandSetting[] = [
 ]
 
 /**
- * Reads the files as a member reads its own: in any form that has what is needed, or with what to do about them. The names of the
- * flags begin with `prefix`.
+ * Reads the files as a member reads its own: it accepts any format with the required content, and
+ * otherwise reports a remedy. The names of the flags begin with `prefix`.
  */
 export function readClientTls(flags: CommandFlags, prefix = ''): ClientTls {
   const [authorities, certificate, key] = FLAGS.map((name) =>
@@ -56,7 +57,7 @@ export function readClientTls(flags: CommandFlags, prefix = ''): ClientTls {
   const read = readMaterial({ authorities, certificate, key, revocations: undefined }, readNow)
   if (!read.ok) {
     for (const { role, reason } of read.problems) {
-      // Read once more, so that it is refused under the name that the user gave it.
+      // Reading the flag again records the problem under the name that the user wrote.
       flags.read(prefix + NAMES[role]!, undefined, () => ({ ok: false, reason }))
     }
     return { ca: undefined, cert: undefined, key: undefined }

@@ -1,5 +1,6 @@
-// The certificates of `raftbase dev --tls`: one authority, one certificate for all members, one for clients. Made anew at each
-// start, so that none ever expires; the authority's key is written nowhere.
+// The certificates of `raftbase dev --tls`: a CA, one certificate for all members and one for
+// clients. They are issued again at each start, so that none ever expires. The CA's key is never
+// stored.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +10,7 @@ import { createCa, issueCertificate } from '../../../../lib/pki/certificate.ts'
 const LIFE_MS = 365 * 24 * 3_600_000
 const HOSTS = ['localhost', '127.0.0.1', '::1']
 
-/** Absolute paths. */
+/** The absolute paths of the files. */
 export interface DevCertificates {
   readonly authority: string
   readonly member: { readonly certificate: string; readonly key: string }
@@ -51,7 +52,7 @@ export function makeCertificates(dataDir: string): void {
   }
 }
 
-/** Flags of every member. */
+/** Returns the TLS flags that every member gets. */
 export function certificateFlags(dataDir: string): Readonly<Record<string, string>> {
   const { authority, member } = certificatePaths(dataDir)
   return {

@@ -1,6 +1,7 @@
-// `raftbase dev`: a whole cluster on loopback in one terminal. Members are real processes; what they log is shown from
-// `warn` up, readable and under their names, and a table of them appears whenever the leader is another one.
-// With `-- COMMAND`, each process is the user's program, which embeds its member.
+// `raftbase dev` runs a whole cluster on loopback in one terminal. The members are real processes.
+// Their log lines from `warn` up are printed readably under their names, and a table of the members
+// appears whenever the leader changes. With `-- COMMAND`, each process is the user's program, which
+// embeds its member.
 
 import { readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
@@ -24,17 +25,17 @@ import { isOfUser, MemberClient } from '../../rest-client/member-client.ts'
 
 const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])
 const ANSWER_TIMEOUT_MS = 500
-/** Members are asked again so long after the last answer: while there is no agreed leader, and when all is quiet. */
+/** The delay between polls while there is no agreed leader, and while the cluster is stable. */
 const POLL_MS = 50
 const POLL_QUIET_MS = 1000
-/** A line of a member's log announces a change of state: it is asked for so long after the line. */
+/** A member's log line may announce a change of state, so a poll follows it after this delay. */
 const POLL_SOON_MS = 20
-/** A leader that not everybody follows yet is shown after this time. */
+/** A leader that not all members follow yet is displayed after this time. */
 const AGREEMENT_MS = 300
 /** The first table waits longer, because a new cluster tolerates no failure until all have joined. */
 const FIRST_AGREEMENT_MS = 15_000
 const NO_LEADER_MS = 10_000
-/** Longer than a member's own limit, so that it can say itself what it waited for. */
+/** This exceeds a member's own limit, so that the member can log what it was waiting for. */
 const STOP_GRACE_MS = STOP_TIMEOUT_MS + 2000
 
 /** Returns the exit code, once every member has ended. */
@@ -51,7 +52,7 @@ export async function runDev(command: Command, argv: readonly string[]): Promise
   const workingDirectory = process.cwd()
   const count = flags.read('members', 3, parseCount)
   const portOffset = flags.read('port-offset', 0, integerIn(0, DEV_PORT_OFFSET_MAX))
-  // The addresses are part of a cluster's identity: with others it is another cluster.
+  // The addresses are part of a cluster's identity, so other addresses need another directory.
   const isSecure = flags.isGiven('tls')
   const suffixes = [...(portOffset === 0 ? [] : [portOffset]), ...(isSecure ? ['tls'] : [])]
   const ownDirectory = ['dev', count, ...suffixes].join('-')
@@ -77,7 +78,7 @@ function parseCount(text: string) {
   return { ok: true, value } as const
 }
 
-/** The members that run, what is known of them, and what of it has been shown. */
+/** Runs the members, polls their status and prints changes of the leader. */
 class DevCluster {
   readonly #plan: readonly PlannedMember[]
   readonly #members: DevMembers
@@ -87,7 +88,9 @@ class DevCluster {
   #stopping = false
   #shownLeader: string | undefined
   #wasRefused = false
-  /** Who leads by the last look, undefined for nobody, and since when. */
+  /**
+   * The leader at the last poll, or undefined if there was none, and since when that has been so.
+   */
   #leader: string | undefined
   #leaderSinceMs = systemClock.monotonicMs()
   #wake = Promise.withResolvers<void>()
@@ -126,14 +129,15 @@ class DevCluster {
     if (count === 0) return complain('no member is left')
     if (killed.length > 0)
       return complain(`killed ${killed.join(', ')}, which did not stop in time`)
-    // Ctrl-C has left a mark on the line.
+    // The terminal has echoed `^C` on the current line.
     const start = process.stdout.isTTY ? '\n' : ''
     printOut(`${start}stopped ${count === 1 ? '1 member' : `${count} members`}\n`)
     return EXIT_CLEAN
   }
 
   #onLogLine(member: PlannedMember, line: LogLine): void {
-    // Members that stop lose sight of each other, which is worth a warning only when nobody asked for it.
+    // Stopping members lose their connections to each other, which is expected during a requested
+    // stop.
     if (SHOWN_LEVELS.has(line.level) && !(this.#stopping && line.level === 'warn')) {
       printError(`${member.name}  ${line.level}  ${renderLogLine(line)}\n`)
     }
@@ -160,10 +164,10 @@ class DevCluster {
     this.#wake.resolve()
   }
 
-  /** Shows the table when the leader is another one, until the stop. */
+  /** Prints the table whenever the leader changes, until the cluster stops. */
   async #watch(): Promise<void> {
     while (!this.#stopping) {
-      // What is said while we look is looked at again.
+      // A log line that arrives during this poll triggers another one.
       this.#wake = Promise.withResolvers<void>()
       const views = await this.#look()
       const isQuiet = this.#maybeShow(views)
@@ -171,7 +175,7 @@ class DevCluster {
     }
   }
 
-  /** Waits for the time given, or until shortly after a member said something. */
+  /** Waits for `delayMs`, or until shortly after a member has logged a line. */
   async #pause(delayMs: number): Promise<void> {
     if (this.#stopping) return
     const timer = systemTimers.after(delayMs, () => this.#wake.resolve())
@@ -189,14 +193,14 @@ class DevCluster {
           return { plan, seen: await this.#client.status(plan.apiUrl) }
         } catch (error) {
           if (isOfUser(error)) return { plan, seen: 'refusing' }
-          // It starts, stops or hangs: all of them show in the table as what they are, an answer that is missing.
+          // The member is starting, stopping or hung. The table shows all three as silent.
           return { plan, seen: 'silent' }
         }
       }),
     )
   }
 
-  /** Returns whether there is nothing left to show. */
+  /** Returns true if nothing is waiting to be displayed. */
   #maybeShow(views: readonly MemberView[]): boolean {
     const nowMs = systemClock.monotonicMs()
     const isRefused = views.some(({ seen }) => seen === 'refusing')

@@ -1,5 +1,6 @@
-// The member processes of `raftbase dev`: starts them, reads their logs, notices their ends, stops them. Each has a
-// process group of its own, so that Ctrl-C reaches only us, and a lifeline, so that none outlives us.
+// Starts and stops the member processes of `raftbase dev`, reads their logs and reports their
+// exits. Each has its own process group, so that Ctrl-C reaches only this process, and a lifeline,
+// so that none outlives it.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
@@ -26,8 +27,8 @@ export const NODE_FLAGS = [
 ] as const
 
 /**
- * Returns those of NODE_FLAGS that this Node.js has, because it exits on a flag that V8 has removed.
- * A member works without them, so there are none if Node.js does not answer.
+ * Returns those of NODE_FLAGS that this Node.js has, because it exits on a flag that V8 has
+ * removed. A member works without them, so there are none if Node.js does not list its flags.
  */
 export function supportedNodeFlags(): readonly string[] {
   const options = { encoding: 'utf8', timeout: 10_000 } as const
@@ -35,13 +36,15 @@ export function supportedNodeFlags(): readonly string[] {
   return NODE_FLAGS.filter((flag) => listed.includes(`  --${flag.replace(/^--(no-)?|=.*/g, '')} (`))
 }
 
-/** A member also gets this: several arenas of the C library keep free memory apart from one another. */
+/**
+ * A member also gets this, because separate malloc arenas cannot reuse each other's free memory.
+ */
 export const NODE_ENVIRONMENT = { MALLOC_ARENA_MAX: '1' } as const
 
 export interface MemberEnd {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
-  /** The last fatal or error line, which usually says why. */
+  /** The last fatal or error line, which usually gives the reason. */
   readonly lastError: LogLine | undefined
 }
 
@@ -53,7 +56,7 @@ interface DevMembersOptions {
   readonly onLogLine: (member: PlannedMember, line: LogLine) => void
   /** The user's program has printed a line. */
   readonly onOutput: (member: PlannedMember, text: string, stream: 'stdout' | 'stderr') => void
-  /** A member ended, asked to or not. */
+  /** A member has exited, whether or not it was asked to. */
   readonly onEnd: (member: PlannedMember, end: MemberEnd) => void
 }
 
@@ -84,8 +87,8 @@ export class DevMembers {
   }
 
   /**
-   * Asks all of them to stop and waits; returns the names of those that had to be killed after `graceMs`. The leader comes
-   * last: it has nobody to hand leadership to by then, where a successor would be stopping as well.
+   * Stops all members, and returns the names of those that had to be killed after `graceMs`. The
+   * leader stops last, so that it does not transfer leadership to a member that is stopping too.
    */
   async stop(options: {
     readonly graceMs: number
@@ -166,7 +169,7 @@ async function stopAll(members: readonly RunningMember[]): Promise<void> {
   await Promise.all(members.map((member) => member.ended))
 }
 
-/** Ours, without settings meant for a single member. */
+/** Returns this process's environment without the settings that are meant for a single member. */
 function inheritedEnvironment(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('RAFTBASE_'))
   return Object.fromEntries(inherited)

@@ -1,5 +1,5 @@
-// Which members `raftbase dev` starts, where they listen and where their data is; and whether this machine has room for
-// them. Nothing is started here.
+// Plans the names, ports and data directories of the members of `raftbase dev`, and checks that
+// they are available. It starts nothing.
 
 import {
   accessSync,
@@ -18,7 +18,10 @@ import { DEV_MEMBER_COUNTS } from '../../config/settings.ts'
 import { certificateFlags } from './certificates.ts'
 
 const LOOPBACK = '127.0.0.1'
-/** `localhost` may mean either: a stranger on the other one would get what is meant for a member. */
+/**
+ * `localhost` may resolve to either, so another process on one of them could get a member's
+ * traffic.
+ */
 const LOOPBACKS = [LOOPBACK, '::1']
 const CLIENT_PORT = 2379
 const PEER_PORT = 2380
@@ -39,9 +42,9 @@ export interface PlannedMember {
   readonly peerUrl: string
   readonly apiUrl: string
   readonly ports: readonly { readonly port: number; readonly use: string }[]
-  /** Absolute. */
+  /** The absolute path. */
   readonly dataDir: string
-  /** As a user would write it. */
+  /** The path as a user would write it. */
   readonly shownDataDir: string
   readonly argv: readonly string[]
   readonly program: PlannedProgram | undefined
@@ -49,10 +52,10 @@ export interface PlannedMember {
 
 export function planMembers(options: {
   readonly count: number
-  /** Absolute. */
+  /** The absolute path. */
   readonly dataDir: string
   readonly workingDirectory: string
-  /** Added to every port. */
+  /** This is added to every port. */
   readonly portOffset: number
   readonly isSecure: boolean
   /** The command line of the user's program, if there is one. */
@@ -102,7 +105,10 @@ export function planMembers(options: {
   })
 }
 
-/** One line that says why the members cannot be started; undefined when they can. Creates the data directory. */
+/**
+ * Returns one line that says why the members cannot be started, or undefined if they can. Creates
+ * the data directory.
+ */
 export async function findObstacle(
   members: readonly PlannedMember[],
   dataDir: string,
@@ -124,7 +130,10 @@ export async function findObstacle(
   return whyUnusable(dataDir) ?? otherCluster(members, dataDir)
 }
 
-/** The code of the error that listening ends with; undefined when the port is free, or the family does not exist here. */
+/**
+ * Returns the error code of an attempt to listen. It is undefined if the port is free, or if this
+ * machine lacks the address family.
+ */
 async function whyRefused(host: string, port: number): Promise<string | undefined> {
   const server = createServer()
   try {
@@ -141,7 +150,10 @@ async function whyRefused(host: string, port: number): Promise<string | undefine
   }
 }
 
-/** Tries what a member will do: access rights alone say nothing to root or on a read-only disk. */
+/**
+ * Tries to write as a member will, because permissions alone prove nothing for root or on a
+ * read-only disk.
+ */
 function whyUnusable(dataDir: string): string | undefined {
   try {
     makeDirectory(dataDir)
@@ -153,14 +165,19 @@ function whyUnusable(dataDir: string): string | undefined {
   }
 }
 
-/** Parents first. Not by `recursive`, which never ends below a directory where nothing can be made (/proc). */
+/**
+ * Creates the parents first. `recursive` would loop forever below a directory such as /proc, where
+ * nothing can be created.
+ */
 function makeDirectory(path: string): void {
   if (existsSync(path)) return
   makeDirectory(dirname(path))
   mkdirSync(path, { mode: 0o700 })
 }
 
-/** A cluster of another size left its data here: its members would wait for each other in vain. */
+/**
+ * Detects the data of a cluster of another size, whose members would wait for each other in vain.
+ */
 function otherCluster(members: readonly PlannedMember[], dataDir: string): string | undefined {
   const names = readdirSync(dataDir)
   const count = DEV_MEMBER_COUNTS.findLast((size) => names.includes(`n${size}`)) ?? 0

@@ -34,7 +34,7 @@ export function signalProgram(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL'
   try {
     process.kill(HAS_GROUPS ? -child.pid : child.pid, signal)
   } catch (error) {
-    // The group has just ended. macOS answers EPERM while its last process is a zombie.
+    // The group has just ended. macOS returns EPERM while its last process is a zombie.
     if (codeOf(error) !== 'ESRCH' && codeOf(error) !== 'EPERM') throw error
   }
   // A process that has left the group could keep the pipes open for ever.

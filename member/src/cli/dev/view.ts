@@ -1,23 +1,30 @@
-// What `raftbase dev` knows of its cluster, and when that is worth a table: pure.
+// Decides from the members' statuses who leads the cluster of `raftbase dev`, and renders its
+// table.
 
 import type { Status } from '../../rest/contract.ts'
 import type { PlannedMember } from './plan.ts'
 import { renderTable } from '../output/table.ts'
 
-/** One member as it was seen last: its own words, `silent` (running but without an answer), `refusing` (asks for a user) or `down` (ended). */
+/**
+ * One member at the last poll. It has a status, or is `silent` (running but not responding),
+ * `refusing` (requires a login) or `down` (exited).
+ */
 export interface MemberView {
   readonly plan: PlannedMember
   readonly seen: Status | 'silent' | 'refusing' | 'down'
 }
 
 export interface Leadership {
-  /** Name of the leader. */
+  /** The name of the leader. */
   readonly leader: string
-  /** Whether every member that has not ended follows it. */
+  /** True if every running member follows it. */
   readonly isAgreed: boolean
 }
 
-/** The leader of the highest term; undefined while there is none. A deposed leader that has not noticed does not count. */
+/**
+ * Returns the leader of the highest term, or undefined if there is none. A deposed leader that has
+ * not noticed does not count.
+ */
 export function findLeadership(views: readonly MemberView[]): Leadership | undefined {
   const answered = views.flatMap(({ plan, seen }) =>
     typeof seen === 'string' ? [] : [{ name: plan.name, status: seen }],
@@ -43,7 +50,9 @@ export function renderViews(views: readonly MemberView[], leadership: Leadership
   return renderTable(headings, rows)
 }
 
-/** Of a follower where one answers: its page stays up while somebody tries what happens when the leader dies. */
+/**
+ * Prefers a follower's console, which stays up when the user kills the leader to see what happens.
+ */
 export function renderConsoleLink(views: readonly MemberView[], { leader }: Leadership): string {
   const answering = views.filter(({ seen }) => typeof seen !== 'string')
   const { plan } = answering.find((view) => view.plan.name !== leader) ?? answering[0]!

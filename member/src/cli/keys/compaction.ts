@@ -15,7 +15,7 @@ function readRevision(flags: CommandFlags): number {
   const given = flags.words[0]
   const revision = /^[0-9]{1,16}$/.test(given ?? '') ? Number(given) : 0
   if (revision >= 1 && Number.isSafeInteger(revision)) return revision
-  // A missing one has been said already.
+  // A missing argument has already been reported.
   if (given !== undefined) {
     const accepted = 'a positive integer'
     flags.refuse({ field: 'REVISION', given, reason: 'is not a revision', accepted })
@@ -23,7 +23,7 @@ function readRevision(flags: CommandFlags): number {
   return 0
 }
 
-/** What has happened before is done, so that repeating it after a lost answer is safe. */
+/** An already compacted revision counts as success, so a retry after a lost response is safe. */
 async function compact(cluster: ClusterClient, revision: number): Promise<Printed> {
   try {
     const change = { method: 'POST', path: '/v1/compaction', body: { revision } } as const

@@ -1,4 +1,4 @@
-// Keys and values of the REST API's JSON for people: those that are no text in base64.
+// Renders keys and values from the REST API's JSON for display, in base64 if they are not text.
 
 import type { KeyEntry } from '../../rest/contract.ts'
 

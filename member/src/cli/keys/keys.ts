@@ -1,5 +1,5 @@
-// `raftbase get`, `put` and `delete`. A write is sent again only where it certainly did not happen: somebody else may have written
-// the key meanwhile.
+// `raftbase get`, `put` and `delete`. A write is retried only if it was certainly not applied,
+// because another client may have written the key since.
 
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
 import { REQUEST_BYTES_MAX } from '../../config/limits.ts'
@@ -24,10 +24,10 @@ import { readBody } from '../../rest-client/body.ts'
 import type { Download } from '../../rest-client/request.ts'
 import { renderTable } from '../output/table.ts'
 
-/** What the largest answer takes, with room for what JSON puts around it. */
+/** The size of the largest response, including the overhead of JSON. */
 const ANSWER_BYTES_MAX = 128 * 1024 * 1024
 const LIST_LIMIT = 1000
-/** At an endpoint that is not the last one. */
+/** The timeout of an attempt at any endpoint but the last. */
 const ATTEMPT_MS_MAX = 3000
 
 /** Returns the exit code. */
@@ -54,7 +54,7 @@ export function runPut(command: Command, argv: readonly string[]): Promise<numbe
   })
 }
 
-/** No more than the largest value that any member takes: what is piped here may have no end. */
+/** Reads at most the largest value that any member accepts, because a pipe may never end. */
 async function readInput(): Promise<Buffer> {
   const parts: Buffer[] = []
   let bytes = 0
@@ -82,7 +82,7 @@ export function runDelete(command: Command, argv: readonly string[]): Promise<nu
   })
 }
 
-/** A dot alone is resolved by whatever takes a URL apart. */
+/** Refuses the keys `.` and `..`, which URL parsers resolve as path segments. */
 export function readKey(flags: CommandFlags): string {
   const key = flags.words[0] ?? ''
   const accepted = 'any other text'
@@ -125,7 +125,7 @@ async function list(cluster: ClusterClient, prefix: string): Promise<Printed> {
   return { json: found, text: renderTable(['KEY', 'REVISION', 'VALUE'], rows) + more }
 }
 
-/** A member that does not answer must not take the time of the others. */
+/** Limits an attempt, so that an unresponsive member does not use up the time for the others. */
 function patienceFor({ endpoints, leftMs }: ClusterClient, apiUrl: string): number {
   const isLast = apiUrl === endpoints.at(-1)
   return Math.max(1, Math.floor(isLast ? leftMs : Math.min(leftMs / 2, ATTEMPT_MS_MAX)))
@@ -142,7 +142,7 @@ export async function readNewRoute(cluster: ClusterClient, path: string): Promis
   return JSON.parse(bytes.toString('utf8'))
 }
 
-/** From the first endpoint that answers. */
+/** Reads from the first endpoint that responds. */
 async function read(
   cluster: ClusterClient,
   path: string,
@@ -163,7 +163,7 @@ async function read(
   throw new UnreachableError(describeFailed(failed))
 }
 
-/** At the first endpoint that takes it. */
+/** Writes at the first endpoint that accepts the request. */
 async function write(
   cluster: ClusterClient,
   request: Pick<MemberRequest, 'method' | 'path' | 'value'>,

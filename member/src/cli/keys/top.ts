@@ -1,5 +1,5 @@
 // `raftbase top` prints the largest and the busiest prefixes. One endpoint is enough, because the
-// member that answers adds the load of its peers to its own.
+// member that responds adds the load of its peers to its own.
 
 import { Buffer } from 'node:buffer'
 import { integerIn } from '../../config/setting-values.ts'

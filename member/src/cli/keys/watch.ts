@@ -1,4 +1,4 @@
-// `raftbase watch`: changes as they come, from whichever endpoint answers, until a signal.
+// `raftbase watch` prints changes as they happen, from any endpoint that responds, until a signal.
 
 import { systemClock } from '../../../../lib/clock.ts'
 import { escapeControls } from '../../../../lib/config/config.ts'
@@ -60,7 +60,10 @@ function printText(type: string, data: string): void {
   printOut(`${words.map(escapeControls).join(' ')}\n`)
 }
 
-/** Resolves when `signal` aborts; rejects when nobody has answered for `timeoutMs`, or what was missed is compacted. */
+/**
+ * Resolves when `signal` aborts. Rejects if no endpoint has responded for `timeoutMs`, or if missed
+ * changes have been compacted.
+ */
 async function watch(watched: Watched): Promise<void> {
   const { cluster, timeoutMs, signal } = watched
   const state: Progress = { since: undefined, heardAtMs: systemClock.monotonicMs() }
@@ -88,7 +91,7 @@ interface Progress {
   heardAtMs: number
 }
 
-/** Until the member ends the answer. */
+/** Prints the events from one member until it ends the response. */
 async function follow(
   apiUrl: string,
   { cluster, prefix, signal, print }: Watched,

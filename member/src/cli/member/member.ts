@@ -1,4 +1,5 @@
-// `raftbase` without a command: reads the configuration, refuses it or runs a member with it until it is told to stop.
+// `raftbase` without a command reads and validates the configuration, and runs a member until it is
+// asked to stop.
 
 import { type ConfigProblem, describeProblem, quoteGiven } from '../../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -51,7 +52,10 @@ function readConfig(path: string): string {
   return readTextFile(path, CONFIG_BYTES_MAX)
 }
 
-/** `raftbase --endpoints URL member list`, as etcdctl takes it: that a member has no such flag is not the mistake. */
+/**
+ * Explains a command that follows its flags, as in `raftbase --endpoints URL member list`. etcdctl
+ * accepts that order, and "unknown flag" would be misleading.
+ */
 async function describeMisplaced(
   problems: readonly ConfigProblem[],
 ): Promise<readonly ConfigProblem[]> {
@@ -75,7 +79,10 @@ async function describeMisplaced(
   return [{ kind: 'usage', field: `-${flag.name}`, reason }]
 }
 
-/** A malformed command line is answered in words; refused values are log lines, unless a person is watching. */
+/**
+ * Prints a malformed command line as plain text. Refused values become log lines, unless standard
+ * error is a terminal.
+ */
 function refuse(problems: readonly ConfigProblem[], terminationLog: string | undefined): number {
   const detail = problems.map((problem) => describeProblem(problem)).join('; ')
   const message = terminationMessage(new RaftbaseError('CONFIG_INVALID', detail))

@@ -1,4 +1,5 @@
-// The process of a member, whichever command has configured it: runs it until it is told to stop, and says why it has failed.
+// Runs the process of a member, whichever command has configured it, until it is asked to stop. It
+// records the reason for a failure.
 
 import { flushCompileCache } from 'node:module'
 import { systemTimers } from '../../../../lib/clock.ts'
@@ -13,7 +14,9 @@ import type { MemberConfig } from '../../config/config.ts'
 import { STOP_TIMEOUT_MS } from '../../config/limits.ts'
 import { lifelineCut } from './lifeline.ts'
 
-/** Runs the member that `start` opens until it is told to stop, or fails. Returns the exit code. */
+/**
+ * Runs the member that `start` opens until it is asked to stop, or fails. Returns the exit code.
+ */
 export function serveMember(
   config: MemberConfig,
   log: Logger,
@@ -29,7 +32,7 @@ export function serveMember(
       }
       watchBufferAccounting(systemTimers, log)
       const member = await start(signal)
-      // What was compiled is kept now: a member that is killed would not write it at its end.
+      // The cache is written now, because a member that is killed would not write it at exit.
       flushCompileCache()
       if (globalThis.gc !== undefined) collectWhenQuiet(systemTimers, systemHeap(globalThis.gc))
       return member

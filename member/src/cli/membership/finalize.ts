@@ -10,7 +10,7 @@ export function runFinalize(command: Command, argv: readonly string[]): Promise<
   return runClientCommand({ command, argv, read: readEpoch, run: finalize })
 }
 
-/** Safe to repeat: the level never falls. */
+/** This is idempotent, because the level never falls. */
 async function finalize(
   cluster: ClusterClient,
   { expectedEpoch }: { readonly expectedEpoch: number | undefined },

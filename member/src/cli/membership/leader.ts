@@ -15,7 +15,10 @@ export function runTransfer(command: Command, argv: readonly string[]): Promise<
   })
 }
 
-/** Names the leader it means to replace: repeated after a lost answer, it does not move leadership a second time. */
+/**
+ * The request names the leader to replace, so a retry after a lost response does not transfer
+ * leadership a second time.
+ */
 async function transfer(
   cluster: ClusterClient,
   {
@@ -31,14 +34,14 @@ async function transfer(
     path: '/cluster/leader',
     body: target === undefined ? { from } : { target },
     expectedEpoch,
-    // Each attempt holds writes up: one that failed is told, not repeated.
+    // Each attempt delays writes, so a failed one is reported and not retried.
     isTriedOnce: true,
   })
   const { leader, leaderName } = answer
   return { json: answer, text: `${String(leaderName ?? leader)} leads\n` }
 }
 
-/** Members may take one that nobody hears for a voter. */
+/** Refuses a learner, because members may mistake an unreachable one for a voter. */
 async function mustVote(cluster: ClusterClient, target: string): Promise<void> {
   const { members } = await cluster.membership()
   const meant = members.filter(({ id, name }) => id === target || name === target)

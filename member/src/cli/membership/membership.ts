@@ -1,5 +1,6 @@
-// `raftbase member …`. Members are named as people name them; what is sent has ids, and the epoch of the membership in which
-// the names were looked up, so that a change never meets another member than the one that was meant.
+// `raftbase member …`. Users give names, but a request carries IDs and the epoch of the membership
+// in which the names were looked up. A change therefore never affects a member other than the
+// intended one.
 
 import { parsePeerUrl } from '../../config/address.ts'
 import type { ConfiguredMember, Membership } from '../../rest/contract.ts'
@@ -126,13 +127,13 @@ interface Fence {
 }
 
 interface NamedChange extends Change {
-  /** What is so afterwards, for people. */
+  /** The message that describes the result. */
   readonly done: string
 }
 
 /**
- * Looks the names up, has the leader do it, and looks again when the membership became another one in between, unless the
- * caller said which one is meant.
+ * Looks up the names and sends the change to the leader. If the membership has changed in between,
+ * it looks them up again, unless the user gave the expected epoch.
  */
 async function changeNamed(
   cluster: ClusterClient,
@@ -184,7 +185,7 @@ if its disk was lost, add it again with a higher --incarnation
   const initialCluster = [...members.filter((member) => member.name !== name), { name, peerUrls }]
     .map((member) => `${member.name}=${member.peerUrls[0]}`)
     .join(',')
-  // A vote of its own would leave the lost disk's in place, as one that never answers.
+  // Promoting this learner would leave the voter of the lost disk in place, which never responds.
   const isReplacement = members.some((member) => member.name === name && member.role === 'voter')
   const text = `${name} is a learner with the id ${id} (epoch ${epoch}); start it on a blank directory:
   raftbase -name ${name} -initial-cluster-state existing \\
@@ -195,7 +196,7 @@ then: raftbase member ${isReplacement ? 'replace' : 'promote'} ${name} --wait
   return { json: answer, text }
 }
 
-/** A name that was removed comes back as its next incarnation, unless the caller says which. */
+/** Adds a removed name again as its next incarnation, unless the user gave an incarnation. */
 async function addUnused(cluster: ClusterClient, own: Addition): Promise<object> {
   const { name, peerUrls, expectedEpoch } = own
   const { epoch } = await cluster.membership()
@@ -214,7 +215,10 @@ async function addUnused(cluster: ClusterClient, own: Addition): Promise<object>
   }
 }
 
-/** By id, or by name where only one member has it, the one with `role` before others. */
+/**
+ * Finds a member by ID or by a unique name. If several share the name, it prefers the one with
+ * `role`.
+ */
 function find(membership: Membership, name: string, role: Role): ConfiguredMember {
   const { members } = membership
   const byId = members.find(({ id }) => id === name)
@@ -231,7 +235,10 @@ function find(membership: Membership, name: string, role: Role): ConfiguredMembe
   throw new CommandError(`several members are called ${name}; give an id: ${ids}`)
 }
 
-/** For what has happened when there is none: undefined for an id that no member has. */
+/**
+ * Like `find`, but returns undefined for an ID that no member has, since its removal is already
+ * done.
+ */
 function findAny(membership: Membership, name: string): ConfiguredMember | undefined {
   const { members } = membership
   const isGone = /^[0-9a-f]{16}$/.test(name) && !members.some((member) => member.id === name)

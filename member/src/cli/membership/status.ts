@@ -1,4 +1,5 @@
-// `raftbase status`: asks a member who the members are, then every member how it is, and prints one table.
+// `raftbase status` gets the list of members from one of them, requests each member's status, and
+// prints one table.
 
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
 import { printError } from '../../../../lib/process/terminal.ts'
@@ -11,22 +12,27 @@ import { isOfUser, type MemberClient } from '../../rest-client/member-client.ts'
 import { whyDifferentClusters } from '../client/one-cluster.ts'
 import { renderTable } from '../output/table.ts'
 
-/** One member as `-o json` shows it; what only the member itself can say is null while it does not answer. */
+/**
+ * One member as `-o json` shows it. The fields that only the member itself reports are null if it
+ * does not respond.
+ */
 interface MemberRow {
   readonly name: string
   readonly id: string
   readonly role: string
   readonly health: 'ok' | 'not ready' | 'unreachable'
-  /** Why it is unreachable or not ready; null otherwise. */
+  /** The reason why the member is unreachable or not ready, or else null. */
   readonly reason: string | null
-  /** What it needs somebody for, also where it is ready: NOSPACE while it refuses writes. */
+  /**
+   * The alarms, which need attention even on a ready member. NOSPACE means that it refuses writes.
+   */
   readonly alarms: readonly string[]
-  /** This is present for a founder that has never joined its cluster. */
+  /** This is present for an initial member that has never joined its cluster. */
   readonly neverJoined?: true
   readonly term: number | null
   readonly revision: number | null
   readonly applied: number | null
-  /** Log entries its state is behind the most advanced of those that answered. */
+  /** The number of log entries by which it trails the most advanced member that responded. */
   readonly lag: number | null
   readonly clientUrls: readonly string[]
   readonly peerUrls: readonly string[]
@@ -52,7 +58,7 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
   })
 }
 
-/** Rejects when no endpoint answers; any other member may be silent. */
+/** Rejects if no endpoint responds. Any other member may be unreachable. */
 async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
   let nodes: readonly Node[]
   try {
@@ -67,7 +73,8 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
     nodes.map(async (node) => ({ node, ...(await ask(cluster.members, node)) })),
   )
   if (asked.every(({ status }) => status !== undefined)) return describeMembers(asked)
-  // What was typed may lead to them where their own addresses do not: through a tunnel, or before they have told any.
+  // The given endpoints may reach members whose advertised URLs do not work, for example through a
+  // tunnel, or before they have published any.
   const told = new Set(nodes.flatMap(({ apiUrls }) => apiUrls))
   const endpoints = cluster.endpoints.filter((url) => !told.has(url))
   const typed = await askEndpoints({ endpoints, members: cluster.members })
@@ -77,7 +84,10 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
   return describeMembers(found.map((one, i) => ({ ...one, node: nodes[i]! })))
 }
 
-/** What each endpoint says of itself: all there is of one that takes no part in a cluster, parked or starting. */
+/**
+ * Requests each endpoint's own status. Nothing else is known of a member that is parked or
+ * starting.
+ */
 async function askEndpoints({
   endpoints,
   members,
@@ -93,7 +103,7 @@ async function askEndpoints({
         const node: Node = { id, name, status: 'unreachable', version, ...urls }
         return [{ node, status, reason: undefined }]
       } catch {
-        // Nobody is there: the caller says so when that is true of all of them.
+        // The caller reports an error if all endpoints fail.
         return []
       }
     }),
@@ -106,7 +116,10 @@ interface Answer {
   readonly reason: string | undefined
 }
 
-/** The first of its URLs that answers as this very member: an address may have been given to another one. */
+/**
+ * Returns the status from the first URL that responds as this member. An address may have been
+ * reassigned to another member.
+ */
 async function ask(client: MemberClient, node: Node): Promise<Answer> {
   let reason = 'has not published its API address'
   for (const url of node.apiUrls) {
@@ -121,7 +134,7 @@ async function ask(client: MemberClient, node: Node): Promise<Answer> {
   return { status: undefined, reason }
 }
 
-/** Pure: what the endpoint says of each member, completed by what the member says of itself. */
+/** Combines the endpoint's entry for each member with that member's own status. */
 export function describeMembers(
   asked: readonly (Answer & { readonly node: Node })[],
 ): readonly MemberRow[] {
@@ -147,7 +160,7 @@ export function describeMembers(
   }))
 }
 
-/** A member that does not take part has none. */
+/** A parked member has no role. */
 function roleOf(status: Status | undefined): string | undefined {
   return status?.state === 'parked' ? '-' : status?.role
 }

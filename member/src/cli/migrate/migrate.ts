@@ -1,4 +1,5 @@
-// `raftbase migrate`: its flags, its signals and its last words. Progress goes to standard error.
+// `raftbase migrate`: its flags, its signals and its final message. Progress goes to standard
+// error.
 
 import { systemClock } from '../../../../lib/clock.ts'
 import { parseDuration, type Parsed } from '../../../../lib/config/typed-text.ts'

@@ -1,11 +1,11 @@
-// The progress of `raftbase migrate` as lines for people, on a terminal and in a log alike.
+// Prints the progress of `raftbase migrate` as plain lines, which suit both a terminal and a log.
 
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { escapeControls } from '../../../../lib/config/config.ts'
 import { type Progress, quoteKey } from '../../migrate/migration.ts'
 
-/** Between two lines of a kind. A kind that is not here is told each time. */
+/** The least time between two lines of each type. Other types are always printed. */
 const PAUSES_MS: Partial<Record<Progress['type'], number>> = {
   copying: 1000,
   comparing: 1000,

@@ -9,10 +9,10 @@ export interface LogLine {
 }
 
 const TEXT_LENGTH_MAX = 500
-/** Bound by every line of a member: what they say is in the prefix. */
+/** These fields are not printed as `key=value`, because the prefix or the message covers them. */
 const BOUND_FIELDS = new Set(['level', 'ts', 'msg', 'memberId', 'cluster', 'err'])
 
-/** A line that is no JSON object (a crash of the runtime, say) is a message of level `error`. */
+/** A line that is not a JSON log record, such as a crash of the runtime, gets the level `error`. */
 export function parseLogLine(line: string): LogLine {
   try {
     const fields: unknown = JSON.parse(line)
@@ -24,12 +24,12 @@ export function parseLogLine(line: string): LogLine {
       }
     }
   } catch {
-    // Not JSON: shown as it is.
+    // A line that is not JSON is displayed unchanged.
   }
   return { level: 'error', message: line, fields: {} }
 }
 
-/** `message: error (code) key=value …` on one line. */
+/** Renders `message: error (code) key=value …` on one line. */
 export function renderLogLine(line: LogLine): string {
   const { err } = line.fields
   const rest = Object.entries(line.fields)
@@ -39,7 +39,7 @@ export function renderLogLine(line: LogLine): string {
   return escapeControls(cut(text))
 }
 
-/** The message of an error of ours with its details and causes, without stacks. */
+/** Renders the message of a RaftbaseError with its details and causes, without stack traces. */
 function renderError(err: unknown): string {
   if (typeof err !== 'object' || err === null) return String(err)
   const { message, details, cause } = err as Record<string, unknown>

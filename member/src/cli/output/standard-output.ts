@@ -1,4 +1,5 @@
-// What a command prints is out before its process ends, however slowly it is read; and an exit code of 0 means that it is.
+// Makes sure that a command's output is written before its process exits, however slowly it is
+// read. Exit code 0 means that it was.
 
 import { EXIT_FAILED } from '../../../../lib/process/exit-codes.ts'
 
@@ -10,12 +11,12 @@ export async function withStandardOutput(run: () => Promise<number>): Promise<nu
     failure ??= error
   }
   stdout.on('error', onError)
-  // There is nowhere left to say it.
+  // An error on standard error cannot be reported anywhere.
   stderr.on('error', ignore)
   const code = await run()
   if (stdout.writableLength > 0) await new Promise<unknown>((taken) => stdout.write('', taken))
   failure ??= stdout.errored ?? undefined
-  // A reader that stops, as `head` does, has what it wanted.
+  // A reader that stops early, as `head` does, is not an error.
   const isLost = failure !== undefined && failure.code !== 'EPIPE'
   if (isLost) stderr.write(`raftbase: the output could not be written: ${failure!.message}\n`)
   stdout.off('error', onError)

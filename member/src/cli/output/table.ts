@@ -2,7 +2,10 @@
 
 import { escapeControls } from '../../../../lib/config/config.ts'
 
-/** Rows under their headings, two spaces between columns, no spaces at the end of a line; ends with a line end. */
+/**
+ * Renders rows under their headings, with two spaces between columns, no trailing spaces and a
+ * final newline.
+ */
 export function renderTable(
   headings: readonly string[],
   rows: readonly (readonly string[])[],
@@ -17,7 +20,7 @@ export function renderTable(
   return `${lines.map(render).join('\n')}\n`
 }
 
-/** One thing's properties, a line each. */
+/** Renders names and values in two columns, one pair per line. */
 export function renderPairs(pairs: readonly (readonly [string, string])[]): string {
   const width = Math.max(...pairs.map(([name]) => name.length))
   return pairs.map(([name, value]) => `${name.padEnd(width)}  ${escapeControls(value)}\n`).join('')

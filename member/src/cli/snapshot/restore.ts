@@ -34,7 +34,7 @@ import { withLocalSnapshot } from '../../backup/local-snapshot.ts'
 import { shellWord } from '../output/shell-word.ts'
 import { renderPairs } from '../output/table.ts'
 
-/** Half of the numbers there are: no revision of ours comes near the other half. */
+/** This is half of the safe integers. No real revision comes near the other half. */
 const BUMP_MAX = 2 ** 52
 const ADVERTISED = 'initial-advertise-peer-urls'
 
@@ -84,7 +84,7 @@ export function readRestoreTarget(flags: CommandFlags): RestoreTarget {
   }
 }
 
-/** Whether the restore would read this setting of a member, and no source has it. */
+/** True if the restore would read this setting of a member, and no source has it. */
 function lacks(flags: CommandFlags, name: string): boolean {
   const setting = flags.settings.find(({ memberSetting }) => memberSetting === name)
   return setting !== undefined && !flags.isGiven(setting.name)
@@ -127,7 +127,7 @@ function readMembershipFile(
   })
 }
 
-/** As a member checks it at its start. */
+/** Validates the initial cluster as a member does at startup. */
 function checkMembers(
   flags: CommandFlags,
   options: Pick<RestoreRequest, 'name' | 'members'> & { readonly peerUrls: readonly string[] },
@@ -156,7 +156,8 @@ export function restoreFile(
       ...request,
       beforeComplete,
       fs: new DiskFileSystem(),
-      // Where it cannot be told, the disk will say: what does not fit leaves nothing behind.
+      // If the free space is unknown, the restore proceeds. One that runs out of space leaves
+      // nothing behind.
       freeBytes: async () => (await diskCapacityOf(request.directory))?.freeBytes,
       load: () => withLocalSnapshot(request.file, request, (loaded) => loaded),
     }),
@@ -203,7 +204,7 @@ function describe(request: RestoreRequest, { identity, source, revision }: Resto
 export function describeStart(flags: CommandFlags, target: RestoreTarget): string {
   const { directory, name, token, members } = target
   const { peerUrls } = members.find((member) => member.name === name)!
-  // A name can be advertised, and not be listened on.
+  // A member can advertise a host name, but cannot listen on one.
   const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)
   // The flag would override the listen address in the file, which may be a wildcard.
   const isInFile =

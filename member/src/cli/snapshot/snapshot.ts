@@ -56,7 +56,7 @@ export function runVerify(command: Command, argv: readonly string[]): Promise<nu
   })
 }
 
-/** Tries members one after the other, as long as it is they who fail. */
+/** Tries one member after another, as long as the failures are theirs and not local. */
 async function save(cluster: ClusterClient, request: SaveRequest): Promise<Printed> {
   const existing = statSync(request.path, { throwIfNoEntry: false })
   if (existing?.isDirectory() === true) {
@@ -74,7 +74,8 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
   try {
     const reasons: string[] = []
     let isUnconfirmed = false
-    // An endpoint that has not named its cluster may belong to another, and so may the members that it lists.
+    // An endpoint that has not reported its cluster may belong to another, and so may the members
+    // that it lists.
     const isNarrowed = confirmed.length < cluster.endpoints.length
     for (const apiUrl of isNarrowed ? confirmed : await sources(cluster, request)) {
       const saved = await attempt(cluster, { ...request, apiUrl, signal: interrupted.signal })
@@ -99,7 +100,10 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
 const WITHOUT_MAJORITY =
   'if the majority is lost, "--consistency serializable" saves what the member at --endpoints has'
 
-/** Where to ask, best first: a follower has less to do. What the user names is asked if nothing else helps. */
+/**
+ * Returns the URLs to try. Followers come first, because they have less work. The user's endpoints
+ * are the fallback.
+ */
 async function sources(cluster: ClusterClient, { consistency }: SaveRequest): Promise<string[]> {
   const { apiUrl, nodes } = await cluster.nodes()
   if (consistency === 'serializable') return [...new Set([apiUrl, ...cluster.endpoints])]
@@ -109,13 +113,16 @@ async function sources(cluster: ClusterClient, { consistency }: SaveRequest): Pr
   return [...new Set([...urls, apiUrl, ...cluster.endpoints])]
 }
 
-/** Behind a tunnel, an address that a member advertises may be that of another cluster on this machine. */
+/**
+ * Drops the URLs of other clusters. Behind a tunnel, an advertised address may belong to another
+ * cluster on this machine.
+ */
 async function withoutStrangers(
   cluster: ClusterClient,
   { apiUrl, advertised }: { readonly apiUrl: string; readonly advertised: readonly string[] },
 ): Promise<readonly string[]> {
   if (advertised.every((url) => cluster.endpoints.includes(url))) return advertised
-  // One that does not tell is left out; the endpoints are asked in any case.
+  // A member that does not respond is left out. The endpoints are tried in any case.
   const [own, ...theirs] = await Promise.allSettled(
     [apiUrl, ...advertised].map(async (url) => (await cluster.members.status(url)).clusterId),
   )
@@ -155,13 +162,13 @@ async function attempt(
     return { file, headers }
   } catch (error) {
     download.abort()
-    // What is not of the connection is of this machine, but for bytes that arrived damaged.
+    // Any error that is not from the connection is local, except for bytes that arrived damaged.
     const isOfMember = !(error instanceof RaftbaseError) || error.code === 'SNAPSHOT_CORRUPT'
     return { error: withFile(error, path), isOfMember }
   }
 }
 
-/** The longest that a member waits for its confirmation. */
+/** The longest time that a member waits to confirm a linearizable read. */
 const CONFIRM_MS_MAX = 60_000
 
 function withFile(error: unknown, file: string): unknown {

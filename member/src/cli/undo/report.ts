@@ -1,5 +1,5 @@
-// Renders the plan and the outcome of an undo, line by line, because a list may have millions of
-// keys. Values are never shown: they may be secrets.
+// Renders the plan and the outcome of an undo line by line, because a list may have millions of
+// keys. Values are never shown, because they may be secrets.
 
 import { isUtf8 } from 'node:buffer'
 import { escapeControls } from '../../../../lib/config/config.ts'

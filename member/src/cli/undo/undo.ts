@@ -107,7 +107,9 @@ class Dialog {
     return { ...access, endpoints }
   }
 
-  /** Prints the outcome. Returns the exit code, or throws why the undo has not come to its end. */
+  /**
+   * Prints the outcome. Returns the exit code, or throws the reason why the undo did not finish.
+   */
   async conclude(outcome: Outcome): Promise<number> {
     const { plan, failure } = outcome
     const result = this.#resultOf(outcome)
@@ -200,7 +202,7 @@ class Dialog {
   }
 }
 
-/** Waits for a slow reader, and stops for one that has gone. */
+/** Waits for a slow reader, and stops if the reader has closed the pipe. */
 async function printLines(lines: Iterable<string>): Promise<void> {
   for (const line of lines) {
     if (printOut(`${line}\n`)) continue
