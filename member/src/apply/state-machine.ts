@@ -14,7 +14,7 @@ import { type AlarmChange, Alarms } from './alarms.ts'
 import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
 import { levelOfNames } from './long-names.ts'
 import { blankRecord, decodeContext, lowestLevel } from './member-records.ts'
-import { type AuthorizationState, refusalOfRequest } from './needs.ts'
+import { type AuthorizationState, refusalOfRequest } from './authorization.ts'
 import { operationOf } from './operations.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
 import { footprintBytes, Quota } from './quota.ts'
@@ -39,7 +39,11 @@ import { TimeState } from './time-state.ts'
 export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
 export { whyNameTooLong } from './long-names.ts'
-export { type AuthorizationState as JudgedState, refusalOfNeed, refusalOfRequest } from './needs.ts'
+export {
+  type AuthorizationState as JudgedState,
+  refusalOfNeed,
+  refusalOfRequest,
+} from './authorization.ts'
 export type { Need } from './operations.ts'
 export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
 export type { MemberRecord } from './request.ts'

@@ -16,7 +16,7 @@ import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
-import { diagnoseEndpoint } from './endpoint-trouble.ts'
+import { diagnoseEndpoint } from './endpoint-problem.ts'
 
 /** If a ping gets no response for this long, the member or its network is considered hung. */
 const PING_MS = 2000

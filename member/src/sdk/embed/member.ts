@@ -20,7 +20,7 @@ import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState } from './port-messages.ts'
 import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
-import { toldError } from './told-error.ts'
+import { toldError } from './serialized-error.ts'
 
 /** The events of `member.events`, with their arguments. */
 export interface MemberEvents {

@@ -13,7 +13,7 @@ import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
-import { tellError } from './told-error.ts'
+import { tellError } from './serialized-error.ts'
 
 /** The data with which the program starts the thread. */
 export interface ThreadData {

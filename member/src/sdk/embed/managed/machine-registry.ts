@@ -9,7 +9,7 @@ import { isTransient } from '../../machine/follower.ts'
 import type { Machine } from '../../machine/machine.ts'
 import type { MemberLogger } from '../logger.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
-import { tellError } from '../told-error.ts'
+import { tellError } from '../serialized-error.ts'
 
 /** The messages and details of these errors hold only names, counts and revisions. */
 const PUBLIC_CODES: readonly ErrorCode[] = [

@@ -8,7 +8,7 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Application } from '../../../rest/application.ts'
 import type { ActivateMachineRequest } from '../../../rest/contract.ts'
 import type { FromMember, ProgramMessage } from '../port-messages.ts'
-import { toldError } from '../told-error.ts'
+import { toldError } from '../serialized-error.ts'
 
 const READY_PERIOD_MS = 1000
 const NOT_READY_PERIOD_MS = 200
