@@ -1,5 +1,5 @@
-// Writes src/resources/alerts.gen.ts: the rules of the chart that are about one RaftCluster, for the PrometheusRule that the
-// operator makes of them for a cluster that asks for one. They are written by hand in the chart, and there alone.
+// Writes src/resources/alerts.gen.ts with the chart's rules that concern one RaftCluster. The
+// operator builds a cluster's PrometheusRule from them. The rules are edited only in the chart.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parse } from 'yaml'
@@ -12,10 +12,10 @@ interface Group {
 const ALERTS = new URL('../charts/raftbase-operator/files/alerts.yaml', import.meta.url)
 const OUTPUT = new URL('src/resources/alerts.gen.ts', import.meta.url)
 
-/** About the operator, not about any cluster. */
+/** This group concerns the operator itself, not any cluster. */
 const OPERATORS_OWN = 'raftbase.operator'
 
-/** What the file has to say. */
+/** Returns the contents of the generated file. */
 export function alertsModule(): string {
   const groups = parse(readFileSync(ALERTS, 'utf8')) as readonly Group[]
   const own = groups.filter(({ name }) => name !== OPERATORS_OWN)

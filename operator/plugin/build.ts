@@ -1,5 +1,5 @@
-// Makes the plugin's one file, the archive that krew installs, and its manifest: `node build.ts FOLDER [URL]`. URL is where the
-// archive will be published.
+// Builds the plugin as a single file, the archive that krew installs, and its manifest: `node
+// build.ts FOLDER [URL]`. URL is where the archive will be published.
 
 import { createHash } from 'node:crypto'
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -15,7 +15,7 @@ import { archiveOf } from './tar.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const PROGRAM = 'kubectl-raftbase'
 const ENTRY = '\0entry'
-/** It has a paragraph for each reason. */
+/** This page of the manual has an entry for each reason. */
 const REASONS_PAGE = 'operator.md'
 
 const OPENING = `#!/usr/bin/env node
@@ -24,7 +24,10 @@ if (parseInt(process.versions.node) < 24) {
   process.exit(1)
 }`
 
-/** Node.js takes a file without an extension for whatever the nearest package.json says. With this it runs as either. */
+/**
+ * Node.js loads a file without an extension as the module type of the nearest package.json. With
+ * this `require`, the file runs as either type.
+ */
 const REQUIRE = `(name) => {
   const builtIn = process.getBuiltinModule(name)
   if (builtIn === undefined) throw new Error(name + ' is not bundled')
@@ -50,7 +53,7 @@ export async function buildPlugin(folder: string, url?: string): Promise<string>
   return program
 }
 
-/** The paragraphs under headings like `### QuorumLost`, as plain text. */
+/** Extracts the entries under headings like `### QuorumLost` as plain text. */
 export function adviceIn(page: string, markdown: string): Advice {
   const sections = markdown.matchAll(/^### ([A-Z][A-Za-z]+)\n+((?:(?!#).*\n)*)/gm)
   const entries = Array.from(sections, ([, reason, body]) => {

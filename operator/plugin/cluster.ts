@@ -1,4 +1,4 @@
-// Finds the RaftCluster that a command is about, with its pods and its backups.
+// Finds the RaftCluster that a command targets, with its pods and backups.
 
 import { newestFirst, type RaftBackup, readRaftBackup } from '../src/api/backup.ts'
 import type { KubeObject, ResourceType } from '../src/api/kube-object.ts'
@@ -21,7 +21,7 @@ export interface MemberPod {
   readonly isRunning: boolean
   /** `Running`, `Pending`, `CrashLoopBackOff`, … */
   readonly state: string
-  /** As the pod was started: during a rollout the spec says something else. */
+  /** The mode with which the pod was started, which can differ from the spec during a rollout. */
   readonly tls: 'none' | 'server' | 'mutual'
 }
 
@@ -41,7 +41,7 @@ interface Pod {
   }
 }
 
-/** Without a name: the only one of the namespace. */
+/** Without a name, returns the namespace's only RaftCluster. */
 export async function findCluster(api: KubeApi, given: string | undefined): Promise<RaftCluster> {
   const name = given?.replace(/^(raftclusters?(\.raftbase\.io)?|rbc)\//, '')
   const named = name === undefined ? undefined : await orFailure(api.get(RAFT_CLUSTERS, name))
@@ -66,7 +66,7 @@ export function clusterOf(object: KubeObject): RaftCluster {
   throw new Failure('refused', `RaftCluster ${object.metadata.name} has no spec.version: set it`)
 }
 
-/** In the order of their ordinals. */
+/** Lists the member pods by ordinal. */
 export async function podsOf(api: KubeApi, cluster: string): Promise<readonly MemberPod[]> {
   const pods = await api.list<Pod>(PODS, { labelSelector: selectorText(cluster) })
   const ordinal = ({ metadata }: Pod) => ordinalOf(cluster, metadata.name) ?? -1
@@ -83,12 +83,12 @@ export function podNamed(pods: readonly MemberPod[], name: string, flag: string)
   throw new Failure('usage', `--${flag} is "${name}", and the members with a pod are: ${names}`)
 }
 
-/** Newest first. The RaftCluster need not exist any more. */
+/** Lists the backups, the newest first. The RaftCluster need not exist any more. */
 export async function backupsOf(api: KubeApi, cluster: string): Promise<readonly RaftBackup[]> {
   return newestFirst((await referringTo(api, RAFT_BACKUPS, cluster)).map(readRaftBackup))
 }
 
-/** RaftBackups or their schedules. */
+/** Lists the RaftBackups or schedules that refer to this cluster. */
 export async function referringTo(api: KubeApi, type: ResourceType, cluster: string) {
   type Referring = KubeObject & { readonly spec: RaftBackup['spec'] }
   return (await api.list<Referring>(type)).filter(({ spec }) => spec.clusterRef.name === cluster)

@@ -1,14 +1,14 @@
-// What a command of the plugin declares, and what it is given to run. Types only.
+// The types for what a plugin command declares and what it receives when it runs.
 
 import type { Flag, Flags } from './flags.ts'
 import type { KubeApi } from './kube/api.ts'
 import type { Output } from './output.ts'
 
-/** The manual's paragraph about a reason, and where it stands. */
+/** The manual's entry for each reason, with its URL. */
 export type Advice = Readonly<Record<string, { readonly text: string; readonly page: string }>>
 
 export interface Invocation {
-  /** The one word after the command. */
+  /** The positional argument after the command. */
   readonly name: string | undefined
   readonly flags: Flags
   readonly api: KubeApi
@@ -18,13 +18,13 @@ export interface Invocation {
 
 export interface Command {
   readonly name: string
-  /** As help shows it: `[NAME]`. */
+  /** The argument as the help shows it, such as `[NAME]`. */
   readonly argument: string
   readonly summary: string
   readonly description: string
   readonly examples: readonly string[]
   readonly flags: readonly Flag[]
-  /** What a Role has to allow, beside reading RaftClusters. */
+  /** The RBAC permissions that the command needs in addition to reading RaftClusters. */
   readonly rights: string
   /** Resolves with the exit code. */
   run(invocation: Invocation): Promise<number>

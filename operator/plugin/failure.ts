@@ -1,11 +1,11 @@
-// What ends a command with one line for its user, and the exit codes of the plugin.
+// The error that ends a command with a one-line message, and the plugin's exit codes.
 
 import { EXIT_FAILED, EXIT_USAGE } from '../../lib/process/exit-codes.ts'
 
-/** Of `status`: the command has worked, and the cluster needs attention. */
+/** `status` exits with this if the command succeeded but the cluster needs attention. */
 export const EXIT_NOT_WELL = 3
 
-/** `unreachable`: the request was not sent. `broken`: it may have arrived. */
+/** `unreachable` means that the request was not sent, and `broken` that it may have arrived. */
 type FailureKind =
   | 'usage'
   | 'forbidden'
@@ -32,7 +32,7 @@ export function isFailure(error: unknown, ...kinds: readonly FailureKind[]): err
   return error instanceof Failure && (kinds.length === 0 || kinds.includes(error.kind))
 }
 
-/** For parts that a command can do without. Bugs still reject. */
+/** Returns a Failure as a value, for parts that a command can do without. Bugs still reject. */
 export async function orFailure<T>(work: Promise<T>): Promise<T | Failure> {
   try {
     return await work

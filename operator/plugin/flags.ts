@@ -1,5 +1,5 @@
-// A command line as kubectl reads one: `--flag value`, `--flag=value`, `-f value`, `-fvalue` and `--switch=false`, before or
-// after the name. Pure.
+// Parses a command line as kubectl does: `--flag value`, `--flag=value`, `-f value`, `-fvalue` and
+// `--switch=false`, before or after the name.
 
 import { suggest } from '../../lib/config/suggest.ts'
 import { Failure } from './failure.ts'
@@ -7,9 +7,9 @@ import { Failure } from './failure.ts'
 export interface Flag {
   readonly name: string
   readonly short?: string
-  /** What help calls its value. A flag without one is a switch. */
+  /** The placeholder for the value in the help. A flag without one is a switch. */
   readonly value?: string
-  /** The only values that it accepts. */
+  /** The only values that the flag accepts. */
   readonly choices?: readonly string[]
   readonly help: string
 }
@@ -23,7 +23,7 @@ export const OUTPUT_FLAG: Flag = {
 }
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 }
-/** A timer holds no more. */
+/** A timer cannot hold a longer delay. */
 const DURATION_MS_MAX = 24 * 864e5
 
 export class Flags {
@@ -37,7 +37,7 @@ export class Flags {
     return this.#values.get(name) ?? []
   }
 
-  /** The last one counts. */
+  /** If a flag is repeated, the last value wins. */
   text(name: string): string | undefined {
     return this.all(name).at(-1)
   }
@@ -53,7 +53,7 @@ export class Flags {
     throw new Failure('usage', `--${name} is "${text}": give a whole number from 0 to ${max}`)
   }
 
-  /** 0 stands for no limit, as with kubectl, and gives the longest time. */
+  /** As with kubectl, 0 means no limit, and yields the maximum duration. */
   durationMs(name: string): number | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
@@ -87,7 +87,10 @@ export function parseArguments(
   return { words, flags: new Flags(values) }
 }
 
-/** In `--from --dry-run` the value is forgotten: to take the second flag for it would turn a dry run into a real one. */
+/**
+ * In `--from --dry-run` the value is missing. Taking the second flag as the value would turn a dry
+ * run into a real one.
+ */
 function takeValue(rest: string[]): string | undefined {
   return rest[0]?.startsWith('--') === true ? undefined : rest.shift()
 }

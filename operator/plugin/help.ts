@@ -1,4 +1,4 @@
-// The help of the plugin and of each command, from their table, laid out as kubectl's. Pure.
+// Generates the help for the plugin and each command from the command table, in kubectl's layout.
 
 import type { Command } from './command.ts'
 import type { Flag } from './flags.ts'

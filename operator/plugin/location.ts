@@ -1,4 +1,5 @@
-// A place for backups as people type it, `s3://BUCKET/PATH` or `pvc://CLAIM/PATH`, and as the CRDs have it. Pure.
+// Converts a backup location as users type it, `s3://BUCKET/PATH` or `pvc://CLAIM/PATH`, to its
+// form in the CRDs.
 
 import { defined } from '../../lib/defined.ts'
 import type { BackupLocation } from '../src/api/backup.ts'
@@ -20,7 +21,7 @@ export const S3_FLAGS: readonly Flag[] = [
   { name: 's3-ca-secret', value: 'NAME', help: "Secret with the endpoint's CA in ca.crt" },
 ]
 
-/** The location without its path, and the path. Undefined when the text is neither kind. */
+/** Splits the text into a location and a path. Returns undefined if it has neither scheme. */
 export function placeOf(
   text: string,
   flags: Flags,
@@ -43,7 +44,7 @@ export function placeOf(
   }
 }
 
-/** They would be ignored. */
+/** Rejects S3 flags without an S3 location, because they would be ignored. */
 export function refuseStrayS3Flags(flags: Flags, flag: string): void {
   if (flags.text(flag)?.startsWith('s3://') === true) return
   const stray = S3_FLAGS.find(({ name }) => flags.text(name) !== undefined)

@@ -1,5 +1,6 @@
-// `kubectl raftbase`: finds the command, runs it, and turns what went wrong into one error and an exit code. build.ts makes
-// one file of this, and gives it the manual's advice.
+// The entry point of `kubectl raftbase`. It finds and runs the command, and turns a failure into
+// one error message and an exit code. build.ts bundles it into one file, together with the manual's
+// advice.
 
 import { EXIT_CLEAN, EXIT_FAILED } from '../../lib/process/exit-codes.ts'
 import { raiseAddressTimeout } from '../../lib/net/far-hosts.ts'
@@ -44,7 +45,7 @@ export async function main(advice: Advice): Promise<void> {
   collectBeforeExit()
   raiseAddressTimeout()
   const output = new Output()
-  // `| head` has what it wants.
+  // EPIPE is not an error, because a reader such as `head` has what it wants.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') output.remark(`error: cannot write the output: ${error.message}`)
     process.exit(error.code === 'EPIPE' ? EXIT_CLEAN : EXIT_FAILED)
@@ -57,7 +58,8 @@ export async function main(advice: Advice): Promise<void> {
     output.remark(`error: ${error.message}`)
     code = error.exitCode
   }
-  // Open tunnels would keep the process alive; a pipe may not have taken everything yet.
+  // Exit explicitly, because open tunnels would keep the process alive, but first let any pipe
+  // drain.
   process.stderr.write('', () => process.stdout.write('', () => process.exit(code)))
 }
 
@@ -97,7 +99,7 @@ export function readArguments(command: Command, args: readonly string[]) {
   return { name: words[0], flags }
 }
 
-/** Flags of kubectl may stand before the command. */
+/** kubectl's flags may come before the command. */
 export function findCommand(args: readonly string[]) {
   let at = 0
   while (args[at]?.startsWith('-') === true) at += takesNext(args[at]!) ? 2 : 1

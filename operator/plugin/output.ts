@@ -1,5 +1,6 @@
-// What the plugin prints: results on standard output, remarks on standard error, colour only for a terminal that wants it.
-// A terminal gets control characters as escapes. This file also renders YAML.
+// The plugin's output: results go to standard output and remarks to standard error, with color only
+// on a terminal that supports it. A terminal gets control characters as escapes. This file also
+// renders YAML.
 
 import { once } from 'node:events'
 import { styleText } from 'node:util'
@@ -16,7 +17,7 @@ export class Output {
   readonly width = Math.max(40, Math.min(process.stdout.columns || WIDTH_MAX, WIDTH_MAX))
   readonly #hasColor = this.isTerminal && process.stdout.hasColors()
 
-  /** Resolves once the reader has room for more. */
+  /** Resolves once the reader can accept more. */
   async write(data: string | Uint8Array): Promise<void> {
     if (!printOut(data)) await once(process.stdout, 'drain')
   }
@@ -49,11 +50,11 @@ export function plainText(text: string): string {
 }
 
 export function yamlOf(value: unknown): string {
-  // Kubernetes reads YAML 1.1, where `no` and `on` are no text unless quoted.
+  // Kubernetes reads YAML 1.1, where `no` and `on` are booleans unless quoted.
   return stringify(value, { lineWidth: 0, aliasDuplicateObjects: false, compat: 'yaml-1.1' })
 }
 
-/** Columns as kubectl aligns them. */
+/** Aligns columns as kubectl does. */
 export function tableOf(rows: readonly (readonly string[])[]): string[] {
   const cells = rows.map((row) => row.map(plainText))
   const widthOf = (column: number) => Math.max(...cells.map((row) => row[column]?.length ?? 0))
@@ -66,7 +67,7 @@ export function tableOf(rows: readonly (readonly string[])[]): string[] {
   )
 }
 
-/** Breaks at spaces, never inside a command in backquotes, which people copy. */
+/** Breaks lines at spaces, but never inside a command in backquotes, which users copy. */
 export function wrap(text: string, width: number, indent = ''): string[] {
   const lines: string[] = []
   for (const paragraph of text.split('\n')) {
@@ -83,7 +84,7 @@ export function wrap(text: string, width: number, indent = ''): string[] {
   return lines
 }
 
-/** `45s`, `12m`, `5h`, `9d`. */
+/** Returns text such as `45s`, `12m`, `5h` or `9d`. */
 export function spanOf(durationMs: number): string {
   const seconds = Math.max(0, Math.round(durationMs / 1000))
   if (seconds < 120) return `${seconds}s`

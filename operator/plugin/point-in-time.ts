@@ -28,7 +28,7 @@ export const POINT_FLAGS: readonly Flag[] = [
   { name: 'key-secret', value: 'NAME', help: "Secret with the archive's encryption key in key" },
 ]
 
-/** The API server tells its time in whole seconds. */
+/** The API server reports its time in whole seconds. */
 const CLOCK_SLACK_MS = 2000
 
 /** Returns undefined for the restore of a backup. */
@@ -51,7 +51,7 @@ export async function pointOf(api: KubeApi, flags: Flags): Promise<PointInTimeSp
     encryptionKeySecretRef: key === undefined ? undefined : { name: key },
   })
   if (isLatest(text)) return { to: 'latest', ...rest }
-  // Any answer sets `nowMs` by the API server's clock.
+  // Any response synchronizes `nowMs` with the API server's clock.
   await api.json('/version')
   const parsed = parsePointInTime(text, api.nowMs())
   if (!parsed.ok) {

@@ -1,4 +1,5 @@
-// Writes files as a .tar.gz (POSIX ustar), for reports and for the plugin's own archive. The same files give the same bytes.
+// Writes files as a .tar.gz (POSIX ustar), for reports and for the plugin's own archive. The same
+// files give the same bytes.
 
 import { gzipSync } from 'node:zlib'
 import { invariant } from '../../lib/assert.ts'

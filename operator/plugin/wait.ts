@@ -1,4 +1,5 @@
-// Waits for the operator to carry out what a command has asked for, and tells each step. To stop waiting cancels nothing.
+// Waits for the operator to complete what a command has requested, and prints each step. Ending the
+// wait cancels nothing.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { KubeObject, ResourceType } from '../src/api/kube-object.ts'
@@ -21,15 +22,15 @@ const POLL_MS = 500
 
 interface Awaited<T> {
   readonly type: ResourceType
-  /** As it was stored. */
+  /** The object as the API server stored it. */
   readonly object: KubeObject
   readonly timeoutMs: number
   readonly read: (object: KubeObject) => T
-  /** Undefined once it has ended, well or not. */
+  /** Describes the current step, or returns undefined once the work has succeeded or failed. */
   readonly stepOf: (seen: T) => string | undefined
 }
 
-/** Undefined: not at all. To be read before anything is changed. */
+/** Returns undefined if the command should not wait. Call this before changing anything. */
 export function waitMsOf(flags: Flags): number | undefined {
   const timeoutMs = flags.durationMs('timeout') ?? TIMEOUT_MS
   return flags.text('wait') === 'false' ? undefined : timeoutMs

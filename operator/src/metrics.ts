@@ -1,5 +1,6 @@
-// Every metric of the operator (docs/metrics.md lists them): of its process, of what it asks and hears of the API server,
-// of its queue, and of each cluster, the latter read from the statuses in the cache when they are scraped.
+// Defines the operator's metrics, which docs/metrics.md lists. They cover the process, its requests
+// and watches, its queue, and each cluster. Cluster metrics are read from the cached statuses at
+// scrape time.
 
 import type { Clock } from '../../lib/clock.ts'
 import type { Counter, Family, Histogram, Registry, Sample } from '../../lib/telemetry/metrics.ts'
@@ -14,12 +15,15 @@ const SECONDS = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 const CLUSTER_SERIES_MAX = 10_000
 const RESULTS = ['done', 'wait', 'retry', 'error'] as const
 
-/** What is asked when somebody scrapes; the parts it asks are made later than the metrics. */
+/**
+ * Callbacks that run at scrape time, because the parts that they read are created after the
+ * metrics.
+ */
 interface OperatorFigures {
   readonly isLeader: () => boolean
   readonly queueDepth: () => number
   readonly openStreams: () => number
-  /** RaftClusters as the cache has them. */
+  /** Returns the cached RaftClusters. */
   readonly clusters: () => readonly KubeObject[]
   readonly wallMs: () => number
 }
@@ -142,7 +146,7 @@ export class OperatorMetrics implements ControllerObserver {
   }
 }
 
-/** What is counted of passes, of the queue they come from and of the events they tell. */
+/** Registers the metrics for reconciles, the work queue and events. */
 function registerWork(registry: Registry) {
   const reconciles = registry.counterFamily({
     name: 'raftbase_operator_reconcile_total',
@@ -168,12 +172,12 @@ function registerWork(registry: Registry) {
     help: 'Events by whether they were written or dropped.',
     labelNames: ['outcome'],
   })
-  // A result that never happened is told as zero.
+  // A result that has never occurred is exported as zero.
   for (const result of RESULTS) reconciles.labelled(result)
   return { reconciles, reconcileSeconds, latency, retries, events }
 }
 
-/** Registers what is asked when it is scraped. */
+/** Registers the gauges that are computed at scrape time. */
 export function registerOperatorFigures(registry: Registry, figures: OperatorFigures): void {
   registry.gaugeFrom(
     { name: 'raftbase_operator_leader', help: 'Whether this operator is the leader.' },
@@ -193,7 +197,7 @@ export function registerOperatorFigures(registry: Registry, figures: OperatorFig
   registerClusterFigures(registry, figures)
 }
 
-/** What the statuses of RaftClusters say, as the cache has them. */
+/** Registers the gauges that are read from the cached statuses of RaftClusters. */
 function registerClusterFigures(registry: Registry, figures: OperatorFigures): void {
   const perCluster: PerCluster = (rest, help, options) => {
     const labelNames = ['namespace', 'name', ...(options.labels ?? [])]
@@ -315,18 +319,18 @@ function edgeOf(span: unknown, edge: 'from' | 'to'): number | undefined {
   return secondsOf(recordOf(recordOf(span)[edge])['time'])
 }
 
-/** Registers a gauge of each cluster, under our prefix. */
+/** Registers a gauge with series for each cluster, under the operator's metric prefix. */
 type PerCluster = (
   rest: string,
   help: string,
   options: {
     readonly labels?: readonly string[]
-    /** Values of the labels, and the figure. */
+    /** Returns the label values and the value of each series. */
     readonly read: (status: StatusFields) => readonly (readonly [readonly string[], number])[]
   },
 ) => void
 
-/** Those that somebody may want to be woken for; the others are what these are made of. */
+/** The conditions that are worth alerting on. The others feed into these. */
 const SHOWN_CONDITIONS: ReadonlySet<string> = new Set([
   'Ready',
   'Progressing',
@@ -345,11 +349,11 @@ interface StatusFields {
   readonly updatedCount: number | undefined
   readonly conditions: readonly Readonly<Record<'type' | 'status' | 'reason', string>>[]
   readonly members: readonly { readonly role: string; readonly isHealthy: boolean }[]
-  /** What is under way, and since when its step is. */
+  /** The running operation, and when its current step began. */
   readonly operation:
     | { readonly type: string; readonly step: string; readonly sinceMs: number }
     | undefined
-  /** Seconds since 1970. */
+  /** The times are in seconds since the Unix epoch. */
   readonly certificates: readonly {
     readonly role: string
     readonly notBefore: number
@@ -357,7 +361,7 @@ interface StatusFields {
   }[]
 }
 
-/** A status is data from outside: what is not what it should be is left out. */
+/** A status is external input, so malformed fields are skipped. */
 function statusOf(object: KubeObject): StatusFields {
   const status = recordOf(object['status'])
   const { phase, votingMembers, replicas, updatedReplicas, members, conditions } = status

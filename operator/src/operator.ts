@@ -1,5 +1,6 @@
-// Composition root: constructs every part of the operator, owns the order in which they start and stop. Caches first, then
-// the Lease, then workers; workers end before the Lease is given back.
+// The composition root: constructs every part of the operator, and owns their start and stop order.
+// Caches start first, then the leader election, then the workers. The workers stop before the Lease
+// is released.
 
 import { systemClock, systemTimers } from '../../lib/clock.ts'
 import { Lifecycle, type Running } from '../../lib/process/lifecycle.ts'
@@ -42,18 +43,24 @@ import { BACKUP_WATCHES, INDEXED_LABELS, WATCHES } from './watches.ts'
 
 const SYNC_POLL_MS = 50
 const BACKUPS_POLL_MS = 1000
-/** Lists take a moment; what takes longer is worth a line. */
+/** The initial lists take a moment. A longer wait is logged. */
 const WAIT_TOLD_AFTER_MS = 5000
-/** The loop of the election comes round every few seconds, a pass ends after a minute: beyond these something hangs. */
+/**
+ * The election loop iterates every few seconds, and a reconcile ends within a minute. Beyond these
+ * limits, something hangs.
+ */
 const ELECTION_ROUND_MS_MAX = 60_000
 const PASS_MS_MAX = 5 * 60_000
 
 interface RunningOperator extends Running {
-  /** Of /healthz, /readyz and /metrics. */
+  /** The port of /healthz, /readyz and /metrics. */
   readonly port: number
 }
 
-/** Resolves once it listens and watches; leading or not is decided later, for as long as it runs. */
+/**
+ * Resolves once the operator is listening and watching. It acquires leadership later, in the
+ * background.
+ */
 export async function startOperator(
   config: OperatorConfig,
   { log }: { readonly log: Logger },
@@ -170,7 +177,10 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
   }
 }
 
-/** One for RaftClusters and one for their backups, each with its own queue. Both read the caches of both. */
+/**
+ * Builds one controller for RaftClusters and one for backups, each with its own queue. Each can
+ * read the other's caches.
+ */
 function buildControllers(
   config: OperatorConfig,
   parts: { readonly api: KubeApi; readonly log: Logger; readonly metrics: OperatorMetrics },
@@ -198,7 +208,10 @@ function buildControllers(
   return { controller, backupController, caches }
 }
 
-/** The client, the election that uses it unfenced, the fence that is made of both, and what keeps the operators apart. */
+/**
+ * Builds the API client, the election that uses it directly, the fenced API that combines both, and
+ * the task that spreads the operator's pods.
+ */
 function buildLeadership(
   config: OperatorConfig,
   parts: {
@@ -220,7 +233,7 @@ function buildLeadership(
     }),
     timers,
     clock,
-    // Which of several operators it was: for the API server's audit log.
+    // The identity shows in the API server's audit log which operator process sent a request.
     userAgent: `raftbase-operator/${VERSION} (${identity})`,
     onRequest: (request) => metrics.requested(request),
   })
@@ -237,7 +250,7 @@ function buildLeadership(
   })
   const api = new FencedApi(client, () => election.isLeader())
   const own = { api, timers, log, namespace, podName: config.identity }
-  /** Without the right to read nodes, the operator's pods stay where they are. */
+  /** Without permission to read nodes, the operator's pods stay where they are. */
   const spread = (signal: AbortSignal): Promise<void> =>
     config.readsNodes ? keepSpread(own, signal) : Promise.resolve()
   return { api, client, election, identity, spread }
@@ -263,7 +276,7 @@ function startHealthServer(
   })
 }
 
-/** Runs until it is stopped; should it fail, so does the process. */
+/** Starts a loop that runs until it is stopped. If the loop fails, so does the process. */
 async function startLoop(
   lifecycle: Lifecycle,
   options: {
@@ -285,13 +298,16 @@ async function startLoop(
     },
     close: async ({ running }) => {
       aborter.abort()
-      // Its failure, if it has one, has been told already.
+      // Any failure of the loop has already been reported.
       await Promise.allSettled([running])
     },
   })
 }
 
-/** Those of backups follow the others: what keeps both from being listed is told once. */
+/**
+ * The backup caches start after the others, so that a problem that affects both is logged only
+ * once.
+ */
 async function runCaches(parts: Parts, signal: AbortSignal): Promise<void> {
   const { controller, backupController, timers } = parts
   const ofBackups = async () => {
@@ -301,7 +317,7 @@ async function runCaches(parts: Parts, signal: AbortSignal): Promise<void> {
   await Promise.all([controller.runCaches(signal), ofBackups()])
 }
 
-/** Begins whenever the definitions of backups and the rights to them are there. */
+/** Starts the backup workers as soon as the backup CRDs and the permissions for them exist. */
 async function serveBackups(parts: Parts, signal: AbortSignal): Promise<void> {
   const { backupController, backupReconciler, log, timers } = parts
   if (!backupController.isUsable) {
@@ -312,7 +328,10 @@ async function serveBackups(parts: Parts, signal: AbortSignal): Promise<void> {
   if (!signal.aborted) await backupController.runWorkers(backupReconciler, signal)
 }
 
-/** Waits for the caches and the Lease, works while it is ours, gives it back. Rejects at once when it is lost. */
+/**
+ * Waits for the caches and the Lease, works while it holds the Lease, and then releases it. Rejects
+ * at once if the Lease is lost.
+ */
 async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
   const { controller, election, log, reconciler, recorder, spread } = parts
   await untilUsable(parts, signal)
@@ -327,7 +346,7 @@ async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
     election.hold(signal),
     workers.then(() => 'stopped' as const),
   ])
-  // Not a moment longer: passes under way are not waited for, the fence keeps them from changing anything.
+  // Do not wait for running reconciles. The fence keeps them from changing anything.
   if (outcome === 'lost') throw new KubeError('notLeading', 'leadership was lost')
   await workers
   await recorder.flush()
@@ -335,12 +354,15 @@ async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
   log.info('workers stopped')
 }
 
-/** However long the API server is away, or a kind is not installed: nobody but people can help, and a restart does not. */
+/**
+ * Waits indefinitely if the API server is down or a CRD is missing, because only the user can fix
+ * that, and a restart would not.
+ */
 async function untilUsable(parts: Parts, signal: AbortSignal): Promise<void> {
   const { controller, backupController, log, timers } = parts
   const startMs = systemClock.monotonicMs()
   let told = ''
-  // A pass over a RaftCluster must not take backups that are still being listed for none.
+  // A reconcile must not mistake backups that are still being listed for an absence of backups.
   while (!(controller.isUsable && backupController.hasTried) && !signal.aborted) {
     const waitingFor = (controller.isUsable ? backupController : controller).obstacles
     const isLong = systemClock.monotonicMs() - startMs >= WAIT_TOLD_AFTER_MS

@@ -1,5 +1,6 @@
-// The settings of the operator as its user sees them: spellings, meaning, default, accepted range. `--help`
-// and error messages are made from this table; config.ts gives the values their types.
+// The operator's settings as users see them: spelling, meaning, default and accepted range.
+// `--help` and error messages are generated from this table, and config.ts gives the values their
+// types.
 
 import { DOCS_URL, MEMBER_REPOSITORY } from '../../lib/addresses.ts'
 import type { SettingNames } from '../../lib/config/config.ts'
@@ -10,9 +11,9 @@ export const ENVIRONMENT_PREFIX = 'RAFTBASE_OPERATOR_'
 export interface Setting extends SettingNames {
   /** One sentence fragment for `--help`. */
   readonly help: string
-  /** The default in words; undefined for a switch. */
+  /** A description of the default. Undefined for a switch. */
   readonly fallback: string | undefined
-  /** The accepted range in words. */
+  /** A description of the accepted values. */
   readonly accepted: string
 }
 
@@ -163,7 +164,7 @@ export type SettingName = (typeof OPERATOR_SETTINGS)[number]['name']
 
 const COLUMN = 20
 
-/** What `--help` prints. */
+/** Returns the output of `--help`. */
 export function helpText(): string {
   const lines = [...OPERATOR_SETTINGS, ...OPERATOR_SWITCHES].flatMap(
     ({ name, help, fallback, accepted }) => {

@@ -1,5 +1,6 @@
-// Keeps the pods of the operator on different nodes. After drains they may share one, and Kubernetes never moves a pod that
-// runs. So the operator that acts deletes one that waits, once another node can take it. This needs the right to read nodes.
+// Keeps the operator's pods on different nodes. After drains they may share one, and Kubernetes
+// never moves a running pod. The leading operator therefore deletes a standby pod once another node
+// can take it. This needs permission to read nodes.
 
 import type { Timers } from '../../lib/clock.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
@@ -9,11 +10,14 @@ import { pause } from './deadline.ts'
 import { isKubeError } from './kube/errors.ts'
 import type { KubeApi } from './kube/kube-api.ts'
 
-/** Between two looks. */
+/** The interval between checks. */
 const ROUND_MS = 60_000
-/** After a pod was moved. It doubles while pods still share a node: the scheduler may know more than this file. */
+/**
+ * The pause after moving a pod. It doubles while pods still share a node, because the scheduler may
+ * have constraints that this module does not know.
+ */
 const REST_MS = { first: 10 * 60_000, longest: 24 * 60 * 60_000 } as const
-/** Of one page: among so many nodes one is free, or the next look finds it. */
+/** Only one page is read. One of this many nodes should be free, or the next check finds one. */
 const NODES_MAX = 500
 const PODS_MAX = 50
 
@@ -21,7 +25,7 @@ interface SpreadOptions {
   readonly api: KubeApi
   readonly timers: Timers
   readonly log: Logger
-  /** Of this process's own pod. */
+  /** These identify this process's own pod. */
   readonly namespace: string
   readonly podName: string
 }
@@ -68,7 +72,7 @@ export async function keepSpread(options: SpreadOptions, signal: AbortSignal): P
   }
 }
 
-/** `shared`: two pods are on one node, and stay there for now. */
+/** `shared` means that two pods are on one node and stay there for now. */
 export async function spreadOnce(
   { api, log, namespace, podName }: SpreadOptions,
   signal: AbortSignal,
@@ -76,7 +80,7 @@ export async function spreadOnce(
   const own = await api.get(PODS, { namespace, name: podName }, { signal })
   const owner = ownerOf(own)
   const hash = own?.metadata.labels?.['pod-template-hash']
-  // It runs outside of a cluster, or not as the chart has it.
+  // The operator runs outside Kubernetes, or was not deployed by the chart.
   if (own === undefined || owner === undefined || hash === undefined) return 'apart'
   const labelSelector = `pod-template-hash=${hash}`
   const page = await api.list(PODS, { namespace, labelSelector, limit: PODS_MAX, signal })
@@ -87,7 +91,7 @@ export async function spreadOnce(
     (pod) => pod.metadata.name !== podName && (taken.get(nodeOf(pod)) ?? 0) > 1,
   )
   if (moved === undefined) return 'apart'
-  // A drain or a rollout is under way: another one has to be there to take over.
+  // A drain or rollout is in progress, and another operator must stay available to take over.
   if (!pods.every(isReady)) return 'shared'
   const nodes = await api.list(NODES, { limit: NODES_MAX, signal })
   const free = nodes.items.find((node) => !taken.has(node.metadata.name) && isFor(node, moved))
@@ -118,7 +122,7 @@ function isReady(object: KubeObject): boolean {
   return !isGoing && conditions.some(({ type, status }) => type === 'Ready' && status === 'True')
 }
 
-/** As far as a node says it: room and affinities are for the scheduler to judge. */
+/** Checks only what the Node object shows. Capacity and affinities are left to the scheduler. */
 function isFor(node: KubeObject, pod: KubeObject): boolean {
   const { unschedulable = false, taints = [] } = (node['spec'] ?? {}) as {
     readonly unschedulable?: boolean

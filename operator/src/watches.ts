@@ -1,4 +1,4 @@
-// What the operator watches, and which cluster a change of it is about.
+// Defines what the operator watches, and which cluster each change concerns.
 
 import { readRaftBackup } from './api/backup.ts'
 import type { KubeObject, ObjectKey } from './api/kube-object.ts'
@@ -20,12 +20,13 @@ import { clusterOfLabel, isMoreThanStatus, type WatchSpec } from './controller/c
 import { keyOf } from './controller/object-store.ts'
 import { leanClaim, leanPod } from './reconcile/pod-facts.ts'
 
-/** Labels by which caches can be asked. */
+/** The labels by which the caches can be queried. */
 export const INDEXED_LABELS = [CLUSTER_LABEL] as const
 
 /**
- * Only what carries our label is held in memory: a cluster may have thousands of other pods. Of pods and claims, only what is
- * read: they are compared with nothing.
+ * Only objects with the cluster label are cached, because Kubernetes may run thousands of other
+ * pods. Pods and claims are never compared with a desired state, so only the fields that are read
+ * are kept.
  */
 export const WATCHES: readonly WatchSpec[] = [
   { type: RAFT_CLUSTERS, clusterOf: keyOf, isRelevant: isMoreThanStatus },
@@ -37,8 +38,9 @@ export const WATCHES: readonly WatchSpec[] = [
 ]
 
 /**
- * Of a controller of their own: where their definitions or the rights to them are missing, RaftClusters are served all the same.
- * Every change counts, since a pass goes on from what the one before has written.
+ * These have their own controller, so that RaftClusters are still reconciled if the backup CRDs or
+ * permissions are missing. Every change is relevant, because each reconcile continues from what the
+ * previous one wrote.
  */
 export const BACKUP_WATCHES: readonly WatchSpec[] = [
   { type: RAFT_BACKUPS, clusterOf: clusterOfReference },

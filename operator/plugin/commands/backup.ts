@@ -1,4 +1,4 @@
-// `backup`: makes a RaftBackup, and waits for its verdict.
+// `backup` creates a RaftBackup and waits for its result.
 
 import { defined } from '../../../lib/defined.ts'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
@@ -47,7 +47,7 @@ export const BACKUP: Command = {
   run,
 }
 
-/** With the time behind it, a RaftBackup's name has the 55 characters that it may have. */
+/** With the timestamp appended, the name reaches a RaftBackup's limit of 55 characters. */
 const STEM_LENGTH_MAX = 39
 
 async function run(invocation: Invocation): Promise<number> {
@@ -98,7 +98,7 @@ async function run(invocation: Invocation): Promise<number> {
   return EXIT_CLEAN
 }
 
-/** Undefined: that of the RaftCluster. */
+/** Returns undefined to use the RaftCluster's location. */
 async function locationOf(
   cluster: RaftCluster,
   { api, flags }: Invocation,

@@ -1,4 +1,4 @@
-// `compact` drops the history of a cluster's keys, which makes room under its space quota.
+// `compact` drops the history of a cluster's keys, which frees space under its quota.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { problemOf } from '../../../member/src/rest-client/body.ts'

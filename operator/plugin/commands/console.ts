@@ -1,5 +1,6 @@
-// `console`: serves the members' page on loopback. The port acts with the user's certificate and password, so it answers only
-// below a secret path, under its own name, and to its own pages. The secret is in no cookie: those go to every port of a host.
+// `console` serves the members' web console on loopback. The port acts with the user's certificate
+// and password, so it responds only below a secret path, under its own host name, and to its own
+// pages. The secret is not kept in a cookie, because cookies are sent to every port of a host.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
@@ -33,7 +34,7 @@ export const CONSOLE: Command = {
 
 const LOOPBACK = '127.0.0.1'
 const CONNECTIONS_MAX = 256
-/** What the page asks for. Membership and snapshots stay out of reach. */
+/** The paths that the console needs. Membership and snapshots stay out of reach. */
 const SERVED = /^\/(console\/([\w-][\w.-]*)?(\?|$)|v1\/(kv|history|usage)([/?]|$))/
 const PASSED_ON = [
   'accept',
@@ -44,7 +45,7 @@ const PASSED_ON = [
   'x-requested-with',
 ]
 const OF_CONNECTION = ['connection', 'keep-alive', 'transfer-encoding', 'content-length']
-/** The address of the page is the secret: no other site may be told it, or frame the page. */
+/** The page's URL is the secret, so no other site may learn it or frame the page. */
 const PRIVATE = {
   'referrer-policy': 'same-origin',
   'x-frame-options': 'DENY',
@@ -53,7 +54,7 @@ const PRIVATE = {
 
 interface Door {
   readonly members: Members
-  /** `/SECRET`. */
+  /** The secret path prefix, `/SECRET`. */
   readonly prefix: string
   readonly isReadOnly: boolean
 }
@@ -124,7 +125,7 @@ function whyForeign(
   prefix: string,
 ): string | undefined {
   const { host, origin } = headers
-  // Any other name may have been made to lead here (DNS rebinding).
+  // An attacker could point any other host name at this port (DNS rebinding).
   const hosts = [LOOPBACK, 'localhost'].map(
     (name) => new URL(`http://${name}:${socket.localPort}`).host,
   )
@@ -141,7 +142,10 @@ function whyForeign(
   return 'use the whole link that the console command has printed'
 }
 
-/** As a member refuses, so that the page shows why. What has not reached a member looks different. */
+/**
+ * A 403 has the format of a member's errors, so that the console shows its cause. Failures to reach
+ * a member are plain text.
+ */
 function refuse(response: ServerResponse, status: number, detail: string): void {
   if (status === 403) {
     const problem = {

@@ -1,4 +1,4 @@
-// `logs`: the logs of all members as one, in the order of their times.
+// `logs` merges the logs of all members by timestamp.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { findCluster, type MemberPod, podNamed, podsOf } from '../cluster.ts'
@@ -12,7 +12,7 @@ import { type Output, plainText, type Style } from '../output.ts'
 
 const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
 const MEMBER_STYLES: readonly Style[] = ['cyan', 'magenta', 'blue', 'green', 'yellow']
-/** Every line of a member has them, and the beginning of the line says the same. */
+/** Every member log line has these fields, and the printed prefix already conveys them. */
 const UNSHOWN_FIELDS = ['level', 'ts', 'msg', 'memberId', 'cluster']
 
 export const LOGS: Command = {
@@ -82,7 +82,7 @@ function queryOf(flags: Flags): LogQuery {
   }
 }
 
-/** A member without a log is named, and does not keep the others from being read. */
+/** A member without a log causes a warning, and does not keep the others from being read. */
 async function openAll(
   pods: readonly MemberPod[],
   query: LogQuery,
@@ -105,7 +105,10 @@ async function openAll(
   return logs
 }
 
-/** Undefined below `--level`. A line that is no JSON comes from a crash, and counts as an error. */
+/**
+ * Returns undefined for a line below `--level`. A line that is not JSON comes from a crash, and
+ * counts as an error.
+ */
 function render({ member, time, text }: LogLine, flags: Flags, output: Output): string | undefined {
   const fields = objectIn(text) ?? { ts: time, msg: text }
   const level = typeof fields['level'] === 'string' ? fields['level'] : 'error'

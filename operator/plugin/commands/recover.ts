@@ -1,5 +1,6 @@
-// `recover`: tells what is left of a cluster without a majority, and what a recovery would cost. It asks for one only with
-// --accept-data-loss, and only while the survivors are those that it has shown.
+// `recover` shows what is left of a cluster that has lost its majority, and what a recovery would
+// lose. It requests one only with --accept-data-loss, and only if the survivors are still those
+// that it displayed.
 
 import { randomUUID } from 'node:crypto'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
@@ -100,7 +101,10 @@ async function run(invocation: Invocation): Promise<number> {
   return EXIT_CLEAN
 }
 
-/** The operator writes the status at any time. Only what the decision rests on has to stay the same. */
+/**
+ * The operator may write the status at any time, so a conflict is retried as long as the basis of
+ * the decision is unchanged.
+ */
 async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Promise<KubeObject> {
   let seen = shown
   for (

@@ -1,4 +1,5 @@
-// `report`: one archive with everything for a bug report, and without secrets or stored data.
+// `report` writes one archive with everything needed for a bug report, without secrets or stored
+// data.
 
 import { access, constants, lstat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -98,7 +99,7 @@ async function mustBeNew(file: string): Promise<void> {
   await access(dirname(file), constants.W_OK).catch((error: unknown) => {
     throw unwritable(file, error)
   })
-  // Any other reason than its absence shows when it is written.
+  // Any error other than the file's absence surfaces when it is written.
   const found = await lstat(file).catch(() => undefined)
   if (found !== undefined) throw unwritable(file, { code: 'EEXIST' })
 }

@@ -1,4 +1,4 @@
-// `restore`: makes a new RaftCluster that begins from a backup. It never changes one that exists.
+// `restore` creates a new RaftCluster from a backup. It never changes an existing one.
 
 import { defined } from '../../../lib/defined.ts'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
@@ -61,7 +61,10 @@ export const RESTORE: Command = {
   run,
 }
 
-/** They are about the old cluster alone. The annotations of its Service could lead its clients to the new one. */
+/**
+ * These fields apply only to the old cluster. Its Service annotations could send its clients to the
+ * new one.
+ */
 const NOT_COPIED = ['bootstrap', 'recovery', 'paused', 'services']
 
 async function run(invocation: Invocation): Promise<number> {
@@ -201,7 +204,7 @@ function specOf(
     ...copied,
     ...(status?.application?.failed && { application: status.application.proven?.application }),
     replicas: flags.count('replicas', 9) ?? (copied.replicas || status?.hibernatedReplicas) ?? 3,
-    // A version that is asked for and was taken back does not start.
+    // A requested version that was rolled back does not start, so the running one is copied.
     version:
       flags.text('version') ??
       (status?.failedVersion === undefined ? copied.version : status.version) ??

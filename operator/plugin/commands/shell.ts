@@ -1,5 +1,5 @@
-// `shell`: keys at a prompt, or from a script. A script is read and checked whole before its first command, and stops at its
-// first error.
+// `shell` reads and changes keys at a prompt or from a script. A script is read and validated
+// completely before its first command runs, and stops at its first error.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { decodeText, readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
@@ -52,7 +52,7 @@ export const SHELL: Command = {
 }
 
 interface Step {
-  /** `line 3: `, where there are several. */
+  /** A prefix such as `line 3: `, if the script has several lines. */
   readonly where: string
   readonly statement: Statement
 }
@@ -82,7 +82,7 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
   return EXIT_CLEAN
 }
 
-/** Undefined at a terminal. */
+/** Returns undefined for an interactive session at a terminal. */
 async function scriptOf(flags: Flags): Promise<string | undefined> {
   const [commands, files] = [flags.all('command'), flags.all('file')]
   if (files.length + Number(commands.length > 0) > 1) {

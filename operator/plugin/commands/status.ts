@@ -1,4 +1,4 @@
-// `status`: whether a cluster is well, and if not, what to do.
+// `status` shows whether a cluster is healthy and, if not, what to do.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { findCluster } from '../cluster.ts'

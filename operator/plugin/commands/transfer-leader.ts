@@ -1,4 +1,5 @@
-// `transfer-leader`: asks the leader, as the members know it now, to hand over.
+// `transfer-leader` requests a leadership transfer from the member that currently reports being the
+// leader.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import type { Status, TransferResult } from '../../../member/src/rest/contract.ts'
@@ -50,7 +51,7 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
   return EXIT_CLEAN
 }
 
-/** A leader that is cut off does not know yet that it is none: the highest term counts. */
+/** A partitioned leader does not know yet that it was replaced, so the highest term wins. */
 function leaderAmong(answers: readonly (Status | Failure)[], hint: string): Status {
   const statuses = answers.flatMap((one) => (isFailure(one) ? [] : [one]))
   if (statuses.length === 0)

@@ -1,5 +1,5 @@
-// Sends requests to the API server. Each has a deadline, and each refusal becomes a Failure in the
-// server's words.
+// Sends requests to the API server. Each has a deadline, and each rejection becomes a Failure with
+// the server's message.
 
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
@@ -44,7 +44,7 @@ export class KubeApi {
     this.#timeoutMs = timeoutMs
   }
 
-  /** By the clock of the API server: that of a laptop may be wrong. */
+  /** Returns the time by the API server's clock, because a laptop's may be wrong. */
   nowMs(): number {
     return Date.now() + this.#clockOffsetMs
   }
@@ -83,7 +83,10 @@ export class KubeApi {
     throw new Failure('refused', `there are more than ${items.length} ${type.resource}`)
   }
 
-  /** A field that the definition does not know is refused: dropping it could make an empty cluster of a restore. */
+  /**
+   * A field that the CRD does not know is rejected, because dropping it could turn a restore into
+   * an empty cluster.
+   */
   create<T>(type: ResourceType, body: object, { isDryRun = false } = {}): Promise<T> {
     const dryRun = isDryRun ? 'All' : undefined
     const query = { fieldManager: FIELD_MANAGER, fieldValidation: 'Strict', dryRun }
@@ -110,7 +113,7 @@ export class KubeApi {
     }
   }
 
-  /** The deadline is for the beginning of the answer. */
+  /** The deadline applies only to the start of the response. */
   async stream(path: string, call: Call): Promise<IncomingMessage> {
     const { method = 'GET', query = {}, body, signal } = call
     const given = Object.entries(query).filter(([, value]) => value !== undefined)
@@ -145,7 +148,7 @@ export class KubeApi {
     throw await refusalOf(answer, path)
   }
 
-  /** A connection to a port of a pod. */
+  /** Opens a connection to a port of a pod. */
   async tunnel(podPath: string, port: number): Promise<Duplex> {
     const credentials = await this.#credentials().catch(failAs('unreachable'))
     const url = this.#url(`${podPath}/portforward?ports=${port}`)

@@ -1,4 +1,4 @@
-// What an answer of the API server means that is no success.
+// Converts an error response of the API server into a Failure.
 
 import type { IncomingMessage } from 'node:http'
 import { isKubeError } from '../../src/kube/errors.ts'
@@ -18,7 +18,7 @@ export async function refusalOf(answer: IncomingMessage, path: string): Promise<
   if (code === 401) {
     return new Failure('refused', 'the API server does not accept your login: log in again')
   }
-  // Admission policies and quotas answer 403 as well, and no right helps against them.
+  // Admission policies and quotas also respond with 403, and no permission helps against them.
   if (code === 403 && /cannot \w+ (resource|path)/.test(message)) {
     return new Failure('forbidden', message)
   }
@@ -34,7 +34,7 @@ export async function refusalOf(answer: IncomingMessage, path: string): Promise<
     return new Failure('refused', `${message}: upgrade the operator with its CRDs`)
   }
   if (code < 500) return new Failure('refused', message)
-  // A proxy says in plain text why it has got no answer.
+  // A proxy explains in plain text why it got no response.
   const prefix = said === undefined ? 'no answer through the API server: ' : ''
   return new Failure('broken', prefix + message)
 }

@@ -3,7 +3,7 @@
 import { Failure, messageOf } from '../failure.ts'
 
 export const BODY_BYTES_MAX = 64 * 1024 * 1024
-/** Longer than the largest value in JSON, where a byte may take six. */
+/** This exceeds the largest value in JSON, where one byte may take six. */
 const LINE_BYTES_MAX = 64 * 1024 * 1024
 const LINE_FEED = 0x0a
 
@@ -19,7 +19,7 @@ export async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-/** Without their line feeds. The last one needs none. */
+/** Yields lines without their line feeds. The last line need not end with one. */
 export async function* linesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
   let pieces: Buffer[] = []
   let size = 0
@@ -37,13 +37,13 @@ export async function* linesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<Bu
   if (size > 0) yield Buffer.concat(pieces)
 }
 
-/** Undefined when the text is no JSON object. */
+/** Returns undefined if the text is not a JSON object. */
 export function objectIn(text: string): Readonly<Record<string, unknown>> | undefined {
   if (!text.startsWith('{')) return undefined
   try {
     return JSON.parse(text) as Readonly<Record<string, unknown>>
   } catch {
-    return undefined // The caller goes on with the text.
+    return undefined // The caller falls back to the text.
   }
 }
 

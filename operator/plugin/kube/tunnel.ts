@@ -1,5 +1,6 @@
-// One connection to a port of a pod, by the API server's port-forward over a WebSocket. The first byte of each message is its
-// channel, 0 for data and 1 for errors, and each channel begins with the port in two bytes. The only importer of ws.
+// Opens one connection to a port of a pod, through the API server's port-forward over a WebSocket.
+// The first byte of each message is its channel, 0 for data and 1 for errors, and each channel
+// begins with the port in two bytes. This is the only module that imports ws.
 
 import { Duplex } from 'node:stream'
 import { type ClientOptions, WebSocket } from 'ws'
@@ -59,7 +60,8 @@ function streamOf(socket: WebSocket): Duplex {
       done(error)
     },
   })
-  // Its user learns of an error by its own listener, which it may add a moment later, or by the close that follows.
+  // The caller learns of an error through its own listener, which it may add a moment later, or
+  // through the close that follows.
   stream.on('error', () => undefined)
   const begun = new Set<number>()
   socket.on('message', (message: Buffer) => {
@@ -72,7 +74,8 @@ function streamOf(socket: WebSocket): Duplex {
   })
   socket.on('error', (error) => stream.destroy(error))
   socket.once('close', () => stream.push(null))
-  // An agent of node:http calls these of a connection that it keeps. A tunnel has nothing to tune.
+  // An agent of node:http calls these methods on the connections that it keeps. A tunnel has
+  // nothing to tune.
   const same = () => stream
   return Object.assign(stream, { ref: same, unref: same, setKeepAlive: same, setTimeout: same })
 }

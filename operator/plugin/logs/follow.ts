@@ -1,5 +1,6 @@
-// Follows the logs of all members, through restarts, new pods and broken connections, without telling a line twice. Lines are
-// held for a moment, so that those which were written close together come in order.
+// Follows the logs of all members across restarts, new pods and broken connections, without
+// printing a line twice. Lines are buffered for a moment, so that those written close together come
+// out in order.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { MemberPod } from '../cluster.ts'
@@ -12,9 +13,9 @@ const PODS_EVERY_MS = 1000
 const HELD_LINES_MAX = 10_000
 
 interface FollowOptions {
-  /** Those that were there at the start. */
+  /** The pods that existed at the start. */
   readonly first: readonly MemberPod[]
-  /** What the user asked for, of the containers that ran at the start. */
+  /** The user's query, which applies to the containers that were running at the start. */
   readonly query: LogQuery
   readonly pods: () => Promise<readonly MemberPod[]>
   readonly open: (member: string, query: LogQuery) => Promise<AsyncIterable<LogLine>>
@@ -22,13 +23,16 @@ interface FollowOptions {
   readonly warn: (message: string) => void
 }
 
-/** How far the log of one pod has been read. Its containers share a clock, so the time holds over restarts. */
+/**
+ * How far one pod's log has been read. Its containers share a clock, so the time stays valid across
+ * restarts.
+ */
 interface Position {
   readonly uid: string | undefined
   readonly query: LogQuery
   restarts: number
   time?: string
-  /** Lines that have this very time. */
+  /** The number of lines read with exactly this timestamp. */
   count: number
   isOpen: boolean
 }
@@ -48,14 +52,14 @@ export class Follower {
     }
   }
 
-  /** Of each line that was printed before following began. */
+  /** Advances the position. Call this for each line that was printed before following began. */
   note({ member, time }: LogLine): void {
     const position = this.#positions.get(member)!
     position.count = position.time === time ? position.count + 1 : 1
     position.time = time
   }
 
-  /** Ends only by rejecting: a right is missing. */
+  /** Runs forever, and rejects only if a permission is missing. */
   run(): Promise<never> {
     return Promise.race([this.#ended.promise, this.#watchPods(), this.#release()])
   }
@@ -74,7 +78,7 @@ export class Follower {
     if (known?.isOpen === true) return
     const fresh = { uid, query: {}, restarts: 0, count: 0, isOpen: false }
     const position = known !== undefined && known.uid === uid ? known : fresh
-    // A container that crashes at once is never seen running, and its last words matter most.
+    // A container that crashes at once is never seen running, and its last lines matter most.
     if (!isRunning && restarts === position.restarts) return
     position.restarts = restarts
     position.isOpen = true
@@ -90,7 +94,7 @@ export class Follower {
 
   async #read(member: string, position: Position): Promise<undefined> {
     const { time } = position
-    // The API knows whole seconds, so that a part of the last one comes again.
+    // The API accepts only whole seconds, so part of the last second is delivered again.
     const query = time ? { sinceTime: `${time.slice(0, 19)}Z` } : position.query
     const lines = await this.#options.open(member, { ...query, follow: true })
     this.#warned.delete(member)
@@ -116,7 +120,7 @@ export class Follower {
     }
   }
 
-  /** Once for as long as it stays the same. */
+  /** Warns once for as long as the failure stays the same. */
   #warn(subject: string, failure: Failure): void {
     if (failure.kind === 'forbidden') throw failure
     if (this.#warned.get(subject) === failure.message) return

@@ -1,4 +1,5 @@
-// Lines of the logs of pods: read with the times that their nodes gave them, and merged by those times.
+// Reads the lines of pod logs with the timestamps that their nodes added, and merges them by those
+// timestamps.
 
 import type { KubeApi } from '../kube/api.ts'
 import { PODS } from '../../src/api/resource-types.ts'
@@ -7,7 +8,7 @@ import { linesOf } from '../kube/streams.ts'
 
 export interface LogLine {
   readonly member: string
-  /** UTC with nine digits behind the second, so that times compare as text. */
+  /** The time in UTC with nine fractional digits, so that times compare as text. */
   readonly time: string
   readonly text: string
 }
@@ -16,7 +17,7 @@ export type LogQuery = Readonly<Record<string, string | number | boolean | undef
 
 const STAMPED = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) (.*)$/s
 
-/** Rejects when the log cannot be had; its lines follow. */
+/** Rejects if the log cannot be opened, and otherwise resolves with its lines. */
 export async function openLog(
   api: KubeApi,
   member: string,
@@ -28,7 +29,10 @@ export async function openLog(
   return stamped(member, linesOf(answer))
 }
 
-/** A line without a time, as the kubelet adds one about itself, stays behind the line before it. */
+/**
+ * A line without a timestamp, such as one that the kubelet adds itself, gets that of the line
+ * before it.
+ */
 export async function* stamped(
   member: string,
   lines: AsyncIterable<Buffer> | Iterable<Buffer>,
@@ -38,7 +42,7 @@ export async function* stamped(
     const line = bytes.toString()
     const [, second, fraction = '', zone, text = line] = STAMPED.exec(line) ?? []
     if (second !== undefined) {
-      // Nodes write the time of their own zone, and leave out zeros at the end.
+      // Nodes write the time in their own zone, and omit trailing zeros.
       time = `${new Date(second + zone).toISOString().slice(0, 19)}.${fraction.padEnd(9, '0')}Z`
     }
     yield { member, time, text }

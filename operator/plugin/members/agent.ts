@@ -1,4 +1,5 @@
-// Keeps the tunnels to one member open between requests, with TLS inside them where the member has it.
+// Keeps the tunnels to one member open between requests, with TLS inside them if the member uses
+// it.
 
 import { Agent } from 'node:http'
 import type { Duplex } from 'node:stream'
@@ -29,12 +30,15 @@ export class TunnelAgent extends Agent {
   }
 }
 
-/** TLS from here to the member, whose certificate is checked: the API server and the node see nothing. */
+/**
+ * Adds end-to-end TLS and verifies the member's certificate, so the API server and the node cannot
+ * read the traffic.
+ */
 export function secured(
   tunnel: Duplex,
   options: Partial<Certificates> & { readonly servername: string },
 ): Promise<Duplex> {
-  // The authority that is trusted may be signed by another one itself.
+  // The trusted CA may itself be an intermediate.
   const socket = connect({ ...options, socket: tunnel, allowPartialTrustChain: true })
   const timer = setTimeout(() => socket.destroy(new Error('no answer')), HANDSHAKE_TIMEOUT_MS)
   socket.once('close', () => tunnel.destroy())

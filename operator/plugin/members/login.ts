@@ -1,5 +1,6 @@
-// What the plugin shows to members: a certificate and a password from the cluster's Secrets, as far as its user may read them,
-// or a login of the user's own. Nothing of it is ever written to a file.
+// The credentials that the plugin presents to members: a certificate and password from the
+// cluster's Secrets, as far as the user may read them, or the user's own login. They are never
+// written to a file.
 
 import { readTextFile, UnreadableFile } from '../../../lib/config/text-file.ts'
 import { ROOT_USER } from '../../src/api/auth.ts'
@@ -37,7 +38,9 @@ export interface Certificates {
 export interface Login {
   readonly user?: string
   readonly password?: string
-  /** Why there is no password, although the spec asks for users. The certificate may still name one. */
+  /**
+   * Why there is no password although the spec enables auth. The certificate may still name a user.
+   */
   readonly lack?: Failure
 }
 
@@ -77,7 +80,10 @@ export async function readCertificates({
   throw new Failure(kind, `the members need a certificate from ${names.join(' or ')}: ${message}`)
 }
 
-/** Of `--login`. Read once: the file may be a pipe. */
+/**
+ * Returns the login given with `--login`. Call this only once, because the password file may be a
+ * pipe.
+ */
 export function ownLogin(flags: Flags): Login | undefined {
   const [user, file] = [flags.text('login'), flags.text('password-file')]
   if (user === undefined && file === undefined) return undefined
@@ -91,7 +97,7 @@ export async function rootLogin({ api, cluster, flags, purpose }: Asker): Promis
   const { auth } = cluster.spec
   const name = auth?.enabled === true ? auth.rootCredentialsSecretRef?.name : undefined
   if (name === undefined || purpose === 'status') return {}
-  // Somebody who names a certificate wants to be its user.
+  // A user who names a certificate wants to authenticate as its subject.
   if (flags.text('tls-secret') !== undefined) return {}
   const secret = await orFailure(api.get(SECRETS, name))
   if (isFailure(secret)) {

@@ -1,5 +1,5 @@
-// Requests to the REST API of a cluster's members, through the API server. A read that fails is tried once more at a member
-// that serves; a change only if it was certainly not sent.
+// Sends requests to the REST API of a cluster's members, through the API server. A failed read is
+// retried once at a serving member. A write is retried only if it was certainly not sent.
 
 import type { Duplex } from 'node:stream'
 import { objectOf, problemOf, type RestAnswer } from '../../../member/src/rest-client/body.ts'
@@ -67,13 +67,16 @@ export class Members {
     )
   }
 
-  /** Of all at once, by name. */
+  /** Requests the status of all pods concurrently, and returns the results by name. */
   async statuses(pods: readonly MemberPod[]): Promise<ReadonlyMap<string, Status | Failure>> {
     const ask = async (pod: MemberPod) => [pod.name, await orFailure(this.statusOf(pod))] as const
     return new Map(await Promise.all(pods.map(ask)))
   }
 
-  /** That of `--member`; else the first that is ready, or any that runs. It stays the same until it fails. */
+  /**
+   * Returns the member of `--member`, or else the first that is ready, or any that is running. The
+   * choice is kept until it fails.
+   */
   serving(): Promise<MemberPod> {
     this.#serving ??= this.#choose().catch((error: unknown) => {
       this.forget()
@@ -82,7 +85,7 @@ export class Members {
     return this.#serving
   }
 
-  /** Pods, certificates and the password may have changed: they are read anew. */
+  /** Drops the cached member, certificates and password, which may have changed. */
   forget(): void {
     this.#serving = this.#certificates = this.#login = undefined
   }
@@ -115,7 +118,8 @@ export class Members {
     }
     try {
       return await attempt().catch((error: unknown) => {
-        // A tunnel can break while its member is well. A read gets a second one, within the same time.
+        // A tunnel can break while its member is healthy. A read gets a second tunnel within the
+        // same deadline.
         const isOver = isLate || asked.signal?.aborted === true
         if (method !== 'GET' || isOver || !isFailure(error, 'broken')) throw error
         return attempt()
@@ -181,7 +185,7 @@ export class Members {
     const all = await this.pods()
     const pods = wanted === undefined ? all : [podNamed(all, wanted, 'member')]
     const asked = pods.map(async (pod) => ({ pod, status: await orFailure(this.statusOf(pod)) }))
-    // A member that is silent must not hold up the others.
+    // An unresponsive member must not delay the others.
     const ready = Promise.withResolvers<MemberPod>()
     const heard = asked.map(async (one) => {
       const { pod, status } = await one
@@ -223,7 +227,7 @@ export class Members {
   }
 }
 
-/** Words an error of the REST client. Any other error is returned as it is. */
+/** Converts an error of the REST client into a Failure. Any other error is returned unchanged. */
 function failureOf(error: unknown, signal: AbortSignal | undefined): unknown {
   if (signal?.aborted === true)
     return new Failure('broken', 'the connection broke (request was aborted)')
@@ -235,7 +239,10 @@ function failureOf(error: unknown, signal: AbortSignal | undefined): unknown {
   return new Failure('broken', `the connection broke (${messageOf(cause).trim()})`)
 }
 
-/** One error for all members: a missing right is the same for each. */
+/**
+ * Combines the members' failures into one. A missing permission is the same for each, so it is
+ * reported once.
+ */
 export function noneAnswers(failures: readonly Failure[], hint: string): Failure {
   const shared = failures.find(({ kind }) => kind !== 'unreachable' && kind !== 'broken')
   if (shared !== undefined) return shared

@@ -1,4 +1,5 @@
-// Collects the files of a report. Every byte passes redact.ts. What cannot be had is named, and stops nothing else.
+// Collects the files of a report. Every byte passes through redact.ts. Anything that cannot be
+// collected is listed, and does not stop the rest.
 
 import { BACKUP_LABEL } from '../../src/api/backup.ts'
 import type { KubeObject, ResourceType } from '../../src/api/kube-object.ts'
@@ -26,7 +27,7 @@ const LABELLED: readonly ResourceType[] = [
   kinds.DISRUPTION_BUDGETS,
   kinds.JOBS,
 ]
-/** The role `view` has these, and not those of events.k8s.io. */
+/** The `view` role allows reading core events, but not those of events.k8s.io. */
 const CORE_EVENTS: ResourceType = { ...kinds.EVENTS, group: '' }
 const OPERATOR_SELECTOR = 'app.kubernetes.io/name=raftbase-operator'
 const OPERATOR_NAMESPACE = 'raftbase-system'
@@ -43,11 +44,11 @@ interface Pod extends KubeObject {
 
 export class Collector {
   readonly files: ArchivedFile[] = []
-  /** Each with its reason. */
+  /** The parts that could not be collected, each with its reason. */
   readonly missing: string[] = []
   readonly #api: KubeApi
   readonly #cluster: RaftCluster
-  /** Of the objects that were collected. */
+  /** The names of the collected objects. */
   readonly #names = new Set<unknown>()
 
   constructor(api: KubeApi, cluster: RaftCluster) {
@@ -119,7 +120,9 @@ export class Collector {
     }
   }
 
-  /** After `objects`. Of its log, lines about other RaftClusters are left out. */
+  /**
+   * Call this after `objects`. Lines of the operator's log about other RaftClusters are omitted.
+   */
   async operator(given: string | undefined): Promise<void> {
     const list = (namespace: string) =>
       this.#api.list<Pod>(kinds.PODS, { labelSelector: OPERATOR_SELECTOR }, namespace)
@@ -160,7 +163,7 @@ export class Collector {
     return objects ?? []
   }
 
-  /** Of our own container: nobody knows what those that were injected beside it print. */
+  /** Collects only raftbase's own container, because injected containers could print anything. */
   async #logs(
     folder: string,
     { metadata, spec, status }: Pod,

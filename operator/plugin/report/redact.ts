@@ -1,5 +1,5 @@
-// Takes out of objects and logs what must not get into a bug report. Where people put free text (annotations, variables,
-// arguments of other containers, URLs), only what is known to be harmless stays. Pure.
+// Removes from objects and logs whatever must not get into a bug report. In free text (annotations,
+// variables, arguments of other containers, URLs), only what is known to be harmless is kept.
 
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import type { FlaggedContainer } from '../../src/api/member-flags.ts'
@@ -29,7 +29,7 @@ const TEXT_RULES: readonly (readonly [RegExp, string])[] = [
   [new RegExp(`((?:${SECRET_WORD})(?:=|["']: ?|: (?=["'])))${VALUE}`, 'gi'), `$1${REDACTED}`],
 ]
 
-/** Of an object of Kubernetes, a status, or a list of them. */
+/** Redacts a Kubernetes object, a status, or a list of them. */
 export function redacted(value: unknown): unknown {
   return walk(value, SECRET_FIELD)
 }
@@ -42,7 +42,10 @@ export function redactedText(text: string): string {
   return TEXT_RULES.reduce((rest, [pattern, instead]) => rest.replaceAll(pattern, instead), plain)
 }
 
-/** Of a line that is no JSON, as the runtime prints it in a crash, only messages and frames of the stack stay whole. */
+/**
+ * In a line that is not JSON, such as the runtime prints in a crash, only messages and stack frames
+ * stay intact.
+ */
 export function redactedLogLine(line: string): string {
   const fields = objectIn(line)
   if (fields !== undefined) {
@@ -79,7 +82,7 @@ function fieldOf(
   { fields, hidden }: { readonly fields: Fields; readonly hidden: RegExp },
 ): unknown {
   const isObject = typeof value === 'object' && value !== null
-  // A volume's `secret` names one.
+  // A volume's `secret` field only names a Secret.
   const isReference = isObject && ('secretName' in value || 'name' in value) && name === 'secret'
   if (hidden.test(name) && typeof value !== 'boolean' && !isReference) return REDACTED
   if (name === 'annotations' && isObject) {
@@ -104,7 +107,7 @@ function runsOurImage({ name, env }: FlaggedContainer): boolean {
   return OWN_CONTAINERS.includes(name) && !isApplication
 }
 
-/** A presigned or secret link is a password, wherever in it the secret stands. */
+/** A presigned or secret link is a password, wherever in the URL the secret is. */
 function shortUrl(
   _url: string,
   ...[scheme, login, host, path = '', query]: (string | undefined)[]

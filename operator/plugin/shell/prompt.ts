@@ -1,5 +1,5 @@
-// The shell at a terminal: a prompt with history and completion. An error or Ctrl-C ends a command, not the shell. The history
-// is never saved, because it has values in it.
+// The interactive shell: a prompt with history and completion. An error or Ctrl-C ends a command,
+// not the shell. The history is never saved, because it contains values.
 
 import { createInterface } from 'node:readline/promises'
 import { isFailure, orFailure } from '../failure.ts'
@@ -37,7 +37,7 @@ export async function converse({
   terminal.once('close', () => (isClosed = true))
   terminal.on('SIGINT', () => {
     running?.abort()
-    // To the end of the line, and away with it.
+    // Move to the end of the line, and erase it.
     terminal.write(null, { ctrl: true, name: 'e' })
     terminal.write(null, { ctrl: true, name: 'u' })
   })
@@ -66,7 +66,8 @@ async function complete(session: Session, line: string): Promise<[string[], stri
   if (verb === '') return [[], word]
   const signal = AbortSignal.timeout(COMPLETION_TIMEOUT_MS)
   const page = await orFailure(session.page({ prefix: word, limit: COMPLETIONS_MAX }, signal))
-  // What a part of the keys has in common may be more than all of them have. A failure shows with the command.
+  // One page of keys may share a longer prefix than all matching keys do. A failure surfaces when
+  // the command runs.
   if (isFailure(page) || page.next !== undefined) return [[], word]
   const keys = page.keys.map((entry) => quoted(bytesIn(entry, 'key')!))
   return [keys.filter((key) => key.startsWith(word)), word]

@@ -1,4 +1,4 @@
-// Carries out the statements of the shell at a member, and prints their results for people or as JSON.
+// Executes the shell's statements on a member, and prints their results as text or JSON.
 
 import { isUtf8 } from 'node:buffer'
 import { unreachable } from '../../../lib/assert.ts'
@@ -34,7 +34,7 @@ export class Session {
     this.#members = options.members
   }
 
-  /** `quit` is for the caller. */
+  /** The caller handles `quit`. */
   execute(statement: Statement, signal: AbortSignal): Promise<void> {
     const { verb } = statement
     switch (verb) {
@@ -59,7 +59,7 @@ export class Session {
     }
   }
 
-  /** One page. */
+  /** Reads one page of keys. */
   async page(query: Readonly<Record<string, string | number | undefined>>, signal: AbortSignal) {
     const path = `/v1/kv${this.#readQuery(query)}`
     return this.#members.json<KeyList>(await this.#members.askAny({ path, signal }))
@@ -94,7 +94,7 @@ export class Session {
     return this.#print(result, `${what}, revision ${result.revision}`)
   }
 
-  /** Every page is of the revision of the first. */
+  /** Every page is read at the revision of the first. */
   async #list({ verb, key, number }: Statement, signal: AbortSignal): Promise<void> {
     let left = number ?? Infinity
     let more: { readonly after: string; readonly revision: number } | undefined
@@ -115,7 +115,9 @@ export class Session {
     if (more !== undefined) this.#options.output.remark('There are more keys.')
   }
 
-  /** Ends with an error that says where to go on: nothing is missed without a word. */
+  /**
+   * A broken watch ends with an error that says where to resume, so no change is missed silently.
+   */
   async #watch({ key, number }: Statement, signal: AbortSignal): Promise<void> {
     let since = number
     let why = 'the member closed it'

@@ -1,4 +1,4 @@
-// The commands of the shell, and whether a line is one of them. Pure.
+// Defines the shell's commands, and parses a line into one of them.
 
 import { isUtf8 } from 'node:buffer'
 import { suggest } from '../../../lib/config/suggest.ts'
@@ -39,7 +39,7 @@ export interface Statement {
   readonly number: number | undefined
 }
 
-/** Undefined for a line without a command. */
+/** Returns undefined for a line without a command. */
 export function statementOf(
   line: string,
   { isReadOnly }: { readonly isReadOnly: boolean },

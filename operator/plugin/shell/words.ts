@@ -1,4 +1,4 @@
-// The words of a line of the shell, and how keys and values are written so that they read back the same. Pure.
+// Splits a shell line into words, and quotes keys and values so that they read back unchanged.
 
 import { isUtf8 } from 'node:buffer'
 import { Failure } from '../failure.ts'
@@ -14,7 +14,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\',
 }
 
-/** None for an empty line and for a comment, which begins with `#`. */
+/** Returns no words for an empty line or a comment, which begins with `#`. */
 export function wordsOf(line: string): Buffer[] {
   const words: Buffer[] = []
   let rest = line.replace(/^[ \t]+/, '')
@@ -34,7 +34,9 @@ export function wordsOf(line: string): Buffer[] {
   return words
 }
 
-/** As one word that {@link wordsOf} reads back, without a character that steers a terminal. */
+/**
+ * Formats bytes as one word that {@link wordsOf} reads back, without terminal control characters.
+ */
 export function quoted(bytes: Buffer): string {
   const text = bytes.toString()
   const isText = isUtf8(bytes)

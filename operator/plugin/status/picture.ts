@@ -1,5 +1,6 @@
-// Gathers what `status` shows. The RaftCluster alone is enough for a verdict; pods and members add to it where the user's
-// rights and the network allow, and a note says what is missing.
+// Gathers what `status` shows. The RaftCluster alone is enough to assess the health. Pods and
+// members add detail if the user's permissions and the network allow, and a note says what is
+// missing.
 
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type { MemberStatus, RaftCluster } from '../../src/api/raft-cluster.ts'
@@ -11,10 +12,10 @@ import { type Judgement, judge } from './verdict.ts'
 
 export interface MemberPicture {
   readonly name: string
-  /** As the operator has seen it. */
+  /** The member as the operator last observed it. */
   readonly observed: MemberStatus | undefined
   readonly pod: MemberPod | undefined
-  /** Its own answer to GET /v1/status. */
+  /** The member's own response to GET /v1/status. */
   readonly answer: Status | undefined
 }
 

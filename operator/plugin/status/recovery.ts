@@ -1,4 +1,5 @@
-// Whether a cluster can be recovered, from which member, and what that would lose: from its status alone. Pure.
+// Determines from a cluster's status alone whether it can be recovered, from which member, and what
+// that would lose.
 
 import type { LastBackup } from '../../src/api/backup-health.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
@@ -11,13 +12,13 @@ import { whyUnconfirmed } from './verdict.ts'
 
 export interface RecoveryPlan {
   readonly name: string
-  /** The one that would be kept. */
+  /** The member that would be kept. */
   readonly survivor: string
-  /** The best first. */
+  /** The best survivor comes first. */
   readonly survivors: readonly SurvivorStatus[]
-  /** Members that tell of no data, and why. */
+  /** The members that report no data, and why. */
   readonly missing: readonly { readonly name: string; readonly why: string }[]
-  /** Whether the operator knows of nothing that keeps a majority from coming back by itself. */
+  /** True if the operator knows of nothing that keeps a majority from returning on its own. */
   readonly mayReturn: boolean
   readonly lastBackup: LastBackup | undefined
 }
@@ -47,7 +48,10 @@ export function planRecovery(
   return { name, survivor, survivors, missing, mayReturn, lastBackup }
 }
 
-/** A request that nobody judges now would be judged later, in a situation that its author has not seen. */
+/**
+ * A request that the operator does not evaluate now would be evaluated later, in a situation that
+ * the user has not seen.
+ */
 function whyNot(cluster: RaftCluster, nowMs: number): string | undefined {
   const { metadata, spec, status } = cluster
   const { name } = metadata

@@ -1,4 +1,4 @@
-// The screen of `status`: the verdict, what to do, the facts, the members. Pure.
+// Renders the output of `status`: the overall health, what to do, the facts, and the members.
 
 import type { ArchiveStatus } from '../../src/api/archive.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
@@ -24,7 +24,7 @@ const MESSAGE_LINES_MAX = 3
 interface ScreenOptions {
   readonly cluster: RaftCluster
   readonly nowMs: number
-  /** Flags for the commands that it suggests. */
+  /** The flags to add to suggested commands. */
   readonly where: string
   readonly isVerbose: boolean
   readonly output: Pick<Output, 'paint' | 'width'>
@@ -56,7 +56,10 @@ export function screenOf(picture: Picture, options: ScreenOptions): string[] {
     .flatMap((block, at) => (at === 0 ? block : ['', ...block]))
 }
 
-/** To fit a screen, the problem that matters most is told with its advice, and each other one in a line. */
+/**
+ * To fit a screen, only the most important problem is shown with its advice. Each other one gets a
+ * single line.
+ */
 function findingBlocks(
   findings: readonly Finding[],
   style: Style,

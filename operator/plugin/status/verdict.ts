@@ -1,5 +1,5 @@
-// Words the health that the operator has recorded in a cluster's conditions, adds what the members
-// say now, and advises what to do. This module is pure.
+// Summarizes the health that the operator has recorded in a cluster's conditions, adds what the
+// members report now, and advises what to do.
 
 import { faultToleranceOf } from '../../../member/src/console/page/health.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
@@ -9,27 +9,30 @@ import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import type { Advice } from '../command.ts'
 import { counted, spanOf } from '../output.ts'
 
-/** `Busy`: the operator carries something out, and it advances. `Unknown`: no operator confirms the status. */
+/**
+ * `Busy` means that an operation is making progress, and `Unknown` that no operator confirms the
+ * status.
+ */
 export type Verdict = 'Well' | 'Busy' | 'Hibernated' | 'NeedsAttention' | 'NotServing' | 'Unknown'
 
 export interface Finding {
   readonly reason: string
   readonly message: string
   readonly advice?: string
-  /** Where the manual says more. */
+  /** A link to the manual. */
   readonly see?: string
 }
 
 export interface Judgement {
   readonly verdict: Verdict
   readonly summary: string
-  /** What matters most comes first. */
+  /** The most important finding comes first. */
   readonly findings: readonly Finding[]
 }
 
 interface Seen {
   readonly cluster: RaftCluster
-  /** Of the members that have answered. */
+  /** The statuses of the members that responded. */
   readonly answers: readonly Status[]
   readonly nowMs: number
   readonly advice: Advice
@@ -38,7 +41,10 @@ interface Seen {
 /** The operator renews `checkedAt` every minute. */
 const CHECKED_AGE_MS_MAX = 120_000
 const BAD_WHEN_TRUE: readonly string[] = ['Degraded', 'RecoveryRequired', 'Conflict']
-/** These are False for a while in the course of things; `status.problem` tells when that is a problem. */
+/**
+ * These conditions are False at times during normal operation. `status.problem` shows when that is
+ * a problem.
+ */
 const IN_FLUX: readonly string[] = ['Ready', 'Progressing', 'UpToDate', 'Bootstrapped']
 /** Reasons of other conditions that are False while the operator works on them. */
 const ON_THEIR_WAY: readonly string[] = [
@@ -59,7 +65,7 @@ const ON_THEIR_WAY: readonly string[] = [
   'Waking',
   'Recovering',
 ]
-/** They only point to other conditions. */
+/** These reasons only point to other conditions. */
 const POINTERS: readonly string[] = ['RedundancyReduced', 'RecoveryRequired', 'NotBootstrapped']
 const OF_QUORUM: readonly string[] = ['QuorumAvailable', 'MembersHealthy', 'Degraded']
 const OF_BACKUPS: readonly string[] = ['BackupHealthy', 'ArchiveHealthy']
@@ -129,7 +135,10 @@ export function judge(seen: Seen): Judgement {
   return { verdict: 'Well', summary: marginOf(cluster), findings }
 }
 
-/** Nothing is broken. Either the operator works on it, or it waits for a person. */
+/**
+ * Handles a cluster that is not ready although nothing is broken. The operator is either working on
+ * it or waiting for the user.
+ */
 function judgeUnready(seen: Seen, isUnderWay: boolean): Judgement {
   const { cluster } = seen
   const { conditions, operation, phase } = cluster.status

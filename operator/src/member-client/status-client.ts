@@ -1,5 +1,5 @@
-// Asks a member or an archiver for its status. Whatever it answers is data from outside: checked before anybody decides by it, and
-// bounded in size and time.
+// Requests the status of a member or an archiver. The response is external input, so it is bounded
+// in size and time, and validated before any decision depends on it.
 
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Timers } from '../../../lib/clock.ts'
@@ -97,8 +97,8 @@ const oneOf =
     accepted.some((one) => one === value)
 
 /**
- * What somebody decides by. A value we do not know of a state we do know the name of is refused; fields we do not know are
- * from a newer member and let be.
+ * The fields on which decisions depend. An unknown value in a known field is rejected. Unknown
+ * fields come from a newer member and are ignored.
  */
 const FIELDS: Readonly<Record<string, Check>> = {
   name: isText,

@@ -1,5 +1,6 @@
-// Holds `GET /v1/status/stream` of each member open and wakes its cluster's worker when something there changes: a failover
-// is seen when it happens, not at the next poll. What an event says is not used; the worker asks the members itself.
+// Holds each member's `GET /v1/status/stream` open, and triggers a reconcile of its cluster on
+// every event. A failover is thus seen when it happens, not at the next poll. The event's contents
+// are ignored, because the reconcile queries the members itself.
 
 import type { Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -21,7 +22,7 @@ const INACTIVITY_MS = 30_000
 const EVENT_BYTES_MAX = 64 * 1024
 const BACKOFF_BASE_MS = 200
 const BACKOFF_MAX_MS = 10_000
-/** Streams of all clusters together; members beyond are polled only. */
+/** The limit for all clusters together. Any further members are only polled. */
 const STREAMS_MAX = 4000
 
 export interface StatusStreamsOptions {
@@ -42,7 +43,7 @@ interface Follower {
 
 export class StatusStreams implements MemberStreams {
   readonly #options: StatusStreamsOptions
-  /** By cluster, then by member. */
+  /** Keyed by cluster, then by member. */
   readonly #clusters = new Map<string, Map<string, Follower>>()
   readonly #ending = new Set<Promise<void>>()
   #count = 0
@@ -53,7 +54,7 @@ export class StatusStreams implements MemberStreams {
     this.#options = options
   }
 
-  /** Streams that are connected. */
+  /** The number of connected streams. */
   get openCount(): number {
     return this.#openCount
   }
@@ -80,7 +81,7 @@ export class StatusStreams implements MemberStreams {
     else this.#clusters.set(at, followers)
   }
 
-  /** Ends every stream; resolves when none is open. */
+  /** Closes every stream, and resolves once none is open. */
   async stop(): Promise<void> {
     this.#isStopped = true
     for (const followers of this.#clusters.values()) {
@@ -114,7 +115,7 @@ export class StatusStreams implements MemberStreams {
         enqueue(cluster)
       })
       if (signal.aborted) return
-      // Its end is often the first sign that a member is gone.
+      // A closed stream is often the first sign that a member is gone.
       if (wasOpen) enqueue(cluster)
       const retryInMs = backoff.nextMs()
       log.debug({ ...cluster, baseUrl, wasOpen, retryInMs }, 'status stream closed')
@@ -122,7 +123,10 @@ export class StatusStreams implements MemberStreams {
     }
   }
 
-  /** Reads one stream to its end, whatever that is; returns whether it had been open. Never throws. */
+  /**
+   * Reads one stream until it ends for any reason, and returns whether it had opened. It never
+   * throws.
+   */
   async #read(baseUrl: string, signal: AbortSignal, onEvent: () => void): Promise<boolean> {
     const { timers, trust, inactivityMs = INACTIVITY_MS, log } = this.#options
     let isOpen = false
@@ -143,7 +147,7 @@ export class StatusStreams implements MemberStreams {
         if (event === 'status') onEvent()
       }
     } catch (err) {
-      // Members come and go: the reconcile that an end triggers says what is wrong, if anything is.
+      // Members come and go. The reconcile that follows reports any real problem.
       log.debug({ err, baseUrl }, 'status stream failed')
     } finally {
       if (isOpen) this.#openCount--

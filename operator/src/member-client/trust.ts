@@ -1,7 +1,10 @@
-// How members with TLS are asked: which authorities the operator trusts there, what it shows, and which name the certificate has to have,
-// because a member is asked at its pod's address. Kept by address; an address belongs to one pod at a time.
+// Holds the TLS settings for reaching each member: the CAs that the operator trusts, the
+// certificate that it presents, and the expected server name, which is needed because it connects
+// by pod IP. They are keyed by address, which belongs to one pod at a time.
 
-/** Each pass over a cluster names the addresses of its members again; those that nobody names go first. */
+/**
+ * Every reconcile registers its members' addresses again, so unused addresses are evicted first.
+ */
 const ADDRESSES_MAX = 8192
 
 export interface Credentials {
@@ -17,7 +20,7 @@ export interface Credentials {
 export class MemberTrust {
   readonly #byHost = new Map<string, Credentials>()
 
-  /** From now on for the member at this address. */
+  /** Sets the credentials for the member at this address. */
   use(address: string, credentials: Credentials): void {
     this.#byHost.delete(address)
     this.#byHost.set(address, credentials)
@@ -27,11 +30,14 @@ export class MemberTrust {
     }
   }
 
-  /** Options of a request; throws for an address that nobody told of, so that nothing is asked without a check. */
+  /**
+   * Returns the options for a request. Throws for an unregistered address, so that no request goes
+   * out unverified.
+   */
   of(url: URL): Credentials & { readonly allowPartialTrustChain: true } {
     const found = this.#byHost.get(url.hostname.replace(/^\[|\]$/g, ''))
     if (found === undefined) throw Object.assign(new Error('no certificates'), { code: 'NO_TRUST' })
-    // The authority that is trusted may be signed by another one itself.
+    // The trusted CA may itself be an intermediate.
     return { ...found, allowPartialTrustChain: true }
   }
 }

@@ -1,6 +1,6 @@
-// What users give in Secrets of theirs: an authority that signs for the cluster, or the certificates of its members. Judged
-// before anything is taken from it, with everything that is wrong with it in words: members would only say that a
-// handshake has failed.
+// Validates what users provide in their Secrets: a CA that signs for the cluster, or its members'
+// certificates. This happens before anything is copied, and every problem is described, because
+// members would only report a failed handshake.
 
 import { createPrivateKey, type X509Certificate } from 'node:crypto'
 import { chainFrom, hasSigned } from '../../../lib/pki/chain.ts'
@@ -14,22 +14,22 @@ import type { KubeObject } from '../api/kube-object.ts'
 import { factsOf, fingerprintOf, parsePair, readCertificates, readField } from './secret-data.ts'
 
 interface GivenAuthority {
-  /** Name of the Secret. */
+  /** The name of the Secret. */
   readonly secret: string
   readonly certificate?: CertificateFacts
   readonly problem?: string
 }
 
 export interface Given {
-  /** What the one Secret holds as an authority. */
+  /** The result of reading the Secret as a CA. */
   readonly authority: GivenAuthority
-  /** Present where what is given is for members. */
+  /** Present if the Secrets hold member certificates. */
   readonly leaves?: Readonly<Partial<Record<'peer' | 'server', GivenLeafFacts>>>
 }
 
 interface GivenSecret {
   readonly need: GivenNeed
-  /** Undefined when there is none. */
+  /** Undefined if the Secret does not exist. */
   readonly secret: KubeObject | undefined
 }
 
@@ -39,12 +39,12 @@ const USAGES = {
 } as const
 const KEY_USAGE = '2.5.29.15'
 const DIGITAL_SIGNATURE = 0x80
-/** Of intermediates; more than anybody has, and the end of any circle. */
+/** The limit on intermediates. It exceeds any real chain, and ends any cycle. */
 const CHAIN_MAX = 8
-/** Every member reads them all with each handshake. */
+/** Every member reads all trusted CAs in each handshake. */
 const AUTHORITIES_MAX = 64
 
-/** Of a cluster whose certificates come from Secrets, one or two of them. */
+/** Reads the one or two Secrets from which a cluster's certificates come. */
 export function readGivenSecrets(secrets: readonly GivenSecret[], nowMs: number): Given {
   const kinds = secrets.map(({ secret }) => kindOf(secret))
   const authorities = secrets.map(({ need, secret }) => readGivenAuthority(need.secret, secret))
@@ -69,11 +69,11 @@ function isAuthority(kind: Kind): boolean {
 function kindOf(secret: KubeObject | undefined): Kind {
   const certificates = secret === undefined ? [] : readCertificates(secret, 'tls.crt')
   if (certificates.length === 0) return 'unknown'
-  // Whatever their order: behind the certificate of an authority are only others.
+  // The order does not matter, because the chain of a CA contains only other CAs.
   return certificates.every(({ ca }) => ca) ? 'authority' : 'leaf'
 }
 
-/** In words what is wrong with it. */
+/** Reads a provided CA, or describes what is wrong with it. */
 export function readGivenAuthority(
   secretName: string,
   secret: KubeObject | undefined,
@@ -93,7 +93,7 @@ export function readGivenAuthority(
 
 const MISSING = 'there is no such Secret'
 
-/** Everything that is wrong with it at once, so that it is corrected once. */
+/** Reports all problems at once, so that the user needs only one correction. */
 function readGivenLeaf({ need, secret }: GivenSecret, nowMs: number): GivenLeafFacts {
   const name = { secret: need.secret, trusts: [] }
   if (secret === undefined) return { ...name, problem: MISSING }
@@ -111,7 +111,7 @@ function readGivenLeaf({ need, secret }: GivenSecret, nowMs: number): GivenLeafF
     ...troubleOfChain({ certificate, behind, trusted, nowMs }),
   ]
   if (problems.length === 0 && pair !== undefined) {
-    // What OpenSSL itself will not take: a key that is too short, a digest that is too old.
+    // OpenSSL itself rejects some material, such as a short key or an outdated digest.
     const material = { cert: pemOf(pair.chain), key: pair.keyPem, ca: pemOf(trusted) }
     const trouble = contextProblem(material)
     if (trouble !== undefined) problems.push(`tls.crt ${trouble}`)
@@ -125,14 +125,14 @@ function readGivenLeaf({ need, secret }: GivenSecret, nowMs: number): GivenLeafF
 }
 
 interface TlsFields {
-  /** Undefined with a problem. */
+  /** Undefined if there is a problem. */
   readonly pair?: Pair
-  /** Present wherever there is a certificate to judge, with its key or without. */
+  /** Present whenever there is a certificate to validate, with or without its key. */
   readonly shown?: Pair['chain']
   readonly problems: readonly string[]
 }
 
-/** `tls.crt` and `tls.key`, with everything that is wrong with them in words. */
+/** Reads `tls.crt` and `tls.key`, and describes all their problems. */
 function readTls(secret: KubeObject): TlsFields {
   const [file, key] = [readField(secret, 'tls.crt'), readField(secret, 'tls.key')]
   if (file === undefined || key === undefined) {
@@ -154,7 +154,7 @@ function readTls(secret: KubeObject): TlsFields {
     : { problems }
 }
 
-/** Whether the Secret still holds what was judged. */
+/** True if the Secret still holds what was validated. */
 export function isAsJudged(secret: KubeObject, judged: GivenLeafFacts): boolean {
   const pair = parsePair(secret, 'tls')
   if (pair === undefined || fingerprintOf(pair.chain[0]) !== judged.certificate?.sha256) {
@@ -175,7 +175,7 @@ function troubleOfTrust(ca: CredentialFile | undefined): readonly string[] {
   return isTooLong ? [`ca.crt has more than ${AUTHORITIES_MAX} certificates`] : []
 }
 
-/** What is wrong with the certificate itself. */
+/** Lists the problems of the certificate itself. */
 function troubleOf(
   certificate: X509Certificate,
   { need, nowMs }: { readonly need: GivenNeed; readonly nowMs: number },
@@ -190,7 +190,7 @@ function troubleOf(
     return uncovered.length === names.length ? [pattern] : uncovered
   })
   if (missing.length > 0) problems.push(`tls.crt is not valid for ${missing.join(', ')}`)
-  // Without the list everything is allowed.
+  // A certificate without extended key usages allows every usage.
   const allowed = certificate.keyUsage as readonly string[] | undefined
   for (const usage of need.usages) {
     const { oid, name } = USAGES[usage]
@@ -204,7 +204,10 @@ function troubleOf(
   return problems
 }
 
-/** Whether a client that trusts these believes it: as OpenSSL with a partial chain, which is how members look at it. */
+/**
+ * Checks that the certificate chains to a trusted CA. Like the members, it follows OpenSSL's rules
+ * for a partial chain.
+ */
 function troubleOfChain(chain: {
   readonly certificate: X509Certificate
   readonly behind: readonly X509Certificate[]

@@ -1,5 +1,6 @@
-// The passwords of `spec.auth` as they lie in Secrets: root's, which a user gives, and the record that the operator keeps. A
-// password is never mended: applications that mount the same Secret send it as it is.
+// Reads and writes the passwords of `spec.auth` in Secrets: the root password, which the user
+// provides, and the operator's own record. A password is never trimmed or repaired, because
+// applications that mount the same Secret send it unchanged.
 
 import { Buffer, isUtf8 } from 'node:buffer'
 import { createHmac } from 'node:crypto'
@@ -8,7 +9,7 @@ import { PASSWORD_KEY, type PasswordProblem, ROOT_USER, type RootRecord } from '
 import type { KubeObject, ObjectKey } from '../api/kube-object.ts'
 import { encode } from './secret-data.ts'
 
-/** bcrypt reads no more. */
+/** bcrypt ignores any further bytes. */
 const PASSWORD_BYTES_MAX = 72
 const KEYS_SHOWN_MAX = 8
 
@@ -71,7 +72,7 @@ function faultOfPassword(name: string, bytes: Buffer): string | undefined {
   return `${subject} has ${bytes.length} bytes: choose one of at most ${PASSWORD_BYTES_MAX}`
 }
 
-/** The operator's own; undefined in a record that has ended. */
+/** Returns the operator's own password, or undefined if the record has been emptied. */
 export function operatorPasswordIn(record: KubeObject): string | undefined {
   const password = bytesOf(record, PASSWORD_KEY)?.toString('utf8')
   return password === '' ? undefined : password
@@ -86,7 +87,7 @@ export function rootRecordIn(record: KubeObject, rootPassword: string | undefine
   return isSame ? 'same' : 'other'
 }
 
-/** The fields to write; null removes one. */
+/** Returns the fields to write, where null removes a field. */
 export function begunRecord(): RecordData {
   const password = Array.from({ length: 3 }, randomId).join('')
   return { [PASSWORD_KEY]: encode(password), [ROOT_KEY]: null }

@@ -1,5 +1,6 @@
-// What was found in the Secrets of one cluster, kept for as long as they are of the same version. Parsing certificates and keys
-// costs more than the rest of a pass, and most reads of a Secret find it unchanged.
+// Caches the parsed contents of one cluster's Secrets for as long as their versions are unchanged.
+// Parsing certificates and keys costs more than the rest of a reconcile, and most reads find a
+// Secret unchanged.
 
 import type { X509Certificate } from 'node:crypto'
 import type { AuthorityFacts, LeafFacts } from '../api/certificates.ts'
@@ -10,14 +11,14 @@ export class ReadSecrets {
   readonly #authority = new LastResult<AuthorityFacts | undefined>()
   readonly #signers = new LastResult<readonly X509Certificate[]>()
   readonly #credentials = new LastResult<ReturnType<typeof connectWith>>()
-  /** By name; a cluster has four at most. */
+  /** Keyed by Secret name. A cluster has at most four. */
   readonly #leaves = new Map<string, LastResult<LeafFacts>>()
 
   authority(secret: KubeObject): AuthorityFacts | undefined {
     return this.#authority.of([secret], () => readAuthority(secret))
   }
 
-  /** `authority` is the Secret that may have signed it. */
+  /** `authority` is the Secret of the CA that may have signed the certificate. */
   leaf(secret: KubeObject, authority: KubeObject | undefined): LeafFacts {
     const last = this.#leaves.get(secret.metadata.name) ?? new LastResult<LeafFacts>()
     this.#leaves.set(secret.metadata.name, last)
@@ -34,7 +35,7 @@ export class ReadSecrets {
 class LastResult<Result> {
   #last: { readonly versions: string; readonly result: Result } | undefined
 
-  /** `read` looks at nothing but `secrets`. One without a version is read each time. */
+  /** `read` must depend only on `secrets`. A Secret without a version is parsed every time. */
   of(secrets: readonly KubeObject[], read: () => Result): Result {
     if (secrets.some(({ metadata }) => metadata.resourceVersion === undefined)) return read()
     const versions = secrets

@@ -1,5 +1,5 @@
-// Certificates and keys as they lie in the fields of a Secret: in base64, and otherwise as people save them. Read without trusting
-// any of it.
+// Reads certificates and keys from the fields of a Secret. They are base64-encoded, in whatever
+// format users saved them, and none of the content is trusted.
 
 import { Buffer } from 'node:buffer'
 import type { X509Certificate } from 'node:crypto'
@@ -15,13 +15,13 @@ export function mustReadPair(secret: KubeObject, prefix: string): CertificatePai
   return pair
 }
 
-/** The certificate of the key first, then those above it. */
+/** The certificate chain starts with the key's own certificate, followed by its issuers. */
 export function readPair(secret: KubeObject, prefix: string): CertificatePair | undefined {
   const pair = parsePair(secret, prefix)
   return pair && { certificate: pemOf(pair.chain), key: pair.keyPem }
 }
 
-/** The same, with its certificates parsed. */
+/** Like {@link readPair}, but with the certificates parsed. */
 export function parsePair(secret: KubeObject, prefix: string): Pair | undefined {
   const [name, keyName] = [`${prefix}.crt`, `${prefix}.key`]
   const [file, key] = [readField(secret, name), readField(secret, keyName)]
@@ -30,7 +30,7 @@ export function parsePair(secret: KubeObject, prefix: string): Pair | undefined 
   return read.ok ? read.pair : undefined
 }
 
-/** What a field holds; undefined when it is missing or empty. */
+/** Returns the contents of a field, or undefined if it is missing or empty. */
 export function readField(secret: KubeObject, field: string): CredentialFile | undefined {
   const data = secret['data'] as Readonly<Record<string, unknown>> | undefined
   const value = data !== undefined && Object.hasOwn(data, field) ? data[field] : undefined
@@ -38,7 +38,7 @@ export function readField(secret: KubeObject, field: string): CredentialFile | u
   return readCredentials(Buffer.from(value, 'base64'), field)
 }
 
-/** Those that can be read; none where there is no such field. */
+/** Returns the readable certificates in a field, or none if it is missing. */
 export function readCertificates(secret: KubeObject, field: string): readonly X509Certificate[] {
   return readField(secret, field)?.certificates ?? []
 }
@@ -55,7 +55,7 @@ export function factsOf(certificate: X509Certificate): CertificateFacts {
   }
 }
 
-/** As members tell theirs. */
+/** This is the format in which members report fingerprints. */
 export function fingerprintOf(certificate: X509Certificate): string {
   return certificate.fingerprint256.replaceAll(':', '').toLowerCase()
 }

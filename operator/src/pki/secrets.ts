@@ -1,6 +1,7 @@
-// Certificates of a cluster as they lie in Secrets: read into facts, and made. The authority's Secret is the only one with a key
-// that signs: `tls.crt` and `tls.key` sign now, `next.*` will, `previous.crt` did. Every other Secret has a certificate, its
-// key, and in `ca.crt` everybody who is to be trusted at the moment.
+// Reads a cluster's certificates from Secrets, and issues new ones. Only the CA's Secret has a
+// signing key: `tls.crt` and `tls.key` are the current CA, `next.*` the next one, and
+// `previous.crt` the previous one. Every other Secret has a certificate, its key, and the currently
+// trusted CAs in `ca.crt`.
 
 import { X509Certificate } from 'node:crypto'
 import {
@@ -24,14 +25,14 @@ import {
   readPair,
 } from './secret-data.ts'
 
-/** Base64, as in a Secret; null removes the field. */
+/** The values are base64, as in a Secret. A null removes the field. */
 export type SecretData = Readonly<Record<string, string | null>>
 
 const AUTHORITY_LIFE_MS = 5 * 365 * 24 * 3_600_000
-/** Other clocks may be behind ours. */
+/** Other clocks may be behind the operator's. */
 const BACKDATE_MS = 300_000
 
-/** Undefined when it does not hold a usable authority. */
+/** Returns undefined if the Secret does not hold a usable CA. */
 export function readAuthority(secret: KubeObject): AuthorityFacts | undefined {
   const current = parsePair(secret, 'tls')?.chain[0]
   if (current?.ca !== true) return undefined
@@ -44,7 +45,7 @@ export function readAuthority(secret: KubeObject): AuthorityFacts | undefined {
   }
 }
 
-/** One of `signers` may have signed it. */
+/** `signers` are the CAs that may have signed the certificate. */
 export function readLeaf(secret: KubeObject, signers: readonly X509Certificate[]): LeafFacts {
   const certificate = parsePair(secret, 'tls')?.chain[0]
   const trusts = readCertificates(secret, 'ca.crt').map(fingerprintOf)
@@ -59,7 +60,7 @@ export function readLeaf(secret: KubeObject, signers: readonly X509Certificate[]
   }
 }
 
-/** Made, or taken from `given`. */
+/** Generates a CA, or copies it from `given`. */
 export function newAuthority(cluster: string, nowMs: number, given?: KubeObject): SecretData {
   return authorityFields('tls', takenOrMade(cluster, nowMs, given))
 }
@@ -68,7 +69,7 @@ export function nextAuthority(cluster: string, nowMs: number, given?: KubeObject
   return authorityFields('next', takenOrMade(cluster, nowMs, given))
 }
 
-/** The next one signs from now on, the one before is still trusted. */
+/** Makes the next CA the signing one. The previous CA stays trusted. */
 export function promotedAuthority(authority: KubeObject): SecretData {
   const next = mustReadPair(authority, 'next')
   return {
@@ -96,7 +97,7 @@ export function withoutPrevious(): SecretData {
   return { 'previous.crt': null }
 }
 
-/** Without the authorities that it comes with as trusted. */
+/** Issues a certificate and its key, without the trust bundle. */
 export function newLeaf(authority: KubeObject, order: LeafOrder, nowMs: number): SecretData {
   const { commonName, usages, hosts, lifeMs } = order
   const signer = mustReadPair(authority, 'tls')
@@ -107,22 +108,24 @@ export function newLeaf(authority: KubeObject, order: LeafOrder, nowMs: number):
   return authorityFields('tls', pair)
 }
 
-/** Certificate, key and chain as the user has them. */
+/** Copies the user's certificate, key and chain. */
 export function leafOf(given: KubeObject): SecretData {
   return authorityFields('tls', mustReadPair(given, 'tls'))
 }
 
-/** The authorities in the authority's Secret, and those that `beside` trusts already. */
+/** Builds a trust bundle from the CAs in the CA's Secret and those that `beside` already trusts. */
 export function trustOf(authority: KubeObject, beside?: KubeObject): SecretData {
   return trustIn(trustedBy(authority), beside)
 }
 
-/** The authorities in the user's Secret, and those that `beside` trusts already. */
+/**
+ * Builds a trust bundle from the CAs in the user's Secret and those that `beside` already trusts.
+ */
 export function givenTrustOf(given: KubeObject, beside?: KubeObject): SecretData {
   return trustIn(readCertificates(given, 'ca.crt'), beside)
 }
 
-/** Each once. */
+/** Each CA appears only once in the bundle. */
 function trustIn(
   certificates: readonly X509Certificate[],
   beside: KubeObject | undefined,
@@ -133,7 +136,7 @@ function trustIn(
   return { 'ca.crt': encode([...unique.values()].join('')) }
 }
 
-/** What somebody who connects with it needs; undefined while it is not complete. */
+/** Returns the TLS options for connecting with this Secret, or undefined while it is incomplete. */
 export function connectWith(
   secret: KubeObject,
 ): { readonly ca: string; readonly cert: string; readonly key: string } | undefined {
@@ -147,7 +150,7 @@ export function connectWith(
 function takenOrMade(cluster: string, nowMs: number, given?: KubeObject): CertificatePair {
   if (given === undefined) return makeAuthority(cluster, nowMs)
   const { certificate, key } = mustReadPair(given, 'tls')
-  // Behind it may stand the chain up to its root, which is nobody to trust here.
+  // The field may also hold the chain up to the root, which must not be trusted here.
   return { certificate: new X509Certificate(certificate).toString(), key }
 }
 
@@ -163,7 +166,7 @@ function authorityFields(prefix: 'tls' | 'next', pair: CertificatePair): SecretD
   return { [`${prefix}.crt`]: encode(pair.certificate), [`${prefix}.key`]: encode(pair.key) }
 }
 
-/** Who signs, who will and who did. */
+/** Returns the current, next and previous CA. */
 export function trustedBy(authority: KubeObject): readonly X509Certificate[] {
   return ['tls.crt', 'next.crt', 'previous.crt'].flatMap((field) =>
     readCertificates(authority, field).slice(0, 1),

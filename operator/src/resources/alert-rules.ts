@@ -1,4 +1,5 @@
-// Rules of Prometheus as the chart writes them; alerts.gen.ts has those that are about one cluster. Types only.
+// The types of Prometheus rules as the chart writes them. alerts.gen.ts has the rules that concern
+// one cluster.
 
 export interface AlertGroup {
   readonly name: string

@@ -1,5 +1,5 @@
 // Turns the pod of a plain member into one that runs the user's program, and builds the Service in
-// front of that program. Pure.
+// front of that program.
 
 import {
   APPLICATION_READY_PATH,

@@ -1,5 +1,5 @@
 // Renders the Deployment that runs `raftbase archive`. Unlike a StatefulSet, a Deployment replaces
-// a pod whose node is unreachable, and two archivers at once do no harm. Pure.
+// a pod whose node is unreachable, and two archivers at once do no harm.
 
 import { defined } from '../../../lib/defined.ts'
 import {

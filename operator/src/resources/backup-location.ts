@@ -1,4 +1,5 @@
-// How a container that runs `raftbase backup …` reaches a file at a location: its arguments, and what it mounts for them. Pure.
+// Builds the arguments and mounts with which a `raftbase backup …` container reaches a file at a
+// location.
 
 import type { KeySecretRef } from '../api/archive.ts'
 import { type BackupLocation, pathIn, type S3Location } from '../api/backup.ts'
@@ -13,7 +14,7 @@ const KEY_DIRECTORY = '/etc/raftbase/archive-key'
 /** Its value is a fingerprint, because the name of a claim may be too long for a label. */
 const CLAIM_LABEL = 'raftbase.io/backup-claim'
 const ENCRYPTION_FLAGS = { Auto: 'auto', AES256: 'AES256', KMS: 'aws:kms', None: 'none' } as const
-/** Readable for the group of the pod's fsGroup. */
+/** The pod's fsGroup can read files with this mode. */
 export const SECRET_MODE = 0o440
 
 export interface LocationAccess {
@@ -31,7 +32,7 @@ export function locationAccess(
 ): LocationAccess {
   const path = pathIn(location, object)
   if (location.s3 !== undefined) return bucketAccess(location.s3, path)
-  // The whole volume: a subPath that the kubelet makes would belong to root.
+  // The whole volume is mounted, because a subPath that the kubelet creates would belong to root.
   const claim = { claimName: location.pvc?.claimName, ...(readOnly ? { readOnly } : {}) }
   return {
     args: [`${VOLUME_DIRECTORY}/${path}`],
@@ -90,7 +91,10 @@ export function sharingClaim({ pvc }: BackupLocation, template: PodTemplate): Po
   }
 }
 
-/** The Secrets are optional to the kubelet, which would wait for them in silence: the command says what is missing. */
+/**
+ * The Secrets are marked optional, because the kubelet would wait for them silently. The command
+ * reports what is missing instead.
+ */
 function bucketAccess(s3: S3Location, key: string): LocationAccess {
   const { endpoint, region, forcePathStyle, credentialsSecretRef, caSecretRef } = s3
   const secrets = [
@@ -132,7 +136,7 @@ function bucketAccess(s3: S3Location, key: string): LocationAccess {
         secretName: of.name,
         optional: true,
         defaultMode: SECRET_MODE,
-        // The Secret of a server's certificate has its key, too.
+        // Only the CA is mounted, because a server certificate's Secret also holds its key.
         ...(of === caSecretRef ? { items: [itemOf(caSecretRef.key ?? 'ca.crt')] } : {}),
       },
     })),

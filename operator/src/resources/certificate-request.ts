@@ -1,5 +1,6 @@
-// What cert-manager is asked for: an authority for this cluster alone, signed by the user's issuer. It signs every certificate
-// of the cluster in the hands of the operator, and members trust it and nothing above it. Pure.
+// Builds the cert-manager Certificate: a CA for this cluster alone, signed by the user's issuer.
+// The operator signs all of the cluster's certificates with it, and members trust only this CA, not
+// those above it.
 
 import { issuerOf, requestName } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
@@ -7,9 +8,12 @@ import { clusterLabels, ownersOf } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { stamped } from './render.ts'
 
-/** Five years, as an authority of our own. An issuer may give less; cert-manager renews at two thirds of what there is. */
+/**
+ * Five years, like a self-managed CA. An issuer may grant less, and cert-manager renews after two
+ * thirds of the actual lifetime.
+ */
 const DURATION = '43800h0m0s'
-/** X.520's bound. */
+/** X.520 sets this limit. */
 const COMMON_NAME_MAX = 64
 
 export function certificateRequest(cluster: RaftCluster): KubeObject {

@@ -1,4 +1,5 @@
-// Every object a cluster consists of, in the order in which they are made: names and trust before the first pod. Pure.
+// Lists a cluster's child objects in order of creation, so that names and identities exist before
+// the first pod.
 
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
 import {
@@ -28,17 +29,19 @@ import { buildClientService, buildLeaderService, buildPeerService } from './serv
 import { buildStatefulSet } from './stateful-set.ts'
 
 export interface ChildKind {
-  /** As messages call it: `peer Service`. */
+  /** The name used in messages, such as `peer Service`. */
   readonly title: string
   readonly type: ResourceType
   readonly nameOf: (clusterName: string) => string
   readonly build: Builder
-  /** Whether the spec asks for it; one that is there and not wanted is deleted. */
+  /** Returns true if the spec needs the object. One that exists but is not needed is deleted. */
   readonly isWanted: (
     cluster: RaftCluster,
     size: { readonly voters: number; readonly renderer: number },
   ) => boolean
-  /** Even then: pods that still run may be made from it. */
+  /**
+   * If set, the object is kept even when it is not needed, because running pods may still use it.
+   */
   readonly isKept?: true
 }
 
@@ -86,7 +89,7 @@ export const PEER_SERVICE: ChildKind = {
   isWanted: always,
 }
 
-/** The StatefulSet is last: with it the first pod starts. */
+/** The StatefulSet comes last, because it starts the first pod. */
 export const CHILDREN: readonly ChildKind[] = [
   SERVICE_ACCOUNT,
   PEER_SERVICE,
@@ -123,7 +126,7 @@ export const CHILDREN: readonly ChildKind[] = [
   STATEFUL_SET,
 ]
 
-/** The object as it shall be, with the mark by which a change is noticed. */
+/** Returns the desired object, with the fingerprint by which changes are detected. */
 export function desired(kind: ChildKind, context: RenderContext): KubeObject {
   return stamped(kind.build(context))
 }

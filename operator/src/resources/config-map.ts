@@ -1,5 +1,6 @@
-// The ConfigMap that tells members who the cluster is: membership.json, mounted as a file, so that it changes without a
-// restart. Once a member has data, its log is the authority and this is only a hint. Pure.
+// The ConfigMap with membership.json, which describes the cluster to its members. It is mounted as
+// a file, so that it can change without a restart. Once a member has data, its log is authoritative
+// and this file is only a hint.
 
 import { defined } from '../../../lib/defined.ts'
 import type { MembershipDocument } from '../../../lib/contracts/membership-file.ts'
@@ -8,7 +9,9 @@ import { type Builder, childMeta, type RenderContext } from './render.ts'
 
 export const MEMBERSHIP_FILE = 'membership.json'
 
-/** Where the count begins in each phase: members take no document that is older than the one they have. */
+/**
+ * The lowest epoch of each phase. Members ignore a document that is older than the one they have.
+ */
 export const FIRST_EPOCHS = { Bootstrapping: 1, Completing: 2, Running: 3, Recovering: 3 } as const
 
 export const buildMembership: Builder = (context) => ({

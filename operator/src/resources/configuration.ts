@@ -1,6 +1,7 @@
-// The configuration file of the members: what may change without a restart, in a ConfigMap that is mounted into every pod. Each
-// content has an epoch, which members tell back once it is in force (docs/decisions/network.md#0024). A setting is in the file only when the
-// spec asks for it: a member of an older version refuses a file with one that it does not know. Pure.
+// The members' configuration file, in a ConfigMap that every pod mounts. It holds the settings that
+// can change without a restart. Each version has an epoch, which members report once they have
+// loaded it (docs/decisions/network.md#0024). A setting is included only if the spec requests it,
+// because an older member rejects a file with an unknown setting.
 
 import {
   defaultQuotaBytes,
@@ -14,7 +15,7 @@ import type { RaftCluster } from '../api/raft-cluster.ts'
 import { type Builder, childMeta, type Configuration } from './render.ts'
 
 export const CONFIG_FILE = 'member.json'
-/** The key of a file under which members find its number. */
+/** The key under which members find the file's epoch. */
 const EPOCH = 'epoch'
 
 export const buildConfiguration: Builder = (context) => {
@@ -31,7 +32,7 @@ export const buildConfiguration: Builder = (context) => {
   }
 }
 
-/** What a file of ours says; undefined for one that we did not write. */
+/** Parses a configuration file. Returns undefined for one that the operator did not write. */
 export function readConfiguration(text: unknown): Configuration | undefined {
   if (typeof text !== 'string') return undefined
   try {
@@ -40,7 +41,7 @@ export function readConfiguration(text: unknown): Configuration | undefined {
     const { [EPOCH]: epoch, ...settings } = content as Record<string, string | number>
     return typeof epoch === 'number' ? { epoch, settings } : undefined
   } catch {
-    // Somebody has edited it; it is written anew.
+    // The file was edited, so it will be rewritten.
     return undefined
   }
 }
@@ -65,7 +66,8 @@ export function settingsOf(
   // Data whose former quota is unknown may already fill the quota of the spec.
   const hasData = cluster.status.clusterId !== undefined || cluster.spec.bootstrap !== undefined
   const granted = currentQuota === 0 && hasData ? Infinity : currentQuota
-  // While a limit is changed, some pods still have the old one: nobody may keep more than the smallest memory holds.
+  // While the limit is changing, some pods still have the old one. No member may store more than
+  // the smallest limit can hold.
   const quotas = [memoryLimitBytes(cluster), ...limits].flatMap(
     (limit) => quotaOf(limit, { wanted, kept, granted, share }) ?? [],
   )

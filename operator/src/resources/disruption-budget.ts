@@ -1,6 +1,6 @@
-// The PodDisruptionBudget: a drain of nodes leaves a quorum. It counts every pod of the cluster; what is healthy is what
-// is ready, and only voters that take part are. (A selector on the voter label would leave a pod unprotected from its
-// restart until the operator has labelled it again.) Pure.
+// The PodDisruptionBudget, which makes node drains leave a quorum. It selects every pod of the
+// cluster, and counts the ready ones, which are exactly the participating voters. A selector on the
+// voter label would leave a restarted pod unprotected until the operator labels it again.
 
 import { quorumOf } from '../../../member/src/console/page/health.ts'
 import { selectorLabels } from '../api/labels.ts'

@@ -1,5 +1,5 @@
-// A member's command line and environment (docs/configuration.md). $(POD_NAME) is filled in by the kubelet, so that the
-// text is the same for every member. Pure.
+// Builds a member's command line and environment (docs/configuration.md). The kubelet expands
+// $(POD_NAME), so the text is the same for every member.
 
 import { memberUrl, PORTS } from '../api/names.ts'
 import { bytesOf, millisecondsOf } from '../api/quantity.ts'
@@ -14,16 +14,16 @@ export const CERTIFICATE_DIRECTORIES = {
   peer: '/etc/raftbase/peer-tls',
   server: '/etc/raftbase/server-tls',
 } as const
-/** A folder of its own: file systems put things of theirs into the root of a volume. */
+/** This is a subdirectory, because file systems put their own entries into the root of a volume. */
 export const DATA_DIRECTORY = '/data/member'
 
 const HEAP_SHARE = 0.65
 
-/** Every address that the pod has, of IPv4 and IPv6; of IPv4 alone where its kernel has no IPv6. */
+/** All of the pod's IPv4 and IPv6 addresses, or only IPv4 if its kernel has no IPv6. */
 const EVERY_ADDRESS = '[::]'
 const EVERY_IPV4_ADDRESS = '0.0.0.0'
 
-/** Where the members of pods that were rendered by this revision listen. */
+/** Returns the address on which members of this renderer revision listen. */
 export function listenHostOf(renderer: number): string {
   return renderer >= IPV6_RENDERER ? EVERY_ADDRESS : EVERY_IPV4_ADDRESS
 }
@@ -55,7 +55,9 @@ export function memberArguments(
   ]
 }
 
-/** A flag wins over the file: where there is one, it says these. */
+/**
+ * A flag overrides the configuration file, so these flags are used only for pods without that file.
+ */
 function sizeArguments(cluster: RaftCluster): readonly string[] {
   const limit = memoryLimitBytes(cluster)
   return [
@@ -64,7 +66,7 @@ function sizeArguments(cluster: RaftCluster): readonly string[] {
   ]
 }
 
-/** The files are exchanged under the running member. */
+/** The certificate files are replaced while the member runs. */
 function certificateArguments({ spec }: RaftCluster): readonly string[] {
   const { client, peer } = spec.tls ?? {}
   const [server, peers] = [CERTIFICATE_DIRECTORIES.server, CERTIFICATE_DIRECTORIES.peer]

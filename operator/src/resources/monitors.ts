@@ -1,5 +1,6 @@
-// What the Prometheus operator is told of one cluster: where its members are scraped, and when somebody is called. For those
-// who have no release-wide monitoring from the chart, or select by the labels of a team. Pure.
+// Builds a cluster's PodMonitor and PrometheusRule, which say where to scrape its members and when
+// to alert. They are for users who have no release-wide monitoring from the chart, or who select by
+// a team's labels.
 
 import type { KubeObject } from '../api/kube-object.ts'
 import { CLUSTER_LABEL, clusterLabels, ownersOf, selectorLabels } from '../api/labels.ts'
@@ -8,7 +9,7 @@ import { CLUSTER_ALERTS } from './alerts.gen.ts'
 import { stamped } from './render.ts'
 
 const API_VERSION = 'monitoring.coreos.com/v1'
-/** Of the label by which a member's metrics are told apart; no metric. */
+/** The label that identifies a member's cluster. It looks like a metric name but is not one. */
 const MEMBER_LABEL = 'raftbase_cluster'
 const METRIC = new RegExp(`\\b(?!${MEMBER_LABEL}\\b)(raftbase_[a-z_]+)(\\{)?`, 'g')
 
@@ -30,7 +31,7 @@ export function buildPodMonitor(cluster: RaftCluster): KubeObject {
   })
 }
 
-/** The chart's rules, each asking for this cluster alone. */
+/** Builds the chart's rules, each restricted to this cluster. */
 export function buildPrometheusRule(cluster: RaftCluster, docsUrl = 'docs'): KubeObject {
   const groups = CLUSTER_ALERTS.map(({ name, rules }) => ({
     name,
@@ -64,7 +65,10 @@ function monitor(
   })
 }
 
-/** Each metric with a selector for the cluster: by what the operator says of it, or by what its members say of themselves. */
+/**
+ * Adds a selector for the cluster to each metric. The label differs between the operator's metrics
+ * and the members'.
+ */
 export function exprFor({ metadata: { name, namespace } }: RaftCluster, expr: string): string {
   return expr.replaceAll(METRIC, (_all, metric: string, brace: string | undefined) => {
     const label = metric.startsWith('raftbase_operator_') ? 'name' : MEMBER_LABEL

@@ -1,5 +1,5 @@
 // Adds `spec.pod` to the pods of members and Jobs, and gives them their security contexts. A spec
-// without additions must render exactly as it did before they existed, or its pods restart. Pure.
+// without additions must render exactly as it did before they existed, or its pods restart.
 
 import { defined } from '../../../lib/defined.ts'
 import { serviceAccountName } from '../api/names.ts'

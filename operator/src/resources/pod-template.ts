@@ -1,5 +1,6 @@
-// The pod of a member: its container under the restricted Pod Security level, its own volume, and membership.json. What
-// differs between members comes from the pod's own name, through the environment. Pure.
+// Builds a member's pod: a container that meets the restricted Pod Security level, its own volume,
+// and membership.json. Everything that differs between members comes from the pod's name, through
+// the environment.
 
 import { defined } from '../../../lib/defined.ts'
 import { leafName } from '../api/certificates.ts'
@@ -38,10 +39,10 @@ type Json = Readonly<Record<string, unknown>>
 
 /** Without a CPU request, a member on a busy node misses heartbeats and loses its leader. */
 const DEFAULT_REQUESTS = { cpu: '100m', memory: '128Mi' } as const
-/** Handing over leadership, draining and flushing take ten seconds at most. */
+/** The leadership transfer, draining and flushing take at most ten seconds. */
 const TERMINATION_GRACE_SECONDS = 60
 
-/** Readable for the member's group: keys. */
+/** The member's group must be able to read the keys. */
 const SECRET_MODE = 0o440
 
 export const MEMBER_CONTAINER = 'member'
@@ -88,7 +89,7 @@ function memberTemplate(context: TemplateContext): Json {
   }
 }
 
-/** Where a pod runs that uses the volume of a member. */
+/** Returns the scheduling fields for a pod that uses a member's volume. */
 export function placeOf(cluster: RaftCluster): Json {
   const { scheduling, image } = cluster.spec
   return {
@@ -155,13 +156,14 @@ function memberContainer({ cluster, options, renderer }: TemplateContext): OwnCo
       protocol: 'TCP',
     })),
     ...(resources.requests === undefined && resources.limits === undefined ? {} : { resources }),
-    // A start reads snapshot and log, which may take minutes; a member that is parked has started.
+    // Startup reads the snapshot and log, which may take minutes. A parked member counts as
+    // started.
     startupProbe: probe('/startupz', {
       periodSeconds: 5,
       failureThreshold: 360,
       timeoutSeconds: 5,
     }),
-    // Never of the quorum or the disk: a restart would heal neither.
+    // Liveness never depends on the quorum or the disk, because a restart would fix neither.
     livenessProbe: probe('/livez', { periodSeconds: 10, failureThreshold: 6, timeoutSeconds: 5 }),
     readinessProbe: probe('/readyz', { periodSeconds: 2, failureThreshold: 3, timeoutSeconds: 2 }),
     terminationMessagePath: '/dev/termination-log',
@@ -182,14 +184,17 @@ function memberContainer({ cluster, options, renderer }: TemplateContext): OwnCo
   }
 }
 
-/** The largest int64, which people write for ever, would come out of JSON as one more, and read as no time at all. */
+/**
+ * Users write the largest int64 to mean forever. JSON would round it up by one, and it would then
+ * be read as no time at all.
+ */
 function withExactTime(toleration: Json): Json {
   const seconds = Number(toleration['tolerationSeconds'] ?? 0)
   if (seconds <= Number.MAX_SAFE_INTEGER) return toleration
   return { ...toleration, tolerationSeconds: Number.MAX_SAFE_INTEGER }
 }
 
-/** What members need certificates for. */
+/** Lists the certificates that members need. */
 function certificateUses({ spec }: RaftCluster): readonly ('peer' | 'server')[] {
   const { peer, client } = spec.tls ?? {}
   return [
@@ -202,7 +207,7 @@ function probe(path: string, numbers: Json): Json {
   return { httpGet: { path, port: 'metrics' }, ...numbers }
 }
 
-/** What the user gave, with the members of this cluster kept apart from each other beside it. */
+/** Returns the user's affinity, plus a term that keeps this cluster's members apart. */
 function affinityOf({ metadata, spec }: RaftCluster): Json {
   const { antiAffinity, affinity } = spec.scheduling
   if (antiAffinity === 'None') return affinity === undefined ? {} : { affinity }
@@ -220,7 +225,8 @@ function affinityOf({ metadata, spec }: RaftCluster): Json {
   return {
     affinity: {
       ...affinity,
-      // What is no list is for the API server to refuse, in its words.
+      // A value that is not a list is passed on, so that the API server rejects it with its own
+      // message.
       podAntiAffinity: { ...given, [field]: Array.isArray(terms) ? [...terms, own] : terms },
     },
   }

@@ -1,5 +1,6 @@
-// What every builder of this folder gets, and what they share. A builder is a pure function of the context to one object,
-// as it shall be applied; nothing a pod is made from depends on the number of members. Pure.
+// The context and helpers that all builders in this directory share. A builder is a pure function
+// from the context to one object to apply. Nothing in the pod template depends on the number of
+// members.
 
 import type { MembershipEntry, RecoveryOrder } from '../../../lib/contracts/membership-file.ts'
 import { fingerprint } from '../api/canonical.ts'
@@ -7,47 +8,62 @@ import type { KubeObject, ObjectMeta } from '../api/kube-object.ts'
 import { APPLIED_ANNOTATION, clusterLabels, ownersOf } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 
-/** How the operator was installed, where it matters to what it makes. */
+/** The operator's settings that affect the objects that it renders. */
 export interface RenderOptions {
-  /** Image of members whose cluster names none, without a tag. */
+  /** The image repository, without a tag, for members whose cluster names none. */
   readonly memberRepository: string
-  /** Where the documents lie that conditions and events point at; undefined: they point at none. Nothing of a pod. */
+  /**
+   * The base URL of the manual, for links in conditions and events. Without it they have none. It
+   * never affects a pod.
+   */
   readonly docsUrl?: string
-  /** By which new clusters are rendered, and the newest that it knows: {@link RENDERER_REVISION}. */
+  /**
+   * The newest revision that this operator knows, which new clusters use: {@link
+   * RENDERER_REVISION}.
+   */
   readonly newestRenderer: number
   /** The `USER:GROUP` that OpenShift has assigned to the namespace of this cluster. */
   readonly assignedIds?: string
 }
 
 /**
- * How far the first start is. Completing: a majority has formed the cluster and not every member has data yet; who has none
- * may still start, but can make nothing by itself. Running: a member without data has lost it. Recovering: every member
- * stays out and tells what is on its volume.
+ * The progress of the bootstrap, as the members are to see it.
+ *
+ * - Completing: a majority has formed the cluster, but not every member has data yet. An empty
+ *   member may still start, but cannot form a cluster itself.
+ * - Running: a member without data has lost it.
+ * - Recovering: every member stays parked and reports what is on its volume.
  */
 export type MembershipPhase = 'Bootstrapping' | 'Completing' | 'Running' | 'Recovering'
 
 export interface RenderContext {
   readonly cluster: RaftCluster
   readonly options: RenderOptions
-  /** Pods there shall be now, which is not what the spec says while the size changes. */
+  /** The number of pods to run now, which differs from the spec during scaling. */
   readonly replicas: number
-  /** Voters that a drain has to leave a majority of: those there are, or more if there are going to be more. */
+  /**
+   * The number of voters of which a drain must leave a majority: the current number, or the target
+   * of a scale-up.
+   */
   readonly voters: number
   readonly token: string
   readonly phase: MembershipPhase
-  /** Undefined until the members have told it: that of a restored or adopted cluster cannot be computed. */
+  /**
+   * Undefined until the members have reported it, because the ID of a restored or adopted cluster
+   * cannot be computed.
+   */
   readonly clusterId: string | undefined
-  /** Members the cluster was made of. */
+  /** The number of initial members. */
   readonly founders: number
   readonly membership: {
     readonly epoch: number
     readonly entries: readonly MembershipEntry[]
-    /** An order in phase Recovering, and a record afterwards. */
+    /** This is an order in phase Recovering, and a record afterwards. */
     readonly recovery?: RecoveryOrder
   }
-  /** By which revision of the rules the pods are rendered. */
+  /** The renderer revision for the pods. */
   readonly renderer: number
-  /** What the members' configuration file says. */
+  /** The contents of the members' configuration file. */
   readonly configuration: Configuration
 }
 
@@ -56,27 +72,31 @@ export interface Configuration {
   readonly settings: Readonly<Record<string, string | number>>
 }
 
-/** What the pods are made from: nothing of it depends on how many there are. */
+/** The inputs of the pod template. None depends on the number of pods. */
 export type TemplateContext = Pick<RenderContext, 'cluster' | 'options' | 'renderer'>
 
-/** One object of a cluster as it shall be. */
+/** Builds one desired object of a cluster. */
 export interface Builder {
   (context: RenderContext): KubeObject
 }
 
 /**
- * Grows when the same RaftCluster is rendered into different pods. Pods that exist keep theirs until a change of the spec makes
- * them anew, or somebody approves (reconcile/operations/renderer.ts).
+ * Increases whenever the same RaftCluster would be rendered into different pods. Existing pods keep
+ * their revision until a spec change recreates them, or the user approves a newer one
+ * (reconcile/operations/renderer.ts).
  *
- * 1: every setting on the command line. 2: what may change without a restart is in a mounted file. 3: members listen on IPv6 too.
- * 4: members request CPU and memory by default. 5: images that a checkout builds are never pulled.
+ * - 1: Every setting is on the command line.
+ * - 2: Settings that can change without a restart are in a mounted file.
+ * - 3: Members also listen on IPv6.
+ * - 4: Members request CPU and memory by default.
+ * - 5: Images that a checkout builds are never pulled.
  */
 export const RENDERER_REVISION = 5
 
-/** From which on members have a configuration file. */
+/** From this revision on, members have a configuration file. */
 export const CONFIG_FILE_RENDERER = 2
 
-/** From which on members can be reached where pods have no IPv4 address. */
+/** From this revision on, members are reachable in pods without an IPv4 address. */
 export const IPV6_RENDERER = 3
 
 /** From this revision on, members have default resource requests. */
@@ -104,7 +124,10 @@ export function childMeta(
   }
 }
 
-/** With the fingerprint of all of it, by which the next pass sees whether anything of it has to be written again. */
+/**
+ * Adds a fingerprint of the whole object, by which the next reconcile detects whether it must be
+ * applied again.
+ */
 export function stamped(object: KubeObject): KubeObject {
   const annotations = { ...object.metadata.annotations, [APPLIED_ANNOTATION]: fingerprint(object) }
   return { ...object, metadata: { ...object.metadata, annotations } }

@@ -1,5 +1,6 @@
-// What a restore is made of: a Job that checks the file, the volume of the first member, and a Job that writes the file's state
-// to it. The members' pods know nothing of it, so that none of them can ever restore again. Pure.
+// Builds the objects of a restore: a Job that validates the backup, the first member's volume
+// claim, and a Job that writes the backup to it. Member pods know nothing about the restore, so
+// none of them can ever repeat it.
 
 import { defined } from '../../../lib/defined.ts'
 import type { PointInTimeSpec } from '../api/archive.ts'
@@ -31,7 +32,7 @@ export const RESTORE_RETRY_SECONDS = 600
 /** A file of etcd needs random access, so the command keeps a copy of its download here. */
 const SCRATCH = { name: 'scratch', mountPath: '/scratch' } as const
 const TRIES = 3
-/** Of a malformed command line and of a refusal: another try would end in the same way. */
+/** The exit codes for a usage error and a refusal, where a retry would end the same way. */
 const FINAL_EXIT_CODES = [2, 3]
 
 type RestoreContext = Pick<RenderContext, 'cluster' | 'options' | 'token'>
@@ -51,7 +52,7 @@ export function buildRestoreCheck(context: RestoreContext, source: RestoreSource
   return job(context, source, { name, command: 'restore', args })
 }
 
-/** Leaves a volume alone that has data. */
+/** The Job does not touch a volume that has data. */
 export function buildRestoreJob(context: RestoreContext, source: RestoreSource): KubeObject {
   const { name } = context.cluster.metadata
   return job(context, source, {
@@ -83,7 +84,7 @@ function sourceFlags({ sha256, pointInTime }: RestoreSource): readonly string[] 
   ]
 }
 
-/** As the StatefulSet would make it for the first member. */
+/** Builds the claim that the StatefulSet would create for the first member. */
 export function buildRestoreClaim(context: RestoreContext, sha256: string): KubeObject {
   const { name, namespace } = context.cluster.metadata
   const claim = claimTemplate(context)
@@ -96,7 +97,7 @@ interface Task {
   readonly name: string
   readonly command: 'verify' | 'restore'
   readonly args: readonly string[]
-  /** The volume that it writes to. */
+  /** The claim to which the Job writes. */
   readonly claim?: string
 }
 
@@ -124,7 +125,10 @@ function job(context: RestoreContext, source: RestoreSource, task: Task): KubeOb
   })
 }
 
-/** It holds the state in memory as a member does, and its volume is bound where it runs: so it gets a member's resources and place. */
+/**
+ * The pod gets a member's resources and scheduling, because it holds the state in memory like a
+ * member, and the volume is bound where it runs.
+ */
 function podOf(context: RestoreContext, source: RestoreSource, { command, args, claim }: Task) {
   const { cluster } = context
   const storage: LocationAccess =
@@ -170,7 +174,7 @@ function podOf(context: RestoreContext, source: RestoreSource, { command, args, 
   })
 }
 
-/** The kubelet expands `$(NAME)` in arguments, and makes one `$` of two. */
+/** The kubelet expands `$(NAME)` in arguments, and turns `$$` into `$`. */
 function literal(argument: string): string {
   return argument.split('$').join('$$')
 }

@@ -1,6 +1,7 @@
-// The members' ServiceAccount: an identity without any right, and without a token to show for it. It always has the RaftCluster as
-// its owner, also under deletionProtection: by that a deletion shows whether the members stay (reconcile/steps/deletion.ts). Those
-// that run do not need it. For that reason it also exists when the spec names another account. Pure.
+// The members' ServiceAccount, which has no permissions and mounts no token. The RaftCluster always
+// owns it, even under deletionProtection, because its owner reference shows whether a deletion
+// orphans the members (reconcile/steps/deletion.ts). For that reason it also exists when the spec
+// names another account. Running members do not need it.
 
 import { ownerReference } from '../api/labels.ts'
 import { serviceAccountName } from '../api/names.ts'

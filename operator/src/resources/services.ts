@@ -1,5 +1,5 @@
-// The Services of a cluster: one that gives each member a name, whether it is ready or not; one in front of all that are
-// ready; one, if wanted, in front of the leader. Pure.
+// A cluster's Services: one that gives each member a DNS name whether or not it is ready, one for
+// all ready members, and optionally one for the leader.
 
 import { ROLE_LABEL, selectorLabels } from '../api/labels.ts'
 import { clientServiceName, leaderServiceName, peerServiceName, PORTS } from '../api/names.ts'
@@ -11,7 +11,7 @@ function portsOf(names: readonly PortName[]): readonly Readonly<Record<string, u
   return names.map((name) => ({ name, port: PORTS[name], protocol: 'TCP', targetPort: name }))
 }
 
-/** Headless. Members have to find each other before any of them is ready. */
+/** This Service is headless, and lets members find each other before any of them is ready. */
 export const buildPeerService: Builder = (context) => {
   const { name } = context.cluster.metadata
   return {
@@ -32,7 +32,7 @@ export const buildPeerService: Builder = (context) => {
   }
 }
 
-/** Ready is who takes part: learners and members that wait for a replacement are not. */
+/** Only participating members are ready. Learners and members awaiting replacement are not. */
 export const buildClientService: Builder = (context) => {
   const { name } = context.cluster.metadata
   const { client } = context.cluster.spec.services

@@ -1,6 +1,6 @@
-// The StatefulSet of a cluster. It gives members stable names and volumes and restarts pods that are gone; it never rolls,
-// never deletes a volume and never decides who belongs to the cluster. Its template is the same for one member and for
-// five, so that a change of size touches no pod. Pure.
+// A cluster's StatefulSet. It gives members stable names and volumes, and recreates missing pods.
+// It never performs a rollout, deletes a volume or decides the membership. Its template is the same
+// for any number of members, so scaling restarts no pod.
 
 import { defined } from '../../../lib/defined.ts'
 import { fingerprint } from '../api/canonical.ts'
@@ -34,7 +34,8 @@ export function buildStatefulSet(context: StatefulSetContext): KubeObject {
           ...applicationAnnotation(context.cluster.spec),
         },
       }),
-      // Frozen whole, and older than any release: deletionProtection does not free it of its owner.
+      // Revision 1 is frozen entirely and predates every release, so deletionProtection does not
+      // remove its owner.
       ...(context.renderer === 1 ? { ownerReferences: [ownerReference(context.cluster)] } : {}),
     },
     spec: {
@@ -50,13 +51,19 @@ export function buildStatefulSet(context: StatefulSetContext): KubeObject {
   }
 }
 
-/** The objects of revision 1 are as they were: writing them again for another mark would be news of every cluster. */
+/**
+ * Objects of revision 1 stay unchanged, because adding another annotation would rewrite them in
+ * every cluster.
+ */
 function marksOf({ renderer }: StatefulSetContext, template: object): Record<string, string> {
   const revision = { [RENDERER_ANNOTATION]: String(renderer) }
   return renderer === 1 ? revision : { ...revision, [TEMPLATE_ANNOTATION]: fingerprint(template) }
 }
 
-/** Marked from birth with the cluster whose data it is going to hold: a volume outlives everything else. */
+/**
+ * Each claim is annotated from its creation with the cluster whose data it will hold, because a
+ * volume outlives everything else.
+ */
 export function claimTemplate({
   cluster,
   token,

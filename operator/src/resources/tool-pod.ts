@@ -1,5 +1,5 @@
 // Renders what backup Jobs and the archiver share: a locked-down pod without a token that runs the
-// member image, and reaches the members with the operator's certificate and password. Pure.
+// member image, and reaches the members with the operator's certificate and password.
 
 import { defined } from '../../../lib/defined.ts'
 import { authRecordName, OPERATOR_USER, PASSWORD_KEY } from '../api/auth.ts'
@@ -15,7 +15,10 @@ type Json = Readonly<Record<string, unknown>>
 const TLS_DIRECTORY = '/etc/raftbase/cluster-tls'
 const AUTH_DIRECTORY = '/etc/raftbase/cluster-auth'
 
-/** The version that runs, not one that the spec asks for. Images of 0.1 have no command for backups. */
+/**
+ * Uses the running version, not the one that the spec requests. Images of 0.1 have no backup
+ * command, so the operator's version replaces them.
+ */
 export function runnerOf(
   cluster: RaftCluster,
   options: { readonly memberRepository: string; readonly version: string },
@@ -31,7 +34,7 @@ export function runnerOf(
     pullPolicy: pullPolicyOf(cluster, { image, renderer: status.rendererRevision }),
     pullSecrets: spec.image.pullSecrets,
     nodeSelector: spec.scheduling.nodeSelector,
-    // A time that JSON cannot hold exactly means for ever, and so does none.
+    // A time too large for JSON to hold exactly means forever, and so does an absent one.
     tolerations: spec.scheduling.tolerations?.map(({ tolerationSeconds, ...rest }) =>
       Number.isSafeInteger(tolerationSeconds) ? { ...rest, tolerationSeconds } : rest,
     ),
