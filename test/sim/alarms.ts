@@ -1,4 +1,5 @@
-// An administrator who raises alarms through any member while faults come and go, and ends those that a member shows.
+// An administrator who raises alarms through any member while faults come and go, and disarms the
+// alarms that members report.
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
@@ -23,7 +24,10 @@ export class Alarms {
     world.schedule({ delayMs: 1 + this.#prng.next(2 * plan.electionMs), run: () => this.#next() })
   }
 
-  /** Alarms are still ended: a request that raises one may be applied late. */
+  /**
+   * Stops raising alarms. It keeps disarming them, because a request to raise one may be applied
+   * late.
+   */
   stop(): void {
     this.#isRaising = false
   }
@@ -54,7 +58,7 @@ export class Alarms {
           () => undefined,
         )
       } catch (error) {
-        // Refused, or nobody knows: either is an answer.
+        // A refusal and an unknown outcome are both valid responses.
         if (!(error instanceof RaftbaseError)) world.fail(error)
       }
       process.callCount--

@@ -1,6 +1,6 @@
-// Clients that use the key space as applications do: ranges with limits, also at old revisions, transactions that write what
-// nobody else has changed since, and deletes of ranges. They do not wait for one answer before the next request, and have
-// keys of their own. checkers/applications.ts judges what they were told.
+// Clients that use the key space as applications do: ranges with limits and at old revisions,
+// compare-and-swap transactions, and range deletes. They do not wait for a response before the next
+// request, and have their own keys. checkers/applications.ts checks the responses.
 
 import { unreachable } from '../../lib/assert.ts'
 import { RaftbaseError } from '../../lib/errors.ts'
@@ -16,7 +16,7 @@ import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const TIMEOUT_MS = 2000
-/** How far back old revisions are read. */
+/** The most revisions that a read goes back. */
 const BACK_MAX = 30
 
 const encoder = new TextEncoder()
@@ -25,7 +25,7 @@ const decoder = new TextDecoder()
 export interface ApplicationsOptions {
   readonly world: World
   readonly prng: Prng
-  /** Between two requests, at most. */
+  /** The longest pause between two requests. */
   readonly restMs: number
   readonly members: () => readonly SimMember[]
 }
@@ -34,16 +34,16 @@ export class Applications {
   readonly #options: ApplicationsOptions
   readonly #calls: Call[] = []
   #isStopped = false
-  /** Of the answers so far. */
+  /** The highest revision in the responses so far. */
   #newest = 1
-  /** As somebody saw them last. */
+  /** The mod revision of each key, as a client last saw it. */
   readonly #modRevisions = new Map<string, number>()
 
   constructor(options: ApplicationsOptions) {
     this.#options = options
   }
 
-  /** Everything that was answered. */
+  /** The calls that got a response. */
   get calls(): readonly Call[] {
     return this.#calls
   }
@@ -72,7 +72,7 @@ export class Applications {
       try {
         this.#heed({ via: via.name, ask, seen, told: await answer(member, ask) })
       } catch (error) {
-        // Refused, or nobody knows: either is an answer.
+        // A refusal and an unknown outcome are both valid responses.
         if (!(error instanceof RaftbaseError)) world.fail(error)
       }
       process.callCount--
@@ -101,7 +101,7 @@ export class Applications {
     if (dice === 0) return { type: 'delete', ...span }
     if (dice < 5) {
       const keys = [KEYS[prng.next(KEYS.length)]!, KEYS[prng.next(KEYS.length)]!] as const
-      // Now and then what was seen is not so any more.
+      // The revision is sometimes outdated, so that the comparison fails.
       const modRevision = this.#modRevisions.get(keys[0]) ?? 0
       return { type: 'swap', keys, modRevision, value: `v${prng.next(2 ** 32)}` }
     }
@@ -112,7 +112,7 @@ export class Applications {
   }
 }
 
-/** In their order; no other client has them. */
+/** The keys, in sorted order. No other client uses them. */
 export const KEYS = Array.from({ length: 8 }, (_, i) => `a${i}`)
 
 async function answer(member: Member, ask: Ask): Promise<Told> {
@@ -157,7 +157,7 @@ function read({ stateMachine: { store } }: Member, ask: Extract<Ask, { type: 'ra
   return { type: 'range', revision: result.revision, rows, count: result.count, more: result.more }
 }
 
-/** Two keys get a value in one step if nobody has changed the first since. */
+/** Builds a transaction that writes two keys if the first has not changed since `modRevision`. */
 function swapOf({ keys, modRevision, value }: Extract<Ask, { type: 'swap' }>) {
   const [first, second] = keys.map((key) => encoder.encode(key))
   const put = (key: Uint8Array) =>
@@ -174,7 +174,10 @@ async function write(member: Member, request: RequestBody): Promise<ApplyOutcome
   return member.requests.propose(request, call, ({ outcome }) => outcome)
 }
 
-/** What is refused for want of room or the like is as good as an error. */
+/**
+ * A refusal, such as for lack of space, counts as an ordinary error. Any other outcome is a
+ * failure.
+ */
 function unexpected(outcome: ApplyOutcome): never {
   if (outcome.type === 'refused') throw new RaftbaseError('NO_SPACE', outcome.reason)
   throw new CheckFailure('applications', `a request is answered as ${outcome.type}`)

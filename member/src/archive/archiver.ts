@@ -18,15 +18,15 @@ type Task = (typeof TASKS)[number]
 
 const POLL_MS = 250
 const RETRY_MS_MAX: Readonly<Record<Task, number>> = { log: 1000, base: 30_000, cleanup: 30_000 }
-/** A base that is uploaded waits this long for the log to reach it. */
+/** An uploaded base waits this long for the archived log to reach it. */
 const BASE_WAIT_MS = 20_000
-/** Leftovers are looked for at every so many cleanups, because that costs a request. */
+/** Only every so many cleanups look for leftovers, because that costs a request. */
 const CLEANUPS_PER_SWEEP = 60
 const SKEW_MS_MAX = 2000
 
 export interface ArchiverOptions extends FollowerOptions {
   readonly timers: Timers
-  /** Whether a failure that needs a person ends the archiver, as long as it has no timeline. */
+  /** If true, a failure that is not retryable ends the archiver, as long as it has no timeline. */
   readonly failsFast: boolean
 }
 
@@ -170,7 +170,7 @@ export class Archiver {
       writer.isSuspect = false
       log.info({ ...toPoint(base), sizeBytes: base.sizeBytes }, 'base stored')
     }
-    // Judging a timeline takes time in proportion to its files.
+    // Evaluating a timeline takes time in proportion to its number of files.
     return POLL_MS + writer.timeline.files.length / 10
   }
 
@@ -257,7 +257,7 @@ export class Archiver {
     }
   }
 
-  /** Older files go only after the base that replaces them has been read back. */
+  /** Removes expired files, but only after the base that replaces them has been read back. */
   async #expire(writer: TimelineWriter): Promise<void> {
     const { policy, log } = this.#options
     const found = findExpired(writer.timeline, { ...policy, clocksMs: this.#clocksMs() })

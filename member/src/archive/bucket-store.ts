@@ -21,7 +21,7 @@ const READ_TIMEOUT_MS = 10_000
 const BATCH_TIMEOUT_MS = 30_000
 /** The owner of the bucket may change its default encryption. */
 const PROBE_INTERVAL_MS = 3_600_000
-/** S3 tells only when an upload began, and a large one over a slow link takes hours. */
+/** S3 reports only when an upload began, and a large one over a slow link takes hours. */
 const LEFTOVER_AGE_MS = 24 * 3_600_000
 const DELETE_BATCH_SIZE = 500
 const SINGLE_DELETES_AT_ONCE = 8
@@ -41,7 +41,7 @@ export class BucketStore implements ArchiveStore {
     this.#root = key === '' ? '' : `${key}/`
   }
 
-  /** It goes folder by folder, so that foreign trees in the bucket are not walked. */
+  /** Lists one folder at a time, so that unrelated trees in the bucket are not walked. */
   async list(prefix: string): Promise<readonly ListedFile[]> {
     const start = this.#root + prefix
     const folders = prefix.includes('/') ? [start] : (await this.#listLevel(start)).folders

@@ -1,11 +1,11 @@
-// What an archive holds, from the names of its files alone. There is no index file that could be
-// stale or overwritten. Pure.
+// Derives the contents of an archive from the names of its files alone. There is no index file that
+// could be stale or overwritten. This module does no I/O.
 //
 //   TIMELINE/INDEX-tTIME-rREVISION-CLUSTER.base   the state at INDEX
-//   TIMELINE/INDEX-tTIME-rREVISION-AFTER.log      the entries behind AFTER, up to INDEX
+//   TIMELINE/INDEX-tTIME-rREVISION-AFTER.log      the entries after AFTER, up to INDEX
 //   TIMELINE/INDEX-tTIME-rREVISION-AFTER.merged   the same, made of several .log files
-//   TIMELINE/INDEX-tTIME-rREVISION-AFTER.gap      the log begins again here, after entries were lost
-//   TIMELINE/INDEX-tTIME-rREVISION.lost           this point was restorable until files disappeared
+//   TIMELINE/INDEX-tTIME-rREVISION-AFTER.gap      the log resumes here, after entries were lost
+//   TIMELINE/INDEX-tTIME-rREVISION.lost           this point was restorable until files vanished
 //
 // Files may overlap, since they all hold the same committed log.
 
@@ -38,26 +38,26 @@ export interface Span {
   readonly to: Position
 }
 
-/** A base and the unbroken log behind it. Both lists are in the order of the log. */
+/** A base and the unbroken log that follows it. Both lists are in log order. */
 export interface Window extends Span {
   readonly bases: readonly BaseFile[]
   readonly logs: readonly LogFile[]
 }
 
 export interface Gap extends Span {
-  /** Whether files were lost from the storage. Otherwise the archiver never got the entries. */
+  /** True if the storage lost files. Otherwise the archiver never received the entries. */
   readonly isLoss: boolean
 }
 
 export interface Timeline {
   readonly name: string
-  /** In the order of the log. */
+  /** The files are in log order. */
   readonly files: readonly ArchiveFile[]
   readonly windows: readonly Window[]
   /** A gap precedes the first window only if the files at the beginning were lost. */
   readonly gaps: readonly Gap[]
   readonly lossRecords: readonly LossRecord[]
-  /** Whether the end of the log has no base to be applied to. */
+  /** True if the end of the log has no base to which it can be applied. */
   readonly needsBase: boolean
 }
 

@@ -1,6 +1,6 @@
 // Follows the log of a running cluster through the given endpoints, and through no others. It stays
-// with one follower. When that member is silent, the next one is asked as well and the first page
-// wins, so a slow cluster is never mistaken for a dead one.
+// with one follower. When that member is silent, the request also goes to the next one and the
+// first page wins, so a slow cluster is never mistaken for a dead one.
 
 import { setMaxListeners } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
@@ -45,9 +45,9 @@ interface ClusterLogOptions {
 
 interface Endpoint {
   readonly url: string
-  /** It follows from the last request. Endpoints are asked in the order of STANDINGS. */
+  /** The result of the last request. Endpoints are tried in the order of STANDINGS. */
   standing: (typeof STANDINGS)[number]
-  /** A member last answered here at this time, with a page or with a refusal. */
+  /** The time of the last response from this endpoint, whether a page or a refusal. */
   heardAtMs: number
   tellAtMs: number
 }
@@ -81,7 +81,7 @@ export class ClusterLog implements ArchiveSource {
 
   constructor({ access, signal, clock = systemClock, timers = systemTimers }: ClusterLogOptions) {
     this.#signal = AbortSignal.any([signal, this.#closing.signal])
-    // Every request under way listens, and there are several for each endpoint.
+    // Every request in flight adds a listener, and there are several for each endpoint.
     setMaxListeners(0, this.#signal)
     this.#clock = clock
     this.#timers = timers
@@ -217,7 +217,10 @@ export class ClusterLog implements ArchiveSource {
     }
   }
 
-  /** The answer also shows whether the member could take over. Never rejects. */
+  /**
+   * Sends `keepAfter` to a member that is not being read. The response also shows whether that
+   * member could take over. Never rejects.
+   */
   async #maybeTell(endpoint: Endpoint, { keepAfter }: LogRequest): Promise<void> {
     if (keepAfter === undefined || this.#clock.monotonicMs() < endpoint.tellAtMs) return
     endpoint.tellAtMs = Infinity
@@ -225,7 +228,7 @@ export class ClusterLog implements ArchiveSource {
       const request = { ...HEAD_ONLY, keepAfter }
       this.#isFollowed(await this.#ask(endpoint, { request, signal: this.#signal }))
     } catch {
-      // The endpoint need not exist. Its standing records the failure, and it is told again.
+      // The endpoint need not exist. Its standing records the failure, and it is notified again.
     }
     endpoint.tellAtMs = this.#clock.monotonicMs() + TELL_MS
   }

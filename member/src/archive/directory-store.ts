@@ -108,7 +108,7 @@ export class DirectoryStore implements ArchiveStore {
     }
   }
 
-  /** A folder goes with its last file, as it does in S3. */
+  /** Removes the files. A folder is removed with its last file, as in S3. */
   async remove(names: readonly string[]): Promise<void> {
     const paths = names.map((name) => join(this.location, name))
     for (const [folder, files] of Map.groupBy(paths, (path) => dirname(path))) {

@@ -1,18 +1,19 @@
-// Decides whether an archiver may still be writing a timeline, from the listing alone. Pure.
+// Decides from the listing alone whether an archiver may still be writing a timeline.
 
 import { isLog, type LogFile, type Timeline } from './catalog.ts'
 import { DEFAULT_POLICY } from './policy.ts'
 
 /**
- * An archiver writes a file about every minute, whatever its interval. One of 0.3.0 may pause for
- * three intervals. This covers an interval of a minute, and the last pauses reveal a longer one.
+ * An archiver writes a file about every minute, whatever its interval. In version 0.3.0 it may
+ * pause for three intervals. This minimum covers an interval of a minute, and the most recent
+ * pauses reveal a longer one.
  */
 const SILENCE_MS_MIN = 185_000
 const MARGIN_MS = 60_000
 /** An outage looks like a long interval, and must not protect a timeline for longer than this. */
 const SILENCE_MS_MAX = 86_400_000
 const PAUSES_COMPARED = 8
-/** An idle archiver of 0.3.0 pauses five times as long as a busy one. */
+/** In version 0.3.0, an idle archiver pauses five times as long as a busy one. */
 const IDLE_PER_BUSY_PAUSE = 5
 
 /** Returns how much longer the timeline must stay unchanged to count as abandoned, or 0. */

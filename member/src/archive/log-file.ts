@@ -1,6 +1,7 @@
-// The content of a log file: consecutive batches, so merging files is concatenating them.
-// A batch is six varints (after, index, revision, time, whether it ends at the cluster's head, and
-// its checksum plus one or 0), and then its entries as the WAL encodes them, each behind its length.
+// The content of a log file is a sequence of consecutive batches, so files are merged by
+// concatenation. A batch is six varints (after, index, revision, time, whether it ends at the
+// cluster's head, and its checksum plus one or 0), followed by its entries as the WAL encodes them,
+// each prefixed with its length.
 
 import { Buffer } from 'node:buffer'
 import { BackupFailure, isFailure } from '../backup/failure.ts'
@@ -25,7 +26,7 @@ export interface Archive {
 }
 
 export interface BatchEnd extends Position {
-  /** Only then is the revision exact. */
+  /** True if the batch ends at the cluster's head. Only then is the revision exact. */
   readonly isHead: boolean
   /** The `checksumOf` the entry at `index`, where it is known. */
   readonly checksum: number | undefined

@@ -25,13 +25,13 @@ export interface FollowerOptions extends WriterOptions {
 
 interface Following {
   readonly writer: TimelineWriter
-  /** How far the archive has the log. */
+  /** The position up to which the log is in the archive. */
   stored: BatchEnd
-  /** How far the log was read. `entries` lie between the two. */
+  /** The position up to which the log has been read. `entries` lie between the two. */
   read: BatchEnd
   /** The last head before `entries`, unless it is stored. No entry was committed by its time. */
   idleUntil: BatchEnd | undefined
-  /** The monotonic time at which the last page was asked for. */
+  /** The monotonic time at which the last page was requested. */
   readAtMs: number
   /** The last timestamp among the entries that were read, in the cluster's time, or 0. */
   stampMs: number
@@ -42,11 +42,14 @@ interface Following {
 export class LogFollower {
   /** The last head that the cluster gave, with its difference from this machine's clock. */
   seen: { readonly head: LogHead; readonly skewMs: number } | undefined
-  /** When the archive last had the whole log. In an idle cluster, that needs no new file. */
+  /**
+   * The time at which the archive last had the whole log. In an idle cluster, it advances without a
+   * new file.
+   */
   completeAtMs: number
-  /** When the last head that reached the storage was read. */
+  /** The time at which the last stored head was read. */
   headStoredAtMs = -Infinity
-  /** When the cluster last proved to continue this timeline. */
+  /** The time at which the cluster last proved that it continues this timeline. */
   confirmedAtMs = -Infinity
   readonly #options: FollowerOptions
   #following: Following | undefined
@@ -61,12 +64,12 @@ export class LogFollower {
     return this.#following?.writer
   }
 
-  /** The next step stores what it has read. */
+  /** Makes the next step store what it has read. */
   hurry(): void {
     this.#storedAtMs = -Infinity
   }
 
-  /** Resolves with whether more is to be read at once. A failed step can be repeated. */
+  /** Resolves with true if more can be read immediately. A failed step can be repeated. */
   async step(): Promise<boolean> {
     const { clock, policy } = this.#options
     const following = this.#following ?? (await this.#open())
@@ -171,7 +174,10 @@ export class LogFollower {
     return this.#follow(writer, end)
   }
 
-  /** The page does not follow what is stored. */
+  /**
+   * Handles a page that does not continue the stored log, by recording a gap or ending the
+   * timeline.
+   */
   async #leave(following: Following, page: LogPage): Promise<void> {
     const { writer, stored } = following
     const { log } = this.#options

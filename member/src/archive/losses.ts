@@ -1,5 +1,6 @@
-// Compares what the archiver knew of its timeline with a new listing, and finds what the storage has
-// lost. Merging and retention remove files too, and a second archiver may have done either. Pure.
+// Compares the archiver's view of its timeline with a new listing, and finds the files that the
+// storage has lost. Merging and retention remove files too, and a second archiver may have done
+// either. This module does no I/O.
 
 import {
   type ArchiveFile,

@@ -52,7 +52,9 @@ export async function fetchPage(
   return { page, isLeader: headers['raftbase-is-leader'] === 'true' }
 }
 
-/** A refusal says more than a member that could not be reached. */
+/**
+ * Explains why no member returned a page. A refusal takes precedence over an unreachable member.
+ */
 export function whyNoPage(failed: readonly Failed[]): BackupFailure {
   const denial = failed.map(({ error }) => denialOf(error)).find((one) => one !== undefined)
   if (denial !== undefined) return denial

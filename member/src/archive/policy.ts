@@ -1,4 +1,4 @@
-// Decides when a base is due and which files have expired. Pure.
+// Decides when a base is due and which files have expired. This module does no I/O.
 
 import { type ArchiveFile, type BaseFile, isBase, sizeOf, type Timeline } from './catalog.ts'
 
@@ -20,13 +20,19 @@ export interface ArchivePolicy {
    * this often, which extends the window and shows that the timeline is in use.
    */
   readonly idleMs: number
-  /** A base is also due once the log behind the last is this large, and twice as large as that. */
+  /**
+   * A base is also due once the log since the last base reaches this size and twice that base's
+   * size.
+   */
   readonly baseLogBytes: number
   /** The archiver stops reading while this much waits for the storage. */
   readonly batchBytes: number
   /** This many small files are merged into one. */
   readonly mergedFiles: number
-  /** Merged files stay this long for those who have listed them. Cleanup and listings run as often. */
+  /**
+   * The originals of a merge are kept this long, for readers that have listed them. Cleanups and
+   * listings run at the same interval.
+   */
   readonly cleanupMs: number
 }
 

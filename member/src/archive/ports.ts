@@ -1,5 +1,5 @@
-// What the archive needs of the outside: a place for its files, and a cluster to follow. Every
-// method rejects with a BackupFailure, and none waits without a limit.
+// The interfaces on which the archive depends: a store for its files, and a cluster to follow.
+// Every method rejects with a BackupFailure, and none waits indefinitely.
 
 import type { LogHead, LogPage, LogRequest } from '../node/log-page.ts'
 
@@ -9,13 +9,13 @@ export interface ListedFile {
   /** `FOLDER/FILE`, below the archive's location. */
   readonly name: string
   readonly sizeBytes: number
-  /** When the file was written, by the storage's clock, if the storage says so. */
+  /** The time at which the file was written, by the storage's clock, if the storage reports it. */
   readonly modifiedMs?: number | undefined
 }
 
 /** A directory, or a prefix in a bucket. */
 export interface ArchiveStore {
-  /** As messages show it. */
+  /** The location as messages show it. */
   readonly location: string
   /** Lists the complete files whose names begin with `prefix`. A missing directory has none. */
   list(prefix: string): Promise<readonly ListedFile[]>
@@ -37,7 +37,7 @@ export interface ArchiveStore {
 export interface BaseOffer {
   readonly index: number
   readonly revision: number
-  /** The same member gave this after it had captured the snapshot. */
+  /** The head that the same member returned after it had captured the snapshot. */
   readonly head: LogHead
   /** A snapshot file, as `raftbase snapshot save` writes it. It throws unless the file is whole. */
   readonly chunks: AsyncIterable<Uint8Array>
@@ -45,10 +45,12 @@ export interface BaseOffer {
 
 export interface ArchiveSource {
   /**
-   * Asks the members in turn until one answers, and lets all of them know `keepAfter`. The page says
-   * `isGone` only if no member that answers has the entries.
+   * Tries the members in turn until one responds, and sends `keepAfter` to all of them. The page
+   * has `isGone` only if no responding member has the entries.
    */
   readLog(request: LogRequest): Promise<LogPage>
-  /** Runs beside `readLog`. The snapshot has every write that was acknowledged before the call. */
+  /**
+   * Runs concurrently with `readLog`. The snapshot has every write acknowledged before the call.
+   */
   withBase<T>(store: (offer: BaseOffer) => Promise<T>): Promise<T>
 }

@@ -58,7 +58,10 @@ export async function loadPoint(
   return { stateMachine: await replay.reach(point), timeline, clusterId: base.clusterId }
 }
 
-/** Goes around a file that is gone or unreadable if others, such as an older base, replace it. */
+/**
+ * Replays a timeline. It bypasses a missing or unreadable file if others, such as an older base,
+ * can replace it.
+ */
 export class Replay {
   /** The names of the files that were read whole. */
   readonly verified = new Set<string>()
@@ -77,7 +80,7 @@ export class Replay {
     this.#timeline = timeline
   }
 
-  /** The next point is reached from its nearest base. */
+  /** Drops the state, so that the next point is reached from its nearest base. */
   reset(): void {
     this.#state = undefined
     globalThis.gc?.()
@@ -106,7 +109,10 @@ export class Replay {
     }
   }
 
-  /** Lists anew, because the archiver may have merged the file into another. */
+  /**
+   * Excludes a file and lists the timeline again, because the archiver may have merged the file
+   * into another.
+   */
   async #avoid(file: string): Promise<void> {
     this.#unusable.add(file)
     const { name } = this.#timeline

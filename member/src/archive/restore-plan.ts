@@ -1,4 +1,5 @@
-// Chooses the timeline, base and log files that lead to a point, or says why none do. Pure.
+// Chooses the timeline, base and log files that lead to a point, or explains why none do. This
+// module does no I/O.
 
 import { type PointInTime, showPointInTime } from '../../../lib/point-in-time.ts'
 import { BackupFailure } from '../backup/failure.ts'
@@ -61,7 +62,7 @@ export function planRestore(timelines: readonly Timeline[], wanted: RestorePoint
   throw new BackupFailure('POINT_AMBIGUOUS', detail, { cure: 'give a revision instead of a time' })
 }
 
-/** Returns log files that have every entry behind `after` up to `index`, in order. */
+/** Returns, in order, log files that cover every entry after `after` up to `index`. */
 export function logsBetween(
   { logs }: Window,
   { after, index }: { readonly after: number; readonly index: number },
@@ -153,7 +154,9 @@ function routesToTime(timeMs: number, { bases, logs, from }: Window): Route[] {
   return isLoneBase ? [{ base: bases[0]!, index: from.index }] : routes
 }
 
-/** What was written under a reset clock may lie on either side of the time: that is two routes. */
+/**
+ * Entries written under a reset clock may lie on either side of the time, which gives two routes.
+ */
 function withDoubt(routes: Route[], { logs }: Window): Route[] {
   const [route] = routes
   if (routes.length > 1 || route?.crossing === undefined) return routes

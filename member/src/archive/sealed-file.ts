@@ -44,7 +44,7 @@ const CONTENT_BYTES_MAX = 2 ** CONTENT_BYTES_LOG
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const ZSTD_LEVEL = 1
-/** With this much spare room, zlib returns its one output buffer and joins no pieces. */
+/** With this much spare capacity, zlib returns its one output buffer and joins no pieces. */
 const ZSTD_SPARE_BYTES = 128
 
 export interface SealOptions {

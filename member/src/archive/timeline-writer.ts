@@ -145,8 +145,9 @@ export class TimelineWriter {
   }
 
   /**
-   * Notices what others have added, deleted or truncated, and resolves with the files that are lost
-   * (see `findLoss`). It must not run beside `remove` or the methods for loss records.
+   * Lists the timeline again to notice files that others have added, deleted or truncated, and
+   * resolves with the lost files (see `findLoss`). It must not run concurrently with `remove` or
+   * the methods for loss records.
    */
   async relist(
     cutoffMs: () => number,
@@ -201,7 +202,7 @@ export class TimelineWriter {
       this.needsListing ||= isFailure(error, 'BACKUP_NOT_FOUND')
       if (!isFailure(error, 'BACKUP_EXISTS')) throw error
     }
-    // The answer to an earlier attempt may have been lost, or a second archiver was faster.
+    // The response to an earlier attempt may have been lost, or a second archiver was faster.
     const found = (await store.list(name)).find((file) => file.name === name)
     if (found !== undefined) return found.sizeBytes
     const detail = `${store.location} says that ${name} exists, but does not list it`

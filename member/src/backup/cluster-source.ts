@@ -1,6 +1,7 @@
-// Gets a snapshot out of a running cluster: from a follower where one answers, with everything that was acknowledged before.
-// When a member fails, also in the middle of the transfer, the next one is asked. Only the endpoints that were given
-// are asked: behind a tunnel, an address that a member advertises may be that of another cluster.
+// Downloads a snapshot from a running cluster, from a follower if one responds. The snapshot has
+// every write that was acknowledged before. If a member fails, even during the transfer, the next
+// one is tried. Only the given endpoints are used, because behind a tunnel a member's advertised
+// address may lead to another cluster.
 
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { hasCode } from '../../../lib/errors.ts'
@@ -40,8 +41,9 @@ interface Candidate {
 type Reasons = Map<string, string>
 
 /**
- * Calls `store` with the snapshot of one member after the other, until it resolves or fails for a reason of its own. New rounds
- * begin for `timeoutMs`. Rejects with CLUSTER_UNREACHABLE, CLUSTER_DENIED or what `store` rejects with.
+ * Calls `store` with the snapshot of one member after another, until it resolves or fails for a
+ * reason of its own. New rounds start until `timeoutMs` has passed. Rejects with
+ * CLUSTER_UNREACHABLE, CLUSTER_DENIED or the error of `store`.
  */
 export async function withSnapshot<T>(
   { access, signal }: { readonly access: ClusterAccess; readonly signal: AbortSignal },
@@ -70,7 +72,10 @@ export async function withSnapshot<T>(
   throw unreachable([...reasons].map(([apiUrl, reason]) => `${apiUrl}: ${reason}`).join('; '))
 }
 
-/** The members that take part, followers first: they have less to do. Among equals, the order of the endpoints holds. */
+/**
+ * Returns the participating members. Followers come first, because they have less load. Otherwise
+ * the order is that of the endpoints.
+ */
 async function candidates(cluster: ClusterClient, reasons: Reasons): Promise<Candidate[]> {
   const answers = await Promise.all(
     cluster.endpoints.map(async (apiUrl) => {
@@ -165,7 +170,10 @@ export async function* verifiedChunks(offer: Offer): AsyncGenerator<Uint8Array, 
   }
 }
 
-/** Throws where the caller is refused: every member has the same users and authorities. */
+/**
+ * Returns the reason for a failure, but throws if access was denied, because all members have the
+ * same users and CAs.
+ */
 function reasonOrDenial(error: unknown): string {
   const denial = denialOf(error)
   if (denial !== undefined) throw denial

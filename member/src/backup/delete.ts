@@ -37,7 +37,7 @@ export async function deleteBackup(options: DeleteOptions): Promise<BackupDelete
   return { result: stored === undefined ? 'absent' : 'deleted', location }
 }
 
-/** By the bytes alone: a backup of any version can be deleted. */
+/** Checks only the raw bytes, so that a backup of any version can be deleted. */
 async function checkChecksums(
   { store, progress }: DeleteOptions,
   expected: readonly string[],

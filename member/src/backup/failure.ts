@@ -1,4 +1,5 @@
-// Why a backup command fails: a code, the cause and the cure. Failures of the layers below are put into these terms here.
+// The failures of the backup commands. Each has a code, a cause and a remedy (the field `cure`).
+// This module also translates the errors of lower layers.
 
 import {
   BACKUP_FAILURES,
@@ -41,7 +42,7 @@ export function isFailure(
   return error instanceof BackupFailure && codes.includes(error.code)
 }
 
-/** Whatever is no {@link BackupFailure} by now is a bug. */
+/** Returns the error as a {@link BackupFailure}. Any other error at this point is a bug. */
 export function failureOf(error: unknown): BackupFailure {
   if (error instanceof BackupFailure) return error
   const cure = 'this is a bug in raftbase: report it, with the log of the command'
@@ -72,10 +73,10 @@ export function notFound(location: string): BackupFailure {
   })
 }
 
-/** The cure for HTTP 407. */
+/** The remedy for HTTP 407. */
 export const PROXY_LOGIN = "give the proxy's login in HTTP_PROXY, as http://USER:PASSWORD@HOST:PORT"
 
-/** Of a connection to S3 or to a URL that brought no answer, or only a part of one. */
+/** Describes a connection to S3 or to a URL that brought no response, or an incomplete one. */
 export function connectionFailure(cause: unknown, server: string, proxies = ''): BackupFailure {
   const refusal = refusalOf(cause)
   if (refusal === undefined) {
@@ -100,7 +101,7 @@ export function connectionFailure(cause: unknown, server: string, proxies = ''):
   })
 }
 
-/** Of making a data directory. Other errors are returned as they are. */
+/** Describes a failure to create a data directory. Other errors are returned unchanged. */
 export function directoryFailure(cause: unknown, directory: string): unknown {
   if (!(cause instanceof RaftbaseError)) return cause
   const { freeBytes, neededBytes, found, systemCode } = cause.details

@@ -1,5 +1,6 @@
-// A backup as a file on a volume. It is written as FILE.ID.RANDOM.part, flushed, and then linked to its name, which fails
-// where that name is taken. Its mark is FILE.mark: it comes before the file and goes after it, so no backup is without one.
+// Stores a backup as a file on a volume. The file is written as FILE.ID.RANDOM.part, fsynced, and
+// then linked to its name, which fails if that name is taken. Its mark is FILE.mark, which is
+// created before the file and removed after it, so that every backup has one.
 
 import { createHash } from 'node:crypto'
 import { open, readdir, rm } from 'node:fs/promises'
@@ -102,7 +103,10 @@ export class FileStore implements BackupStore {
     }
   }
 
-  /** Parts go first: a run with the same id that still lives then cannot name its file after its mark is gone. */
+  /**
+   * Removes the parts first, so that a live run with the same id cannot name its file after its
+   * mark is gone.
+   */
   async removeLeftovers(id: string): Promise<void> {
     const directory = dirname(this.location)
     const prefix = `${basename(this.location)}.${id}.`
@@ -135,7 +139,7 @@ export class FileStore implements BackupStore {
     return `${this.location}.${id}.${randomId()}.part`
   }
 
-  /** Undefined where there is none, or somebody else's file of that name. */
+  /** Returns undefined if there is no mark, or if the file of that name is not one. */
   #readMark(): Mark | undefined {
     let bytes: Uint8Array | undefined
     try {

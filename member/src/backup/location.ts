@@ -1,17 +1,18 @@
-// Where a backup lies, as it is typed: an object in S3, a file, or a URL. Pure. A URL may hold a secret, so no reason quotes it.
+// Parses the location of a backup: an object in S3, a file, or a URL. This module does no I/O. A
+// URL may contain a secret, so no error quotes it.
 
 import type { Parsed } from '../../../lib/config/typed-text.ts'
 import { parsePath } from '../config/setting-values.ts'
 
 export const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'
 
-/** How an object is addressed, and how it is encrypted. */
+/** The ways in which an object can be addressed and encrypted. */
 export const ADDRESSINGS = ['auto', 'path', 'virtual'] as const
 export const ENCRYPTIONS = ['auto', 'none', 'AES256', 'aws:kms'] as const
 
 /** S3's limit for a key. */
 const NAME_BYTES_MAX = 1024
-/** This leaves room for the names of an archive's folders and files. */
+/** This leaves space for the names of an archive's folders and files. */
 const PREFIX_BYTES_MAX = 800
 const SHOWN_URL_LENGTH_MAX = 512
 
@@ -76,7 +77,7 @@ export function parseLocalPath(text: string, workingDirectory: string): Parsed<s
   return why === undefined ? parsePath(text, workingDirectory) : refused(why)
 }
 
-/** Whether the text begins with `/`, `./` or `../`, or is `.` or `..`. */
+/** True if the text begins with `/`, `./` or `../`, or is `.` or `..`. */
 export function isExplicitPath(text: string): boolean {
   return /^(\/|\.\.?(\/|$))/.test(text)
 }
@@ -107,7 +108,7 @@ function parseObject(text: string): Parsed<S3Location> {
   return { ok: true, value: { kind: 's3', bucket, key } }
 }
 
-/** Without user, password and query, which may be secrets. */
+/** Formats a URL without its user, password and query, which may be secrets. */
 export function showUrl(url: URL): string {
   return `${url.origin}${url.pathname}`.slice(0, SHOWN_URL_LENGTH_MAX)
 }

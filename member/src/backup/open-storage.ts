@@ -1,5 +1,5 @@
-// From a location to its storage. Credentials and authorities are read here and not with the command line, and the S3 library is
-// loaded here: a command that finds nothing to do needs none of them.
+// Opens the storage of a location. Credentials, CAs and the S3 library are loaded here, not while
+// the command line is parsed, because a command that finds nothing to do needs none of them.
 
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,9 +23,9 @@ const CREDENTIAL_BYTES_MAX = 16 * 1024
 export interface StorageSettings {
   readonly s3: S3Settings
   readonly caFile: string | undefined
-  /** With a file for each variable, as a mounted Secret has them. */
+  /** A directory with one file per variable, like a mounted Secret. */
   readonly credentialsDirectory: string | undefined
-  /** The library may look for credentials by itself, at a cloud's metadata address too. */
+  /** If true, the library looks for credentials itself, including at a cloud's metadata address. */
   readonly usesAmbientCredentials: boolean
 }
 

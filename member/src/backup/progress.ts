@@ -1,4 +1,5 @@
-// How far a backup command has come: a line of JSON at each phase and every few seconds, and the answer to GET /progress.
+// Reports the progress of a backup command. It prints a line of JSON at each phase and every few
+// seconds, and serves GET /progress.
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
@@ -34,7 +35,10 @@ export class Progress {
     this.#now = { ...this.#now, bytes: this.#now.bytes + bytes }
   }
 
-  /** Every other path answers 503: on the port of a member, nobody takes this for a member that is ready. */
+  /**
+   * Serves /progress. Every other path returns 503, so that on a member's port no probe mistakes
+   * this server for a ready member.
+   */
   async listen({ host, port }: HostPort): Promise<void> {
     const unavailable = { status: 503, headers: JSON_TYPE, body: '{}\n' }
     this.#server = simpleServer({

@@ -1,6 +1,6 @@
-// Reads the proxy variables for requests to a backup's storage. Members are always asked directly.
-// Node.js does the proxying, but it ignores some spellings that curl and Go accept, so this module
-// rewrites them.
+// Reads the proxy variables for requests to a backup's storage. Requests to members never use a
+// proxy. Node.js does the proxying, but it ignores some spellings that curl and Go accept, so this
+// module rewrites them.
 
 import type { ProxyEnv } from 'node:http'
 import { isIPv4 } from 'node:net'

@@ -1,5 +1,5 @@
-// Reads a backup from its first byte to its last, checks all of it, and where asked builds the state in it.
-// Nothing is written, except for the temporary copy that a streamed file of etcd needs.
+// Reads and verifies a whole backup, and optionally builds the state that it contains. Nothing is
+// written, except for the temporary copy that a streamed etcd file needs.
 
 import { createHash } from 'node:crypto'
 import type { BackupFacts, BackupState } from '../../../lib/contracts/backup-result.ts'
@@ -56,7 +56,9 @@ export class BackupChecker {
     return { facts, file }
   }
 
-  /** Runs what looks at the bytes, and says what its refusal means for this backup. */
+  /**
+   * Runs a function that decodes the bytes, and translates its errors into failures of this backup.
+   */
   judge<T>(look: () => T): T {
     try {
       return look()
@@ -79,18 +81,23 @@ export class BackupChecker {
 
 export interface ReadOptions {
   readonly source: BackupSource
-  /** Of the whole file, or the digest at its end, which `raftbase snapshot save` prints. */
+  /**
+   * The SHA-256 of the whole file, or the digest at its end, which `raftbase snapshot save` prints.
+   */
   readonly sha256: string | undefined
   readonly progress: Progress
   readonly phase: 'downloading' | 'verifying'
 }
 
 export interface LoadOptions extends ReadOptions, StorageContext {
-  /** Whether a file of etcd is accepted although its own hash is missing or wrong. */
+  /** If true, an etcd file is accepted even if its own hash is missing or wrong. */
   readonly skipsHashCheck?: boolean
 }
 
-/** Memory: one frame. Rejects with the checker's and the source's failures, or CHECKSUM_MISMATCH. */
+/**
+ * Verifies a backup with the memory of one frame. Rejects with a failure of the checker or the
+ * source, or with CHECKSUM_MISMATCH.
+ */
 export async function checkBackup(options: ReadOptions): Promise<BackupFacts> {
   const checker = new BackupChecker(options.source.location)
   for await (const chunk of (await openContent(options)).chunks) checker.push(chunk)
@@ -109,7 +116,10 @@ interface Loaded {
   readonly facts: BackupFacts
 }
 
-/** As {@link checkBackup}, with the memory of a member. It also reads the files of etcd. */
+/**
+ * Works like {@link checkBackup}, but builds the state and needs a member's memory. It also reads
+ * etcd's files.
+ */
 export async function loadBackup(options: LoadOptions): Promise<LoadedBackup> {
   const content = await openContent(options)
   const { snapshot, facts } = await withHead(content.chunks, (head, chunks) =>

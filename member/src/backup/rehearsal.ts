@@ -1,5 +1,6 @@
-// Verifies a stored backup by what it is for: it is read back, restored into a scratch directory, and that directory is read as a
-// member reads it at its start. Revision, count of keys and hash must be the same at each step.
+// Verifies a stored backup by restoring it. The backup is read back and restored into a scratch
+// directory, which is then read as a starting member would read it. The revision, key count and
+// hash must be the same at each step.
 
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -24,7 +25,7 @@ interface Scratch extends AsyncDisposable {
 
 type Found = Pick<BackupState, 'revision' | 'keyCount' | 'hash'>
 
-/** A new folder in `parent`, which goes with all in it when it is disposed of. */
+/** Creates a directory in `parent`. Disposing of the result deletes it with all its contents. */
 export async function makeScratch(parent: string): Promise<Scratch> {
   try {
     await mkdir(parent, { recursive: true })
@@ -61,7 +62,7 @@ export async function rehearseRestore(
       load: () => loadBackup({ ...options, sha256: stored.sha256, phase: 'verifying' }),
     },
   )
-  // The state of the restore is garbage by now: two of them need not fit into memory.
+  // The restored state is garbage by now. Collecting it avoids having two states in memory.
   globalThis.gc?.()
   const found = await readBack(directory, restored.clusterId).catch((error: unknown) => {
     if (!hasCode(error, 'SNAPSHOT_CORRUPT')) throw directoryFailure(error, directory)

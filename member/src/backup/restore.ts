@@ -1,5 +1,5 @@
-// Makes a member's data directory from a backup, wherever that lies. The backup streams into memory, and nothing is written
-// before its last byte is verified.
+// Creates a member's data directory from a backup in any location. The backup is streamed into
+// memory, and nothing is written until its last byte is verified.
 
 import type { BackupRestored, RestoreSkipped } from '../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
@@ -70,7 +70,9 @@ export async function restoreInto(
   return { result: 'restored', clusterId, memberId, revision, source: source!, durationMs }
 }
 
-/** Undefined unless the directory is this member's already. */
+/**
+ * Returns the cluster ID if the directory already belongs to this member, and otherwise undefined.
+ */
 async function ownClusterId({
   directory,
   name,

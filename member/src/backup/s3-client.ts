@@ -13,7 +13,7 @@ import { credentialsFailure, s3Failure } from './s3-errors.ts'
 import { STALL_TIMEOUT_MS, type StorageContext } from './storage.ts'
 
 const CONNECT_TIMEOUT_MS = 10_000
-/** Of one request with all its attempts, against a server that answers and never finishes. */
+/** Limits one request with all its attempts, in case a server responds but never finishes. */
 const REQUEST_TIMEOUT_MS = 600_000
 const ATTEMPTS_MAX = 5
 const RELOAD_INTERVAL_MS = 10_000
@@ -21,7 +21,7 @@ const RELOAD_INTERVAL_MS = 10_000
 export type Cipher = 'AES256' | 'aws:kms'
 
 export interface S3Settings {
-  /** Undefined: Amazon's. */
+  /** Undefined means Amazon's endpoint. */
   readonly endpoint: string | undefined
   readonly region: string
   readonly isPathStyle: boolean
@@ -36,7 +36,7 @@ export interface S3Credentials {
 }
 
 export interface S3Secrets {
-  /** Undefined: the library looks for them. */
+  /** If this is undefined, the library looks for credentials itself. */
   readonly credentials: S3Credentials | undefined
   readonly ca: string | undefined
 }
@@ -51,7 +51,7 @@ interface S3Options extends S3Settings {
 export type S3Request<T> = (s3: S3, options: { readonly abortSignal: AbortSignal }) => Promise<T>
 
 export interface AskOptions {
-  /** What the request is about, as messages show it. */
+  /** The location that the request concerns, as messages show it. */
   readonly location: string
   /** This covers all attempts, but not the body of an object that is read. */
   readonly timeoutMs?: number | undefined
@@ -66,7 +66,7 @@ interface Pool {
 }
 
 export class S3Client {
-  /** As messages show it. */
+  /** The server as messages show it. */
   readonly server: string
   readonly settings: S3Settings
   readonly context: StorageContext
@@ -97,7 +97,7 @@ export class S3Client {
     const onAbort = (): void => giveUp(this.context.signal.reason)
     signal.addEventListener('abort', onAbort)
     const timer = systemTimers.after(timeoutMs, () => {
-      // What has silenced one connection has probably silenced the idle ones too.
+      // The fault that silenced one connection has probably silenced the idle ones too.
       closeIdleSockets(this.#pool)
       const late = new Error('no answer in time')
       giveUp(connectionFailure(late, this.server, this.#options.proxies.shown))
@@ -117,7 +117,8 @@ export class S3Client {
     await this.#maybeReload()
     const { s3 } = this.#pool
     const proxies = this.#options.proxies.shown
-    // The library caches credentials. Asking first tells their failures from those of S3.
+    // The library caches credentials. Fetching them first separates their failures from those of
+    // S3.
     await s3.config.credentials().catch((error: unknown) => {
       throw credentialsFailure(error, proxies)
     })

@@ -1,10 +1,10 @@
-// What the errors of the S3 library mean to somebody who named a bucket. Servers agree on HTTP's statuses more than on codes,
-// so both count. Pure.
+// Translates the errors of the S3 library into failures that a user can act on. Servers agree on
+// HTTP statuses more than on error codes, so both are considered. This module does no I/O.
 
 import type { BackupFailureCode } from '../../../lib/contracts/backup-result.ts'
 import { BackupFailure, connectionFailure, notFound, PROXY_LOGIN } from './failure.ts'
 
-/** Ceph, MinIO and others each have a code of their own for it. */
+/** Ceph, MinIO and others each have their own code for full storage. */
 const FULL = /quota|storagefull|nospace|insufficient(storage|capacity)/i
 const RIGHTS =
   'allow s3:ListBucket, s3:GetObject, s3:PutObject, s3:AbortMultipartUpload and s3:DeleteObject'
@@ -15,7 +15,7 @@ const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>
   NoSuchBucket: ['BUCKET_NOT_FOUND', 'create the bucket, or correct its name'],
   InvalidBucketName: ['BUCKET_NOT_FOUND', 'correct the name of the bucket'],
   InvalidAccessKeyId: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
-  // The same of versitygw, with HTTP 404.
+  // This is versitygw's code for an unknown access key, which comes with HTTP 404.
   XAdminUserNotFound: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
   SignatureDoesNotMatch: ['STORAGE_DENIED', 'correct AWS_SECRET_ACCESS_KEY'],
   ExpiredToken: ['STORAGE_DENIED', 'renew the credentials'],
@@ -29,7 +29,7 @@ const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>
   ],
 }
 
-/** Undefined where no answer came. */
+/** Returns the HTTP status of a library error, or undefined if no response arrived. */
 export function statusOf(error: unknown): number | undefined {
   const { $metadata } = error as { readonly $metadata?: { readonly httpStatusCode?: number } }
   return $metadata?.httpStatusCode
@@ -47,7 +47,7 @@ export function credentialsFailure(cause: unknown, proxies: string): BackupFailu
   const status = statusOf(cause)
   if (status === undefined) return connectionFailure(cause, 'STS', proxies)
   const isTransient = status >= 500 || status === 429 || /Throttl|IDPCommunication/.test(name)
-  // The cause is left out, so that the store does not take its status for an answer of S3.
+  // The cause is left out, so that the store does not mistake its status for a response from S3.
   return new BackupFailure(
     isTransient ? 'STORAGE_FAILED' : 'STORAGE_DENIED',
     `STS answers HTTP ${status}: ${name}: ${message.split('\n')[0]}`,
@@ -89,14 +89,14 @@ function judge(
   return ['STORAGE_FAILED', 'check that the endpoint is that of an S3 API, and read its log']
 }
 
-/** The HTTP status behind a failure of a request. */
+/** Returns the HTTP status that caused a BackupFailure, if there is one. */
 export function statusIn(error: unknown): number | undefined {
   return error instanceof BackupFailure && error.cause !== undefined
     ? statusOf(error.cause)
     : undefined
 }
 
-/** The server will not do this, as opposed to: it cannot now. */
+/** True if the server refuses the request permanently, rather than failing temporarily. */
 export function isRefusal(error: unknown): boolean {
   return [400, 403, 405, 501].includes(statusIn(error) ?? 0)
 }
@@ -111,7 +111,10 @@ export function refusesCondition(error: unknown): boolean {
   return /NotImplemented|NotSupported|Unsupported|^Invalid(Argument|Request|Header)/.test(name)
 }
 
-/** HTTP 412 proves nothing about the object: some servers answer every condition with it. */
+/**
+ * True for HTTP 412. That proves nothing about the object, because some servers fail every
+ * condition.
+ */
 export function failsCondition(error: unknown): boolean {
   return statusIn(error) === 412
 }

@@ -10,9 +10,9 @@ import type { AskOptions, Cipher, S3Client, S3Request } from './s3-client.ts'
 import { failsCondition, isRefusal, refusesCondition, statusIn, unencrypted } from './s3-errors.ts'
 import { arriving, type Content, type Mark, type Stored } from './storage.ts'
 
-/** S3 takes 10,000 parts: 78 GiB. */
+/** S3 accepts up to 10,000 parts, which makes 78 GiB. */
 export const PART_BYTES = 8 * 1024 * 1024
-/** Well within the grace period of a pod. */
+/** This is well within the grace period of a pod. */
 const ABORT_TIMEOUT_MS = 10_000
 /** How long an interrupted upload waits for its part in flight, which an abort could miss. */
 const PART_GRACE_MS = 10_000
@@ -85,7 +85,10 @@ export class S3Object {
     }
   }
 
-  /** An answer to HEAD has no body: only that to GET tells a missing key from a missing bucket, or from a server that is no S3. */
+  /**
+   * Repeats a failed HEAD as a GET. A response to HEAD has no body, so only GET distinguishes a
+   * missing key from a missing bucket, or from a server that is not S3.
+   */
   async #askWhy() {
     try {
       const answer = await this.#ask((s3, options) => s3.getObject(this.#object, options))
@@ -105,7 +108,8 @@ export class S3Object {
   ): Promise<Upload> {
     const upload = await this.#begin(mark)
     const parts: CompletedPart[] = []
-    // One part is sent while the next one fills. Its failure waits as a value until it is looked at.
+    // One part is sent while the next one fills. Its failure is kept as a value until it is
+    // awaited.
     let sending: Promise<BackupFailure | undefined> = Promise.resolve(undefined)
     const sent = async (): Promise<void> => {
       const failure = await sending
@@ -196,7 +200,10 @@ export class S3Object {
     })
   }
 
-  /** The default of the bucket comes first: to ask for AES256 would replace the KMS key that its owner chose. */
+  /**
+   * Prefers the bucket's default, because requesting AES256 would override the KMS key that its
+   * owner chose.
+   */
   async #beginAsOffered(mark: Mark | undefined): Promise<Upload> {
     let plain: Upload
     try {
@@ -223,8 +230,8 @@ export class S3Object {
   }
 
   /**
-   * Some servers do not say this when an upload begins. Returns false if the server will not tell,
-   * and undefined if it cannot now.
+   * Some servers do not report their default when an upload begins. Returns false if the server
+   * refuses to report it, and undefined after a temporary failure.
    */
   async #hasDefaultEncryption(): Promise<boolean | undefined> {
     const { Bucket } = this.#object
@@ -258,7 +265,8 @@ export class S3Object {
     const input = { ...this.#object, UploadId: upload.id, MultipartUpload: { Parts } }
     const complete = (IfNoneMatch: string | undefined) =>
       this.#ask((s3, options) => s3.completeMultipartUpload({ ...input, IfNoneMatch }, options))
-    // Some servers ignore the condition, and some refuse it. For them, this look is all there is.
+    // Some servers ignore the condition, and some refuse it. For them, this check is the only
+    // guard.
     await this.#mustBeFree()
     try {
       await complete('*')
@@ -324,7 +332,9 @@ function md5Of(body: Buffer): string {
   return createHash('md5').update(body).digest('base64')
 }
 
-/** Pieces of PART_BYTES, and the rest. Each is valid until the next but one is asked for. */
+/**
+ * Yields pieces of PART_BYTES, and then the rest. Each is valid until the second next is requested.
+ */
 async function* partsOf(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<Buffer, void, undefined> {

@@ -18,7 +18,8 @@ export function s3Store(client: S3Client, location: S3Location): BackupStore {
     async makeDurable() {},
     remove: ({ etag }) => object.remove(etag),
     async removeLeftovers(id) {
-      // An unfinished upload shows no metadata, so only a key with the id in it tells whose it is.
+      // An unfinished upload has no visible metadata, so its owner is known only if the key has the
+      // id.
       if (!location.key.includes(id)) return
       await abortUploads(client, location, (key) => key === location.key)
     },

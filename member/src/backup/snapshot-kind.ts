@@ -1,6 +1,7 @@
-// What a file is that was taken for a snapshot, told by its first bytes: for somebody who picked the wrong one.
+// Identifies a file that is not a snapshot by its first bytes, to help a user who picked the wrong
+// one.
 
-/** This much of a file is enough to tell its kind. */
+/** This much of a file is enough to identify its kind. */
 export const HEAD_BYTES = 512
 
 export const HASH_CHECKED_ANYWAY =
@@ -27,7 +28,7 @@ const KINDS: readonly (readonly [hex: string, offset: number, what: string])[] =
   ],
 ]
 
-/** Goes on after the name of the file. */
+/** Returns a description that continues a sentence starting with the file's name. */
 export function kindOf(head: Buffer): string {
   if (head.length === 0) return 'is empty'
   const known = KINDS.find(([hex, offset]) => {
@@ -35,7 +36,7 @@ export function kindOf(head: Buffer): string {
   })
   if (known !== undefined) return known[2]
   const text = head.toString('latin1').trimStart()
-  // What `curl -o` without --fail leaves.
+  // `curl -o` without --fail leaves such a file.
   if (/^[{<]/.test(text))
     return `is not a snapshot but text, perhaps a server's error response: ${text.trim().slice(0, 200)}`
   return 'is not a raftbase snapshot'

@@ -1,5 +1,5 @@
-// What backups need of the place where they lie. S3, a volume and a URL each have a file that does it. Every method rejects
-// with a BackupFailure.
+// The interfaces of a backup's storage. S3, volumes and URLs each have their own implementation.
+// Every method rejects with a BackupFailure.
 
 import type { Readable } from 'node:stream'
 import { untilStalled } from '../rest-client/body.ts'
@@ -11,7 +11,7 @@ export const STALL_TIMEOUT_MS = 60_000
 export interface StorageContext {
   /** Aborts with the failure to report. */
   readonly signal: AbortSignal
-  /** For trouble that does not decide the outcome. */
+  /** Reports a problem that does not affect the outcome. */
   readonly warn: (text: string) => void
 }
 
@@ -24,16 +24,16 @@ export interface Content {
 }
 
 export interface BackupSource {
-  /** As results and messages show it. */
+  /** The location as results and messages show it. */
   readonly location: string
   read(): Promise<Content>
 }
 
-/** What is stored with a backup to tell who made it. */
+/** The metadata that is stored with a backup and identifies the run that made it. */
 export interface Mark {
   readonly id: string
   readonly revision: number
-  /** Where the mark lies beside the backup: it holds for these bytes only. */
+  /** This is set if the mark is a separate file. The mark is then valid only for these bytes. */
   readonly sha256?: string
 }
 
@@ -46,14 +46,17 @@ export interface Stored {
 }
 
 export interface BackupStore extends BackupSource {
-  /** Undefined where the storage says that nothing has this name. */
+  /** Returns undefined if the storage reports that nothing has this name. */
   inspect(): Promise<Stored | undefined>
   /**
    * The backup gets its name once `chunks` has ended without an error, and only if nothing has that name (BACKUP_EXISTS).
    * What `chunks` throws is passed on. A failure removes what was written so far.
    */
   write(mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<void>
-  /** Of a backup that has its name: a `write` that failed or was killed may not have flushed that. */
+  /**
+   * Makes an existing backup's name durable. A `write` that failed or was killed may not have
+   * fsynced it.
+   */
   makeDurable(): Promise<void>
   remove(stored: Stored): Promise<void>
   /** Removes what a killed `write` with this id has left. */
@@ -66,7 +69,7 @@ interface Download {
   readonly stallTimeoutMs?: number | undefined
 }
 
-/** The body of an answer. It is given up when `signal` aborts or the server falls silent. */
+/** Yields the body of a response. The download ends when `signal` aborts or the server stalls. */
 export async function* arriving(
   body: Readable,
   { server, signal, stallTimeoutMs = STALL_TIMEOUT_MS }: Download,

@@ -1,5 +1,6 @@
-// Takes a backup: a member's snapshot is checked as it passes and goes straight to the storage. The same id again finds its own
-// backup and reports that one, so a Job whose pod was lost can simply run again.
+// Takes a backup. A member's snapshot is verified as it streams to the storage. A second run with
+// the same id finds the existing backup and reports it, so a Job whose pod was lost can simply run
+// again.
 
 import type { BackupFacts, BackupTaken } from '../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../lib/clock.ts'
@@ -15,7 +16,9 @@ export interface TakeOptions extends StorageContext {
   readonly store: BackupStore
   readonly access: ClusterAccess
   readonly id: string
-  /** Where the stored backup is restored to verify it; undefined: it is not. */
+  /**
+   * The directory into which the backup is restored to verify it. Undefined skips the verification.
+   */
   readonly verifyDirectory: string | undefined
   readonly progress: Progress
 }
@@ -53,7 +56,7 @@ async function keep(options: TakeOptions): Promise<Kept> {
     return await withSnapshot(options, (offer) => upload(options, offer))
   } catch (error) {
     if (!isFailure(error, 'BACKUP_EXISTS', 'STORAGE_FAILED')) throw error
-    // The answer to the last request may have been lost, or a second run with this id was faster.
+    // The last response may have been lost, or a second run with this id was faster.
     const after = await store.inspect().catch((second: unknown) => warn(failureOf(second).message))
     if (after?.mark?.id !== id) throw error
     return reuse(options, after)
@@ -64,7 +67,7 @@ async function upload({ store, id, progress }: TakeOptions, offer: Offer): Promi
   const { member, serverVersion, revision } = offer
   const checker = new BackupChecker(store.location)
   let facts: BackupFacts | undefined
-  // It throws at the end of a snapshot that is not whole, and so keeps it from getting its name.
+  // This throws at the end of an incomplete snapshot, which keeps it from getting its name.
   async function* checked(): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const chunk of offer.chunks) {
       checker.push(chunk)

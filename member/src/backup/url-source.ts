@@ -1,5 +1,5 @@
-// A backup behind an http or https URL, which can only be read. The URL may be presigned or hold a password: no message shows
-// more of it than its origin and path.
+// Reads a backup from an http or https URL. The URL may be presigned or contain a password, so
+// messages show only its origin and path.
 
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
@@ -13,7 +13,7 @@ const REDIRECTS_MAX = 5
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308])
 
 interface UrlOptions {
-  /** PEM; undefined: the authorities that Node.js trusts. */
+  /** The trusted CAs in PEM. Undefined means those that Node.js trusts. */
   readonly ca: string | undefined
   readonly proxies: Proxies
   readonly signal: AbortSignal
@@ -75,7 +75,10 @@ export class UrlSource implements BackupSource {
     })
   }
 
-  /** User and password go along only with a relative address, which stays on the server. */
+  /**
+   * Resolves a redirect. User and password are kept only for a relative address, which stays on the
+   * same server.
+   */
   #follow(from: URL, target: string | undefined): URL {
     const to = target === undefined ? null : URL.parse(target, from.href)
     if (to?.protocol === 'https:' || (to?.protocol === 'http:' && from.protocol === 'http:'))

@@ -10,7 +10,7 @@ import type { StorageContext } from './storage.ts'
 
 export const READ_BYTES = 1024 * 1024
 const CHECK_VOLUME = 'check the path and the volume'
-/** What file systems without hard links answer, such as SMB and many that run on FUSE. */
+/** The error codes of file systems without hard links, such as SMB and many that run on FUSE. */
 const NO_LINKS: ReadonlySet<string | undefined> = new Set(['EPERM', 'ENOTSUP', 'ENOSYS'])
 
 /** Creates a file that only its owner can read, and fsyncs it. */
@@ -34,7 +34,10 @@ export async function writeFlushed(
   await file.close()
 }
 
-/** A rename would replace what has the name. Without links, a look comes right before it. */
+/**
+ * Gives a file its name with a hard link, because a rename would replace an existing file. Without
+ * hard links, it checks that the name is free and then renames.
+ */
 export async function giveName(from: string, to: string): Promise<void> {
   try {
     await link(from, to)

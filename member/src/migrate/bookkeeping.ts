@@ -1,4 +1,5 @@
-// PURE: the values of the two keys that a migration keeps in its target. They are JSON, so that an administrator can read them.
+// Encodes and decodes the two bookkeeping keys that a migration keeps in its target. Their values
+// are JSON, so that an administrator can read them. This module does no I/O.
 
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
@@ -8,17 +9,17 @@ import { OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
 export interface Owner {
   /** The id of the source cluster. */
   readonly source: string
-  /** New with each start of the command. */
+  /** A random ID for each run of the command. */
   readonly run: string
 }
 
 const STAGES = ['copy', 'follow', 'switch'] as const
 
 /**
- * What the target holds.
- * - copy: the keys up to `after` as the source had them at `revision`. Nothing is known of later keys.
- * - follow: all keys as of `revision`, and perhaps a part of the next revision. No key has a lease.
- * - switch: the same, but keys are getting their leases, and may have run out since.
+ * The progress of the copy. The stage says what the target holds:
+ * - copy: the keys up to `after`, as the source had them at `revision`. Later keys are unknown.
+ * - follow: all keys as of `revision`, and perhaps part of the next revision. No key has a lease.
+ * - switch: the same, but keys are being attached to their leases, and may have expired since.
  */
 export interface Checkpoint {
   readonly stage: (typeof STAGES)[number]
@@ -36,7 +37,10 @@ export function decodeOwner(bytes: Uint8Array): Owner {
   return { source, run }
 }
 
-/** `write` names the transaction, so that a run can tell whether one whose answer was lost has happened. */
+/**
+ * `write` identifies the transaction, so that a run can find out whether it was applied after its
+ * response was lost.
+ */
 export function encodeCheckpoint(
   { stage, revision, after }: Checkpoint,
   write: string,

@@ -1,5 +1,6 @@
-// Brings the target up to the source: first all keys as of one revision, then every change after it. Keys are copied without their
-// leases, so nothing runs out in the target however long the copy stands still; the switch adds the leases.
+// Brings the target up to date with the source. It first copies all keys as of one revision, and
+// then every later change. Keys are copied without their leases, so nothing expires in the target
+// however long the copy stalls. The switch adds the leases.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { EventType } from '../wire/mvcc.gen.ts'
@@ -13,7 +14,7 @@ import type { Side } from './side.ts'
 import type { Change, Target } from './target.ts'
 
 const LOOK_MS = 20
-/** While no change comes, both sides are asked this often whether they are still there. */
+/** While no change arrives, both clusters are checked at this interval. */
 const ASK_MS = 1000
 /** A watch that begins in the past may need a while, however short the user's timeout is. */
 const SILENCE_MS_MIN = 20_000
@@ -24,9 +25,9 @@ export class Copy {
   readonly report: Report
   readonly #tellsExpiry: boolean
   #feed: Feed | undefined
-  /** Whether the target has only a part of the last revision that was heard of. */
+  /** True if the target has only part of the last revision that was received. */
   #isInRevision = false
-  /** Grows whenever clients may have written to the source. */
+  /** This increases whenever clients may have written to the source. */
   writeCount = 0
   lastWrittenKey: Uint8Array | undefined
 
@@ -34,7 +35,10 @@ export class Copy {
     readonly source: Side
     readonly target: Target
     readonly report: Report
-    /** Whether the deletion of a key with a lease is left out of `writeCount`. The watch then carries previous values too. */
+    /**
+     * If true, deletions of leased keys do not count in `writeCount`. The watch then also carries
+     * previous values.
+     */
     readonly tellsExpiry: boolean
   }) {
     this.source = options.source
@@ -63,7 +67,7 @@ export class Copy {
     }
   }
 
-  /** The next `catchUp` goes through all keys again. It writes only those that differ. */
+  /** Makes the next `catchUp` go through all keys again. It writes only those that differ. */
   async startOver(): Promise<void> {
     this.#feed?.close()
     this.#feed = undefined
@@ -93,7 +97,7 @@ export class Copy {
     await target.moveTo({ stage: 'follow', revision })
   }
 
-  /** Waits for changes, and copies those that have come. */
+  /** Waits for changes, and copies those that have arrived. */
   async #copyChanges(goal: number): Promise<void> {
     const { source, target } = this
     const { stage, revision } = target.place

@@ -1,4 +1,5 @@
-// The changes of the source after a revision, in order and without a gap: one watch over all keys, made anew whenever it ends.
+// Delivers the source's changes after a revision, in order and without gaps. It uses one watch on
+// all keys, and recreates the watch whenever it ends.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { StreamingCall } from '../client/channel.ts'
@@ -12,12 +13,12 @@ import {
 import { ALL_KEYS } from './keys.ts'
 import type { Side } from './side.ts'
 
-/** Beyond this the source has to keep its changes until the target has taken these. */
+/** Beyond this many queued bytes, the watch applies backpressure until the target has caught up. */
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024
 
 export interface Heard {
   readonly event: Event
-  /** The newest revision of which this and the earlier events are all changes. */
+  /** The newest revision whose changes have all been delivered, counting this event. */
   readonly wholeRevision: number
 }
 
@@ -28,7 +29,7 @@ export class Feed {
   #call: StreamingCall | undefined
   #messages: Uint8Array[] = []
   #bytes = 0
-  /** Why the last watch ended. */
+  /** The reason why the last watch ended. */
   trouble = ''
 
   constructor(source: Side, options: { readonly after: number; readonly wantsPrevious: boolean }) {
@@ -37,7 +38,10 @@ export class Feed {
     this.#wantsPrevious = options.wantsPrevious
   }
 
-  /** What has come since the last call; a revision that was cut off comes again whole. Throws REVISION_COMPACTED. */
+  /**
+   * Returns the events since the last call. A revision that was cut off is delivered again in full.
+   * Throws REVISION_COMPACTED.
+   */
   take(): Heard[] {
     const messages = this.#messages
     this.#messages = []
@@ -77,7 +81,8 @@ export class Feed {
   #watch(): StreamingCall {
     const value = newWatchCreateRequest({
       ...ALL_KEYS,
-      // One earlier than needed: older versions of etcd leave out deletions at the revision of a compaction, and say nothing.
+      // This is one revision earlier than needed, because older versions of etcd silently omit
+      // deletions at the compaction revision.
       startRevision: BigInt(this.#wholeRevision),
       prevKv: this.#wantsPrevious,
       fragment: true,

@@ -1,4 +1,5 @@
-// Keys as a migration handles them: the two that it keeps for itself, and those that it cannot copy.
+// The keys that a migration treats specially: its own two bookkeeping keys, and keys that it cannot
+// copy.
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, equalBytes } from '../../../lib/bytes.ts'
@@ -6,21 +7,21 @@ import { quoteGiven } from '../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 
-/** Names the source, and the one run that may write. */
+/** This key names the source, and the only run that may write. */
 export const OWNER_KEY = Buffer.from('raftbase-migrate/owner')
-/** Says how far the copy has come. */
+/** This key holds the checkpoint of the copy. */
 export const PLACE_KEY = Buffer.from('raftbase-migrate/place')
 
 export const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } as const
 
-/** Where sdk/machine/layout.ts keeps state machines. */
+/** The prefix under which sdk/machine/layout.ts keeps state machines. */
 export const MACHINE_PREFIX = Buffer.from('machine/')
 
 export function isBookkeeping(key: Uint8Array): boolean {
   return equalBytes(key, OWNER_KEY) || equalBytes(key, PLACE_KEY)
 }
 
-/** One character for each byte. */
+/** Returns the key as a string with one character for each byte. */
 export function keyText(key: Uint8Array): string {
   return asBuffer(key).toString('latin1')
 }

@@ -1,5 +1,6 @@
-// PURE: the writes that hang keys on their leases at the switch. The oldest key below its name holds a lock or leads an election, so
-// such keys are made anew in the order in which the source made them. Only they are kept here with their values.
+// Computes the writes that attach keys to their leases at the switch. The oldest key under a lock's
+// or an election's name is the holder or leader, so such keys are recreated in the order in which
+// the source created them. Only their values are kept in memory. This module does no I/O.
 
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import type { Checkpoint } from './bookkeeping.ts'
@@ -15,7 +16,7 @@ type Contender = LeasedKey & Pick<KeyValue, 'value' | 'createRevision'>
 
 export class LeasedKeys {
   readonly #plain: LeasedKey[] = []
-  /** By the name of their lock or election. */
+  /** The contenders, by the name of their lock or election. */
   readonly #queues = new Map<string, Contender[]>()
   readonly leases = new Set<bigint>()
   count = 0

@@ -1,5 +1,6 @@
-// Gives the target the leases of the source, with their ids and the time that they were granted for, and keeps them alive until the
-// switch is over. No lease is ever revoked: a revocation cannot be made to depend on who owns the target.
+// Grants the source's leases in the target, with the same IDs and TTLs, and keeps them alive until
+// the switch is over. No lease is ever revoked, because a revocation cannot be made conditional on
+// owning the target.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, TIME_TO_LIVE } from '../client/methods.ts'
@@ -9,14 +10,17 @@ import type { Side } from './side.ts'
 
 const LOOK_MS = 200
 
-/** By id: the seconds that each was granted for. */
+/** The granted TTL of each lease in seconds, by ID. */
 export type Grants = ReadonlyMap<bigint, bigint>
 
 export async function listLeases(side: Side): Promise<bigint[]> {
   return (await side.call(LEASES, {})).leases.map(({ ID }) => ID)
 }
 
-/** Those that the source lists and those of `named`, as far as they still exist. The longest come first. */
+/**
+ * Reads the leases that the source lists and those in `named`, if they still exist. The longest
+ * TTLs come first.
+ */
 export async function readGrants(source: Side, named: Iterable<bigint>): Promise<Grants> {
   const grants: [bigint, bigint][] = []
   await inParallel(new Set([...(await listLeases(source)), ...named]), async (id) => {
@@ -26,7 +30,7 @@ export async function readGrants(source: Side, named: Iterable<bigint>): Promise
   return new Map(grants.toSorted(([, a], [, b]) => Number(b - a)))
 }
 
-/** 0 for a lease that does not exist. */
+/** Returns 0 for a lease that does not exist. */
 async function grantedSeconds(side: Side, id: bigint): Promise<bigint> {
   return (await side.call(TIME_TO_LIVE, { ID: id, keys: false })).grantedTTL
 }
@@ -34,12 +38,12 @@ async function grantedSeconds(side: Side, id: bigint): Promise<bigint> {
 export class KeptLeases {
   readonly #target: Side
   readonly #grants: Grants
-  /** When each lease that the target has is renewed next. */
+  /** The time of the next renewal of each lease in the target. */
   readonly #dueMs = new Map<bigint, number>()
   #isStopped = false
   #failure: { readonly error: unknown } | undefined
 
-  /** Renews from now until `stop`. */
+  /** Starts renewing leases until `stop` is called. */
   constructor(target: Side, grants: Grants) {
     this.#target = target
     this.#grants = grants
@@ -55,14 +59,14 @@ export class KeptLeases {
         this.#renewed(id)
       } catch (error) {
         if (!hasCode(error, 'CONDITION_FAILED')) throw error
-        // It is left from a switch that broke off, or from an attempt whose answer was lost.
+        // The lease is left from an interrupted switch, or from an attempt whose response was lost.
         await this.#renew(id)
         if ((await grantedSeconds(this.#target, id)) !== seconds) throw otherTime(id)
       }
     })
   }
 
-  /** Gives each lease its whole time anew, and so proves that none has run out and taken keys with it. */
+  /** Renews every lease, which proves that none has expired and deleted its keys. */
   async confirm(): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure.error
     await inParallel(this.#grants.keys(), (id) => this.#renew(id))

@@ -1,6 +1,7 @@
-// PURE: the writes that keep state machines whole at the switch. A copy gives keys new revisions and
-// versions, but revisions order a machine's entries and the version of its counter counts them. So
-// the entries are written again in their order, and the count moves into the counter's value.
+// Computes the writes that keep state machines intact at the switch. A copy gives keys new
+// revisions and versions, but a machine's entries are ordered by revision, and counted by the
+// version of its counter. So the entries are written again in order, and the count moves into the
+// counter's value. This module does no I/O.
 
 import { counterValue, countOf, kindOfKey } from '../sdk/machine/layout.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'

@@ -20,7 +20,7 @@ export const LEASES: Rpc<lease.LeaseLeasesRequest, lease.LeaseLeasesResponse> = 
   decode: lease.decodeLeaseLeasesResponse,
 }
 
-/** Only raftbase serves it. */
+/** Only raftbase serves this method. */
 export const RAISE_REVISION: Rpc<migration.RaiseRevisionRequest, migration.RaiseRevisionResponse> =
   {
     path: '/raftbase.Migration/RaiseRevision',

@@ -1,5 +1,6 @@
-// A migration from its first look at both clusters to its end: façade of this module. Whatever is refused is refused before the
-// first write. The source is only ever read. docs/migrate.md tells the same for users.
+// The façade of this module, which runs a migration from the first checks of both clusters to its
+// end. All refusals come before the first write. The source is only ever read. docs/migrate.md
+// describes the same for users.
 
 import { equalBytes, prefixEnd } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -26,29 +27,34 @@ export { TakenOver } from './target.ts'
 export interface MigrationOptions {
   readonly from: SideAddress
   readonly to: SideAddress
-  /** Without it the copy follows the source until the signal aborts or another run takes over. */
+  /** If false, the copy follows the source until the signal aborts or another run takes over. */
   readonly switches: boolean
-  /** Whether what differs in the target of a begun copy may be replaced. */
+  /** If true, keys that differ in the target of an unfinished copy may be replaced. */
   readonly overwrites: boolean
   /** How long the source must have had no write before the switch. */
   readonly quietMs: number
-  /** How long a side may be away, and how long the switch waits for the writers to stop. */
+  /**
+   * How long a cluster may be unreachable, and how long the switch waits for the writers to stop.
+   */
   readonly timeoutMs: number
   readonly signal: AbortSignal
   readonly report: Report
 }
 
 const FOLLOW_MS = 200
-/** An etcd is raised by one write for each revision: so many take well under a minute. */
+/** Raising an etcd's revision takes one write per revision. This many take well under a minute. */
 const RAISING_WRITES_MAX = 100_000
 const BUMP_AHEAD = 1_000_000_000
-/** Two runs that begin at once look again. */
+/** If two runs start at once, they retry their claims up to this many times. */
 const CLAIMS_MAX = 5
 
-/** Resolves once it has switched. Rejects with RaftbaseError, TakenOver among them, or with the reason of the signal. */
+/**
+ * Resolves after the switch. Rejects with a RaftbaseError, such as TakenOver, or with the signal's
+ * reason.
+ */
 export async function migrate(options: MigrationOptions): Promise<Switched> {
   const { timeoutMs, report, switches } = options
-  // Ends the requests that are still under way when one has failed.
+  // This aborts the requests that are still in flight when one has failed.
   const end = new AbortController()
   const shared = { timeoutMs, report, signal: AbortSignal.any([options.signal, end.signal]) }
   const source = new Side({ ...options.from, ...shared, name: 'source' })
@@ -81,7 +87,7 @@ async function follow(copy: Copy): Promise<never> {
 }
 
 async function mustBeTwoClusters(source: Side, target: Side): Promise<void> {
-  // Over all keys, so that a user who may not read them all is refused here.
+  // The counts cover all keys, so that a user who may not read them all is refused here.
   await countKeys(source)
   await countKeys(target)
   if (source.clusterId !== target.clusterId) return
@@ -98,7 +104,7 @@ async function mustHaveCopyableKeys(source: Side): Promise<void> {
   }
 }
 
-/** A switch may have been killed after its last write and before it could say so. */
+/** Detects a switch that was killed after its last write, before it could report success. */
 async function earlierSwitch(source: Side, target: Side): Promise<Switched | undefined> {
   const { owner, revision: targetRevision } = await readBooks(target)
   const sourceRevision = await currentRevision(source)
@@ -168,7 +174,10 @@ async function servesRaise(target: Side): Promise<boolean> {
   }
 }
 
-/** False if another run has just begun. Throws if the target holds other data. */
+/**
+ * True if the target is empty, and false if another run has just begun. Throws if it holds other
+ * data.
+ */
 async function isNew(target: Side): Promise<boolean> {
   const [keys, leases] = [await countKeys(target), (await listLeases(target)).length]
   if (keys + leases === 0) return true
@@ -201,7 +210,7 @@ async function mustBeResumable(
   const place = decodeCheckpoint(books.place?.value)
   if (options.overwrites) return
   mustNotBeBehind(await currentRevision(source), place)
-  // Every write of a copy moves the place: a key that is newer than the place is somebody else's.
+  // Every write of a copy updates the checkpoint, so a newer key was written by another client.
   const movedAt = books.place!.modRevision
   if (books.revision === movedAt) return
   for await (const page of pagesOf(side, { keysOnly: true })) {
@@ -209,7 +218,8 @@ async function mustBeResumable(
       ({ key, modRevision }) => modRevision > movedAt && !isBookkeeping(key),
     )
     if (newer.length === 0) continue
-    // An earlier run that is still copying has moved the place since. The switch compares all keys anyway.
+    // An earlier run is still copying and has updated the checkpoint since. The switch compares all
+    // keys anyway.
     if ((await readBooks(side)).place?.modRevision !== movedAt) return
     throw changedByOthers(newer[0]!.key)
   }

@@ -13,7 +13,7 @@ export function readRange(side: Side, fields: Partial<RangeRequest>): Promise<Ra
   return side.call(RANGE, newRangeRequest(fields))
 }
 
-/** Includes every write that was acknowledged before the call. */
+/** Returns a revision that includes every write acknowledged before the call. */
 export async function currentRevision(side: Side): Promise<number> {
   const { header } = await readRange(side, { key: OWNER_KEY, countOnly: true })
   return header?.revision ?? 0
@@ -33,7 +33,10 @@ export function pagesOf(side: Side, query: Query): Pages {
   )
 }
 
-/** The source at `revision` beside the target as it is, from `key` on. The caller may write the keys that it was given. */
+/**
+ * Pairs the source's keys at `revision` with the target's current keys, from `key` on. The caller
+ * may write the keys that it has received.
+ */
 export async function* pairsOf(
   sides: { readonly source: Side; readonly target: Side },
   { revision, key = ALL_KEYS.key }: { readonly revision: number; readonly key?: Uint8Array },
@@ -46,7 +49,10 @@ export async function* pairsOf(
   }
 }
 
-/** The same value, under a higher revision: a guard on a revision of the source cannot hold in the target by chance. */
+/**
+ * True if the target has the same value at a higher revision. A comparison with one of the source's
+ * revisions then cannot succeed in the target by chance.
+ */
 export function isCopied({ source, target }: Pair): boolean {
   if (source === undefined || target === undefined) return false
   return target.modRevision > source.modRevision && equalBytes(source.value, target.value)

@@ -1,4 +1,5 @@
-// What a migration tells while it runs. The command chooses the words and the pace.
+// The progress events of a migration. The command chooses their wording and how often to print
+// them.
 
 export type Progress =
   | { readonly type: 'began'; readonly source: string; readonly target: string }

@@ -1,5 +1,6 @@
-// One of the two clusters of a migration, etcd or raftbase. It repeats a request until the cluster answers, logs in where a user is
-// given, and makes sure that every answer comes from the same cluster. Its errors name the side and the cure.
+// One of the two clusters of a migration, either etcd or raftbase. It retries a request until the
+// cluster responds, logs in if a user is given, and checks that every response comes from the same
+// cluster. Its errors name the side and the remedy.
 
 import { type Clock, systemClock, systemTimers } from '../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -21,7 +22,7 @@ export interface SideAddress {
 
 export interface SideOptions extends SideAddress {
   readonly name: 'source' | 'target'
-  /** How long the cluster may be away. */
+  /** How long the cluster may be unreachable. */
   readonly timeoutMs: number
   readonly signal: AbortSignal
   readonly report: Report
@@ -32,14 +33,14 @@ interface Answer {
 }
 
 const ATTEMPT = { timeoutMs: 20_000 }
-/** An address that has never answered is probably wrong. */
+/** An address that has never responded is probably wrong, so it gets a shorter timeout. */
 const FIRST_CONTACT_MS = 5000
 const PAUSE_MS_MIN = 50
 const PAUSE_MS_MAX = 1000
 
 const PASSING = /too many requests|context (deadline exceeded|canceled)/
 
-/** etcd tells its refusals apart by their sentences. FLAG stands for `--from` or `--to`. */
+/** etcd's refusals differ only in their messages. FLAG stands for `--from` or `--to`. */
 const REFUSALS: readonly (readonly [RegExp, ErrorCode, cure?: string])[] = [
   [/revision has been compacted/, 'REVISION_COMPACTED'],
   [/too many operations|request is too large|message larger than max/, 'REQUEST_TOO_LARGE'],
@@ -78,12 +79,12 @@ export class Side {
     this.#channel = withLogin(channel, account, SYSTEM_WORLD)
   }
 
-  /** As etcdctl shows it; empty before the first answer. */
+  /** The cluster ID as etcdctl shows it. It is empty before the first response. */
   get clusterId(): string {
     return this.#clusterId?.toString(16) ?? ''
   }
 
-  /** The highest that an answer has named. */
+  /** The highest revision in any response so far. */
   get revision(): number {
     return this.#revision
   }
@@ -92,7 +93,10 @@ export class Side {
     return this.name === 'source' ? '--from' : '--to'
   }
 
-  /** `request` may be made anew for each attempt, counted from 0. Rejects with RaftbaseError, or the reason of the signal. */
+  /**
+   * If `request` is a function, it builds the request for each attempt, counted from 0. Rejects
+   * with a RaftbaseError or the signal's reason.
+   */
   async call<Request extends object, Response extends Answer>(
     method: Rpc<Request, Response>,
     request: Request | ((attempt: number) => Request),
@@ -126,7 +130,7 @@ export class Side {
     return this.#channel.listen(path, request, listener)
   }
 
-  /** Throws CLUSTER_MISMATCH if another cluster has answered than before. */
+  /** Throws CLUSTER_MISMATCH if the response comes from a different cluster than earlier ones. */
   checkCluster({ header }: Answer): void {
     if (header === undefined) return
     this.#clusterId ??= header.clusterId

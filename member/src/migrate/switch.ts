@@ -1,6 +1,7 @@
-// The end of a migration. The user stops the writers; this waits until the source is quiet, compares both sides, adds the leases,
-// and leaves the target above the source's revisions with its history compacted. It changes nothing in the source. Until its last
-// transaction removes the bookkeeping it can be broken off and run again.
+// The switch that ends a migration. After the user has stopped the writers, it waits until the
+// source is quiet, compares both sides, adds the leases, and leaves the target above the source's
+// revision with its history compacted. It changes nothing in the source. It can be interrupted and
+// run again until its last transaction removes the bookkeeping keys.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Copy } from './copy.ts'
@@ -32,7 +33,8 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
   const leased = await compare(copy, machines)
   const grants = await readGrants(source, leased.leases)
   report({ type: 'leasing', leases: grants.size, keys: leased.count })
-  // Each lease that runs out in the source takes one more revision there, which a watcher may still see.
+  // Each lease that expires in the source takes one more revision there, which a watcher may still
+  // see.
   await target.raise(source.revision + grants.size + 2)
   await target.moveTo({ ...target.place, stage: 'switch' })
   for (const changes of machines.writes(target.place)) await target.write(changes)

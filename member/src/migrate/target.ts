@@ -1,5 +1,6 @@
-// Every change of the target's keys. Each transaction holds only while this run owns the target, and moves the place together with
-// the keys. So a run may die at any moment, a request may arrive twice, and an older run changes nothing once a newer one has begun.
+// Makes all changes to the target's keys. Each transaction succeeds only while this run owns the
+// target, and updates the checkpoint together with the keys. So a run may die at any moment, a
+// request may arrive twice, and an older run changes nothing once a newer one has begun.
 
 import { equalBytes } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -19,12 +20,12 @@ import { COMPACT, RAISE_REVISION } from './methods.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
 
-/** With the place these are the 128 operations that etcd and raftbase take by default. */
+/** With the checkpoint, this makes the 128 operations that etcd and raftbase accept by default. */
 const BATCH_KEYS_MAX = 127
 const BATCH_BYTES_MAX = 512 * 1024
-/** A raise goes so much further than needed, so that few batches need one. */
+/** The revision is raised this much further than needed, so that few batches need a raise. */
 const RAISE_AHEAD = 1000
-/** The target's history is of no use to anybody, and must not fill its quota. */
+/** The target's history is useless, and must not fill its quota. */
 const HISTORY_BYTES_MAX = 64 * 1024 * 1024
 const RECORD_BYTES = 256
 
@@ -33,18 +34,18 @@ export interface Change {
   /** `kept` leaves the value as it is. */
   readonly value: Uint8Array | 'deleted' | 'kept'
   readonly lease?: bigint
-  /** Where the copy stands once this change is made. */
+  /** The checkpoint once this change is made. */
   readonly place: Checkpoint
 }
 
 export interface Books {
   readonly owner: KeyValue | undefined
   readonly place: KeyValue | undefined
-  /** Of the target, when they were read. */
+  /** The target's revision when the keys were read. */
   readonly revision: number
 }
 
-/** Another run has taken the target. */
+/** Another run has taken over the target. */
 export class TakenOver extends RaftbaseError {
   constructor() {
     super('LOCK_LOST', 'another "raftbase migrate" has taken the copy over')
@@ -66,13 +67,13 @@ export class Target {
   #writeCount = 0
   #batchKeysMax = BATCH_KEYS_MAX
   #historyBytes = 0
-  /** From `seal` on: the revision that the target has if only this run writes. */
+  /** After `seal`, the revision that the target has if only this run writes. */
   #ownRevision: number | undefined
 
   constructor(options: {
     readonly side: Side
     readonly owner: Owner
-    /** Whether it serves RAISE_REVISION. */
+    /** True if the target serves RAISE_REVISION. */
     readonly canRaise: boolean
     readonly report: Report
   }) {
@@ -87,7 +88,7 @@ export class Target {
     return decodeCheckpoint(this.#placeBytes)
   }
 
-  /** Takes a target without keys. Returns false, having changed nothing, if it has one. */
+  /** Claims an empty target. Returns false, and changes nothing, if the target has a key. */
   async maybeBegin(place: Checkpoint): Promise<boolean> {
     const placeBytes = this.#encode(place)
     const answer = await this.#txn(
@@ -112,12 +113,12 @@ export class Target {
     if (!this.#isOwner(await readBooks(this.side))) throw new TakenOver()
   }
 
-  /** From here on a write of another client keeps the target from being released. */
+  /** After this call, a write by another client makes `release` fail. */
   async seal(): Promise<void> {
     this.#ownRevision = (await readBooks(this.side)).revision
   }
 
-  /** In their order, in as few transactions as the target takes. */
+  /** Writes the changes in order, in as few transactions as the target's limits allow. */
   async write(changes: readonly Change[]): Promise<void> {
     for (let from = 0; from < changes.length; ) {
       const batch = firstBatch(changes.slice(from, from + this.#batchKeysMax))
@@ -136,7 +137,7 @@ export class Target {
     return this.#commit([], place)
   }
 
-  /** Afterwards the revision of the target is `revision` at least. */
+  /** Raises the target's revision to at least `revision`. */
   async raise(revision: number): Promise<void> {
     if (this.side.revision >= revision) return
     const isSealed = this.#ownRevision !== undefined
@@ -169,22 +170,23 @@ export class Target {
     try {
       await this.side.call(COMPACT, { revision: BigInt(this.side.revision), physical: false })
     } catch (error) {
-      // An earlier attempt, or the target by itself, has come as far.
+      // An earlier attempt, or the target itself, has already compacted this far.
       if (!hasCode(error, 'REVISION_COMPACTED')) throw error
     }
   }
 
-  /** Removes the bookkeeping: from here on the target is a cluster like any other. */
+  /** Removes the bookkeeping keys, which makes the target an ordinary cluster. */
   async release(): Promise<void> {
     const before = await this.#mustBeUntouched()
     const answer = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(PLACE_KEY)])
     if (answer.succeeded) return
-    // Only a first attempt whose answer was lost removes both in the very next revision. Another run takes over first.
+    // If both keys vanished in the very next revision, an earlier attempt succeeded and its
+    // response was lost. Another run would have had to take over first.
     const { owner, revision } = booksOf(answer)
     if (owner !== undefined || revision !== before + 1) throw new TakenOver()
   }
 
-  /** Returns the revision of the target. */
+  /** Throws if another client or run has written to the target. Returns the target's revision. */
   async #mustBeUntouched(): Promise<number> {
     const books = await readBooks(this.side)
     if (!this.#isOwner(books)) throw new TakenOver()
@@ -196,10 +198,10 @@ export class Target {
   }
 
   async #commit(changes: readonly Change[], place: Checkpoint): Promise<void> {
-    // The changes are of `place.revision`, or of the revision after it.
+    // The changes belong to `place.revision`, or to the revision after it.
     await this.raise(place.revision + 1)
     const placeBytes = this.#encode(place)
-    // A transaction may name a key once.
+    // A transaction may write each key only once.
     const latest = new Map(changes.map((change) => [keyText(change.key), change]))
     const ops = [...Array.from(latest.values(), opOf), put({ key: PLACE_KEY, value: placeBytes })]
     const answer = await this.#txn(this.#guards(), ops)
@@ -235,7 +237,7 @@ export class Target {
   }
 }
 
-/** As many as fit into one transaction, and one at least. */
+/** Returns as many changes as fit into one transaction, but at least one. */
 function firstBatch(changes: readonly Change[]): readonly Change[] {
   let bytes = 0
   const end = changes.findIndex((change) => (bytes += bytesOf(change)) > BATCH_BYTES_MAX)
@@ -259,7 +261,9 @@ const READ_BOOKS: kv.RequestOp[] = [OWNER_KEY, PLACE_KEY].map((key) => ({
   request: { type: 'requestRange', value: kv.newRangeRequest({ key }) },
 }))
 
-/** Of a branch that begins with READ_BOOKS. */
+/**
+ * Extracts the bookkeeping keys from the response of a branch that begins with READ_BOOKKEEPING.
+ */
 function booksOf({ header, responses }: kv.TxnResponse): Books {
   const [owner, place] = responses.map(({ response }) =>
     response?.type === 'responseRange' ? response.value.kvs[0] : undefined,
@@ -288,7 +292,7 @@ function hasValue(key: Uint8Array, value: Uint8Array): kv.Compare {
   })
 }
 
-/** Revision 0 holds where there is no key. */
+/** Compares the create revision. Revision 0 matches if no key exists. */
 function createdAt(
   keys: Partial<Pick<kv.Compare, 'key' | 'rangeEnd'>>,
   revision: number,

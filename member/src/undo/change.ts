@@ -40,7 +40,7 @@ export function unpack(text: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-/** Returns what turns the target into the source, or undefined if they are alike. */
+/** Returns the change that makes the target equal to the source, or undefined if they are equal. */
 export function changeOf({ key, source: wanted, target: found }: Pair): Change | undefined {
   const isInBoth = wanted !== undefined && found !== undefined
   if (isInBoth && wanted.lease === found.lease && equalBytes(wanted.value, found.value)) {
@@ -58,7 +58,7 @@ export function changeOf({ key, source: wanted, target: found }: Pair): Change |
   }
 }
 
-/** Judges a pending change by what its key holds now. */
+/** Returns the status of a pending change, given the key's current value. */
 export function statusGiven(change: Change, current: KeyValue | undefined): Status {
   if ((current?.modRevision ?? 0) === change.expectedRevision) return 'pending'
   const isAsWanted =
@@ -78,8 +78,8 @@ export function isBackWithLease({ status, lease }: Change): boolean {
 }
 
 /**
- * Locks and elections name their key after its lease. The lease may outlive the lock, and nobody
- * would release that lock a second time.
+ * Locks and elections name their key after its lease. The lease may outlive the lock, and its
+ * holder would not release a restored lock a second time.
  */
 function isLock(entry: KeyValue | undefined): boolean {
   if (entry === undefined || entry.lease === 0n) return false

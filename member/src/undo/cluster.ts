@@ -1,5 +1,5 @@
 // Connects an undo to its cluster. Times and identity come from the REST API, and keys travel over
-// gRPC. A client URL is used only after it has answered as the same cluster as the REST API.
+// gRPC. A client URL is used only after it has responded as the same cluster as the REST API.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
@@ -36,7 +36,7 @@ export interface UndoAccess extends ClusterAccess {
 export class Cluster {
   readonly #access: UndoAccess
   readonly #rest: MemberClient
-  /** The one that answered last comes first. */
+  /** The URL that responded last comes first. */
   #apiUrls: readonly string[]
   #identity: Revision | undefined
   #caller: Caller | undefined
@@ -56,7 +56,9 @@ export class Cluster {
     return this.#caller!
   }
 
-  /** Finds and verifies the client URLs anew, by reading `key`. Returns the cluster's present. */
+  /**
+   * Finds the client URLs again and verifies them by reading `key`. Returns the current revision.
+   */
   async connect({ key }: KeyRange): Promise<Revision> {
     const deadlineMs = systemClock.monotonicMs() + this.timeoutMs
     const urls = await this.#findClientUrls()
@@ -152,7 +154,7 @@ export class Cluster {
     })
   }
 
-  /** Tries each REST API. It waits out an election, but not addresses that have never answered. */
+  /** Tries each REST API. It waits out an election, but not addresses that have never responded. */
   async #ask<T>(request: (apiUrl: string) => Promise<T>): Promise<T> {
     const deadlineMs = systemClock.monotonicMs() + this.timeoutMs
     for (;;) {

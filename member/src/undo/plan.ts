@@ -1,5 +1,5 @@
 // Compares two revisions and lists the changes that lead back, without writing anything. The plan
-// holds all its values, so what was shown can be written even after a compaction.
+// holds all its values, so the displayed changes can be written even after a compaction.
 
 import { quoteGiven } from '../../../lib/config/config.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'

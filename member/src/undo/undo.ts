@@ -1,5 +1,5 @@
-// Orders the steps of an undo: connect, plan, ask, verify the cluster again, and write. Nothing is
-// written unless `confirm` agrees.
+// Orders the steps of an undo: connect, plan, confirm, verify the cluster again, and write. Nothing
+// is written unless `confirm` agrees.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
@@ -29,7 +29,7 @@ export interface Reversal {
   readonly toRevision: number
   /** This is undefined if a write may still arrive. */
   readonly fromRevision: number | undefined
-  /** Whether this run alone has written between the two, and only keys without a lease. */
+  /** True if only this run has written between the two revisions, and only keys without a lease. */
   readonly isExact: boolean
 }
 

@@ -1,5 +1,5 @@
-// Writes a plan in batches, and records in each change what became of it. Every write is a
-// compare-and-swap, so a batch whose answer was lost can be sent again.
+// Writes a plan in batches, and records the outcome in each change. Every write is a
+// compare-and-swap, so a batch whose response was lost can be sent again.
 
 import { hasCode } from '../../../lib/errors.ts'
 import { unchanged } from '../client/compares.ts'
@@ -100,7 +100,7 @@ export class Writer {
     return undefined
   }
 
-  /** A compare also fails if an earlier attempt has written the batch and its answer was lost. */
+  /** A compare also fails if an earlier attempt has written the batch and its response was lost. */
   async #readBack(batch: readonly Change[]): Promise<void> {
     for (const change of batch) change.status = 'unknown'
     const success = batch.map(
@@ -123,7 +123,7 @@ export class Writer {
       this.#bytesMax = Math.min(this.#bytesMax, bytes / 2)
       return true
     }
-    // etcd's API has no code for this refusal, only its sentence.
+    // etcd's API has no code for this refusal, only its message.
     if (
       !hasCode(error, 'INVALID_ARGUMENT') ||
       !/too many operations|max-txn-ops/.test(String(error))

@@ -32,7 +32,7 @@ const LEAF_PAGE = 2
 const BUCKET_FLAG = 1
 const DEPTH_MAX = 32
 const KEY_BYTES_MAX = 32_768
-/** This leaves room for the largest key and value that a member can store. */
+/** This allows for the largest key and value that a member can store. */
 const VALUE_BYTES_MAX = 81 * 1024 * 1024
 
 export interface RandomAccess {

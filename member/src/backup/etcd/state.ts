@@ -24,7 +24,7 @@ const CORRUPT_ALARM = 2
 const MEMBERS_SHOWN_MAX = 100
 
 export interface ImportOptions {
-  /** Whether the file has a hash that matches, which proves that etcd wrote these very bytes. */
+  /** True if the file has a matching hash, which proves that etcd wrote exactly these bytes. */
   readonly isVerified: boolean
   readonly warn: (text: string) => void
   readonly signal?: AbortSignal | undefined
