@@ -11,7 +11,7 @@ import {
   writeValue,
 } from '../../member/src/console/page/bytes.ts'
 import { quantile, Rates } from '../../member/src/console/page/rates.ts'
-import { verdictOf } from '../../member/src/console/page/verdict.ts'
+import { healthSummaryOf } from '../../member/src/console/page/verdict.ts'
 import type { ConsoleState, Figures, MemberState } from '../../member/src/console/state.ts'
 import { percentDecode } from '../../member/src/rest/target.ts'
 
@@ -117,7 +117,7 @@ describe('the verdict', () => {
       { members: [], notReadyReason: 'parked', directoryProblem: 'the log is damaged' },
     ],
   ])('%s', (expected, state) => {
-    const { tone, title, detail } = verdictOf({
+    const { tone, title, detail } = healthSummaryOf({
       name: 'n1',
       memberId: 'n1',
       ...state,

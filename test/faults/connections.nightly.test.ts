@@ -6,13 +6,13 @@ import { readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
-import { packPlain } from '../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../member/src/http2/hpack.ts'
 import { descriptorsMax } from '../../member/src/metrics/descriptors.ts'
 import { eventually } from '../support/eventually.ts'
 import { DATA, END_HEADERS, END_STREAM, frame, HEADERS, PREFACE } from '../support/http2-frames.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 
-const FIELDS = packPlain([
+const FIELDS = encodeLiterals([
   [':method', 'POST'],
   [':scheme', 'http'],
   [':authority', 'member'],

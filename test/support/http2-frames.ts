@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { type Duplex, duplexPair } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
-import { packPlain } from '../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../member/src/http2/hpack.ts'
 
 export const DATA = 0
 export const HEADERS = 1
@@ -53,7 +53,7 @@ export const PREFACE = Buffer.concat([
 ])
 
 /** Packed fields of a request. */
-export const REQUEST = packPlain([
+export const REQUEST = encodeLiterals([
   [':method', 'POST'],
   [':scheme', 'http'],
   [':path', '/'],

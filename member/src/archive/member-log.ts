@@ -7,7 +7,7 @@ import { MESSAGE_BYTES_MAX } from '../config/limits.ts'
 import { decodePage, PAGE_BYTES_MAX } from '../node/feed/page-codec.ts'
 import type { LogPage, LogRequest } from '../node/log-page.ts'
 import { readBody } from '../rest-client/body.ts'
-import { ANSWER_GRACE_MS, type Failed } from '../rest-client/cluster-client.ts'
+import { RESPONSE_GRACE_MS, type Failed } from '../rest-client/cluster-client.ts'
 import { lacksRoute, type MemberClient, ProblemError } from '../rest-client/member-client.ts'
 
 export const HEAD_ONLY: LogRequest = { after: undefined, bytesMax: 0, keepAfter: undefined }
@@ -36,7 +36,7 @@ export async function fetchPage(
     apiUrl,
     path: `/v1/log?${query.toString()}`,
     signal,
-    timeoutMs: timeoutMs + ANSWER_GRACE_MS,
+    timeoutMs: timeoutMs + RESPONSE_GRACE_MS,
   })
   async function* reported(): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {

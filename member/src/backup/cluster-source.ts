@@ -6,11 +6,11 @@
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import {
-  ANSWER_GRACE_MS,
+  RESPONSE_GRACE_MS,
   type ClusterAccess,
   ClusterClient,
 } from '../rest-client/cluster-client.ts'
-import { isOfUser, type MemberClient, ProblemError } from '../rest-client/member-client.ts'
+import { isAuthRefusal, type MemberClient, ProblemError } from '../rest-client/member-client.ts'
 import type { Download } from '../rest-client/request.ts'
 import type { Status } from '../rest/contract.ts'
 import { PortableSnapshotDecoder } from '../wal/portable-snapshot.ts'
@@ -119,7 +119,7 @@ async function attempt<T>(
   const { apiUrl, status } = candidate
   const path = `/v1/snapshot?consistency=linearizable&timeout=${timeoutMs}ms`
   const download = await cluster.members
-    .download({ apiUrl, path, signal, timeoutMs: timeoutMs + ANSWER_GRACE_MS })
+    .download({ apiUrl, path, signal, timeoutMs: timeoutMs + RESPONSE_GRACE_MS })
     .catch((error: unknown) => {
       throw unreachable(reasonOrDenial(error))
     })
@@ -184,7 +184,7 @@ function reasonOrDenial(error: unknown): string {
 export function denialOf(error: unknown): BackupFailure | undefined {
   const isOfCertificate =
     error instanceof ProblemError && error.problem.code === 'CERTIFICATE_REFUSED'
-  if (!isOfUser(error) && !isOfCertificate) return undefined
+  if (!isAuthRefusal(error) && !isOfCertificate) return undefined
   return new BackupFailure('CLUSTER_DENIED', `the cluster refuses the backup: ${reasonOf(error)}`, {
     cure: 'give a certificate that the members trust and, with authentication, a user with the role root',
     cause: error,

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 
 /** Responses up to this size pass a full budget, while their connection has little unread. */
-export const SMALL_ANSWER_BYTES = 16 * 1024
+export const SMALL_RESPONSE_BYTES = 16 * 1024
 const SMALL_BACKLOG_BYTES = 64 * 1024
 /** A client counts as reading each time it has taken this much. */
 const PROGRESS_BYTES = 128 * 1024
@@ -92,7 +92,7 @@ export class Account {
       this.#update()
       return true
     }
-    return this.#fits(bytes) && (bytes <= SMALL_ANSWER_BYTES || ledger.waitingCount === 0)
+    return this.#fits(bytes) && (bytes <= SMALL_RESPONSE_BYTES || ledger.waitingCount === 0)
   }
 
   /**
@@ -206,7 +206,7 @@ export class Account {
 
   #fits(bytes: number): boolean {
     if (this.#ledger.hasRoom) return true
-    return bytes <= SMALL_ANSWER_BYTES && this.answerBytes < SMALL_BACKLOG_BYTES
+    return bytes <= SMALL_RESPONSE_BYTES && this.answerBytes < SMALL_BACKLOG_BYTES
   }
 
   #track(stream: Backlog): number {

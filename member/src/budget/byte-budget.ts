@@ -100,7 +100,7 @@ export class ByteBudget implements Ledger {
       this.#requestShares.add(share.user, bytes)
     }
     if (now <= before) return true
-    const hasRoom = now <= SMALL_REQUEST_BYTES || this.#hasRoomFor(this.requestBytes - now)
+    const hasRoom = now <= SMALL_REQUEST_BYTES || this.#hasCapacityFor(this.requestBytes - now)
     // A user's only request passes, however large it is.
     const isOnly =
       share === undefined || this.#requestShares.heldBy(share.user) <= share.requestBytes
@@ -204,7 +204,7 @@ export class ByteBudget implements Ledger {
   // Ledger
 
   get hasRoom(): boolean {
-    return this.#hasRoomFor(this.answerBytes)
+    return this.#hasCapacityFor(this.answerBytes)
   }
 
   get isOverdrawn(): boolean {
@@ -254,7 +254,7 @@ export class ByteBudget implements Ledger {
     return this.callBytes + this.requestBytes + this.watcherBytes + this.answerBytes
   }
 
-  #hasRoomFor(kindBytes: number): boolean {
+  #hasCapacityFor(kindBytes: number): boolean {
     return kindBytes < this.limitBytes / 4 || this.#usedBytes < 0.75 * this.limitBytes
   }
 
@@ -295,9 +295,9 @@ export class ByteBudget implements Ledger {
 
   /** Connections take turns, one response each. */
   #resume(): void {
-    let line = [...this.active].filter(({ waiters }) => waiters.size > 0)
-    line.sort((a, b) => a.rank - b.rank)
-    while (line.length > 0) line = line.filter((account) => account.maybeResume())
+    let queue = [...this.active].filter(({ waiters }) => waiters.size > 0)
+    queue.sort((a, b) => a.rank - b.rank)
+    while (queue.length > 0) queue = queue.filter((account) => account.maybeResume())
   }
 
   #slowestFirst(): Account[] {

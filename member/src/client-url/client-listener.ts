@@ -20,7 +20,7 @@ import { verifiedCommonName } from '../tls/common-name.ts'
 import type { AnswerPlainly, PlainHeaders, PlainRequest } from '../grpc/connection.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import type { Service } from '../listener/listener.ts'
-import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
+import { serveEndpoint, type EndpointOptions } from './endpoints.ts'
 import type { Exchange } from './json-call.ts'
 import { type JsonGatewayOptions, serveAsJson } from './json-gateway.ts'
 import { isJsonPath, routeOf } from './json-routes.ts'
@@ -71,7 +71,7 @@ export function createClientServer(given: ClientServerOptions): Service {
   const { log, healthTimeoutMs, grpc } = options
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
   const http = simpleServer({
-    handle: (question) => answer(question, options),
+    handle: (request) => respond(request, options),
     takeOver: (request, response) => serveHttp1(request, response, options),
     upgrades: {
       accepts: (request) => isGatewayWebSocket(request, options),
@@ -100,8 +100,8 @@ export function createClientServer(given: ClientServerOptions): Service {
       const commonName = verifiedCommonName(socket)
       const account = grpc.budget.accountOf(socket)
       const answerPlainly: AnswerPlainly = (stream, headers) => {
-        cutIfLate(stream, requestTimeoutMs)
-        if (isSecure(socket)) void answerHttp2(stream, { headers, account, commonName }, options)
+        resetIfLate(stream, requestTimeoutMs)
+        if (isSecure(socket)) void respondHttp2(stream, { headers, account, commonName }, options)
         else refuseHttp2(stream, headers)
       }
       grpc.serve(socket, answerPlainly)
@@ -114,7 +114,7 @@ export function createClientServer(given: ClientServerOptions): Service {
  * Resets a request whose body is late, which Node.js does only for HTTP/1.1. The response has no
  * time limit.
  */
-function cutIfLate(stream: PlainRequest, timeoutMs: number): void {
+function resetIfLate(stream: PlainRequest, timeoutMs: number): void {
   if (stream.endAfterHeaders) return
   const timer = systemTimers.after(timeoutMs, () => {
     stream.close(CANCEL)
@@ -144,7 +144,7 @@ function refuseHttp2(stream: PlainRequest, headers: PlainHeaders): void {
  * Does over HTTP/2 what `serveHttp1` and `respond` do, because clients negotiate HTTP/2
  * automatically with TLS. Never rejects.
  */
-async function answerHttp2(
+async function respondHttp2(
   stream: PlainRequest,
   {
     headers,
@@ -173,7 +173,7 @@ async function answerHttp2(
     const exchange = { headers, account, commonName, body: stream, answer: stream, begin }
     if (mayBeJson(method, options) && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()
-    send(await answer({ method, ...target }, options), common)
+    send(await respond({ method, ...target }, options), common)
   } catch (err) {
     options.log.error({ err, method }, 'request failed')
     if (stream.headersSent) stream.close(INTERNAL_ERROR)
@@ -238,15 +238,15 @@ function isSecure(socket: Duplex): socket is TLSSocket {
   return 'encrypted' in socket && socket.encrypted === true
 }
 
-async function answer(
-  question: SimpleRequest,
+async function respond(
+  request: SimpleRequest,
   options: ClientServerOptions,
 ): Promise<ShortResponse> {
   if (options.only === 'grpc') return ONLY_GRPC
   // This is a CORS preflight request, whose result is in the headers that every response gets.
-  if (question.method === 'OPTIONS') return { status: 200, headers: {}, body: '' }
-  if (isUntidy(question.path)) return redirectToTidy(question)
-  const found = await answerEndpoint(question, options)
+  if (request.method === 'OPTIONS') return { status: 200, headers: {}, body: '' }
+  if (isUntidy(request.path)) return redirectToTidy(request)
+  const found = await serveEndpoint(request, options)
   if (found !== undefined) return found
   const apiUrl = options.apiUrls[0] ?? 'the address of -api-addr'
   const ways = [

@@ -27,7 +27,7 @@ export interface EndpointOptions {
   readonly healthTimeoutMs: number
 }
 
-type Endpoint = (asked: URLSearchParams, options: EndpointOptions) => Promise<ShortResponse>
+type Endpoint = (parameters: URLSearchParams, options: EndpointOptions) => Promise<ShortResponse>
 
 /** Returns the reason for a failure, or undefined if the check passes. */
 type Check = (options: EndpointOptions) => Promise<string | undefined>
@@ -44,13 +44,13 @@ const CHECKS: Readonly<Record<string, Check>> = {
 const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ['/health', health],
   ['/version', version],
-  ['/debug/vars', async (_asked, { variables }) => json(variables())],
+  ['/debug/vars', async (_parameters, { variables }) => json(variables())],
   ...probe('/livez', ['serializable_read']),
   ...probe('/readyz', Object.keys(CHECKS)),
 ])
 
 /** Returns undefined if no endpoint has this path. May reject. */
-export async function answerEndpoint(
+export async function serveEndpoint(
   { method, path: given, query }: SimpleRequest,
   options: EndpointOptions,
 ): Promise<ShortResponse | undefined> {
@@ -73,7 +73,10 @@ function json(value: unknown): ShortResponse {
  * The cluster version counts as decided once this member has applied an entry, which shows that the
  * members have agreed.
  */
-async function version(_asked: URLSearchParams, { node }: EndpointOptions): Promise<ShortResponse> {
+async function version(
+  _parameters: URLSearchParams,
+  { node }: EndpointOptions,
+): Promise<ShortResponse> {
   const isDecided = node.status().applied > 0
   return json({
     etcdserver: ETCD_VERSION,
@@ -82,8 +85,11 @@ async function version(_asked: URLSearchParams, { node }: EndpointOptions): Prom
   })
 }
 
-async function health(asked: URLSearchParams, options: EndpointOptions): Promise<ShortResponse> {
-  const reason = await unhealthyBecause(asked, options)
+async function health(
+  parameters: URLSearchParams,
+  options: EndpointOptions,
+): Promise<ShortResponse> {
+  const reason = await unhealthyBecause(parameters, options)
   options.probeMetrics?.health(reason === undefined)
   if (reason === undefined) return json({ health: 'true', reason: '' })
   const body = `${JSON.stringify({ health: 'false', reason })}\n`
@@ -91,14 +97,14 @@ async function health(asked: URLSearchParams, options: EndpointOptions): Promise
 }
 
 async function unhealthyBecause(
-  asked: URLSearchParams,
+  parameters: URLSearchParams,
   options: EndpointOptions,
 ): Promise<string | undefined> {
   const { alarms, leader }: NodeStatus = options.node.status()
-  const excluded = asked.getAll('exclude')
+  const excluded = parameters.getAll('exclude')
   const alarm = alarms.find((one) => !excluded.includes(one))
   if (alarm !== undefined) return `ALARM ${alarm}`
-  const isSerializable = asked.get('serializable') === 'true'
+  const isSerializable = parameters.get('serializable') === 'true'
   if (!isSerializable && leader === undefined) return 'RAFT NO LEADER'
   const failure = await readFails(options, isSerializable ? 'serializable' : 'linearizable')
   return failure === undefined ? undefined : `RANGE ERROR:${failure}`
@@ -107,20 +113,20 @@ async function unhealthyBecause(
 /** Returns the endpoints of a probe: one for all its checks, and one for each check. */
 function probe(path: string, names: readonly string[]): readonly (readonly [string, Endpoint])[] {
   return [
-    [path, (asked, options) => runChecks({ path, names }, asked, options)],
+    [path, (parameters, options) => runChecks({ path, names }, parameters, options)],
     ...names.map((name): readonly [string, Endpoint] => [
       `${path}/${name}`,
-      (asked, options) => runChecks({ path, names: [name] }, asked, options),
+      (parameters, options) => runChecks({ path, names: [name] }, parameters, options),
     ]),
   ]
 }
 
 async function runChecks(
   { path, names }: { readonly path: string; readonly names: readonly string[] },
-  asked: URLSearchParams,
+  parameters: URLSearchParams,
   options: EndpointOptions,
 ): Promise<ShortResponse> {
-  const excluded = asked.getAll('exclude')
+  const excluded = parameters.getAll('exclude')
   const results = await Promise.all(
     names
       .filter((name) => !excluded.includes(name))
@@ -135,8 +141,8 @@ async function runChecks(
   if (results.some(({ failure }) => failure !== undefined)) {
     return { status: 503, headers: TEXT, body: `${lines.join('')}\n` }
   }
-  const told = asked.has('verbose') ? lines.join('') : ''
-  return { status: 200, headers: TEXT, body: `${told}ok\n` }
+  const details = parameters.has('verbose') ? lines.join('') : ''
+  return { status: 200, headers: TEXT, body: `${details}ok\n` }
 }
 
 /** Returns why the read failed, or undefined. Rejects only for a bug. */

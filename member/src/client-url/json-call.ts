@@ -83,7 +83,7 @@ const WHOLE_BYTES_MAX = 2 * 1024 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** Responds with an error to a request that reaches no method. */
-export function answerError({ body, answer, begin, account }: Exchange, ending: Status): void {
+export function respondWithError({ body, answer, begin, account }: Exchange, ending: Status): void {
   body.resume()
   const text = errorJson(ending)
   begin(HTTP_STATUS[ending.code], {
@@ -185,7 +185,7 @@ export class JsonCall implements Call {
   end(ending: Status, message?: Uint8Array): void {
     if (this.#hasEnded) return
     if (this.#pieces !== undefined) {
-      this.#letGo()
+      this.#release()
       // The HTTP status has been sent, so only an aborted response can signal a failure.
       if (ending === OK) this.#writer.end(this.#pieces.end())
       else this.#exchange.answer.destroy()
@@ -194,7 +194,7 @@ export class JsonCall implements Call {
     if (ending === OK && message !== undefined && this.#route.givesMany) this.send(message)
     const last = this.#lastOf(ending, message)
     if (this.#hasEnded) return
-    this.#letGo()
+    this.#release()
     this.#begin(HTTP_STATUS[ending.code], last)
     this.#writer.end(last)
   }
@@ -241,7 +241,7 @@ export class JsonCall implements Call {
   }
 
   closed(): void {
-    this.#letGo()
+    this.#release()
     try {
       this.#handler.closed()
     } catch (error) {
@@ -267,7 +267,7 @@ export class JsonCall implements Call {
     return this.#options.budget.hold(before, this.#heldBytes, this.share)
   }
 
-  #letGo(): void {
+  #release(): void {
     this.#hasEnded = true
     this.#objects.clear()
     this.#hold()

@@ -5,7 +5,7 @@ import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import { status } from '../grpc/status.ts'
 import {
-  answerError,
+  respondWithError,
   type Exchange,
   type JsonCallOptions,
   serveJson,
@@ -52,7 +52,7 @@ export function admittedRoute(
   }
   const route = routeOf(target)
   if (route === undefined) {
-    answerError(exchange, refusalOf(target))
+    respondWithError(exchange, refusalOf(target))
     return undefined
   }
   try {
@@ -60,7 +60,7 @@ export function admittedRoute(
   } catch (error) {
     if (!hasCode(error, 'ORIGIN_REFUSED')) throw error
     const hint = 'to allow the page, name its origin in -cors'
-    answerError(exchange, { ...status('permissionDenied', (error as Error).message), hint })
+    respondWithError(exchange, { ...status('permissionDenied', (error as Error).message), hint })
     return undefined
   }
   return route

@@ -242,7 +242,7 @@ function parse(text: string): unknown {
   try {
     value = JSON.parse(whole)
   } catch {
-    return parseAsMeant(whole)
+    return parseLeniently(whole)
   }
   // JSON.parse would silently keep only the last of two fields with the same name.
   if (colonsIn(whole) > fieldsIn(value)) malformed('a field appears twice')
@@ -253,7 +253,7 @@ function parse(text: string): unknown {
  * Parses hand-written JSON leniently, or refuses it with a helpful message. Long text comes from a
  * program, and is too costly to analyze that closely.
  */
-function parseAsMeant(text: string): unknown {
+function parseLeniently(text: string): unknown {
   if (text.length > TYPED_LENGTH_MAX) malformed('the request is not JSON')
   if (text.includes('\0')) malformed('the request is not in UTF-8: save it as that')
   const parsed = parseJson(text)

@@ -6,7 +6,7 @@ import { simpleServer, type ShortResponse } from '../../../lib/net/answering-ser
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { chargeResponse } from '../budget/responses.ts'
-import { answerEndpoint, type EndpointOptions } from './endpoints.ts'
+import { serveEndpoint, type EndpointOptions } from './endpoints.ts'
 import { isUntidy, redirectToTidy, unescaped } from './paths.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
@@ -24,10 +24,10 @@ export function createMetricsServer(
   options: EndpointOptions & { readonly budget: ByteBudget; readonly log: Pick<Logger, 'error'> },
 ): Server {
   return simpleServer({
-    handle: async (question) => {
-      if (isUntidy(question.path)) return redirectToTidy(question)
-      if (!SERVED.test(unescaped(question.path))) return NOT_FOUND
-      return (await answerEndpoint(question, options)) ?? NOT_FOUND
+    handle: async (request) => {
+      if (isUntidy(request.path)) return redirectToTidy(request)
+      if (!SERVED.test(unescaped(request.path))) return NOT_FOUND
+      return (await serveEndpoint(request, options)) ?? NOT_FOUND
     },
     onResponded: (response) => chargeResponse(options.budget, response),
     failure: { status: 500, headers, body: 'internal error in the member; see its log\n' },

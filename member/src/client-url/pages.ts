@@ -19,7 +19,7 @@ interface PagesOptions {
 
 type Fields = Readonly<Record<string, string>>
 
-const INVITATION: Fields = {
+const CORS_HEADERS: Fields = {
   'access-control-allow-methods': 'POST, GET, OPTIONS, PUT, DELETE',
   'access-control-allow-headers': 'accept, content-type, authorization',
 }
@@ -35,11 +35,11 @@ export class Pages {
   /** Returns the CORS headers that let the page read the response, or none if it may not. */
   fieldsFor({ origin }: IncomingHttpHeaders): Fields {
     const { corsOrigins } = this.#options
-    if (corsOrigins.includes(ANY)) return { ...INVITATION, 'access-control-allow-origin': ANY }
-    const invited = this.#invited(origin)
-    if (invited === undefined) return NOTHING
+    if (corsOrigins.includes(ANY)) return { ...CORS_HEADERS, 'access-control-allow-origin': ANY }
+    const allowed = this.#allowedOrigin(origin)
+    if (allowed === undefined) return NOTHING
     // A cache must not serve one origin the response to another.
-    return { ...INVITATION, 'access-control-allow-origin': invited, vary: 'Origin' }
+    return { ...CORS_HEADERS, 'access-control-allow-origin': allowed, vary: 'Origin' }
   }
 
   /**
@@ -49,7 +49,7 @@ export class Pages {
   check(headers: IncomingHttpHeaders, { exposesCredentials = false } = {}): void {
     const { corsOrigins, advertiseClientUrls } = this.#options
     if (corsOrigins.includes(ANY) && !exposesCredentials) return
-    if (this.#invited(headers.origin) !== undefined) return
+    if (this.#allowedOrigin(headers.origin) !== undefined) return
     refuseForeignPage(headers, () => advertiseClientUrls)
   }
 
@@ -68,7 +68,7 @@ export class Pages {
   }
 
   /** Returns the origin as browsers write it, if it is an allowed one. */
-  #invited(given: string | undefined): string | undefined {
+  #allowedOrigin(given: string | undefined): string | undefined {
     const origin = given !== undefined && URL.canParse(given) ? new URL(given).origin : undefined
     return origin !== undefined && this.#options.corsOrigins.includes(origin) ? origin : undefined
   }

@@ -11,9 +11,9 @@ import type { MemberId } from '../raft/types.ts'
 import {
   decodeFigures,
   encodeFigures,
-  encodeLoadQuestion,
+  encodeLoadRequest,
   figuresOf,
-  isLoadQuestion,
+  isLoadRequest,
 } from './figures.ts'
 import { LeaderHistory } from './leader-history.ts'
 import { encodeLoad, isLoad, type LoadOfPeers, PeerLoad } from './peer-load.ts'
@@ -58,7 +58,7 @@ export class ClusterView {
   readonly #peerLoad: PeerLoad
   readonly #startedAtMs: number
   /** The last figures of each peer, and when they arrived. */
-  readonly #told = new Map<MemberId, { readonly figures: Figures; readonly atMs: number }>()
+  readonly #peerFigures = new Map<MemberId, { readonly figures: Figures; readonly atMs: number }>()
   #links: PeerLinks | undefined
   #round: Round | undefined
 
@@ -86,11 +86,11 @@ export class ClusterView {
     if (isLoad(payload)) return this.#peerLoad.received(from, payload)
     const figures = decodeFigures(payload)
     if (figures === undefined) return false
-    if (isLoadQuestion(payload)) {
+    if (isLoadRequest(payload)) {
       const samples = this.#options.node.serving?.requests.load.samples() ?? []
       this.#links?.sendFigures(from, encodeLoad(samples))
     }
-    this.#told.set(from, { figures, atMs: this.#options.clock.monotonicMs() })
+    this.#peerFigures.set(from, { figures, atMs: this.#options.clock.monotonicMs() })
     const round = this.#round
     if (round?.awaited.delete(from) === true && round.awaited.size === 0) round.over.resolve()
     return true
@@ -98,7 +98,7 @@ export class ClusterView {
 
   /** Resolves within ROUND_MS, and needs no quorum. */
   async state(): Promise<ConsoleState> {
-    await this.#askPeers()
+    await this.#pollPeers()
     const { node, clock } = this.#options
     const status = node.status()
     const { name, memberId, clusterId, term, revision, keyCount, dataDirectory } = status
@@ -122,8 +122,8 @@ export class ClusterView {
 
   /** Resolves with the load samples of the peers that respond within half a second. */
   loadOfPeers(): Promise<LoadOfPeers> {
-    const question = encodeLoadQuestion(this.#ownFigures(this.#options.node.status()))
-    return this.#peerLoad.collect(() => this.#sendToPeers(question))
+    const request = encodeLoadRequest(this.#ownFigures(this.#options.node.status()))
+    return this.#peerLoad.collect(() => this.#sendToPeers(request))
   }
 
   /** Returns the peers that the payload was queued for. */
@@ -135,20 +135,20 @@ export class ClusterView {
       .map(({ id }) => id)
   }
 
-  #askPeers(): Promise<void> {
+  #pollPeers(): Promise<void> {
     const { node, clock, timers } = this.#options
     const nowMs = clock.monotonicMs()
     if (this.#round !== undefined && nowMs - this.#round.beganAtMs < ROUND_MS) {
       return this.#round.over.promise
     }
     const { peers } = node.status()
-    for (const id of this.#told.keys()) {
-      if (!peers.some((peer) => peer.id === id)) this.#told.delete(id)
+    for (const id of this.#peerFigures.keys()) {
+      if (!peers.some((peer) => peer.id === id)) this.#peerFigures.delete(id)
     }
-    const asked = this.#sendToPeers(EMPTY_BYTES)
-    if (asked.length === 0) return Promise.resolve()
+    const polled = this.#sendToPeers(EMPTY_BYTES)
+    if (polled.length === 0) return Promise.resolve()
     const over = Promise.withResolvers<void>()
-    this.#round = { beganAtMs: nowMs, awaited: new Set(asked), over }
+    this.#round = { beganAtMs: nowMs, awaited: new Set(polled), over }
     timers.after(ROUND_MS, over.resolve)
     return over.promise
   }
@@ -158,7 +158,7 @@ export class ClusterView {
     const fresh = new Map<MemberId | undefined, Figures>([
       [status.memberId, this.#ownFigures(status)],
     ])
-    for (const [id, { figures, atMs }] of this.#told) {
+    for (const [id, { figures, atMs }] of this.#peerFigures) {
       if (clock.monotonicMs() - atMs <= FRESH_MS) fresh.set(id, figures)
     }
     const committed = Math.max(...[...fresh.values()].map((figures) => figures.committed))
@@ -168,7 +168,10 @@ export class ClusterView {
       const isReachable = member.status !== 'unreachable'
       const figures = isReachable ? fresh.get(id) : undefined
       // A new leader counts 0 for a peer that it has not heard from.
-      const lastKnown = Math.max(matches?.[id] ?? 0, this.#told.get(id)?.figures.applied ?? 0)
+      const lastKnown = Math.max(
+        matches?.[id] ?? 0,
+        this.#peerFigures.get(id)?.figures.applied ?? 0,
+      )
       const position = figures?.applied ?? (lastKnown === 0 ? undefined : lastKnown)
       // Without a leader, the cluster's commit index is unknown.
       const isKnown = position !== undefined && status.leader !== undefined

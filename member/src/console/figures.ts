@@ -35,27 +35,27 @@ export function encodeFigures(figures: Figures): Uint8Array {
 /**
  * The request for load samples is a field of the figures, so that a member of 0.2.0 can ignore it.
  */
-export function encodeLoadQuestion(figures: Figures): Uint8Array {
+export function encodeLoadRequest(figures: Figures): Uint8Array {
   return Buffer.from(JSON.stringify({ ...figures, wantsLoad: true }))
 }
 
-export function isLoadQuestion(bytes: Uint8Array): boolean {
-  const told = parse(bytes)
-  return isObject(told) && told['wantsLoad'] === true
+export function isLoadRequest(bytes: Uint8Array): boolean {
+  const fields = parse(bytes)
+  return isObject(fields) && fields['wantsLoad'] === true
 }
 
 /** Returns undefined unless the bytes are valid figures. */
 export function decodeFigures(bytes: Uint8Array): Figures | undefined {
-  const told = bytes.length > FIGURES_BYTES_MAX ? undefined : parse(bytes)
-  if (!isObject(told)) return undefined
-  const { uptimeMs, committed, applied, reads, writes, alarms, quotaUsedBytes, matches } = told
+  const fields = bytes.length > FIGURES_BYTES_MAX ? undefined : parse(bytes)
+  if (!isObject(fields)) return undefined
+  const { uptimeMs, committed, applied, reads, writes, alarms, quotaUsedBytes, matches } = fields
   if (!isCount(uptimeMs) || !isCount(committed) || !isCount(applied)) return undefined
   if (!isCount(quotaUsedBytes) || !isCounts(reads) || !isCounts(writes)) return undefined
   if (!Array.isArray(alarms) || !alarms.every((alarm) => typeof alarm === 'string'))
     return undefined
   if (!isObject(matches) || !Object.values(matches).every(isCount)) return undefined
   const [diskBytes, diskFreeBytes, quotaBytes] = ['diskBytes', 'diskFreeBytes', 'quotaBytes'].map(
-    (name) => (isCount(told[name]) ? told[name] : undefined),
+    (name) => (isCount(fields[name]) ? fields[name] : undefined),
   )
   return {
     uptimeMs,

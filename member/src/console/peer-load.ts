@@ -32,9 +32,13 @@ export class PeerLoad {
   }
 
   /** `send` sends the request, and returns the peers that it went to. */
-  collect(ask: () => readonly MemberId[]): Promise<LoadOfPeers> {
+  collect(send: () => readonly MemberId[]): Promise<LoadOfPeers> {
     if (this.#round !== undefined) return this.#round.over.promise
-    const round: Round = { awaited: new Set(ask()), told: new Map(), over: Promise.withResolvers() }
+    const round: Round = {
+      awaited: new Set(send()),
+      told: new Map(),
+      over: Promise.withResolvers(),
+    }
     if (round.awaited.size === 0) return Promise.resolve(round.told)
     this.#round = round
     this.#timers.after(ROUND_MS, () => {

@@ -111,8 +111,8 @@ async function areSame(
   const unmatched = new Set(entry.filter((url) => !urls.includes(url)))
   for (const url of urls.filter((one) => !entry.includes(one))) {
     const others = [...unmatched]
-    const verdicts = await Promise.all(others.map((other) => isSamePlace([url, other], resolve)))
-    const match = others[verdicts.indexOf(true)]
+    const results = await Promise.all(others.map((other) => isSamePlace([url, other], resolve)))
+    const match = others[results.indexOf(true)]
     if (match === undefined) return false
     unmatched.delete(match)
   }

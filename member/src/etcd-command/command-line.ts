@@ -23,7 +23,7 @@ const PREFIX = 'ETCD_'
 const NAMES = FLAGS.filter(({ type }) => type !== 'obsolete').map(({ name }) => name)
 const SHADOWED = 'conflicting environment variable is shadowed by corresponding command-line flag'
 /** Matches the variables that Kubernetes sets in each pod for a service named etcd or etcd-…. */
-const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_[0-9]+_.*)?)$/
+const SERVICE_VARIABLE = /_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_[0-9]+_.*)?)$/
 
 export function readCommandLine(typed: readonly string[]): CommandLine {
   const argv = plainArguments(typed)
@@ -70,7 +70,7 @@ export function withEnvironment(flags: Given, environment: Environment, found: F
       const meant = suggest(name, NAMES)
       const guess = meant === undefined ? {} : { meant: variable(PREFIX, meant) }
       const fields = { 'environment-variable': field, ...guess }
-      if (OF_SERVICE.test(field)) continue
+      if (SERVICE_VARIABLE.test(field)) continue
       found.notices.push({ message: 'unrecognized environment variable', fields })
       continue
     }
@@ -117,6 +117,6 @@ function stray(word: string): CommandLine {
     }
   }
   const isBoolean = word === 'true' || word === 'false'
-  const cure = isBoolean ? `write --FLAG=${word}` : 'a value with spaces in it needs quotes'
-  return { kind: 'stray', problem: `${problem}: ${cure}` }
+  const remedy = isBoolean ? `write --FLAG=${word}` : 'a value with spaces in it needs quotes'
+  return { kind: 'stray', problem: `${problem}: ${remedy}` }
 }

@@ -11,7 +11,7 @@ import { hasMemberData } from '../boot/etcd-data.ts'
 import { CONFIG_BYTES_MAX } from '../config/limits.ts'
 import { bootstrap, listedMembers, withRestoredDirectory } from './bootstrap.ts'
 import { type Environment, withEnvironment, withOwnVariables } from './command-line.ts'
-import { asDiscoveredFounder, discover } from './discovery.ts'
+import { asDiscoveredInitialMember, discover } from './discovery.ts'
 import { type Dns, retry, systemDns } from './dns.ts'
 import { flagOfSetting } from './flags.ts'
 import type { Findings, Given } from './given.ts'
@@ -100,7 +100,7 @@ export async function configure(
     found.problems.push(...loaded.problems.map((problem) => describe(problem, given)))
   }
   if (loaded.kind !== 'config') return { config: undefined, isInitialized }
-  const config = discovered === undefined ? loaded.config : asDiscoveredFounder(loaded.config)
+  const config = discovered === undefined ? loaded.config : asDiscoveredInitialMember(loaded.config)
   const force = parseBoolean(given.get('force-new-cluster')?.text ?? '')
   const own = {
     forcesNewCluster: force.ok && force.value,

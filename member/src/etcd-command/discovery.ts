@@ -89,7 +89,7 @@ export async function discover(
 }
 
 /** Lists this member under its placeholder too, as the other initial members do. */
-export function asDiscoveredFounder(config: MemberConfig): MemberConfig {
+export function asDiscoveredInitialMember(config: MemberConfig): MemberConfig {
   if (config.initialClusterState !== 'new') return config
   const discoveredAs = placeholder(config.advertisePeerUrls[0]!)
   const initialCluster = config.initialCluster.map((member) =>
@@ -103,8 +103,8 @@ async function isRestoredAlone(dataDir: string): Promise<boolean> {
   if (!isUnstartedRestore(dataDir)) return false
   try {
     const restored = await readMetadata(new DiskFileSystem(), findStore(dataDir)!, RESTORED_FILE)
-    const founders = splitInitialCluster(restored?.initialCluster ?? '')
-    return new Set(founders.map(({ name }) => name)).size === 1
+    const initialMembers = splitInitialCluster(restored?.initialCluster ?? '')
+    return new Set(initialMembers.map(({ name }) => name)).size === 1
   } catch {
     // The start reads the file again, and reports why it cannot be used.
     return false
@@ -145,8 +145,8 @@ function checkFlags(options: { given: Given; knowsCluster: boolean; found: Findi
       found.problems.push(invalidValue(text, field, 'write a DNS name'))
     } else if (cluster?.text) {
       if (flag.name !== 'discovery-srv') continue
-      const cure = `remove ${field} or ${cluster.field}`
-      found.problems.push(`multiple discovery or bootstrap flags are set: ${cure}`)
+      const remedy = `remove ${field} or ${cluster.field}`
+      found.problems.push(`multiple discovery or bootstrap flags are set: ${remedy}`)
     } else if (!given.get('discovery-srv')?.text) {
       found.problems.push(`${field} needs --discovery-srv as well`)
     }
@@ -198,8 +198,8 @@ async function findRecords(query: Query, dns: Dns): Promise<Parsed<Records>> {
     return { ok: false, reason: `the SRV records name more than ${CLUSTER_MEMBERS_MAX} members` }
   }
   if (urls.size > 0) return { ok: true, value: { urls: [...urls.values()].toSorted(), failure } }
-  const cure = 'add a record for each member, or use --initial-cluster'
-  const reason = `error querying DNS SRV records for ${failures.join(' and ')}: ${cure}`
+  const remedy = 'add a record for each member, or use --initial-cluster'
+  const reason = `error querying DNS SRV records for ${failures.join(' and ')}: ${remedy}`
   return { ok: false, reason }
 }
 

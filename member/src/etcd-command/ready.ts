@@ -12,12 +12,12 @@ import type { MemberView } from '../node/facade.ts'
  * Readiness is polled, because the member does not notify its listeners when its client URLs are
  * recorded.
  */
-const LOOK_MS = 25
+const POLL_MS = 25
 
 /** Resolves when the member is ready, which may never happen. */
 export function whenReady(node: MemberView, config: MemberConfig): Promise<void> {
   const ready = Promise.withResolvers<void>()
-  const timer = systemTimers.every(LOOK_MS, () => {
+  const timer = systemTimers.every(POLL_MS, () => {
     if (!isReady(node, config)) return
     timer.cancel()
     ready.resolve()

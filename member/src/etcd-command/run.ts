@@ -89,7 +89,7 @@ async function serve(
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.on(name, () => (signal ??= name))
   const code = await serveMember(config, log, async (stopping) => {
     const member = await open(config, context, stopping)
-    return { ...member, failed: member.failed.then((error) => tellIfRemoved(error, log)) }
+    return { ...member, failed: member.failed.then((error) => logIfRemoved(error, log)) }
   })
   return { code, signal }
 }
@@ -121,7 +121,7 @@ async function open(
   }
 }
 
-function tellIfRemoved(error: Error, log: Logger): Error {
+function logIfRemoved(error: Error, log: Logger): Error {
   if (hasCode(error, 'MEMBER_REMOVED')) {
     log.warn({ error: 'the member has been permanently removed from the cluster' }, 'server error')
     log.warn('data-dir used by this member must be removed')

@@ -31,7 +31,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
 }
 
 /** The command handles these flags itself. */
-const NOT_OF_THE_MEMBER = [
+const COMMAND_FLAGS = [
   'config-file',
   'force-new-cluster',
   'log-level',
@@ -52,7 +52,7 @@ export function translate(given: Given, found: Findings): Settings {
   const settings = new Map([...Object.entries(DEFAULTS), ...corruptionSettings(given, found)])
   for (const one of given.values()) {
     const { flag, text, field } = one
-    if (text === '' || NOT_OF_THE_MEMBER.includes(flag.name)) continue
+    if (text === '' || COMMAND_FLAGS.includes(flag.name)) continue
     if (CORRUPTION_FLAGS.includes(flag.name)) continue
     if (flag.fate === 'ignored') {
       found.notices.push({ message: 'flag is ignored', fields: { field, reason: flag.reason } })
@@ -85,7 +85,7 @@ function valueOf(given: GivenFlag, found: Findings): string | undefined {
   if (flag.type === 'urls') return [...new Set(splitList(reachable).map(withSlashes))].join(',')
   switch (flag.name) {
     case 'cipher-suites':
-      return spokenSuites(given, found)
+      return supportedSuites(given, found)
     case 'watch-progress-notify-interval':
     case 'warning-unary-request-duration':
       return (durationMs(text) ?? 0) > 0 ? text : undefined
@@ -114,7 +114,7 @@ function withLoopback({ text, field }: GivenFlag, found: Findings): string {
  * Drops unsupported suites, which allows nothing that the user did not. The member refuses a list
  * without any supported suite.
  */
-function spokenSuites({ text, field }: GivenFlag, found: Findings): string {
+function supportedSuites({ text, field }: GivenFlag, found: Findings): string {
   const names = splitList(text)
   const kept = names.filter((name) => !OTHER_SUITE.test(name))
   if (kept.length === names.length || !kept.some((name) => CIPHER_SUITES.has(name))) return text

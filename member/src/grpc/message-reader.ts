@@ -52,7 +52,7 @@ export class MessageReader {
     let rest = chunk
     while (rest.length > 0 && !this.#isClosed) {
       if (this.#bytes === 0 && rest.length >= PREFIX_BYTES) {
-        const refusal = judge(rest, messageBytesMax, this.#receiver)
+        const refusal = validatePrefix(rest, messageBytesMax, this.#receiver)
         if (refusal !== undefined) return refusal
         const end = PREFIX_BYTES + lengthOf(rest)
         if (rest.length >= end) {
@@ -64,14 +64,14 @@ export class MessageReader {
       if (this.#bytes < PREFIX_BYTES) {
         rest = this.#keep(rest, PREFIX_BYTES)
         if (this.#bytes < PREFIX_BYTES) return undefined
-        const refusal = judge(this.#memory, messageBytesMax, this.#receiver)
+        const refusal = validatePrefix(this.#memory, messageBytesMax, this.#receiver)
         if (refusal !== undefined) return refusal
       }
       const end = PREFIX_BYTES + lengthOf(this.#memory)
       rest = this.#keep(rest, end)
       if (this.#bytes < end) return this.#isWithinBudget ? undefined : { reason: 'noRoom' }
       const memory = this.#memory
-      this.#letGo()
+      this.#release()
       this.#deliver(memory, end)
     }
     return undefined
@@ -83,7 +83,7 @@ export class MessageReader {
    */
   close(): void {
     this.#isClosed = true
-    this.#letGo()
+    this.#release()
   }
 
   #deliver(bytes: Uint8Array, end: number): void {
@@ -92,7 +92,7 @@ export class MessageReader {
     else this.#receiver.compressed!(message)
   }
 
-  #letGo(): void {
+  #release(): void {
     this.#budget?.hold(this.#memory.length, 0, this.#receiver.share)
     this.#memory = NOTHING
     this.#bytes = 0
@@ -121,14 +121,14 @@ export class MessageReader {
  */
 export function loneMessage(chunk: Uint8Array, messageBytesMax: number): Uint8Array | undefined {
   const isWhole = chunk.length >= PREFIX_BYTES && chunk.length === PREFIX_BYTES + lengthOf(chunk)
-  return isWhole && judge(chunk, messageBytesMax) === undefined
+  return isWhole && validatePrefix(chunk, messageBytesMax) === undefined
     ? chunk.subarray(PREFIX_BYTES)
     : undefined
 }
 
 const NOTHING = Buffer.alloc(0)
 
-function judge(
+function validatePrefix(
   head: Uint8Array,
   messageBytesMax: number,
   receiver?: Receiver,

@@ -88,7 +88,7 @@ export class NodeConnection {
   #plainCount = 0
   #idlePings = 0
   /** The number of checks since the connection last had a call or a ping. */
-  #idleLooks = 0
+  #idleChecks = 0
   /** The number of SETTINGS frames since the last request. */
   #settingsCount = 0
   /**
@@ -97,9 +97,9 @@ export class NodeConnection {
    */
   #wholeStream = 0
   #begunStream = 0
-  #isSentAway = false
+  #hasSentGoAway = false
   /** The number of checks since the session was destroyed. */
-  #lateLooks = 0
+  #lateChecks = 0
 
   constructor(socket: Duplex, options: Http2Options) {
     const { limits, log } = options
@@ -127,7 +127,7 @@ export class NodeConnection {
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       this.#idlePings = 0
-      this.#idleLooks = 0
+      this.#idleChecks = 0
       this.#settingsCount = 0
       this.#wholeStream = stream.id ?? this.#wholeStream
       this.#serve(stream, headers)
@@ -135,7 +135,7 @@ export class NodeConnection {
     session.on('ping', () => this.#onPing())
     session.on('remoteSettings', () => {
       if (++this.#settingsCount > SETTINGS_MAX)
-        this.#sendAway('too many frames without useful content')
+        this.#goAway('too many frames without useful content')
     })
     session.on('error', (err) => log.debug({ err }, 'http/2 connection failed'))
     session.once('close', () => options.onClose(this))
@@ -164,10 +164,10 @@ export class NodeConnection {
   look(): void {
     this.#guard.look()
     for (const call of this.#calls) call.endIfLate()
-    this.#idleLooks = this.#isBusy ? 0 : this.#idleLooks + 1
-    if (this.#idleLooks > this.#options.limits.idleLooksMax) this.#session.close()
-    if (!this.#session.destroyed) this.#lookAtHeaders()
-    else if (++this.#lateLooks > 1) this.cut()
+    this.#idleChecks = this.#isBusy ? 0 : this.#idleChecks + 1
+    if (this.#idleChecks > this.#options.limits.idleLooksMax) this.#session.close()
+    if (!this.#session.destroyed) this.#checkHeaders()
+    else if (++this.#lateChecks > 1) this.cut()
   }
 
   /**
@@ -175,7 +175,7 @@ export class NodeConnection {
    * refused. A ping distinguishes the two cases, because a client in the middle of a header block
    * cannot acknowledge it.
    */
-  #lookAtHeaders(): void {
+  #checkHeaders(): void {
     const session = this.#session
     if (this.#begunStream > this.#wholeStream) {
       this.cut()
@@ -197,20 +197,20 @@ export class NodeConnection {
     try {
       this.#guard.countCancel(this.#calls.size)
     } catch (flood) {
-      this.#sendAway((flood as Error).message)
+      this.#goAway((flood as Error).message)
     }
   }
 
   #onPing(): void {
-    this.#idleLooks = 0
+    this.#idleChecks = 0
     const isIdle = !this.#isBusy && ++this.#idlePings > IDLE_PINGS_MAX
-    if (isIdle || this.#options.onPing?.() === true) this.#sendAway('too_many_pings')
+    if (isIdle || this.#options.onPing?.() === true) this.#goAway('too_many_pings')
   }
 
-  #sendAway(reason: string): void {
+  #goAway(reason: string): void {
     const session = this.#session
-    if (session.destroyed || this.#isSentAway) return
-    this.#isSentAway = true
+    if (session.destroyed || this.#hasSentGoAway) return
+    this.#hasSentGoAway = true
     session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, undefined, Buffer.from(reason))
     session.close()
     // Long-lived calls would keep the session open. Node.js writes the GOAWAY first, at the end of

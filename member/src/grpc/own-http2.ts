@@ -6,7 +6,13 @@ import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Account } from '../budget/account.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { ServerConnection } from '../http2/connection.ts'
-import { type Field, packPlain, packRemembered, REMEMBERED, STATUS_200 } from '../http2/hpack.ts'
+import {
+  type Field,
+  encodeLiterals,
+  encodeWithIndexing,
+  FIRST_DYNAMIC_INDEX,
+  STATUS_200,
+} from '../http2/hpack.ts'
 import { headersOf, PlainStream } from '../http2/plain-stream.ts'
 import type { Http2Stream, StreamUser } from '../http2/stream.ts'
 import type {
@@ -48,11 +54,11 @@ const COMMON: readonly Field[] = [
   ['content-type', GRPC_TYPE],
   ['grpc-accept-encoding', 'identity,gzip'],
 ]
-const FIRST_HEADERS = Buffer.concat([Buffer.of(STATUS_200), packRemembered(COMMON)])
-const NEXT_HEADERS = Buffer.of(STATUS_200, REMEMBERED + 1, REMEMBERED)
+const FIRST_HEADERS = Buffer.concat([Buffer.of(STATUS_200), encodeWithIndexing(COMMON)])
+const NEXT_HEADERS = Buffer.of(STATUS_200, FIRST_DYNAMIC_INDEX + 1, FIRST_DYNAMIC_INDEX)
 /** The headers for clients that have shrunk their HPACK dynamic table. */
-const PLAIN_HEADERS = Buffer.concat([Buffer.of(STATUS_200), packPlain(COMMON)])
-const OK_TRAILERS = packPlain([['grpc-status', '0']])
+const PLAIN_HEADERS = Buffer.concat([Buffer.of(STATUS_200), encodeLiterals(COMMON)])
+const OK_TRAILERS = encodeLiterals([['grpc-status', '0']])
 const LATE = status('deadlineExceeded', 'grpc: the request did not arrive in time')
 
 export class OwnConnection {
@@ -65,11 +71,13 @@ export class OwnConnection {
   readonly meters: OwnOptions['meters']
   readonly #answerPlainly: AnswerPlainly
   readonly commonName: string | undefined
-  #hasRemembered = false
+  #hasIndexedHeaders = false
   /** The last trailers-only response. Under overload, most responses are the same refusal. */
-  #bare: { readonly ending: Status; readonly headers: Buffer; readonly block: Buffer } | undefined
+  #trailersOnly:
+    | { readonly ending: Status; readonly headers: Buffer; readonly block: Buffer }
+    | undefined
   #idlePings = 0
-  #idleLooks = 0
+  #idleChecks = 0
 
   constructor(socket: Duplex, options: OwnOptions) {
     const { accept, limits, log, meters, onPing, onClose } = options
@@ -91,7 +99,7 @@ export class OwnConnection {
       },
       accept: (stream, fields) => this.#begin(stream, fields),
       onPing: () => {
-        this.#idleLooks = 0
+        this.#idleChecks = 0
         if (onPing?.() === true) return true
         return !this.#connection.isBusy && ++this.#idlePings > IDLE_PINGS_MAX
       },
@@ -126,8 +134,8 @@ export class OwnConnection {
   look(): void {
     this.#connection.look()
     for (const user of this.#connection.users()) if (user instanceof OwnCall) user.endIfLate()
-    this.#idleLooks = this.#connection.isBusy ? 0 : this.#idleLooks + 1
-    if (this.#idleLooks > this.limits.idleLooksMax) this.#connection.close()
+    this.#idleChecks = this.#connection.isBusy ? 0 : this.#idleChecks + 1
+    if (this.#idleChecks > this.limits.idleLooksMax) this.#connection.close()
   }
 
   /**
@@ -135,19 +143,23 @@ export class OwnConnection {
    * the table entries that earlier ones add.
    */
   nextHeaders(): Buffer {
-    if (!this.#connection.mayRemember) return PLAIN_HEADERS
-    if (this.#hasRemembered) return NEXT_HEADERS
-    this.#hasRemembered = true
+    if (!this.#connection.mayIndex) return PLAIN_HEADERS
+    if (this.#hasIndexedHeaders) return NEXT_HEADERS
+    this.#hasIndexedHeaders = true
     return FIRST_HEADERS
   }
 
   /** Like `nextHeaders`, with the trailers appended, for a response without a message. */
   nextHeadersWith(ending: Status): Buffer {
     const headers = this.nextHeaders()
-    if (this.#bare?.ending !== ending || this.#bare.headers !== headers) {
-      this.#bare = { ending, headers, block: Buffer.concat([headers, packedTrailers(ending)]) }
+    if (this.#trailersOnly?.ending !== ending || this.#trailersOnly.headers !== headers) {
+      this.#trailersOnly = {
+        ending,
+        headers,
+        block: Buffer.concat([headers, packedTrailers(ending)]),
+      }
     }
-    return this.#bare.block
+    return this.#trailersOnly.block
   }
 
   /** Plain requests are Node.js streams, which the account measures itself. */
@@ -160,7 +172,7 @@ export class OwnConnection {
 
   #begin(stream: Http2Stream, fields: readonly Field[]): StreamUser {
     this.#idlePings = 0
-    this.#idleLooks = 0
+    this.#idleChecks = 0
     if (fieldOf(fields, 'content-type')?.startsWith(GRPC_TYPE) !== true) {
       return this.#beginPlain(stream, fields)
     }
@@ -186,7 +198,7 @@ export class OwnConnection {
 }
 
 function packedTrailers(ending: Status): Buffer {
-  return ending === OK ? OK_TRAILERS : packPlain(Object.entries(trailersOf(ending)))
+  return ending === OK ? OK_TRAILERS : encodeLiterals(Object.entries(trailersOf(ending)))
 }
 
 function fieldsBytes(fields: readonly Field[]): number {

@@ -29,11 +29,11 @@ export class ClosedStreams {
   }
 
   /** True if the client may have sent a frame before it learned that the stream is closed. */
-  mayBeOnItsWay(id: number): boolean {
+  mayBeInFlight(id: number): boolean {
     return id <= this.#forgotten || this.#reset.has(id)
   }
 
-  wasLeftOut(id: number): boolean {
+  wasSkipped(id: number): boolean {
     return this.#gaps.some(([after, before]) => id > after && id < before)
   }
 }

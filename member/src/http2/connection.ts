@@ -74,21 +74,21 @@ export class ServerConnection {
   #lastServed: number | undefined
   /** The header block that is still incomplete. */
   #headers: HeaderBlock | undefined
-  #headerLooks = 0
+  #headerChecks = 0
   /**
    * The fields of the last request and the body length that they declare. Most requests repeat
    * them.
    */
-  #judgedFields: readonly Field[] | undefined
-  #judgedBodyBytes = ANY_LENGTH
+  #validatedFields: readonly Field[] | undefined
+  #validatedBodyBytes = ANY_LENGTH
   #receiveWindow: number
   #streamSendWindow = INITIAL_WINDOW_BYTES
   #isOver = false
-  #lateLooks = 0
+  #lateChecks = 0
   /**
    * True while the client's HPACK dynamic table has its full size, so that responses may use it.
    */
-  mayRemember = true
+  mayIndex = true
 
   constructor(socket: Duplex, options: Http2Options) {
     this.#socket = socket
@@ -106,11 +106,11 @@ export class ServerConnection {
     this.#writer.windowUpdate(0, limits.windowBytes - INITIAL_WINDOW_BYTES)
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('drain', () => this.#sender.drained())
-    socket.on('end', () => this.#over())
+    socket.on('end', () => this.#shutDown())
     // A TLS socket stays open after an error. The `close` event follows and cleans up.
     socket.on('error', () => socket.destroy())
     socket.once('close', () => {
-      this.#over()
+      this.#shutDown()
       options.onClose()
     })
   }
@@ -149,9 +149,9 @@ export class ServerConnection {
   look(): void {
     this.#guard.look()
     this.#writer.shrink()
-    if (this.#isOver && ++this.#lateLooks > 1) this.#socket.destroy()
+    if (this.#isOver && ++this.#lateChecks > 1) this.#socket.destroy()
     const isInHeaders = this.#headers !== undefined || this.#frames.isInHeaders
-    if (isInHeaders && ++this.#headerLooks > 1)
+    if (isInHeaders && ++this.#headerChecks > 1)
       this.fail(ENHANCE_YOUR_CALM, 'unterminated header block')
   }
 
@@ -163,7 +163,7 @@ export class ServerConnection {
   fail(code: number, reason: string): void {
     if (this.#isOver) return
     this.#writer.goAway(this.#lastServed ?? this.#lastStream, code, reason)
-    this.#over()
+    this.#shutDown()
   }
 
   #read(chunk: Buffer): void {
@@ -238,17 +238,17 @@ export class ServerConnection {
     const isLast = (flags & END_STREAM) !== 0
     const stream = this.#streams.get(id)
     if (stream === undefined || stream.isClosed) {
-      if (!this.#mayBeOnItsWay(id)) this.#refuse(id, STREAM_CLOSED)
+      if (!this.#mayBeInFlight(id)) this.#refuse(id, STREAM_CLOSED)
       else if (bytes.length === 0) this.#guard.countReply()
       if (stream !== undefined) stream.isClientDone ||= isLast
       return
     }
     if (bytes.length === 0 && !isLast) this.#guard.countEmpty()
-    else this.#guard.heard()
+    else this.#guard.receivedContent()
     stream.receiveWindow -= length
-    if (stream.isClientDone) this.#break(stream, STREAM_CLOSED)
-    else if (stream.receiveWindow < 0) this.#break(stream, FLOW_CONTROL_ERROR)
-    else if (!stream.received(bytes, isLast)) this.#break(stream, PROTOCOL_ERROR)
+    if (stream.isClientDone) this.#resetForError(stream, STREAM_CLOSED)
+    else if (stream.receiveWindow < 0) this.#resetForError(stream, FLOW_CONTROL_ERROR)
+    else if (!stream.received(bytes, isLast)) this.#resetForError(stream, PROTOCOL_ERROR)
     else if (!isLast && !stream.isClosed && stream.receiveWindow < streamWindowBytes / 2) {
       this.#writer.windowUpdate(id, streamWindowBytes - stream.receiveWindow)
       stream.receiveWindow = streamWindowBytes
@@ -279,8 +279,8 @@ export class ServerConnection {
   #headersOf(id: number, flags: number, block: Uint8Array): void {
     // The block is always decoded, because both sides must keep the same dynamic table.
     const fields = this.#fields.read(block, this.#options.limits.headerBytesMax)
-    this.#guard.heard()
-    this.#headerLooks = 0
+    this.#guard.receivedContent()
+    this.#headerChecks = 0
     const isLast = (flags & END_STREAM) !== 0
     if (id > this.#lastStream) {
       this.#open(id, fields, isLast)
@@ -288,16 +288,16 @@ export class ServerConnection {
     }
     const stream = this.#streams.get(id)
     if (stream === undefined || stream.isClosed) this.#lateHeaders(id)
-    else if (stream.isClientDone) this.#break(stream, STREAM_CLOSED)
+    else if (stream.isClientDone) this.#resetForError(stream, STREAM_CLOSED)
     else if (!isLast || fields?.every(isRegular) !== true || !stream.received(NO_BYTES, true)) {
-      this.#break(stream, PROTOCOL_ERROR)
+      this.#resetForError(stream, PROTOCOL_ERROR)
     }
   }
 
   #lateHeaders(id: number): void {
-    if (this.#sender.closed.wasLeftOut(id))
+    if (this.#sender.closed.wasSkipped(id))
       throw new Failure(PROTOCOL_ERROR, 'a stream is out of order')
-    if (!this.#mayBeOnItsWay(id))
+    if (!this.#mayBeInFlight(id))
       throw new Failure(STREAM_CLOSED, 'HEADERS frame on a closed stream')
     this.#guard.countReply()
   }
@@ -305,8 +305,8 @@ export class ServerConnection {
   /**
    * True if the server closed this stream, and the client may legitimately still be sending on it.
    */
-  #mayBeOnItsWay(id: number): boolean {
-    return this.#streams.get(id)?.isClientDone === false || this.#sender.closed.mayBeOnItsWay(id)
+  #mayBeInFlight(id: number): boolean {
+    return this.#streams.get(id)?.isClientDone === false || this.#sender.closed.mayBeInFlight(id)
   }
 
   /** `fields` is undefined if the headers were too large. */
@@ -335,11 +335,11 @@ export class ServerConnection {
   }
 
   #bodyBytesOf(fields: readonly Field[]): number {
-    if (fields !== this.#judgedFields) {
-      this.#judgedFields = fields
-      this.#judgedBodyBytes = bodyBytesOf(fields)
+    if (fields !== this.#validatedFields) {
+      this.#validatedFields = fields
+      this.#validatedBodyBytes = bodyBytesOf(fields)
     }
-    return this.#judgedBodyBytes
+    return this.#validatedBodyBytes
   }
 
   /** True if the client cannot have opened this stream. */
@@ -356,7 +356,7 @@ export class ServerConnection {
    * Resets a stream for an error of the client. This counts as a reset, or provoking errors would
    * bypass the limit on resets.
    */
-  #break(stream: Http2Stream, code: number): void {
+  #resetForError(stream: Http2Stream, code: number): void {
     stream.reset(code)
     this.#guard.countReset()
   }
@@ -369,10 +369,10 @@ export class ServerConnection {
       return
     }
     const { tableBytes, streamWindowBytes, payloadBytes } = readSettings(payload)
-    this.#writer.settingsTaken()
-    this.#answered()
+    this.#writer.settingsAck()
+    this.#checkUnreadAcks()
     if (tableBytes !== undefined && tableBytes < TABLE_BYTES) {
-      this.mayRemember = false
+      this.mayIndex = false
       this.#sender.owesTableSize = true
     }
     if (payloadBytes !== undefined) {
@@ -396,7 +396,7 @@ export class ServerConnection {
     }
     if (this.#options.onPing()) throw new Failure(ENHANCE_YOUR_CALM, 'too_many_pings')
     this.#writer.pong(payload)
-    this.#answered()
+    this.#checkUnreadAcks()
   }
 
   #windowUpdate(id: number, payload: Buffer): void {
@@ -416,7 +416,7 @@ export class ServerConnection {
     const stream = this.#streams.get(id)
     if (stream === undefined || stream.isClosed) return
     if (more === 0 || stream.sendWindow + more > WINDOW_MAX) {
-      this.#break(stream, more === 0 ? PROTOCOL_ERROR : FLOW_CONTROL_ERROR)
+      this.#resetForError(stream, more === 0 ? PROTOCOL_ERROR : FLOW_CONTROL_ERROR)
       return
     }
     stream.sendWindow += more
@@ -440,7 +440,7 @@ export class ServerConnection {
   }
 
   /** Limits the memory held by a client that requests acknowledgements and does not read them. */
-  #answered(): void {
+  #checkUnreadAcks(): void {
     if (this.#writer.waitingBytes > BOUNDS.unansweredBytes && !this.#writer.isFlowing) {
       throw new Failure(ENHANCE_YOUR_CALM, NOT_READ)
     }
@@ -452,16 +452,16 @@ export class ServerConnection {
   }
 
   #maybeEnd(): void {
-    if (this.#lastServed !== undefined && this.#streams.size === 0) this.#over()
+    if (this.#lastServed !== undefined && this.#streams.size === 0) this.#shutDown()
   }
 
-  #over(): void {
+  #shutDown(): void {
     if (this.#isOver) return
     this.#isOver = true
     this.#writer.flush()
     for (const stream of this.#streams.values()) this.#sender.forget(stream)
     if (!this.#socket.destroyed) this.#socket.end(() => this.#socket.destroy())
-    this.#sender.tellGone()
+    this.#sender.notifyClosed()
   }
 }
 

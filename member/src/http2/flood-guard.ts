@@ -68,12 +68,12 @@ export class FloodGuard {
   }
 
   /** The client has sent headers or data. */
-  heard(): void {
+  receivedContent(): void {
     this.#emptyFrames = 0
   }
 
   /** A response has been sent completely. */
-  answered(): void {
+  completed(): void {
     if (this.#resets > 0) this.#resets--
   }
 

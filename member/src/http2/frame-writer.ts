@@ -55,7 +55,7 @@ export class FrameWriter {
     this.wake()
   }
 
-  settingsTaken(): void {
+  settingsAck(): void {
     this.#out.head(0, SETTINGS, ACK, 0)
     this.wake()
   }

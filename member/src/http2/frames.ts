@@ -79,7 +79,7 @@ export class Outgoing {
       this.#from = 0
       this.#at = 0
     }
-    const at = this.#room(HEAD_BYTES)
+    const at = this.#reserve(HEAD_BYTES)
     const block = this.#block
     block[at] = length >> 16
     block[at + 1] = length >> 8
@@ -93,12 +93,12 @@ export class Outgoing {
   }
 
   uint32(value: number): void {
-    const at = this.#room(4)
+    const at = this.#reserve(4)
     this.#block.writeUInt32BE(value, at)
   }
 
   uint16(value: number): void {
-    const at = this.#room(2)
+    const at = this.#reserve(2)
     this.#block.writeUInt16BE(value, at)
   }
 
@@ -110,7 +110,7 @@ export class Outgoing {
       return
     }
     // This must come before `#block` is read, because it may replace the block.
-    const at = this.#room(bytes.length)
+    const at = this.#reserve(bytes.length)
     this.#block.set(bytes, at)
   }
 
@@ -135,7 +135,7 @@ export class Outgoing {
     this.#at = 0
   }
 
-  #room(length: number): number {
+  #reserve(length: number): number {
     if (this.#at + length > this.#block.length) {
       const bytes = Math.max(BLOCK_BYTES_MIN, Math.min(BLOCK_BYTES_MAX, 2 * (this.bytes + length)))
       this.#replaceBlock(Buffer.allocUnsafeSlow(bytes))

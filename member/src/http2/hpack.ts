@@ -75,7 +75,7 @@ export class HeaderReader {
       }
       const field = first >= 0x80 ? this.#indexed(this.#integer(7)) : this.#literal(first)
       if (first >= 0x40 && first < 0x80) {
-        this.#remember(field)
+        this.#insert(field)
         isConstant = false
       }
       bytes += sizeOf(field)
@@ -100,7 +100,7 @@ export class HeaderReader {
     return field
   }
 
-  #remember(field: Field): void {
+  #insert(field: Field): void {
     const bytes = sizeOf(field)
     this.#evict(this.#limitBytes - bytes)
     if (bytes > this.#limitBytes) return
@@ -159,7 +159,7 @@ function sizeOf([name, value]: Field): number {
 }
 
 /** Encodes fields as literals without indexing. */
-export function packPlain(fields: readonly Field[]): Buffer {
+export function encodeLiterals(fields: readonly Field[]): Buffer {
   return Buffer.concat(fields.flatMap(([name, value]) => literal(0x00, name, value)))
 }
 
@@ -167,7 +167,7 @@ export function packPlain(fields: readonly Field[]): Buffer {
  * Encodes fields as literals that the client adds to its dynamic table. Their indexes are then 62
  * and up, the last field first.
  */
-export function packRemembered(fields: readonly Field[]): Buffer {
+export function encodeWithIndexing(fields: readonly Field[]): Buffer {
   return Buffer.concat(fields.flatMap(([name, value]) => literal(0x40, name, value)))
 }
 
@@ -176,7 +176,7 @@ export const STATUS_200 = 0x88
 /** Sets the size of the dynamic table to zero. */
 export const NO_TABLE = Buffer.of(0x20)
 /** The encoded index of the first entry of the dynamic table. */
-export const REMEMBERED = 0x80 + STATIC.length + 1
+export const FIRST_DYNAMIC_INDEX = 0x80 + STATIC.length + 1
 
 function literal(kind: number, name: string, value: string): readonly Buffer[] {
   return [Buffer.of(kind), text(name), text(value)]

@@ -6,7 +6,7 @@
 import type { Buffer } from 'node:buffer'
 import { Duplex } from 'node:stream'
 import { INTERNAL_ERROR, REFUSED_STREAM } from './frames.ts'
-import { type Field, packPlain } from './hpack.ts'
+import { type Field, encodeLiterals } from './hpack.ts'
 import type { Http2Stream, StreamUser } from './stream.ts'
 
 /**
@@ -62,7 +62,7 @@ export class PlainStream extends Duplex {
     const fields = Object.entries(headers).map(([name, value]): Field => {
       return [name.toLowerCase(), String(value)]
     })
-    this.#stream.headers(packPlain(fields), this.#isHead || options?.endStream === true)
+    this.#stream.headers(encodeLiterals(fields), this.#isHead || options?.endStream === true)
   }
 
   /** Resets the stream with an HTTP/2 error code. */

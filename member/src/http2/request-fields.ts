@@ -14,7 +14,7 @@ const PSEUDO_NAMES = [':method', ':scheme', ':path', ':authority']
 /** The required pseudo-headers, as bits in the order of PSEUDO_NAMES. */
 const REQUIRED = 0b0111
 /** HTTP/2 forbids these connection-specific fields. */
-const OF_CONNECTIONS = new Set([
+const CONNECTION_FIELDS = new Set([
   'connection',
   'keep-alive',
   'proxy-connection',
@@ -46,6 +46,6 @@ export function bodyBytesOf(fields: readonly Field[]): number {
 
 /** True if the field is allowed after the pseudo-headers, or in trailers. */
 export function isRegular([name, value]: Field): boolean {
-  if (!NAME.test(name) || LINE_BREAK.test(value) || OF_CONNECTIONS.has(name)) return false
+  if (!NAME.test(name) || LINE_BREAK.test(value) || CONNECTION_FIELDS.has(name)) return false
   return name !== 'te' || value.toLowerCase() === 'trailers'
 }

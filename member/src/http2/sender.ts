@@ -22,7 +22,7 @@ export class Sender implements StreamCarrier {
   /** Streams with bytes that their own window would let through, in the order of their turns. */
   readonly #waiting = new Set<Http2Stream>()
   /** The closed streams whose users have not been notified yet. */
-  #gone: Http2Stream[] = []
+  #unnotified: Http2Stream[] = []
   sendWindow = INITIAL_WINDOW_BYTES
   payloadBytes = PAYLOAD_BYTES
   /**
@@ -34,7 +34,7 @@ export class Sender implements StreamCarrier {
   constructor(socket: Duplex, guard: FloodGuard, onFlushed: () => void) {
     this.#guard = guard
     this.writer = new FrameWriter(socket, () => {
-      this.tellGone()
+      this.notifyClosed()
       // A write that the socket completes at once frees capacity without a `drain` event.
       this.flushWaiting()
       onFlushed()
@@ -42,7 +42,7 @@ export class Sender implements StreamCarrier {
   }
 
   get openCount(): number {
-    return this.streams.size - this.#gone.length
+    return this.streams.size - this.#unnotified.length
   }
 
   get isFlowing(): boolean {
@@ -83,7 +83,7 @@ export class Sender implements StreamCarrier {
 
   finished(stream: Http2Stream): void {
     stream.isCutShort = true
-    this.#guard.answered()
+    this.#guard.completed()
     this.forget(stream)
   }
 
@@ -93,15 +93,15 @@ export class Sender implements StreamCarrier {
     stream.isClosed = true
     stream.dropped()
     if (this.#waiting.size > 0) this.#waiting.delete(stream)
-    this.#gone.push(stream)
+    this.#unnotified.push(stream)
     this.writer.wake()
   }
 
-  tellGone(): void {
-    if (this.#gone.length === 0) return
-    const gone = this.#gone
-    this.#gone = []
-    for (const stream of gone) {
+  notifyClosed(): void {
+    if (this.#unnotified.length === 0) return
+    const unnotified = this.#unnotified
+    this.#unnotified = []
+    for (const stream of unnotified) {
       this.streams.delete(stream.id)
       // This asks a client that is still sending to stop.
       if (stream.isCutShort && !stream.isClientDone) this.writeReset(stream.id, NO_ERROR)

@@ -107,7 +107,8 @@ export class Http2Stream implements StreamUser {
   send(bytes: Uint8Array): boolean {
     if (this.isClosed) return true
     const connection = this.#connection
-    const fits = this.unsentBytes === 0 && bytes.length <= this.#room() && connection.mayWrite
+    const fits =
+      this.unsentBytes === 0 && bytes.length <= this.#frameCapacity() && connection.mayWrite
     if (fits || bytes.length === 0) {
       if (bytes.length > 0) connection.writeData(this.id, bytes)
       this.sendWindow -= bytes.length
@@ -140,7 +141,7 @@ export class Http2Stream implements StreamUser {
     const unsent = this.#unsent ?? []
     while (unsent.length > 0 && connection.mayWrite) {
       const first = unsent[0]!
-      const length = Math.min(first.length, this.#room())
+      const length = Math.min(first.length, this.#frameCapacity())
       if (length <= 0) break
       connection.writeData(this.id, length === first.length ? first : first.subarray(0, length))
       this.sendWindow -= length
@@ -160,7 +161,7 @@ export class Http2Stream implements StreamUser {
   }
 
   /** Returns the largest payload that the next frame may have. */
-  #room(): number {
+  #frameCapacity(): number {
     return Math.min(this.sendWindow, this.#connection.sendWindow, this.#connection.payloadBytes)
   }
 

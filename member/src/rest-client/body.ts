@@ -6,7 +6,7 @@ import { systemTimers, type Timers } from '../../../lib/clock.ts'
 import type { Problem } from '../rest/contract.ts'
 import { RequestError } from './request-error.ts'
 
-export interface RestAnswer {
+export interface RestResponse {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Buffer
@@ -47,7 +47,7 @@ export async function readBody(
 }
 
 /** Returns undefined unless the body is a JSON object. */
-export function objectOf({ body }: RestAnswer): Readonly<Record<string, unknown>> | undefined {
+export function objectOf({ body }: RestResponse): Readonly<Record<string, unknown>> | undefined {
   try {
     const value: unknown = JSON.parse(body.toString())
     const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -60,8 +60,8 @@ export function objectOf({ body }: RestAnswer): Readonly<Record<string, unknown>
 /**
  * Returns the problem document of docs/errors.md. A proxy's response may lack any of its fields.
  */
-export function problemOf(answer: RestAnswer): Partial<Problem> {
-  const fields = Object.entries(objectOf(answer) ?? {}).filter(
+export function problemOf(response: RestResponse): Partial<Problem> {
+  const fields = Object.entries(objectOf(response) ?? {}).filter(
     ([name, value]) => typeof value === 'string' || !['code', 'detail', 'reason'].includes(name),
   )
   return Object.fromEntries(fields)

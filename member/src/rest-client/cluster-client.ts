@@ -9,7 +9,7 @@ import type { Membership, Nodes, Problem } from '../rest/contract.ts'
 import { isRefused } from './connection-errors.ts'
 import type { ClientLogin, ClientTls } from './credentials.ts'
 import {
-  isOfUser,
+  isAuthRefusal,
   MemberClient,
   type MemberRequest,
   ProblemError,
@@ -20,7 +20,7 @@ import { describeRefusal, type KnownNodes } from './refusals.ts'
 /** The timeout of one attempt. A hung leader has been replaced by then. */
 const ATTEMPT_MS = 3000
 /** The time that a response has to arrive after the deadline that the member was given. */
-export const ANSWER_GRACE_MS = 500
+export const RESPONSE_GRACE_MS = 500
 const PAUSE_MS = 100
 /** The timeout of a local read, which waits for nothing. */
 const READ_MS = 2000
@@ -143,7 +143,7 @@ export class ClusterClient {
       isInDoubt = round.isInDoubt
       // The error of a round that the deadline interrupted is less informative than the previous
       // one.
-      if (last === undefined || !this.isOver || !isUnheard(round.last)) last = round.last
+      if (last === undefined || !this.isOver || !isUndelivered(round.last)) last = round.last
       const isHopeless = !round.isReached && !isInDoubt
       if (isHopeless || !this.hasTime) {
         if (last instanceof ProblemError && !isInDoubt) throw last
@@ -170,14 +170,14 @@ export class ClusterClient {
    */
   async #round(change: Change, wasInDoubt: boolean): Promise<Round> {
     const queue = [...this.#endpoints, ...this.#learnt]
-    const asked = new Set<string>()
+    const tried = new Set<string>()
     const failed: Failed[] = []
     let isReached = false
     let isInDoubt = wasInDoubt
     let last: unknown = new UnreachableError('the timeout expired before any endpoint was tried')
     for (let apiUrl = queue.shift(); apiUrl !== undefined; apiUrl = queue.shift()) {
-      if (asked.has(apiUrl) || this.isOver) continue
-      asked.add(apiUrl)
+      if (tried.has(apiUrl) || this.isOver) continue
+      tried.add(apiUrl)
       try {
         return { answer: await this.#attempt(apiUrl, change) }
       } catch (error) {
@@ -186,16 +186,16 @@ export class ClusterClient {
           // A new leader does not know a learner's progress yet, and may still commit the change
           // whose response was lost.
           const isTooEarly = isInDoubt && error.problem.code === 'NOT_READY'
-          if (isOver || !(isTooEarly || isPassing(error.problem))) throw error
+          if (isOver || !(isTooEarly || isTransient(error.problem))) throw error
           isReached = true
           isInDoubt ||= error.problem.outcome === 'unknown'
           const leaderUrls = error.problem.leaderApiUrls ?? []
           for (const url of leaderUrls) this.#learnt.add(url)
           queue.unshift(...leaderUrls)
           // The leader has responded, and the other members could only redirect to it.
-          if (isOfTheLeader(error.problem)) return { isReached, isInDoubt, last: error }
+          if (isFromLeader(error.problem)) return { isReached, isInDoubt, last: error }
           // A member's refusal is more informative than the failure to reach another member.
-          if (tellsMore(error, last)) last = error
+          if (isMoreInformative(error, last)) last = error
         } else {
           isInDoubt ||= !(error instanceof UnreachableError)
           failed.push({ url: apiUrl, error })
@@ -219,7 +219,7 @@ export class ClusterClient {
       apiUrl,
       path: `${path}?${query.toString()}`,
       ...defined({ body }),
-      timeoutMs: timeoutMs + ANSWER_GRACE_MS,
+      timeoutMs: timeoutMs + RESPONSE_GRACE_MS,
     })
   }
 
@@ -228,15 +228,15 @@ export class ClusterClient {
    * does.
    */
   async #first<T>(
-    ask: (apiUrl: string) => Promise<T>,
+    send: (apiUrl: string) => Promise<T>,
     urls: readonly string[] = this.#endpoints,
   ): Promise<T> {
     const failed: Failed[] = []
     for (const url of new Set(urls)) {
       try {
-        return await ask(url)
+        return await send(url)
       } catch (error) {
-        if (isOfUser(error)) throw error
+        if (isAuthRefusal(error)) throw error
         failed.push({ url, error })
       }
     }
@@ -262,14 +262,14 @@ export function describeFailed(failed: readonly Failed[]): string {
 }
 
 /** True if the change did not reach the leader. */
-export function isUnheard(error: unknown): boolean {
+export function isUndelivered(error: unknown): boolean {
   if (error instanceof GaveUpError) return !error.isInDoubt
   if (error instanceof ProblemError) return error.problem.code === 'NOT_LEADER'
   return error instanceof UnreachableError
 }
 
 /** A refusal with a real reason is preferred over NOT_LEADER. */
-function tellsMore(error: ProblemError, before: unknown): boolean {
+function isMoreInformative(error: ProblemError, before: unknown): boolean {
   return (
     !(before instanceof ProblemError) ||
     error.problem.code !== 'NOT_LEADER' ||
@@ -285,7 +285,7 @@ type Round =
    */
   | { readonly isReached: boolean; readonly isInDoubt: boolean; readonly last: unknown }
 
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'NOT_LEADER',
   'NO_LEADER',
   'OVERLOADED',
@@ -301,14 +301,14 @@ const LEADERS_REASONS: ReadonlySet<string> = new Set([
   'confChangePending',
 ])
 
-function isOfTheLeader({ reason }: Problem): boolean {
+function isFromLeader({ reason }: Problem): boolean {
   return reason !== undefined && LEADERS_REASONS.has(reason)
 }
 
 /** True if a retry may succeed without an administrator's intervention. */
-function isPassing({ code, reason, match }: Problem & { readonly match?: unknown }): boolean {
+function isTransient({ code, reason, match }: Problem & { readonly match?: unknown }): boolean {
   // The caller waits for a learner that is behind. A leader that was just elected is retried here.
   if (code === 'NOT_READY') return match === undefined
   if (code === 'MEMBERSHIP_CONFLICT') return reason === 'confChangePending'
-  return PASSING.has(code)
+  return TRANSIENT_CODES.has(code)
 }

@@ -32,8 +32,8 @@ export function explainTls(
   }
   const refusal = refusalOf(error)
   if (refusal === undefined) {
-    const trouble = dialProblem(error)
-    return trouble === SPEAKS_NO_TLS ? `${trouble} (try http://${url.host})` : trouble
+    const problem = dialProblem(error)
+    return problem === SPEAKS_NO_TLS ? `${problem} (try http://${url.host})` : problem
   }
   const [trusted, cure] =
     tls?.ca === undefined
@@ -42,7 +42,7 @@ export function explainTls(
   return whyUntrusted(refusal, { nowMs, trusted, cure })
 }
 
-const CURES: Readonly<Record<string, string>> = {
+const REMEDIES: Readonly<Record<string, string>> = {
   userEmpty:
     'authentication is on: give -user NAME with -password-file FILE, or set RAFTBASE_USER and RAFTBASE_PASSWORD',
   authFailed:
@@ -56,10 +56,10 @@ const CURES: Readonly<Record<string, string>> = {
 export function withFlags(problem: Problem & { readonly got?: string }): Problem {
   const { code, reason = '', detail, got } = problem
   if (code === 'UNAUTHENTICATED' || code === 'PERMISSION_DENIED') {
-    return Object.hasOwn(CURES, reason) ? { ...problem, detail: CURES[reason]! } : problem
+    return Object.hasOwn(REMEDIES, reason) ? { ...problem, detail: REMEDIES[reason]! } : problem
   }
   if (code !== 'CERTIFICATE_REFUSED') return problem
   if (reason === 'missing') return { ...problem, detail: `${detail}: name one with -cert and -key` }
-  const shown = got === undefined ? '' : ` (${got})`
-  return { ...problem, detail: `refuses the certificate of -cert, and says: ${detail}${shown}` }
+  const presented = got === undefined ? '' : ` (${got})`
+  return { ...problem, detail: `refuses the certificate of -cert, and says: ${detail}${presented}` }
 }

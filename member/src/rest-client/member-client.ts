@@ -6,14 +6,14 @@ import https from 'node:https'
 import type { LookupFunction } from 'node:net'
 import { systemClock } from '../../../lib/clock.ts'
 import type { Nodes, Problem, Status } from '../rest/contract.ts'
-import { objectOf, problemOf, type RestAnswer } from './body.ts'
+import { objectOf, problemOf, type RestResponse } from './body.ts'
 import { isCut, speaksTls } from './connection-errors.ts'
 import { type ClientLogin, type ClientTls, explainTls, withFlags } from './credentials.ts'
 import { RequestError } from './request-error.ts'
 import { type Connection, type Download, download, request } from './request.ts'
 
 const POOL = { keepAlive: true, maxSockets: 4 } as const
-const ANSWER_BYTES_MAX = 1024 * 1024
+const RESPONSE_BYTES_MAX = 1024 * 1024
 /**
  * A host that is down does not even refuse connections, so the client moves on before the request's
  * own timeout.
@@ -40,17 +40,17 @@ export class ProblemError extends Error {
   readonly problem: Problem
 
   constructor(problem: Problem) {
-    const said = withFlags(problem)
-    super(said.detail)
+    const reworded = withFlags(problem)
+    super(reworded.detail)
     this.name = 'ProblemError'
-    this.problem = said
+    this.problem = reworded
   }
 }
 
 /**
  * True if the user was refused. Every member has the same users, so trying another one is useless.
  */
-export function isOfUser(error: unknown): error is ProblemError {
+export function isAuthRefusal(error: unknown): error is ProblemError {
   if (!(error instanceof ProblemError)) return false
   return error.problem.code === 'UNAUTHENTICATED' || error.problem.code === 'PERMISSION_DENIED'
 }
@@ -96,17 +96,17 @@ export class MemberClient {
 
   /** Returns the member's status. Rejects if the response is late or is not from a member. */
   async status(apiUrl: string, timeoutMs = this.#timeoutMs): Promise<Status> {
-    const answer = await this.request({ method: 'GET', apiUrl, path: '/v1/status', timeoutMs })
+    const response = await this.request({ method: 'GET', apiUrl, path: '/v1/status', timeoutMs })
     // This checks `dataDirectory`, because a parked member may not know its ID.
-    if (typeof answer['dataDirectory'] !== 'object') throw notAMember()
-    return answer as unknown as Status
+    if (typeof response['dataDirectory'] !== 'object') throw notAMember()
+    return response as unknown as Status
   }
 
   /** Every member as this one sees it. Rejects as {@link status}. */
   async nodes(apiUrl: string): Promise<Nodes['nodes']> {
-    const answer = await this.request({ method: 'GET', apiUrl, path: '/cluster/nodes' })
-    if (!Array.isArray(answer['nodes'])) throw notAMember()
-    return answer['nodes'] as Nodes['nodes']
+    const response = await this.request({ method: 'GET', apiUrl, path: '/cluster/nodes' })
+    if (!Array.isArray(response['nodes'])) throw notAMember()
+    return response['nodes'] as Nodes['nodes']
   }
 
   /**
@@ -117,12 +117,12 @@ export class MemberClient {
   async request(options: MemberRequest): Promise<Readonly<Record<string, unknown>>> {
     const { method, apiUrl, path, body: json, value: body, timeoutMs = this.#timeoutMs } = options
     const headers = body === undefined ? {} : { 'content-type': 'application/octet-stream' }
-    const limits = { timeoutMs: Math.max(1, timeoutMs), bytesMax: ANSWER_BYTES_MAX }
-    const answer = await this.#ask(new URL(path, apiUrl), (connection, target) =>
+    const limits = { timeoutMs: Math.max(1, timeoutMs), bytesMax: RESPONSE_BYTES_MAX }
+    const response = await this.#send(new URL(path, apiUrl), (connection, target) =>
       request(connection, { method, path: target, headers, json, body, ...limits }),
     )
-    const result = answer.status === 200 ? objectOf(answer) : undefined
-    if (result === undefined) throw refusalIn(answer)
+    const result = response.status === 200 ? objectOf(response) : undefined
+    if (result === undefined) throw refusalIn(response)
     return result
   }
 
@@ -137,12 +137,12 @@ export class MemberClient {
     },
   ): Promise<Download> {
     const { apiUrl, path, signal, timeoutMs = this.#timeoutMs } = options
-    const limits = { timeoutMs, bytesMax: ANSWER_BYTES_MAX, stallTimeoutMs: STALL_TIMEOUT_MS }
-    const answer = await this.#ask(new URL(path, apiUrl), (connection, target) =>
+    const limits = { timeoutMs, bytesMax: RESPONSE_BYTES_MAX, stallTimeoutMs: STALL_TIMEOUT_MS }
+    const response = await this.#send(new URL(path, apiUrl), (connection, target) =>
       download(connection, { path: target, signal, ...limits }),
     )
-    if ('status' in answer) throw refusalIn(answer)
-    return answer
+    if ('status' in response) throw refusalIn(response)
+    return response
   }
 
   close(): void {
@@ -153,7 +153,7 @@ export class MemberClient {
   /**
    * Passes `send` the connection and the path of `url`, and explains a failure before the response.
    */
-  async #ask<T>(url: URL, send: (connection: Connection, path: string) => Promise<T>): Promise<T> {
+  async #send<T>(url: URL, send: (connection: Connection, path: string) => Promise<T>): Promise<T> {
     const isSecure = url.protocol === 'https:'
     const connection = {
       url,
@@ -177,9 +177,9 @@ export class MemberClient {
 }
 
 /** Returns the error for a failed response, which may come from another port of a member. */
-function refusalIn(answer: RestAnswer): Error {
-  const { status } = answer
-  const problem = problemOf(answer)
+function refusalIn(response: RestResponse): Error {
+  const { status } = response
+  const problem = problemOf(response)
   const { code, detail, reason } = problem
   if (status < 400 || detail === undefined) {
     // A proxy may have forwarded the request and lost the response.

@@ -18,7 +18,8 @@ export type KnownNodes = readonly Pick<Node, 'id' | 'name' | 'status'>[]
 /** Returns one sentence, which may contain commands. The caller prints the code after it. */
 export function describeRefusal(failure: Failure, nodes: KnownNodes = []): string {
   const named = withNames(failure, nodes)
-  const sentence = SENTENCES[failure.code]?.(named, nodes) ?? ofFile(named) ?? ofField(named)
+  const sentence =
+    SENTENCES[failure.code]?.(named, nodes) ?? describeFileError(named) ?? describeFieldError(named)
   return sentence ?? inGeneral(named)
 }
 
@@ -71,7 +72,7 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
 }
 
 /** Describes an error that the system reported for a local file. */
-function ofFile({
+function describeFileError({
   code,
   detail,
   file,
@@ -104,7 +105,7 @@ const FLAGS: Readonly<Record<string, string>> = {
   revision: 'REVISION',
 }
 
-function ofField({ field, accepted }: Failure): string | undefined {
+function describeFieldError({ field, accepted }: Failure): string | undefined {
   if (typeof field !== 'string' || typeof accepted !== 'string') return undefined
   return `${FLAGS[field] ?? field} has to be ${accepted}`
 }

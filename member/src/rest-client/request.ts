@@ -5,7 +5,7 @@
 import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { systemTimers, type Timers } from '../../../lib/clock.ts'
-import { readBody, type RestAnswer, untilStalled } from './body.ts'
+import { readBody, type RestResponse, untilStalled } from './body.ts'
 import { RequestError, type RequestPhase } from './request-error.ts'
 
 /** Says where a member is and how to reach it: the agent, the TLS options and `auth`. */
@@ -43,8 +43,8 @@ export interface Download {
  * Resolves with the whole response, whatever its status. Rejects with a RequestError, or with the
  * signal's reason.
  */
-export function request(connection: Connection, options: RestRequest): Promise<RestAnswer> {
-  return exchange(connection, options, (response) => readAnswer(response, options))
+export function request(connection: Connection, options: RestRequest): Promise<RestResponse> {
+  return exchange(connection, options, (response) => readResponse(response, options))
 }
 
 /**
@@ -54,9 +54,9 @@ export function request(connection: Connection, options: RestRequest): Promise<R
 export function download(
   connection: Connection,
   options: RestRequest & { readonly stallTimeoutMs: number },
-): Promise<Download | RestAnswer> {
-  return exchange<Download | RestAnswer>(connection, options, (response) => {
-    if (response.statusCode !== 200) return readAnswer(response, options)
+): Promise<Download | RestResponse> {
+  return exchange<Download | RestResponse>(connection, options, (response) => {
+    if (response.statusCode !== 200) return readResponse(response, options)
     const chunks = withRequestErrors(untilStalled(response, options), options)
     return { headers: response.headers, chunks, abort: () => void response.destroy() }
   })
@@ -120,7 +120,10 @@ function send({ url, ...connection }: Connection, options: RestRequest): http.Cl
   return client.request(url, { ...connection, method, path, headers }).end(body)
 }
 
-async function readAnswer(response: IncomingMessage, options: RestRequest): Promise<RestAnswer> {
+async function readResponse(
+  response: IncomingMessage,
+  options: RestRequest,
+): Promise<RestResponse> {
   const body = await readBody(withRequestErrors(response, options), options.bytesMax)
   return { status: response.statusCode!, headers: response.headers, body }
 }

@@ -2,7 +2,7 @@
 // and no admission slot. It reads again when its turn has come.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { SMALL_ANSWER_BYTES } from '../budget/account.ts'
+import { SMALL_RESPONSE_BYTES } from '../budget/account.ts'
 import type { RequestScope } from './ledger.ts'
 import type { Services } from './plugin.ts'
 
@@ -22,7 +22,7 @@ export async function readWithinBudget<Result>(
   const account = budget.accountOf(request.socket)
   const maybeReserve = (bytes: number): boolean => {
     // Pipelined responses must not fill the budget, which the response before them may still need.
-    const isEarly = response.socket === null && bytes > SMALL_ANSWER_BYTES
+    const isEarly = response.socket === null && bytes > SMALL_RESPONSE_BYTES
     if (isEarly && budget.answerBytes + bytes > budget.limitBytes / 8) return false
     if (scope.isAborted || !account.admit(bytes)) return false
     ledger.reserve(scope, bytes)

@@ -2,7 +2,7 @@
 // retried once at a serving member. A write is retried only if it was certainly not sent.
 
 import type { Duplex } from 'node:stream'
-import { objectOf, problemOf, type RestAnswer } from '../../../member/src/rest-client/body.ts'
+import { objectOf, problemOf, type RestResponse } from '../../../member/src/rest-client/body.ts'
 import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../../member/src/rest-client/events.ts'
 import { RequestError } from '../../../member/src/rest-client/request-error.ts'
 import {
@@ -90,7 +90,7 @@ export class Members {
     this.#serving = this.#certificates = this.#login = undefined
   }
 
-  async askAny(asked: MemberRequest): Promise<RestAnswer> {
+  async askAny(asked: MemberRequest): Promise<RestResponse> {
     const isRead = (asked.method ?? 'GET') === 'GET'
     const first = await orFailure(this.ask(await this.serving(), asked))
     if (!isFailure(first)) {
@@ -104,11 +104,11 @@ export class Members {
     return this.ask(await this.serving(), asked)
   }
 
-  async ask(pod: MemberPod, asked: MemberRequest): Promise<RestAnswer> {
+  async ask(pod: MemberPod, asked: MemberRequest): Promise<RestResponse> {
     const { method = 'GET', timeoutMs = REQUEST_TIMEOUT_MS } = asked
     const endMs = performance.now() + timeoutMs
     let isLate = false
-    const attempt = async (): Promise<RestAnswer> => {
+    const attempt = async (): Promise<RestResponse> => {
       const connection = await this.#connectionTo(pod)
       const limits = { timeoutMs: Math.max(1, endMs - performance.now()), bytesMax: BODY_BYTES_MAX }
       return request(connection, { ...asked, ...limits }).catch((error: unknown) => {
@@ -151,14 +151,14 @@ export class Members {
     }
   }
 
-  async json<T>(answer: RestAnswer): Promise<T> {
+  async json<T>(answer: RestResponse): Promise<T> {
     if (answer.status >= 300) throw await this.refusalOf(answer)
     const found = objectOf(answer)
     if (found === undefined) throw new Failure('refused', "the member's response is not JSON")
     return found as T
   }
 
-  async refusalOf(answer: RestAnswer): Promise<Failure> {
+  async refusalOf(answer: RestResponse): Promise<Failure> {
     const { status } = answer
     const problem = problemOf(answer)
     const { detail = `the member answers with status ${status}`, code, field, accepted } = problem

@@ -7,7 +7,7 @@ import { ACTIVATE_MACHINE_PATH } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'
-import { problemOf, type RestAnswer } from '../../../member/src/rest-client/body.ts'
+import { problemOf, type RestResponse } from '../../../member/src/rest-client/body.ts'
 import { request as send, type RestRequest } from '../../../member/src/rest-client/request.ts'
 import { ANSWER_BYTES_MAX, ConnectionPool, silenceOf } from './connections.ts'
 import type {
@@ -99,7 +99,7 @@ function routeOf(request: ChangeRequest): Pick<RestRequest, 'method' | 'path' | 
 }
 
 /** The problem document says whether the change may have happened. */
-function readAnswer(answer: RestAnswer): ChangeAnswer {
+function readAnswer(answer: RestResponse): ChangeAnswer {
   if (answer.status >= 200 && answer.status < 300) return { kind: 'done' }
   const { code, detail = 'it gave no reason', outcome, reason } = problemOf(answer)
   if (code === undefined || outcome === 'unknown') {

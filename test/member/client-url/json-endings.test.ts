@@ -2,7 +2,7 @@
 
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
-import { answerEndpoint } from '../../../member/src/client-url/endpoints.ts'
+import { serveEndpoint } from '../../../member/src/client-url/endpoints.ts'
 import { serveJson } from '../../../member/src/client-url/json-call.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
@@ -73,7 +73,7 @@ test.each([
     variables: () => ({}),
     healthTimeoutMs: 1,
   }
-  const answer = await answerEndpoint({ method: 'GET', path, query }, options)
+  const answer = await serveEndpoint({ method: 'GET', path, query }, options)
   const code = ['"true"', 'ok'].includes(said) ? 200 : 503
   expect(answer).toMatchObject({ status: code, body: expect.stringContaining(said) })
 })

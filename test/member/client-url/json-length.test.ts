@@ -3,7 +3,11 @@
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
-import { answerError, type Exchange, serveJson } from '../../../member/src/client-url/json-call.ts'
+import {
+  respondWithError,
+  type Exchange,
+  serveJson,
+} from '../../../member/src/client-url/json-call.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import { status } from '../../../member/src/grpc/status.ts'
@@ -21,7 +25,7 @@ function serve(exchange: Exchange): void {
 
 test.each<[string, (exchange: Exchange) => void]>([
   ['that is no JSON', serve],
-  ['that nothing serves', (exchange) => answerError(exchange, status('notFound', TEXT))],
+  ['that nothing serves', (exchange) => respondWithError(exchange, status('notFound', TEXT))],
 ])('the answer to a request %s is whole with letters beyond ASCII', async (_what, answerTo) => {
   const [body, answer] = [new PassThrough(), new PassThrough()]
   const lengths: number[] = []

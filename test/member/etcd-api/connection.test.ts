@@ -13,7 +13,7 @@ import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { prefixed, trailersOf } from '../../../member/src/grpc/on-the-wire.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { OK, status } from '../../../member/src/grpc/status.ts'
-import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
+import { HeaderReader, encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import { GrpcClient } from '../../etcd-api/support/grpc-client.ts'
 import {
   DATA,
@@ -344,7 +344,7 @@ test('fields of an answer that its client did not wait for are no fields that it
       closed() {},
     }),
   })
-  const head = Buffer.concat([REQUEST, packPlain([['content-type', 'application/grpc']])])
+  const head = Buffer.concat([REQUEST, encodeLiterals([['content-type', 'application/grpc']])])
   const ask = (id: number) => [
     frame(HEADERS, END_HEADERS, id, head),
     frame(DATA, END_STREAM, id, Buffer.alloc(5)),

@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { PingTimes } from '../../../member/src/config/grpc-config.ts'
 import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
-import { packPlain } from '../../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -34,7 +34,7 @@ const OPEN = frame(HEADERS, END_HEADERS, 1, WATCH)
 const A_PING = frame(PING, 0, 0, Buffer.alloc(8))
 
 function request(path: string): Uint8Array {
-  return packPlain([
+  return encodeLiterals([
     [':method', 'POST'],
     [':scheme', 'http'],
     [':authority', 'member'],
@@ -152,7 +152,7 @@ describe.each([
 
   test('headers that were refused do not count as unfinished', async () => {
     const { timers, say, answersPing, pingsWith } = await scene(isOwn)
-    await say(frame(HEADERS, END_HEADERS, 1, packPlain([[':method', 'POST']])))
+    await say(frame(HEADERS, END_HEADERS, 1, encodeLiterals([[':method', 'POST']])))
     timers.advance(LOOK_MS)
     await answersPing()
     await say(...pingsWith(0).map((payload) => frame(PING, ACK, 0, payload)))

@@ -10,7 +10,7 @@ import { failureStatus, refusalStatus } from '../../../member/src/etcd-api/error
 import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
 import { type Status, status } from '../../../member/src/grpc/status.ts'
 import { timeoutOf } from '../../../member/src/grpc/timeout.ts'
-import { HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
+import { HeaderReader, encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import { problemResponse } from '../../../member/src/rest/errors.ts'
@@ -74,7 +74,7 @@ function scene() {
 }
 
 function callOf(path: string): Buffer {
-  const fields = packPlain([
+  const fields = encodeLiterals([
     [':method', 'POST'],
     [':scheme', 'http'],
     [':path', path],

@@ -6,7 +6,7 @@ import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import { packPlain } from '../../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import {
   DATA,
   END_HEADERS,
@@ -43,7 +43,7 @@ test.each([
   const whole = prefixed(Buffer.concat([Buffer.alloc(5), inner]))
   const head = Buffer.concat([
     REQUEST,
-    packPlain([
+    encodeLiterals([
       [':authority', 'member'],
       ['content-type', 'application/grpc'],
     ]),

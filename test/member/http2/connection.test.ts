@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { ServerConnection } from '../../../member/src/http2/connection.ts'
 import type { Http2Limits } from '../../../member/src/http2/failure.ts'
-import { type Field, packPlain } from '../../../member/src/http2/hpack.ts'
+import { type Field, encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import type { Http2Stream, StreamUser } from '../../../member/src/http2/stream.ts'
 import { oddHttp2 } from '../../support/odd-http2.ts'
 
@@ -17,8 +17,8 @@ const LIMITS: Http2Limits = {
   streamWindowBytes: 100_000,
   windowBytes: 1_000_000,
 }
-const HEADERS = packPlain([[':status', '200']])
-const TRAILERS = packPlain([['x-end', 'yes']])
+const HEADERS = encodeLiterals([[':status', '200']])
+const TRAILERS = encodeLiterals([['x-end', 'yes']])
 
 /** Sends back what it gets, at the end of the request. */
 class Echo implements StreamUser {
@@ -179,7 +179,7 @@ const PREFACE = Buffer.concat([
   Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
   frame(4, 0, 0, Buffer.alloc(0)),
 ])
-const REQUEST = packPlain([
+const REQUEST = encodeLiterals([
   [':method', 'POST'],
   [':scheme', 'http'],
   [':path', '/'],

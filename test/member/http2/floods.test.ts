@@ -3,7 +3,7 @@
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { packPlain } from '../../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import {
   ACK,
   DATA,
@@ -46,7 +46,7 @@ test.each<[string, (stream: number) => readonly Buffer[]]>([
 
 test('few bytes that unpack to megabytes of headers are refused, and the table stays in step (X4)', async () => {
   const { client, opened } = await serve()
-  const remembered = Buffer.from(packPlain([['x', 'y'.repeat(4000)]])).fill(0x40, 0, 1)
+  const remembered = Buffer.from(encodeLiterals([['x', 'y'.repeat(4000)]])).fill(0x40, 0, 1)
   const FIRST_REMEMBERED = 0x80 + 62
   const bomb = Buffer.concat([REQUEST, remembered, Buffer.alloc(12_000, FIRST_REMEMBERED)])
   const modest = Buffer.concat([REQUEST, Buffer.of(FIRST_REMEMBERED)])
@@ -60,7 +60,7 @@ test('few bytes that unpack to megabytes of headers are refused, and the table s
 
 test('a client that never reads answers which are all headers is let go (X4)', async () => {
   const { client, opened } = await serve()
-  const long = packPlain([
+  const long = encodeLiterals([
     [':status', '404'],
     ['why', 'x'.repeat(100_000)],
   ])

@@ -5,9 +5,9 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import {
   type Field,
   HeaderReader,
-  packPlain,
-  packRemembered,
-  REMEMBERED,
+  encodeLiterals,
+  encodeWithIndexing,
+  FIRST_DYNAMIC_INDEX,
   STATUS_200,
   Unpackable,
 } from '../../../member/src/http2/hpack.ts'
@@ -59,24 +59,24 @@ describe('reading', () => {
 
   test('gives the same for the same block, unless the table has changed between', () => {
     const reader = new HeaderReader()
-    reader.read(packRemembered([['a', '1']]), LIST_BYTES_MAX)
-    const last = Buffer.of(REMEMBERED)
+    reader.read(encodeWithIndexing([['a', '1']]), LIST_BYTES_MAX)
+    const last = Buffer.of(FIRST_DYNAMIC_INDEX)
     expect([reader.read(last, LIST_BYTES_MAX), reader.read(last, LIST_BYTES_MAX)]).toEqual([
       [['a', '1']],
       [['a', '1']],
     ])
-    reader.read(packRemembered([['b', '2']]), LIST_BYTES_MAX)
+    reader.read(encodeWithIndexing([['b', '2']]), LIST_BYTES_MAX)
     expect(reader.read(last, LIST_BYTES_MAX)).toEqual([['b', '2']])
   })
 
   test('more fields than are allowed are none, and change the table all the same', () => {
     const reader = new HeaderReader()
-    expect(reader.read(packRemembered([['a', 'x'.repeat(200)]]), 100)).toBeUndefined()
-    expect(reader.read(Buffer.of(REMEMBERED), 1000)).toEqual([['a', 'x'.repeat(200)]])
+    expect(reader.read(encodeWithIndexing([['a', 'x'.repeat(200)]]), 100)).toBeUndefined()
+    expect(reader.read(Buffer.of(FIRST_DYNAMIC_INDEX), 1000)).toEqual([['a', 'x'.repeat(200)]])
   })
 
   test.each([
-    ['is larger than the table', packRemembered([['b', 'x'.repeat(4100)]])],
+    ['is larger than the table', encodeWithIndexing([['b', 'x'.repeat(4100)]])],
     // To nothing, and back to 4096 bytes.
     [
       'makes the table smaller for a moment',
@@ -84,11 +84,11 @@ describe('reading', () => {
     ],
   ])('what %s leaves nothing in it', (_, block) => {
     const reader = new HeaderReader()
-    reader.read(packRemembered([['a', '1']]), LIST_BYTES_MAX)
+    reader.read(encodeWithIndexing([['a', '1']]), LIST_BYTES_MAX)
     reader.read(block, LIST_BYTES_MAX)
-    expect(() => reader.read(Buffer.of(REMEMBERED), LIST_BYTES_MAX)).toThrow(Unpackable)
-    reader.read(packRemembered([['c', '3']]), LIST_BYTES_MAX)
-    expect(reader.read(Buffer.of(REMEMBERED), LIST_BYTES_MAX)).toEqual([['c', '3']])
+    expect(() => reader.read(Buffer.of(FIRST_DYNAMIC_INDEX), LIST_BYTES_MAX)).toThrow(Unpackable)
+    reader.read(encodeWithIndexing([['c', '3']]), LIST_BYTES_MAX)
+    expect(reader.read(Buffer.of(FIRST_DYNAMIC_INDEX), LIST_BYTES_MAX)).toEqual([['c', '3']])
   })
 
   test('what nobody can have packed is refused, and nothing else happens', () => {
@@ -116,14 +116,18 @@ test('what we pack is read again, texts of every length too', () => {
       ['grpc-status', '14'],
       ['grpc-message', 'm'.repeat(length)],
     ]
-    expect(reader.read(packPlain(fields), 2 * LIST_BYTES_MAX)).toEqual(fields)
+    expect(reader.read(encodeLiterals(fields), 2 * LIST_BYTES_MAX)).toEqual(fields)
   }
   expect(reader.read(Buffer.of(STATUS_200), LIST_BYTES_MAX)).toEqual([[':status', '200']])
 })
 
 test('the same block twice puts its field into the table twice', () => {
   const reader = new HeaderReader()
-  for (const value of ['1', '2', '2']) reader.read(packRemembered([['a', value]]), LIST_BYTES_MAX)
-  const fields = reader.read(Buffer.of(REMEMBERED, REMEMBERED + 1, REMEMBERED + 2), LIST_BYTES_MAX)
+  for (const value of ['1', '2', '2'])
+    reader.read(encodeWithIndexing([['a', value]]), LIST_BYTES_MAX)
+  const fields = reader.read(
+    Buffer.of(FIRST_DYNAMIC_INDEX, FIRST_DYNAMIC_INDEX + 1, FIRST_DYNAMIC_INDEX + 2),
+    LIST_BYTES_MAX,
+  )
   expect(fields?.map(([, value]) => value)).toEqual(['2', '2', '1'])
 })

@@ -3,7 +3,7 @@
 import { Buffer } from 'node:buffer'
 import { ServerConnection } from '../../../member/src/http2/connection.ts'
 import type { Http2Limits } from '../../../member/src/http2/failure.ts'
-import { type Field, packPlain } from '../../../member/src/http2/hpack.ts'
+import { type Field, encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import type { Http2Stream } from '../../../member/src/http2/stream.ts'
 import {
   DATA,
@@ -26,8 +26,8 @@ export const LIMITS: Http2Limits = {
 }
 /** Names of settings. */
 export const [STREAM_WINDOW, FRAME_SIZE] = [4, 5]
-export const STATUS = packPlain([[':status', '200']])
-export const TRAILERS = packPlain([['grpc-status', '0']])
+export const STATUS = encodeLiterals([[':status', '200']])
+export const TRAILERS = encodeLiterals([['grpc-status', '0']])
 
 export interface Opened {
   readonly stream: Http2Stream

@@ -5,7 +5,7 @@ import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import type { ServerConnection } from '../../../member/src/http2/connection.ts'
-import { type Field, HeaderReader, packPlain } from '../../../member/src/http2/hpack.ts'
+import { type Field, HeaderReader, encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import {
   ACK,
   CONTINUATION,
@@ -124,7 +124,7 @@ describe('an answer', () => {
     opened[1]!.stream.send(Buffer.alloc(20_001))
     expect(dataBytes(await client.say())).toEqual([20_000, 1])
     const fields: readonly Field[] = [['grpc-message', 'm'.repeat(45_000)]]
-    opened[0]!.stream.end(packPlain(fields))
+    opened[0]!.stream.end(encodeLiterals(fields))
     const last = await client.say()
     expect(last.map(({ type, flags, payload }) => [type, flags, payload.length <= 20_000])).toEqual(
       [
@@ -165,7 +165,7 @@ describe('a request', () => {
       [':path', '/'],
       ['x', 'y'.repeat(300)],
     ]
-    const block = packPlain(fields)
+    const block = encodeLiterals(fields)
     const first = Buffer.concat([Buffer.of(3), Buffer.alloc(5, 9), block.subarray(0, 4), uint32(0)])
     await client.say(
       frame(HEADERS, PADDED | WITH_PRIORITY, 1, first.subarray(0, -1)),
@@ -173,7 +173,7 @@ describe('a request', () => {
       frame(CONTINUATION, END_HEADERS, 1, block.subarray(100)),
       frame(DATA, PADDED, 1, Buffer.from('\x02ab\0\0', 'latin1')),
       // Fields behind the data end it.
-      frame(HEADERS, END_HEADERS | END_STREAM, 1, packPlain([['late', 'x']])),
+      frame(HEADERS, END_HEADERS | END_STREAM, 1, encodeLiterals([['late', 'x']])),
     )
     expect(opened.map((one) => [one.fields, one.told])).toEqual([[fields, ['ab', '<end>']]])
   })
@@ -231,13 +231,13 @@ describe('a malformed request reaches no user', () => {
     ['with a length that is no number', [...HEAD, ['content-length', '-1']]],
   ])('%s', async (_, fields) => {
     const { client, opened } = await serve()
-    const said = await client.say(frame(HEADERS, END_HEADERS, 1, packPlain(fields)), open(3))
+    const said = await client.say(frame(HEADERS, END_HEADERS, 1, encodeLiterals(fields)), open(3))
     expect([endings(said), opened.map(({ stream }) => stream.id)]).toEqual([['1:1'], [3]])
   })
 
   test.each([2, 4])('with 3 bytes where it has named %i', async (length) => {
     const { client, opened } = await serve()
-    const head = packPlain([...HEAD, ['content-length', String(length)]])
+    const head = encodeLiterals([...HEAD, ['content-length', String(length)]])
     const said = await client.say(
       frame(HEADERS, END_HEADERS, 1, head),
       frame(DATA, END_STREAM, 1, Buffer.from('abc')),

@@ -63,10 +63,10 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
       for (const detail of flags.warnings) log.warn({ detail }, 'check the command line')
     }
     const source = new ClusterLog({ access, signal })
-    const world = { source, log, clock: systemClock, timers: systemTimers }
+    const dependencies = { source, log, clock: systemClock, timers: systemTimers }
     const archiver = new Archiver({
       ...archive,
-      ...world,
+      ...dependencies,
       policy: await guardRetention(flags, { store: archive.store, policy, log }),
       failsFast: address === undefined,
     })

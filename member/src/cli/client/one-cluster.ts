@@ -6,7 +6,7 @@ import type { ClusterClient } from '../../rest-client/cluster-client.ts'
 import type { MemberClient } from '../../rest-client/member-client.ts'
 import { CommandError } from './command.ts'
 
-interface Belonging {
+interface ClusterIdentity {
   readonly endpoint: string
   readonly clusterId: string
   /** This distinguishes clusters that were created with the same flags, and so have the same ID. */
@@ -23,7 +23,7 @@ const PROBE_SHARE = 1 / 4
  * Returns undefined if the endpoints agree. Those that do not respond, or are parked, are ignored.
  */
 export async function whyDifferentClusters(cluster: Endpoints): Promise<string | undefined> {
-  return describeDifference(await askAll(cluster))
+  return describeDifference(await fetchIdentities(cluster))
 }
 
 /**
@@ -31,19 +31,27 @@ export async function whyDifferentClusters(cluster: Endpoints): Promise<string |
  * cluster, or all if none has, so that the command reports their errors.
  */
 export async function endpointsOfOneCluster(cluster: ClusterClient): Promise<readonly string[]> {
-  const known = await askAll(cluster, Math.ceil(Math.min(PROBE_MS, cluster.leftMs * PROBE_SHARE)))
+  const known = await fetchIdentities(
+    cluster,
+    Math.ceil(Math.min(PROBE_MS, cluster.leftMs * PROBE_SHARE)),
+  )
   const difference = describeDifference(known)
   if (difference !== undefined) throw new CommandError(difference, 'CLUSTER_MISMATCH')
   return known.length === 0 ? cluster.endpoints : known.map(({ endpoint }) => endpoint)
 }
 
-async function askAll({ endpoints, members }: Endpoints, timeoutMs?: number): Promise<Belonging[]> {
+async function fetchIdentities(
+  { endpoints, members }: Endpoints,
+  timeoutMs?: number,
+): Promise<ClusterIdentity[]> {
   if (endpoints.length < 2) return []
-  const answers = await Promise.all(endpoints.map((url) => askBelonging(members, url, timeoutMs)))
-  return answers.filter((answer) => answer !== undefined)
+  const identities = await Promise.all(
+    endpoints.map((url) => fetchIdentity(members, url, timeoutMs)),
+  )
+  return identities.filter((identity) => identity !== undefined)
 }
 
-function describeDifference(known: readonly Belonging[]): string | undefined {
+function describeDifference(known: readonly ClusterIdentity[]): string | undefined {
   const byId = Map.groupBy(known, ({ clusterId }) => `cluster ${clusterId}`)
   const byLineage = Map.groupBy(
     known.filter(({ lineage }) => lineage !== undefined),
@@ -57,12 +65,12 @@ function describeDifference(known: readonly Belonging[]): string | undefined {
   return `the endpoints belong to ${groups.size} different clusters, which share no data: ${clusters.join('; ')}. Correct -endpoints, or if they should be one cluster, stop the clients and choose which one to keep`
 }
 
-async function askBelonging(
+async function fetchIdentity(
   client: MemberClient,
   apiUrl: string,
   timeoutMs: number | undefined,
-): Promise<Belonging | undefined> {
-  const status = await client.status(apiUrl, timeoutMs).catch(noAnswer)
+): Promise<ClusterIdentity | undefined> {
+  const status = await client.status(apiUrl, timeoutMs).catch(ignoreError)
   if (status?.clusterId === undefined || status.state === 'parked') return undefined
   const request = {
     method: 'GET',
@@ -70,7 +78,7 @@ async function askBelonging(
     path: '/v1/revision',
     ...defined({ timeoutMs }),
   } as const
-  const revision = status.ready ? await client.request(request).catch(noAnswer) : undefined
+  const revision = status.ready ? await client.request(request).catch(ignoreError) : undefined
   const lineage = typeof revision?.['lineage'] === 'string' ? revision['lineage'] : undefined
   return { endpoint: apiUrl, clusterId: status.clusterId, lineage }
 }
@@ -78,6 +86,6 @@ async function askBelonging(
 /**
  * Errors are ignored: the table reports unreachable members, and older versions have no lineage.
  */
-function noAnswer(): undefined {
+function ignoreError(): undefined {
   return undefined
 }

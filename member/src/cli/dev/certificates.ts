@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { systemClock } from '../../../../lib/clock.ts'
 import { createCa, issueCertificate } from '../../../../lib/pki/certificate.ts'
 
-const LIFE_MS = 365 * 24 * 3_600_000
+const VALIDITY_MS = 365 * 24 * 3_600_000
 const HOSTS = ['localhost', '127.0.0.1', '::1']
 
 /** The absolute paths of the files. */
@@ -29,7 +29,7 @@ export function certificatePaths(dataDir: string): DevCertificates {
 /** Throws the system's error. */
 export function makeCertificates(dataDir: string): void {
   const nowMs = systemClock.wallMs()
-  const validity = { notBeforeMs: nowMs - 3_600_000, notAfterMs: nowMs + LIFE_MS }
+  const validity = { notBeforeMs: nowMs - 3_600_000, notAfterMs: nowMs + VALIDITY_MS }
   const authority = createCa({ commonName: 'raftbase dev', ...validity })
   const member = issueCertificate(
     { commonName: 'member', usages: ['server', 'client'], hosts: HOSTS, ...validity },

@@ -21,10 +21,10 @@ import { findObstacle, type PlannedMember, planMembers } from './plan.ts'
 import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './view.ts'
 import { lifelineCut } from '../member/lifeline.ts'
 import { type LogLine, parseLogLine, renderLogLine } from '../output/log-line.ts'
-import { isOfUser, MemberClient } from '../../rest-client/member-client.ts'
+import { isAuthRefusal, MemberClient } from '../../rest-client/member-client.ts'
 
 const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])
-const ANSWER_TIMEOUT_MS = 500
+const RESPONSE_TIMEOUT_MS = 500
 /** The delay between polls while there is no agreed leader, and while the cluster is stable. */
 const POLL_MS = 50
 const POLL_QUIET_MS = 1000
@@ -99,7 +99,7 @@ class DevCluster {
     this.#plan = plan
     this.#certificates = certificates
     const tls = certificates === undefined ? {} : { tls: clientTls(certificates) }
-    this.#client = new MemberClient({ timeoutMs: ANSWER_TIMEOUT_MS, ...tls })
+    this.#client = new MemberClient({ timeoutMs: RESPONSE_TIMEOUT_MS, ...tls })
     this.#members = new DevMembers({
       plan,
       program: [process.execPath, ...supportedNodeFlags(), process.argv[1]!],
@@ -169,7 +169,7 @@ class DevCluster {
     while (!this.#stopping) {
       // A log line that arrives during this poll triggers another one.
       this.#wake = Promise.withResolvers<void>()
-      const views = await this.#look()
+      const views = await this.#poll()
       const isQuiet = this.#maybeShow(views)
       await this.#pause(isQuiet ? POLL_QUIET_MS : POLL_MS)
     }
@@ -185,14 +185,14 @@ class DevCluster {
     await new Promise<void>((resolve) => systemTimers.after(POLL_SOON_MS, resolve))
   }
 
-  #look(): Promise<readonly MemberView[]> {
+  #poll(): Promise<readonly MemberView[]> {
     return Promise.all(
       this.#plan.map(async (plan): Promise<MemberView> => {
         if (!this.#members.isRunning(plan.name)) return { plan, seen: 'down' }
         try {
           return { plan, seen: await this.#client.status(plan.apiUrl) }
         } catch (error) {
-          if (isOfUser(error)) return { plan, seen: 'refusing' }
+          if (isAuthRefusal(error)) return { plan, seen: 'refusing' }
           // The member is starting, stopping or hung. The table shows all three as silent.
           return { plan, seen: 'silent' }
         }
@@ -204,7 +204,7 @@ class DevCluster {
   #maybeShow(views: readonly MemberView[]): boolean {
     const nowMs = systemClock.monotonicMs()
     const isRefused = views.some(({ seen }) => seen === 'refusing')
-    if (isRefused && !this.#wasRefused) printOut(howToLook(this.#plan[0]!.apiUrl))
+    if (isRefused && !this.#wasRefused) printOut(howToLogIn(this.#plan[0]!.apiUrl))
     this.#wasRefused = isRefused
     if (isRefused) {
       this.#leaderSinceMs = nowMs
@@ -254,7 +254,7 @@ function howToConnect({ authority, client }: DevCertificates, apiUrl: string): s
   return `curl --cacert ${ca} --cert ${cert} --key ${key} ${apiUrl}/cluster/nodes`
 }
 
-function howToLook(apiUrl: string): string {
+function howToLogIn(apiUrl: string): string {
   const command = `raftbase status --endpoints ${apiUrl} --user NAME:PASSWORD`
   return `authentication is on, so log in to see the leader: ${command}\nconsole: ${apiUrl}/console/\n`
 }

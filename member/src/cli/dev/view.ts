@@ -26,11 +26,11 @@ export interface Leadership {
  * not noticed does not count.
  */
 export function findLeadership(views: readonly MemberView[]): Leadership | undefined {
-  const answered = views.flatMap(({ plan, seen }) =>
+  const responded = views.flatMap(({ plan, seen }) =>
     typeof seen === 'string' ? [] : [{ name: plan.name, status: seen }],
   )
-  const term = Math.max(...answered.map(({ status }) => status.term ?? 0))
-  const leader = answered.find(({ status }) => status.role === 'leader' && status.term === term)
+  const term = Math.max(...responded.map(({ status }) => status.term ?? 0))
+  const leader = responded.find(({ status }) => status.role === 'leader' && status.term === term)
   if (leader === undefined) return undefined
   const { memberId } = leader.status
   const isAgreed = views.every(
@@ -54,8 +54,8 @@ export function renderViews(views: readonly MemberView[], leadership: Leadership
  * Prefers a follower's console, which stays up when the user kills the leader to see what happens.
  */
 export function renderConsoleLink(views: readonly MemberView[], { leader }: Leadership): string {
-  const answering = views.filter(({ seen }) => typeof seen !== 'string')
-  const { plan } = answering.find((view) => view.plan.name !== leader) ?? answering[0]!
+  const responding = views.filter(({ seen }) => typeof seen !== 'string')
+  const { plan } = responding.find((view) => view.plan.name !== leader) ?? responding[0]!
   return `console: ${plan.apiUrl}/console/`
 }
 

@@ -25,7 +25,7 @@ import type { Download } from '../../rest-client/request.ts'
 import { renderTable } from '../output/table.ts'
 
 /** The size of the largest response, including the overhead of JSON. */
-const ANSWER_BYTES_MAX = 128 * 1024 * 1024
+const RESPONSE_BYTES_MAX = 128 * 1024 * 1024
 const LIST_LIMIT = 1000
 /** The timeout of an attempt at any endpoint but the last. */
 const ATTEMPT_MS_MAX = 3000
@@ -126,7 +126,7 @@ async function list(cluster: ClusterClient, prefix: string): Promise<Printed> {
 }
 
 /** Limits an attempt, so that an unresponsive member does not use up the time for the others. */
-function patienceFor({ endpoints, leftMs }: ClusterClient, apiUrl: string): number {
+function attemptTimeoutMs({ endpoints, leftMs }: ClusterClient, apiUrl: string): number {
   const isLast = apiUrl === endpoints.at(-1)
   return Math.max(1, Math.floor(isLast ? leftMs : Math.min(leftMs / 2, ATTEMPT_MS_MAX)))
 }
@@ -149,10 +149,13 @@ async function read(
 ): Promise<{ readonly headers: Download['headers']; readonly bytes: Buffer }> {
   const failed: Failed[] = []
   for (const apiUrl of cluster.endpoints) {
-    const timeoutMs = patienceFor(cluster, apiUrl)
+    const timeoutMs = attemptTimeoutMs(cluster, apiUrl)
     try {
       const download = await cluster.members.download({ apiUrl, path, timeoutMs })
-      return { headers: download.headers, bytes: await readBody(download.chunks, ANSWER_BYTES_MAX) }
+      return {
+        headers: download.headers,
+        bytes: await readBody(download.chunks, RESPONSE_BYTES_MAX),
+      }
     } catch (error) {
       // During a rolling upgrade, a later endpoint may have the route.
       const triesNext = lacksRoute(error) && apiUrl !== cluster.endpoints.at(-1)
@@ -170,7 +173,7 @@ async function write(
 ): Promise<Readonly<Record<string, unknown>>> {
   const failed: Failed[] = []
   for (const apiUrl of cluster.endpoints) {
-    const timeoutMs = patienceFor(cluster, apiUrl)
+    const timeoutMs = attemptTimeoutMs(cluster, apiUrl)
     try {
       const path = `${request.path}?timeout=${Math.min(timeoutMs, 60_000)}ms`
       return await cluster.members.request({ ...request, path, apiUrl, timeoutMs: timeoutMs + 500 })

@@ -12,7 +12,7 @@ import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import { shown, shownKey } from './key-text.ts'
 import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../rest-client/events.ts'
-import { isOfUser, ProblemError } from '../../rest-client/member-client.ts'
+import { isAuthRefusal, ProblemError } from '../../rest-client/member-client.ts'
 
 interface Watched {
   readonly cluster: ClusterClient
@@ -74,7 +74,7 @@ async function watch(watched: Watched): Promise<void> {
         await follow(apiUrl, watched, state)
       } catch (error) {
         if (signal.aborted) return
-        if (error instanceof CommandError || isOfUser(error)) throw error
+        if (error instanceof CommandError || isAuthRefusal(error)) throw error
         reasons.push(`${apiUrl}: ${reasonOf(error)}`)
       }
     }

@@ -16,6 +16,6 @@ async function finalize(
   { expectedEpoch }: { readonly expectedEpoch: number | undefined },
 ): Promise<Printed> {
   const change = { method: 'POST', path: '/cluster/finalize', body: {}, expectedEpoch } as const
-  const answer = await cluster.change(change)
-  return { json: answer, text: `feature level ${String(answer['featureLevel'])}\n` }
+  const response = await cluster.change(change)
+  return { json: response, text: `feature level ${String(response['featureLevel'])}\n` }
 }

@@ -29,7 +29,7 @@ async function transfer(
   const { nodes } = await cluster.nodes()
   if (target !== undefined) await mustVote(cluster, target)
   const from = nodes.find(({ status }) => status === 'leader')?.id
-  const answer = await cluster.change({
+  const response = await cluster.change({
     method: 'POST',
     path: '/cluster/leader',
     body: target === undefined ? { from } : { target },
@@ -37,8 +37,8 @@ async function transfer(
     // Each attempt delays writes, so a failed one is reported and not retried.
     isTriedOnce: true,
   })
-  const { leader, leaderName } = answer
-  return { json: answer, text: `${String(leaderName ?? leader)} leads\n` }
+  const { leader, leaderName } = response
+  return { json: response, text: `${String(leaderName ?? leader)} leads\n` }
 }
 
 /** Refuses a learner, because members may mistake an unreachable one for a voter. */
@@ -46,6 +46,6 @@ async function mustVote(cluster: ClusterClient, target: string): Promise<void> {
   const { members } = await cluster.membership()
   const meant = members.filter(({ id, name }) => id === target || name === target)
   if (meant.length === 0 || meant.some(({ role }) => role === 'voter')) return
-  const cure = `promote it first: raftbase member promote ${target} --wait`
-  throw new CommandError(`${target} is a learner and has no vote; ${cure}`)
+  const remedy = `promote it first: raftbase member promote ${target} --wait`
+  throw new CommandError(`${target} is a learner and has no vote; ${remedy}`)
 }

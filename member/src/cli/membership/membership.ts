@@ -6,7 +6,7 @@ import { parsePeerUrl } from '../../config/address.ts'
 import type { ConfiguredMember, Membership } from '../../rest/contract.ts'
 import { integerIn, listOf, parseName } from '../../config/setting-values.ts'
 import { CommandError, type Printed, runClientCommand } from '../client/command.ts'
-import { type Change, type ClusterClient, isUnheard } from '../../rest-client/cluster-client.ts'
+import { type Change, type ClusterClient, isUndelivered } from '../../rest-client/cluster-client.ts'
 import type { CommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import { ProblemError } from '../../rest-client/member-client.ts'
@@ -145,13 +145,13 @@ async function changeNamed(
     const membership = await cluster.membership()
     const { done, ...change } = describe(membership)
     try {
-      const answer = await cluster.change({
+      const response = await cluster.change({
         ...change,
         expectedEpoch: expectedEpoch ?? membership.epoch,
       })
-      return { json: answer, text: `${done} (epoch ${String(answer['epoch'])})\n` }
+      return { json: response, text: `${done} (epoch ${String(response['epoch'])})\n` }
     } catch (error) {
-      if (refusal !== undefined && cluster.isOver && isUnheard(error)) throw refusal
+      if (refusal !== undefined && cluster.isOver && isUndelivered(error)) throw refusal
       if (!(error instanceof ProblemError)) throw error
       refusal = error
       const { code } = error.problem
@@ -173,14 +173,14 @@ interface Addition extends Fence {
 
 async function add(cluster: ClusterClient, own: Addition): Promise<Printed> {
   const { name, peerUrls } = own
-  const answer = await addUnused(cluster, own)
-  const { id, epoch, members } = answer as unknown as Membership
+  const response = await addUnused(cluster, own)
+  const { id, epoch, members } = response as unknown as Membership
   const known = members.find((member) => member.id === id)
   if (known?.role === 'voter') {
     const text = `${name} is a voter already, with the id ${id}, reached at ${known.peerUrls.join(', ')} (epoch ${epoch})
 if its disk was lost, add it again with a higher --incarnation
 `
-    return { json: answer, text }
+    return { json: response, text }
   }
   const initialCluster = [...members.filter((member) => member.name !== name), { name, peerUrls }]
     .map((member) => `${member.name}=${member.peerUrls[0]}`)
@@ -193,7 +193,7 @@ if its disk was lost, add it again with a higher --incarnation
     -initial-cluster-token TOKEN ...
 then: raftbase member ${isReplacement ? 'replace' : 'promote'} ${name} --wait
 `
-  return { json: answer, text }
+  return { json: response, text }
 }
 
 /** Adds a removed name again as its next incarnation, unless the user gave an incarnation. */

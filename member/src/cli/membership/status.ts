@@ -8,7 +8,7 @@ import type { Node, Status } from '../../rest/contract.ts'
 import { CommandError, runClientCommand } from '../client/command.ts'
 import type { ClusterClient } from '../../rest-client/cluster-client.ts'
 import type { Command } from '../command.ts'
-import { isOfUser, type MemberClient } from '../../rest-client/member-client.ts'
+import { isAuthRefusal, type MemberClient } from '../../rest-client/member-client.ts'
 import { whyDifferentClusters } from '../client/one-cluster.ts'
 import { renderTable } from '../output/table.ts'
 
@@ -64,21 +64,21 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
   try {
     nodes = (await cluster.nodes()).nodes
   } catch (error) {
-    if (isOfUser(error)) throw error
-    const parked = await askEndpoints(cluster)
+    if (isAuthRefusal(error)) throw error
+    const parked = await fetchEndpointStatuses(cluster)
     if (parked.length === 0) throw error
     return describeMembers(parked)
   }
-  const asked = await Promise.all(
-    nodes.map(async (node) => ({ node, ...(await ask(cluster.members, node)) })),
+  const results = await Promise.all(
+    nodes.map(async (node) => ({ node, ...(await fetchStatus(cluster.members, node)) })),
   )
-  if (asked.every(({ status }) => status !== undefined)) return describeMembers(asked)
+  if (results.every(({ status }) => status !== undefined)) return describeMembers(results)
   // The given endpoints may reach members whose advertised URLs do not work, for example through a
   // tunnel, or before they have published any.
-  const told = new Set(nodes.flatMap(({ apiUrls }) => apiUrls))
-  const endpoints = cluster.endpoints.filter((url) => !told.has(url))
-  const typed = await askEndpoints({ endpoints, members: cluster.members })
-  const found = asked.map(
+  const advertised = new Set(nodes.flatMap(({ apiUrls }) => apiUrls))
+  const endpoints = cluster.endpoints.filter((url) => !advertised.has(url))
+  const typed = await fetchEndpointStatuses({ endpoints, members: cluster.members })
+  const found = results.map(
     (one) => (one.status ? one : typed.find(({ node }) => node.id === one.node.id)) ?? one,
   )
   return describeMembers(found.map((one, i) => ({ ...one, node: nodes[i]! })))
@@ -88,13 +88,13 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
  * Requests each endpoint's own status. Nothing else is known of a member that is parked or
  * starting.
  */
-async function askEndpoints({
+async function fetchEndpointStatuses({
   endpoints,
   members,
 }: Pick<ClusterClient, 'endpoints' | 'members'>): Promise<
-  readonly (Answer & { readonly node: Node })[]
+  readonly (StatusResult & { readonly node: Node })[]
 > {
-  const asked = await Promise.all(
+  const results = await Promise.all(
     endpoints.map(async (url) => {
       try {
         const status = await members.status(url)
@@ -108,10 +108,10 @@ async function askEndpoints({
       }
     }),
   )
-  return asked.flat()
+  return results.flat()
 }
 
-interface Answer {
+interface StatusResult {
   readonly status: Status | undefined
   readonly reason: string | undefined
 }
@@ -120,7 +120,7 @@ interface Answer {
  * Returns the status from the first URL that responds as this member. An address may have been
  * reassigned to another member.
  */
-async function ask(client: MemberClient, node: Node): Promise<Answer> {
+async function fetchStatus(client: MemberClient, node: Node): Promise<StatusResult> {
   let reason = 'has not published its API address'
   for (const url of node.apiUrls) {
     try {
@@ -136,13 +136,13 @@ async function ask(client: MemberClient, node: Node): Promise<Answer> {
 
 /** Combines the endpoint's entry for each member with that member's own status. */
 export function describeMembers(
-  asked: readonly (Answer & { readonly node: Node })[],
+  results: readonly (StatusResult & { readonly node: Node })[],
 ): readonly MemberRow[] {
-  const newest = Math.max(0, ...asked.map(({ status }) => status?.committed ?? 0))
+  const newest = Math.max(0, ...results.map(({ status }) => status?.committed ?? 0))
   // A member that is not ready may not have applied what the others have published.
-  const members = asked.find(({ status }) => status?.ready)?.status?.members ?? []
+  const members = results.find(({ status }) => status?.ready)?.status?.members ?? []
   const absent = new Set(members.filter(isAbsentInitialMember).map(({ id }) => id))
-  return asked.map(({ node, status, reason }) => ({
+  return results.map(({ node, status, reason }) => ({
     name: node.name,
     id: node.id,
     role: roleOf(status) ?? (node.status === 'unreachable' ? 'unknown' : node.status),

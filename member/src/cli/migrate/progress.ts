@@ -19,17 +19,17 @@ export function progressPrinter(
   clock: Clock,
   print: (line: string) => void,
 ): (progress: Progress) => void {
-  const toldMs = new Map<Progress['type'], number>()
+  const printedAtMs = new Map<Progress['type'], number>()
   let lastLine = ''
   return (progress) => {
     const nowMs = clock.monotonicMs()
     const isComplete = 'total' in progress && progress.keys === progress.total
-    const sinceMs = nowMs - (toldMs.get(progress.type) ?? -Infinity)
+    const sinceMs = nowMs - (printedAtMs.get(progress.type) ?? -Infinity)
     if (!isComplete && sinceMs < (PAUSES_MS[progress.type] ?? 0)) return
     const line = escapeControls(describe(progress))
     if (line === lastLine) return
     lastLine = line
-    toldMs.set(progress.type, nowMs)
+    printedAtMs.set(progress.type, nowMs)
     print(`${line}\n`)
   }
 }

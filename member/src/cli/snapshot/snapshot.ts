@@ -10,10 +10,10 @@ import { oneOf } from '../../config/setting-values.ts'
 import { DiskFileSystem } from '../../wal/disk.ts'
 import { type PortableSnapshot, savePortableSnapshot } from '../../wal/portable-snapshot.ts'
 import { CommandError, type Printed, runClientCommand } from '../client/command.ts'
-import { ANSWER_GRACE_MS, type ClusterClient } from '../../rest-client/cluster-client.ts'
+import { RESPONSE_GRACE_MS, type ClusterClient } from '../../rest-client/cluster-client.ts'
 import type { Command } from '../command.ts'
 import { readFileRequest, runLocalCommand } from '../local-command.ts'
-import { isOfUser, ProblemError } from '../../rest-client/member-client.ts'
+import { isAuthRefusal, ProblemError } from '../../rest-client/member-client.ts'
 import type { Download } from '../../rest-client/request.ts'
 import { withLocalSnapshot } from '../../backup/local-snapshot.ts'
 import { endpointsOfOneCluster } from '../client/one-cluster.ts'
@@ -81,7 +81,7 @@ async function save(cluster: ClusterClient, request: SaveRequest): Promise<Print
       const saved = await attempt(cluster, { ...request, apiUrl, signal: interrupted.signal })
       if ('file' in saved) return describeSaved(request.path, apiUrl, saved)
       interrupted.signal.throwIfAborted()
-      if (!saved.isOfMember || isOfUser(saved.error)) throw saved.error
+      if (!saved.isOfMember || isAuthRefusal(saved.error)) throw saved.error
       reasons.push(`${apiUrl}: ${reasonOf(saved.error)}`)
       const code = saved.error instanceof ProblemError ? saved.error.problem.code : undefined
       isUnconfirmed ||= code === 'TIMEOUT' || code === 'NO_LEADER'
@@ -109,7 +109,7 @@ async function sources(cluster: ClusterClient, { consistency }: SaveRequest): Pr
   if (consistency === 'serializable') return [...new Set([apiUrl, ...cluster.endpoints])]
   const followers = nodes.filter(({ status }) => status === 'follower')
   const advertised = followers.flatMap(({ apiUrls }) => apiUrls)
-  const urls = await withoutStrangers(cluster, { apiUrl, advertised })
+  const urls = await withoutOtherClusters(cluster, { apiUrl, advertised })
   return [...new Set([...urls, apiUrl, ...cluster.endpoints])]
 }
 
@@ -117,7 +117,7 @@ async function sources(cluster: ClusterClient, { consistency }: SaveRequest): Pr
  * Drops the URLs of other clusters. Behind a tunnel, an advertised address may belong to another
  * cluster on this machine.
  */
-async function withoutStrangers(
+async function withoutOtherClusters(
   cluster: ClusterClient,
   { apiUrl, advertised }: { readonly apiUrl: string; readonly advertised: readonly string[] },
 ): Promise<readonly string[]> {
@@ -146,7 +146,10 @@ async function attempt(
     const timeoutMs = Math.min(cluster.leftMs, CONFIRM_MS_MAX)
     const query = `consistency=${consistency}&timeout=${Math.max(1, Math.floor(timeoutMs))}ms`
     const wanted = { apiUrl, path: `/v1/snapshot?${query}`, signal }
-    download = await cluster.members.download({ ...wanted, timeoutMs: timeoutMs + ANSWER_GRACE_MS })
+    download = await cluster.members.download({
+      ...wanted,
+      timeoutMs: timeoutMs + RESPONSE_GRACE_MS,
+    })
   } catch (error) {
     return { error, isOfMember: true }
   }

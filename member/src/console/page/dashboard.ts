@@ -11,7 +11,7 @@ import { membersCard } from './members-card.ts'
 import { Rates } from './rates.ts'
 import { trafficCards } from './traffic-cards.ts'
 import { UsageView } from './usage-view.ts'
-import { type Verdict, verdictOf } from './verdict.ts'
+import { type HealthSummary, healthSummaryOf } from './verdict.ts'
 
 const VIEWS = ['overview', 'keys', 'usage'] as const
 const MARKS = { good: '✓', warn: '!', bad: '✕' } as const
@@ -23,7 +23,7 @@ export class Dashboard {
   readonly #api: Api
   readonly #usage: UsageView
   readonly #rates = new Rates()
-  readonly #verdict = html('div', { class: 'verdict', role: 'status' })
+  readonly #health = html('div', { class: 'verdict', role: 'status' })
   readonly #facts = html('dl', { class: 'facts' })
   readonly #overview = html('div', { class: 'overview' })
   readonly #links = {
@@ -32,7 +32,7 @@ export class Dashboard {
     usage: html('a', { href: '#usage' }, 'Usage'),
   }
   #state: ConsoleState
-  #isAnswered = true
+  #isResponding = true
 
   constructor(api: Api, state: ConsoleState) {
     this.#api = api
@@ -43,7 +43,7 @@ export class Dashboard {
       void this.keys.open(key)
     })
     this.navigation.append(...Object.values(this.#links))
-    const summary = html('div', { class: 'card summary' }, this.#verdict, this.#facts)
+    const summary = html('div', { class: 'card summary' }, this.#health, this.#facts)
     this.element = html(
       'div',
       { class: 'dashboard' },
@@ -69,9 +69,9 @@ export class Dashboard {
   }
 
   show(state: ConsoleState): void {
-    const [wasAnswered, readLocally] = [this.#isAnswered, this.#api.readsLocally]
+    const [wasResponding, readLocally] = [this.#isResponding, this.#api.readsLocally]
     this.#render(state)
-    const isOutdated = !wasAnswered || readLocally !== this.#api.readsLocally
+    const isOutdated = !wasResponding || readLocally !== this.#api.readsLocally
     if (isOutdated && this.keys.element.hidden === false) this.keys.refresh()
   }
 
@@ -83,18 +83,18 @@ export class Dashboard {
     const { name, nowMs } = this.#state
     const old = `What you see is from ${formatTime(nowMs, nowMs)}; the other members may be healthy.`
     const detail = [why, old, 'This page reconnects automatically.'].join(' ').trim()
-    this.#isAnswered = false
+    this.#isResponding = false
     this.element.classList.add('old')
-    this.#showVerdict({ tone: 'bad', title: `${name} does not answer`, detail })
+    this.#showHealth({ tone: 'bad', title: `${name} does not answer`, detail })
   }
 
   #render(state: ConsoleState): void {
     this.#state = state
-    this.#isAnswered = true
+    this.#isResponding = true
     this.#api.readsLocally = state.notReadyReason !== undefined
     this.#rates.add(state)
     this.element.classList.remove('old')
-    this.#showVerdict(verdictOf(state))
+    this.#showHealth(healthSummaryOf(state))
     if (state.members.length === 0) {
       update(this.#facts)
       update(this.#overview)
@@ -110,15 +110,11 @@ export class Dashboard {
     update(this.#overview, tiles, membersCard(state, this.#rates), leadersCard(state))
   }
 
-  #showVerdict({ tone, title, detail }: Verdict): void {
+  #showHealth({ tone, title, detail }: HealthSummary): void {
     document.title = `${title} · ${this.#state.name} · raftbase`
-    this.#verdict.dataset['tone'] = tone
+    this.#health.dataset['tone'] = tone
     const words = html('div', {}, html('h1', {}, title), html('p', {}, detail))
-    update(
-      this.#verdict,
-      html('span', { class: 'mark', 'aria-hidden': 'true' }, MARKS[tone]),
-      words,
-    )
+    update(this.#health, html('span', { class: 'mark', 'aria-hidden': 'true' }, MARKS[tone]), words)
   }
 }
 

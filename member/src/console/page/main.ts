@@ -24,11 +24,11 @@ class Page {
     })
     for (;;) {
       const { login } = this.#api
-      const answer = await this.#api.state().catch(asFailure)
+      const response = await this.#api.state().catch(asFailure)
       // The response is for a previous login.
       if (login !== this.#api.login) continue
-      if (answer instanceof Error) this.#showFailure(answer)
-      else this.#showState(answer)
+      if (response instanceof Error) this.#showFailure(response)
+      else this.#showState(response)
       await new Promise<void>((resolve) => {
         this.#wake = resolve
         setTimeout(resolve, POLL_MS)
@@ -77,7 +77,7 @@ class Page {
 
   #showLogin(): LoginForm {
     if (this.#shown instanceof LoginForm) return this.#shown
-    const form = new LoginForm((login) => this.#askAs(login))
+    const form = new LoginForm((login) => this.#pollAs(login))
     this.#shown = form
     document.title = 'Log in · raftbase'
     setChildren(this.#bar)
@@ -88,10 +88,10 @@ class Page {
 
   #logOut(): void {
     this.#showLogin()
-    this.#askAs(undefined)
+    this.#pollAs(undefined)
   }
 
-  #askAs(login: Login | undefined): void {
+  #pollAs(login: Login | undefined): void {
     this.#api.login = login
     this.#wake()
   }

@@ -28,11 +28,11 @@ export class Rates {
   #before: ReadonlyMap<string, Figures> = new Map()
 
   add({ members, nowMs }: Pick<ConsoleState, 'members' | 'nowMs'>): void {
-    const told = new Map(
+    const reported = new Map(
       members.flatMap(({ id, figures }) => (figures ? [[id, figures] as const] : [])),
     )
     const ofMembers = new Map<string, Record<Kind, Requests>>()
-    for (const [id, now] of told) {
+    for (const [id, now] of reported) {
       const before = this.#before.get(id)
       if (before === undefined || hasRestarted(before, now)) continue
       const seconds = (now.uptimeMs - before.uptimeMs) / 1000
@@ -45,7 +45,7 @@ export class Rates {
       }
       ofMembers.set(id, { reads: between('reads'), writes: between('writes') })
     }
-    this.#before = told
+    this.#before = reported
     this.ofMembers = ofMembers
     const kept = this.samples.filter(({ atMs }) => atMs >= nowMs - WINDOW_MS && atMs <= nowMs)
     const all = (kind: Kind): Requests => sum([...ofMembers.values()].map((one) => one[kind]))

@@ -6,7 +6,7 @@ import { faultToleranceOf, healthOf, quorumOf } from './health.ts'
 
 export type Tone = 'good' | 'warn' | 'bad'
 
-export interface Verdict {
+export interface HealthSummary {
   readonly tone: Tone
   readonly title: string
   readonly detail: string
@@ -26,7 +26,7 @@ const NOT_TAKING_PART: ReadonlyMap<string | undefined, string> = new Map([
   ['failed', 'has failed'],
 ])
 
-export function verdictOf(state: ConsoleState): Verdict {
+export function healthSummaryOf(state: ConsoleState): HealthSummary {
   return ofOwnMember(state) ?? ofCluster(state)
 }
 
@@ -43,7 +43,7 @@ function ofOwnMember({
   name,
   notReadyReason,
   directoryProblem,
-}: ConsoleState): Verdict | undefined {
+}: ConsoleState): HealthSummary | undefined {
   const what = NOT_TAKING_PART.get(notReadyReason)
   if (what === undefined) return undefined
   const tone = notReadyReason === 'parked' || notReadyReason === 'failed' ? 'bad' : 'warn'
@@ -55,7 +55,7 @@ function ofOwnMember({
   }
 }
 
-function ofCluster(state: ConsoleState): Verdict {
+function ofCluster(state: ConsoleState): HealthSummary {
   const { voters, reached } = votersOf(state)
   const leader = leaderOf(state)
   const isServed =
@@ -118,7 +118,7 @@ function symptomsOf(state: ConsoleState) {
   }
 }
 
-function ofReadiness(state: ConsoleState): Verdict | undefined {
+function ofReadiness(state: ConsoleState): HealthSummary | undefined {
   const { name, notReadyReason } = state
   if (notReadyReason === 'catchingUp') return warn(`${name} is catching up`, marginOf(state))
   if (notReadyReason !== 'unconfirmed') return undefined
@@ -126,11 +126,11 @@ function ofReadiness(state: ConsoleState): Verdict | undefined {
   return warn(`${name} is not ready`, detail)
 }
 
-function bad(title: string, detail: string): Verdict {
+function bad(title: string, detail: string): HealthSummary {
   return { tone: 'bad', title, detail }
 }
 
-function warn(title: string, detail: string): Verdict {
+function warn(title: string, detail: string): HealthSummary {
   return { tone: 'warn', title, detail }
 }
 
