@@ -1,5 +1,6 @@
-// Warns of founders that have never joined. Such a member counts as a blank disk, so one more lost
-// disk can be enough for an empty cluster (docs/operations.md#lost-disks-that-nobody-notices).
+// Warns of initial members that have never joined. Such a member counts as a blank disk, so one
+// more lost disk can be enough for an empty cluster
+// (docs/operations.md#lost-disks-that-nobody-notices).
 
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { NodeStatus } from '../node/types.ts'
@@ -7,11 +8,16 @@ import type { NodeStatus } from '../node/types.ts'
 export const ABSENT_INITIAL_MEMBER_RISK =
   'it counts as a blank disk, and a majority of blank disks bootstraps an empty cluster; start it or remove it'
 
-/** The checks are a second apart. Founders get some time to start, and the warning is repeated. */
+/**
+ * The checks are a second apart. Initial members get some time to start, and the warning is
+ * repeated.
+ */
 const FIRST_WARNING_CHECKS = 30
 const REPEAT_CHECKS = 3600
 
-/** A member publishes its version when it joins, and only a founder has a vote before that. */
+/**
+ * A member publishes its version when it joins, and only an initial member has a vote before that.
+ */
 export function isAbsentInitialMember(member: { role: string; version: string }): boolean {
   return member.role === 'voter' && member.version === ''
 }

@@ -1,5 +1,5 @@
-// Tells the log when writes begin to be refused for want of room, and when that is over: whoever uses etcd's API is told in etcd's
-// words, which say nothing of what to do.
+// Logs when writes begin to be rejected for lack of space, and when that ends. Clients of etcd's
+// API only get etcd's error text, which names no remedy.
 
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { MemberView } from '../node/facade.ts'
@@ -7,7 +7,7 @@ import type { MemberView } from '../node/facade.ts'
 const NO_SPACE_REMEDY =
   'compact the history (raftbase compaction), delete keys that are not needed, raise -quota-backend-bytes, or free disk space if the disk is full'
 
-/** Lasts as long as the member. */
+/** The subscription lasts as long as the member. */
 export function logAlarms(
   node: Pick<MemberView, 'status' | 'onChange'>,
   log: Pick<Logger, 'warn' | 'info'>,

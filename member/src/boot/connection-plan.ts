@@ -33,7 +33,7 @@ export interface Resources {
 export interface ConnectionPlan {
   /** The limit of all ports for clients and probes together. */
   readonly clientsMax: number
-  /** What raises `clientsMax`. */
+  /** The remedy that raises `clientsMax`. */
   readonly cure: string
   /** The limit of each port for clients on unfinished TLS handshakes. */
   readonly handshakesMax: number

@@ -242,7 +242,7 @@ export class DataLayout {
       await this.#makeStore(MEMBER)
       return true
     }
-    // This is an unfinished restore, a first start or damage, which the member judges in place.
+    // This is an unfinished restore, a first start or damage, which the member diagnoses in place.
     if (!(await this.#hasFlatIdentity())) return false
     try {
       await this.guard()
@@ -377,7 +377,7 @@ export class DataLayout {
     return (await this.#options.fs.readDirectory(absolute)).length === 0 ? 'empty' : 'directory'
   }
 
-  /** Whether something is there that may be data. */
+  /** True if the path has something that may be data. */
   async #holds(path: string): Promise<boolean> {
     return ['file', 'directory', 'otherLink'].includes(await this.#kindOf(path))
   }

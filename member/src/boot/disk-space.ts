@@ -1,5 +1,6 @@
-// How much room the disk of a data directory has: looked at now and then, and told from memory. It decides nothing: a write
-// that does not fit is refused when it is tried, by what the disk says then.
+// Measures the size and free space of the data directory's disk periodically, and reports them from
+// memory. It decides nothing: a write that does not fit fails when it is tried, with the disk's own
+// error.
 
 import { statfs } from 'node:fs'
 import { dirname } from 'node:path'
@@ -7,7 +8,7 @@ import { promisify } from 'node:util'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { DiskCapacity } from '../node/types.ts'
 
-/** Volumes fill up in minutes, and a look costs a thread for a moment. */
+/** Volumes take minutes to fill up, and a measurement briefly occupies a thread. */
 const PERIOD_MS = 15_000
 
 interface DiskSpaceOptions {
@@ -27,12 +28,15 @@ export class DiskSpace {
     this.#options = options
   }
 
-  /** As it was last seen; undefined until then, while the disk does not answer, and where it cannot be told. */
+  /**
+   * The last measurement. It is undefined before the first one, while the disk does not respond,
+   * and if the disk cannot be measured.
+   */
   get capacity(): DiskCapacity | undefined {
     return this.#capacity
   }
 
-  /** Does not wait for the first look: a disk may hang. */
+  /** Does not wait for the first measurement, because a disk may hang. */
   start(): void {
     this.#refresh()
     this.#timer = this.#options.timers.every(PERIOD_MS, () => this.#refresh())
@@ -42,7 +46,10 @@ export class DiskSpace {
     this.#timer?.cancel()
   }
 
-  /** One look at a time: where one hangs, no more threads are given to it, and what was seen before is old. */
+  /**
+   * Runs one measurement at a time. If one hangs, no further threads are spent, and the previous
+   * result is dropped as stale.
+   */
   #refresh(): void {
     if (this.#measuring !== undefined) {
       this.#capacity = undefined
@@ -58,7 +65,10 @@ export class DiskSpace {
   }
 }
 
-/** Of the file system that the directory is on, or will be on once it is made. Undefined where it cannot be told; never rejects. */
+/**
+ * Measures the file system that the directory is on, or will be on once it is created. Returns
+ * undefined if that fails, and never rejects.
+ */
 export async function diskCapacityOf(directory: string): Promise<DiskCapacity | undefined> {
   for (let path = directory; ; path = dirname(path)) {
     try {
@@ -73,13 +83,13 @@ export async function diskCapacityOf(directory: string): Promise<DiskCapacity | 
 interface Blocks {
   readonly blocks: number
   readonly bavail: number
-  /** What the file system likes to be given at once. */
+  /** The file system's preferred I/O size. */
   readonly bsize: number
-  /** What blocks are counted in. Earlier versions of Node.js 24 do not tell. */
+  /** The unit in which blocks are counted. Earlier versions of Node.js 24 do not report it. */
   readonly frsize?: number
 }
 
-/** The two sizes of a block differ on file systems of other machines and processes: virtiofs, FUSE, NFS. */
+/** The two block sizes differ on remote and user-space file systems: virtiofs, FUSE and NFS. */
 export function capacityFromBlocks({
   blocks,
   bavail,

@@ -5,7 +5,10 @@ import { createReadStream, lstatSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 
-/** Whether every file at or below `copy` has the same bytes at `original`. No link counts. */
+/**
+ * Returns true if every file at or below `copy` has the same bytes at `original`. A link never
+ * counts as a duplicate.
+ */
 export async function isDuplicate(copy: string, original: string): Promise<boolean> {
   const [one, other] = [copy, original].map((path) => lstatSync(path, { throwIfNoEntry: false }))
   if (one?.isFile() && other?.isFile()) return (await hashOf(copy)) === (await hashOf(original))

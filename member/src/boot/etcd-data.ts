@@ -1,5 +1,5 @@
-// Refuses a data directory that etcd wrote, before anything is made in it. A member would start an empty cluster beside etcd's
-// files, and its clients would find their keys gone.
+// Refuses a data directory that etcd wrote, before anything is created in it. A member would start
+// an empty cluster beside etcd's files, and its clients would find their keys gone.
 
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,10 +7,10 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { METADATA_FILE, RESTORED_FILE, STORE_PLACES } from '../wal/metadata.ts'
 
 const FOLDERS_OF_ETCD = ['member/wal', 'member/snap']
-/** This is below etcd's folder `member`, which somebody may name as the data directory. */
+/** This is below etcd's folder `member`, which a user may give as the data directory. */
 const FILE_OF_ETCD = 'snap/db'
 
-/** Whether a member of raftbase has started in the directory, or a snapshot was restored into it. */
+/** True if a raftbase member has started in the directory, or a snapshot was restored into it. */
 export function hasMemberData(directory: string): boolean {
   return findStore(directory) !== undefined
 }
@@ -38,7 +38,9 @@ function hasEntries(path: string): boolean {
   }
 }
 
-/** Throws DATA_DIR_FOREIGN. A member that has started there before (0.1.0 did) goes on. */
+/**
+ * Throws DATA_DIR_FOREIGN, unless a member has started there before, which version 0.1.0 allowed.
+ */
 export function refuseEtcdData(directory: string): void {
   if (hasMemberData(directory)) return
   const found = existsSync(join(directory, FILE_OF_ETCD))

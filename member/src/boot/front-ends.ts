@@ -1,5 +1,5 @@
-// The part of the composition root that builds what clients talk to: the probes, the REST API and the client URLs. server.ts
-// says when each of them starts and stops.
+// The part of the composition root that builds what clients talk to: the probes, the REST API and
+// the client URLs. server.ts decides when each of them starts and stops.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { Lifecycle } from '../../../lib/process/lifecycle.ts'
@@ -81,7 +81,8 @@ export async function openClients(
     })
     if (address.path === undefined) clientPorts.set(address, listener.address()!.port)
   }
-  // Before the listeners, whose end cuts every connection.
+  // This is started last so that it stops before the listeners, which cut every connection when
+  // they close.
   await lifecycle.start({
     name: 'grpc',
     open: async () => grpc.start(),
@@ -115,7 +116,7 @@ export async function openProbes(
   return listening({ http, tls, connections }, address, { field: 'listen-metrics-urls', log })
 }
 
-/** Undefined for a member without one. */
+/** Returns undefined for a member without a REST API. */
 export async function openRest(
   options: ClientOptions,
 ): Promise<{ close(): Promise<void> } | undefined> {
@@ -157,7 +158,9 @@ export async function openRest(
   }
 }
 
-/** How long the cluster may take over a request, beside two election timeouts: as etcd has it. */
+/**
+ * How long the cluster may take for a request, in addition to two election timeouts, as in etcd.
+ */
 const REQUEST_MS = 5000
 
 /** How many election timeouts the read behind a probe may take. */
@@ -166,7 +169,7 @@ const HEALTH_ELECTIONS = 5
 /** Slow clients are logged at most this often. */
 const DISCONNECTION_LOG_MS = 1000
 
-/** For calls under way when the member stops. */
+/** The grace period for calls that are in progress when the member stops. */
 const GRPC_GRACE_MS = 1000
 
 function createSlowRequests({ config, log }: ClientOptions): SlowRequests {

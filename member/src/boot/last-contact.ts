@@ -1,5 +1,6 @@
-// How old the data of a member without a leader is: whoever chooses a survivor wants to know. Entries carry no time, so before
-// this process has known a leader, the time at which the log was last written stands for it.
+// Tracks how old the data of a member without a leader is, which helps to choose a survivor for a
+// recovery. Entries carry no time, so until this process has known a leader, the log's modification
+// time is used.
 
 import { readdir, stat } from 'node:fs'
 import { join } from 'node:path'
@@ -9,26 +10,26 @@ import type { Clock } from '../../../lib/clock.ts'
 export class LastContact {
   readonly #clock: Clock
   #hasLeader = false
-  /** On the monotonic clock; negative for a time before this process. */
+  /** A time on the monotonic clock, which is negative if it precedes this process. */
   #atMs: number | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Undefined while a leader is known, and where nothing tells. */
+  /** Undefined while a leader is known, or if the age is unknown. */
   get ageSeconds(): number | undefined {
     if (this.#hasLeader || this.#atMs === undefined) return undefined
     return Math.max(0, Math.floor((this.#clock.monotonicMs() - this.#atMs) / 1000))
   }
 
-  /** To be called at each change of the leader. */
+  /** Call this at each change of the leader. */
   update({ hasLeader }: { readonly hasLeader: boolean }): void {
     if (this.#hasLeader) this.#atMs = this.#clock.monotonicMs()
     this.#hasLeader = hasLeader
   }
 
-  /** To be called before the log is opened, which may write to it. Never rejects. */
+  /** Call this before the log is opened, which may write to it. Never rejects. */
   async readLog(dataDir: string): Promise<void> {
     const directory = join(dataDir, 'wal')
     try {

@@ -74,7 +74,10 @@ export async function listenOnAllOfLocalhost(
   }
 }
 
-/** A member that was killed leaves its socket behind. Any other file stays, and so does a socket that is listened on. */
+/**
+ * Removes the socket that a killed member has left behind. Any other file stays, and so does a
+ * socket that a process listens on.
+ */
 export async function removeAbandoned({ path }: HostPort, field: string): Promise<void> {
   if (path === undefined) return
   try {
@@ -86,7 +89,7 @@ export async function removeAbandoned({ path }: HostPort, field: string): Promis
 }
 
 async function isRefusing(path: string): Promise<boolean> {
-  // The kernel answers at once.
+  // The kernel responds at once, so this needs no timeout.
   const probe = connect({ path })
   try {
     await once(probe, 'connect')

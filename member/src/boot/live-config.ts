@@ -1,6 +1,7 @@
-// The configuration of a member while it runs. What may change without a restart is taken over from the file whenever that
-// changes; what may not is named until the process has been started anew. A file that is refused is refused whole: the values
-// before it stay, and so does the epoch that is told. Flags and environment win over the file as they do at a start.
+// Reloads the configuration of a running member. Dynamic settings are taken from the file whenever
+// it changes. Other changed settings are reported as pending until the process restarts. An invalid
+// file is rejected as a whole: the previous values and the reported epoch stay. Flags and
+// environment variables override the file, as they do at startup.
 
 import { invariant } from '../../../lib/assert.ts'
 import { describeProblem } from '../../../lib/config/config.ts'
@@ -15,18 +16,18 @@ import { CONFIG_BYTES_MAX } from '../config/limits.ts'
 import type { ConfigFileStatus } from '../node/types.ts'
 import { MEMBER_SETTINGS } from '../config/settings.ts'
 
-/** What may change. */
+/** The settings that may change without a restart. */
 export interface DynamicSettings {
   readonly logLevel: LogLevel
   readonly snapshotLogBytes: number
-  /** Undefined: no quota. */
+  /** Undefined means no quota. */
   readonly quotaBackendBytes: number | undefined
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
 }
 
 export interface LiveConfigOptions {
-  /** With what the process was started. */
+  /** The configuration with which the process was started. */
   readonly loaded: Extract<LoadedConfig, { readonly kind: 'config' }>
   readonly argv: readonly string[]
   readonly environment: Readonly<Record<string, string | undefined>>
@@ -61,7 +62,7 @@ export class LiveConfig {
     })
   }
 
-  /** As they are now. */
+  /** The dynamic settings that are in effect. */
   get current(): DynamicSettings {
     return this.#current
   }
@@ -86,11 +87,14 @@ export class LiveConfig {
     this.#statusListeners.add(listener)
   }
 
-  /** From now on the file is looked at every second: it may have changed since the process read it. Never rejects. */
+  /**
+   * Starts to poll the file every second, beginning now, because it may have changed since the
+   * process read it. Never rejects.
+   */
   async start(): Promise<void> {
     const contents = await this.#files?.start()
     if (contents === undefined) return
-    // A pipe, as a shell makes of `-config <(…)`: it was read when the process started, and will not change.
+    // A pipe, as a shell creates for `-config <(…)`, was read at startup and will not change.
     if ([...contents.values()].some(({ error }) => error === NOT_A_FILE)) this.stop()
     else this.#take(contents)
   }
@@ -111,7 +115,7 @@ export class LiveConfig {
     for (const listener of this.#statusListeners) listener()
   }
 
-  /** Returns what is wrong. */
+  /** Applies the file, or returns the problem with it. */
   #read(contents: FileContents): string | undefined {
     const { argv, environment, workingDirectory } = this.#options
     const content = contents.get(this.#options.loaded.file!)!
@@ -157,7 +161,7 @@ function dynamicOf(config: MemberConfig): DynamicSettings {
   return { logLevel, snapshotLogBytes, quotaBackendBytes, maxRequestBytes, autoCompaction }
 }
 
-/** Those of `settings` that differ. */
+/** Returns those of `settings` that differ from `before`. */
 function changed(settings: DynamicSettings, before: DynamicSettings): Partial<DynamicSettings> {
   const entries = Object.entries(settings)
   return Object.fromEntries(
@@ -167,7 +171,7 @@ function changed(settings: DynamicSettings, before: DynamicSettings): Partial<Dy
   )
 }
 
-/** Whether a change of it takes effect at the next start. */
+/** True if a change of the setting takes effect only at the next start. */
 function isStatic(name: string): boolean {
   return MEMBER_SETTINGS.some((setting) => setting.name === name && !('isDynamic' in setting))
 }

@@ -1,5 +1,6 @@
 // Warns when the quota or the state does not fit the memory limit, and says what to set. Neither
-// keeps a member from starting: the data may come from a version or a container with more room.
+// keeps a member from starting, because the data may come from a version or a container with more
+// memory.
 
 import { neededMemoryBytes, safeQuotaBytes } from '../../../lib/contracts/default-quota.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'

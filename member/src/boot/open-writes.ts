@@ -1,5 +1,5 @@
-// Warns of ports at which anybody on the network can write. The member calls it once, when it first
-// becomes ready, because only then does it know whether authentication is enabled.
+// Warns of ports at which any client on the network can write. The member calls it once, when it
+// first becomes ready, because only then does it know whether authentication is enabled.
 
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { areTwins, type HostPort, isWildcard, type ListenAddress } from '../config/address.ts'

@@ -1,5 +1,5 @@
-// What a member does for whoever runs its process, alone or inside a program in a pod: it logs and
-// follows its configuration, and leaves the reason for a failure.
+// Process-level duties of a member, whether it runs alone or inside a program in a pod: it logs and
+// reloads its configuration, and records the reason for a failure.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { endAtOnce } from '../../../lib/process/end-at-once.ts'
@@ -39,7 +39,7 @@ export function recordFailure(
   if (isHung(error)) endAtOnce()
 }
 
-/** Whether a flush is still under way that did not return in all the time it had. */
+/** True if the error is about an fsync that has exceeded its timeout and is still in progress. */
 function isHung(error: unknown): boolean {
   return (
     error instanceof RaftbaseError &&
@@ -48,7 +48,7 @@ function isHung(error: unknown): boolean {
   )
 }
 
-/** The effective configuration, on one line. */
+/** Logs the effective configuration on one line. */
 function logConfig(log: Logger, config: MemberConfig): void {
   const summary = {
     ...config,

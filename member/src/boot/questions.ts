@@ -1,5 +1,5 @@
-// What a member with a blank disk asks its peers, of all of them at once. Whoever cannot be resolved or does not answer in
-// time has no say.
+// The queries that a member with a blank disk sends to all its peers at once. A peer that cannot be
+// resolved or does not respond in time is left out of the result.
 
 import { systemTimers } from '../../../lib/clock.ts'
 import {
@@ -17,7 +17,7 @@ interface Peer {
 /** How long a member with a blank disk waits for its peers. */
 const QUERY_TIMEOUT_MS = 1500
 
-/** Whether they know the member of this identity. */
+/** Asks the peers whether they know the member with this ID. */
 export function askPeers(
   network: PeerNetwork,
   { memberId }: Pick<PeerAnswer, 'memberId'>,
@@ -26,7 +26,7 @@ export function askPeers(
   return askAll(members, (url) => askPeer({ ...options(url, network), about: memberId }))
 }
 
-/** Who belongs to their cluster. */
+/** Asks the peers for their cluster's membership. */
 export function askForCluster(
   network: PeerNetwork,
   members: readonly Peer[],

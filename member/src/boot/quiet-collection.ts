@@ -11,20 +11,23 @@ const PERIOD_MS = 1000
 const QUIET_PERIODS = 60
 /** The first collection comes sooner, because the code that ran at startup is not needed again. */
 const FIRST_QUIET_PERIODS = 5
-/** Of a time in which the event loop was quiet, the part that it did something. */
+/** The event loop counts as quiet in a period if it was busy for at most this share of it. */
 const BUSY_SHARE_MAX = 0.1
 /** A heap that has grown by less since it was last collected is left alone. */
 const GROWN_BYTES_MIN = 4 * 1024 * 1024
 /** Buffers count for less than objects, because most of their growth is live data of the store. */
 const BUFFER_WEIGHT = 1 / 16
 
-/** What is collected; tests bring their own. */
+/** The heap to collect. Tests supply their own. */
 interface Heap {
-  /** Returns its size, including garbage, free pages and the weighted buffers. */
+  /** Returns the heap's size, including garbage, free pages and the weighted buffers. */
   readonly bytes: () => number
-  /** The part of the time since the last call that the event loop was busy, 0 to 1. */
+  /**
+   * Returns the share of the time since the last call for which the event loop was busy, from 0 to
+   * 1.
+   */
   readonly busyShare: () => number
-  /** Everything, and the pages back to the system. */
+  /** Collects all garbage, and returns the free pages to the system. */
   readonly collect: () => void
 }
 
@@ -36,12 +39,12 @@ export function systemHeap(gc: NodeJS.GCFunction): Heap {
       return statistics.total_heap_size + statistics.external_memory * BUFFER_WEIGHT
     },
     busyShare: busyShareMeter(),
-    // The flavour that gives pages back: the regular one keeps them for the next garbage.
+    // This flavor returns pages to the system. The regular one keeps them for later allocations.
     collect: () => gc({ type: 'major', execution: 'sync', flavor: 'last-resort' }),
   }
 }
 
-/** Collects at the end of each busy stretch, the first time when what a start needed is over. */
+/** Collects after each busy period. The first collection comes once the startup work is over. */
 export function collectWhenQuiet(timers: Timers, heap: Heap): TimerHandle {
   let collectedBytes = 0
   let quietPeriods = 0

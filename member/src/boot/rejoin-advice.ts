@@ -1,5 +1,5 @@
-// Tells a user of etcd's command line which of remove, add, wipe and --initial-cluster-state are
-// still to do when a member cannot take part. Where the flags name peers, they are asked, so that
+// Advises a user of etcd's command line which of remove, add, wipe and --initial-cluster-state are
+// still to do when a member cannot participate. If the flags name peers, they are queried, so that
 // the advice leaves out the steps that are done.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -19,8 +19,9 @@ const NO_MAJORITY =
 const EXISTING = 'start it with --initial-cluster-state=existing'
 
 /**
- * Rejects if a blank member is told to found a cluster with a peer whose cluster has changed and has
- * no such founder. Two such members of three would otherwise found an empty cluster beside it.
+ * Rejects if a blank member is configured to bootstrap a cluster with a peer whose membership has
+ * changed and does not include this member. Two such members of three would otherwise bootstrap an
+ * empty cluster beside the existing one.
  */
 export async function refuseLateBootstrap(
   options: AdviceOptions,

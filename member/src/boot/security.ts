@@ -1,5 +1,5 @@
-// TLS of a running member: opens the certificates of its configuration, keeps them new, and puts them in front of its
-// listeners.
+// Sets up TLS for a running member: it loads the configured certificates, keeps them up to date,
+// and provides the TLS servers for its listeners.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -19,7 +19,7 @@ import type { PeerSecurity } from '../transport/peer-transport.ts'
 import { peerSecurity } from '../transport/tls.ts'
 import { planConnections, systemResources } from './connection-plan.ts'
 
-/** Addresses whose rejection is remembered, so that each is logged once for each reason. */
+/** The most addresses whose rejection is remembered, so that each is logged once per reason. */
 const COMPLAINTS_MAX = 64
 const COMPLAINT_PERIOD_MS = 600_000
 
@@ -27,12 +27,12 @@ export interface MemberSecurity {
   readonly peer: PeerSecurity | undefined
   /** Returns the TLS server for one listener of clients, or undefined without certificates. */
   secureFront(protocols?: FrontProtocols): SecureServer | undefined
-  /** Undefined where nothing is configured. */
+  /** Undefined if TLS is not configured. */
   readonly status: (() => TlsReport) | undefined
   stop(): void
 }
 
-/** What a server for clients speaks; HTTP/1.1 alone where nothing is said. */
+/** The protocols that a server for clients offers. The default is HTTP/1.1 alone. */
 type FrontProtocols = readonly ('h2' | 'http/1.1')[]
 
 const NONE: MemberSecurity = {
@@ -47,7 +47,10 @@ interface Opened {
   readonly holder: TlsHolder
 }
 
-/** Rejects with CONFIG_INVALID when certificates cannot be used, DATA_DIR_UNUSABLE when they cannot be made. */
+/**
+ * Rejects with CONFIG_INVALID if certificates cannot be used, and with DATA_DIR_UNUSABLE if they
+ * cannot be created.
+ */
 export async function openSecurity(options: {
   readonly config: MemberConfig
   readonly log: Logger
@@ -83,7 +86,7 @@ export async function openSecurity(options: {
   }
 }
 
-/** The expiry of each certificate that is in force. */
+/** Registers a gauge with the expiry time of each certificate in use. */
 export function registerExpiry(
   registry: Registry,
   read: () => readonly { readonly name: string; readonly holder: Pick<TlsHolder, 'material'> }[],
@@ -159,7 +162,10 @@ function advertisedHosts(config: MemberConfig, name: 'client' | 'peer'): readonl
   return [...new Set(urls.filter((url) => isSecureUrl(url) && !isSocketUrl(url)).map(hostOf))]
 }
 
-/** A name that is missing makes others refuse this member; a new file cures it without a restart. */
+/**
+ * A missing host name makes others reject this member. A new certificate file fixes that without a
+ * restart.
+ */
 function warnOfNames(config: MemberConfig, opened: OpenedUses, log: Logger): void {
   for (const { name, holder } of holdersOf(opened)) {
     const { server } = holder.material
@@ -227,7 +233,7 @@ interface Complaint {
   readonly subject: string | undefined
 }
 
-/** One line in ten minutes for each address and reason, not for each attempt. */
+/** Logs one warning in ten minutes for each address and reason, and not one for each attempt. */
 function complainer(log: Logger): (complaint: Complaint) => void {
   const saidAtMs = new Map<string, number>()
   return (complaint) => {
@@ -235,7 +241,7 @@ function complainer(log: Logger): (complaint: Complaint) => void {
     const about = [remoteAddress, subject, reason, detail].join(' ')
     const nowMs = systemClock.monotonicMs()
     const before = saidAtMs.get(about)
-    // A client that only connects and goes is a probe of the port.
+    // A client that connects and leaves at once is only probing the port.
     const isProbe = reason === 'handshake' && complaint.got === 'ECONNRESET'
     if (isProbe || (before !== undefined && nowMs - before < COMPLAINT_PERIOD_MS)) {
       log.debug(complaint, 'rejected connection on client endpoint')

@@ -1,6 +1,7 @@
-// The composition root: builds every module of a member from its configuration and owns the order in which they start and
-// stop. The front ends come first, so that a member tells how it is while it reads its disk, or waits for an operator; at a
-// stop leadership goes first, then the front ends, then the member itself, and the probes last.
+// The composition root: it builds every module of a member from its configuration, and owns the
+// order in which they start and stop. The front ends start first, so that a member reports its
+// status while it reads its disk or waits for an operator. At shutdown, leadership is transferred
+// first. Then the front ends stop, then the member itself, and the probes last.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -59,9 +60,9 @@ import {
 import { VERSION } from '../version.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 
-/** How long frames already accepted may take to leave at a stop. */
+/** How long frames that are already queued may take to be sent at shutdown. */
 const TRANSPORT_GRACE_MS = 200
-/** How many election timeouts without a word from a peer close its connections. */
+/** A peer's connections are closed after this many election timeouts of silence. */
 const SILENT_ELECTIONS = 2
 const MEMORY_CHECK_MS = 1000
 const PEER_VERSIONS = {
@@ -71,11 +72,14 @@ const PEER_VERSIONS = {
 
 export interface RunningMember {
   stop(): Promise<void>
-  /** Resolves when the member must end by itself: the disk failed or an invariant broke. Never rejects. */
+  /**
+   * Resolves when the member must end because the disk failed or an invariant was violated. Never
+   * rejects.
+   */
   readonly failed: Promise<Error>
-  /** Resolves when it is ready for the first time. */
+  /** Resolves when the member is ready for the first time. */
   readonly serving: Promise<void>
-  /** What is known of it. */
+  /** The member's status and readiness. */
   readonly node: MemberView
   /** Serves a call of etcd's services that does not come over the network. */
   readonly accept: Accept
@@ -83,7 +87,9 @@ export interface RunningMember {
   readonly clientPorts: ReadonlyMap<ListenAddress, number>
 }
 
-/** Rejects, with everything that was opened closed again, when the member cannot start or `signal` aborts. */
+/**
+ * Rejects if the member cannot start or `signal` aborts, after closing everything that was opened.
+ */
 export async function startMember(
   config: MemberConfig,
   deps: {
@@ -120,7 +126,7 @@ export async function startMember(
 
 interface OpenOptions {
   readonly config: MemberConfig
-  /** Absent: nothing changes. */
+  /** Without it, the configuration never changes. */
   readonly live: LiveConfig | undefined
   readonly application: Application | undefined
   readonly log: Logger
@@ -129,7 +135,7 @@ interface OpenOptions {
   readonly onServing: () => void
 }
 
-/** Who asks is answered from the first moment: only the member itself waits for its disk. */
+/** The front ends respond from the first moment. Only the member itself waits for its disk. */
 async function openAll(
   options: OpenOptions,
 ): Promise<Pick<RunningMember, 'node' | 'accept' | 'clientPorts'>> {
@@ -282,7 +288,7 @@ function createStarter(
 ): Pick<Starter, 'start' | 'stop'> {
   const { config, log, host } = options
   const membership = membershipSource(config, { log, host })
-  // One for everything that resolves names: each name is looked up once at a time.
+  // Everything that resolves names shares one network, so that each name has one lookup at a time.
   const open = hasSocket(config.listenPeer) ? unixNetwork : tcpNetwork
   const network = reportingDrops(open(options.security.peer), options.connections)
   const disk = { fs: new DiskFileSystem(), warn: log.warn.bind(log) }
@@ -443,7 +449,7 @@ function transportLimits(config: MemberConfig): typeof DEFAULT_TRANSPORT_LIMITS 
   }
 }
 
-/** The limits that are in force when they are asked for. */
+/** The getters return the limits that are in effect when they are read. */
 function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserSettings {
   const now = (): DynamicSettings => live?.current ?? config
   return {

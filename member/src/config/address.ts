@@ -1,32 +1,41 @@
-// URLs and addresses as the configuration spells them: what a member listens on and what it tells the others. Only their
-// form is checked here; nothing is resolved or opened.
+// Parses the URLs and addresses of the configuration: those that a member listens on and those that
+// it advertises. Only their form is checked here. Nothing is resolved or opened.
 
 import { isIP } from 'node:net'
 import type { Parsed } from '../../../lib/config/typed-text.ts'
 
-/** Where to listen. `host` is an IP address without brackets; `::` means every address of both families. */
+/**
+ * An address to listen on. `host` is an IP address without brackets, and `::` means every address
+ * of both families.
+ */
 export interface HostPort {
   readonly host: string
   readonly port: number
-  /** Of a Unix socket, which has no host and port 0. A relative one is relative to the working directory. */
+  /**
+   * The path of a Unix socket, which has no host and port 0. It may be relative to the working
+   * directory.
+   */
   readonly path?: string
 }
 
 export interface ListenAddress extends HostPort {
-  /** Whether the URL says https or unixs. */
+  /** True if the URL's scheme is https or unixs. */
   readonly isSecure: boolean
-  /** Canonical: lower case, no trailing slash, port always given. */
+  /** The canonical URL: in lower case, without a trailing slash, and always with a port. */
   readonly url: string
 }
 
 const SOCKET_URL = /^(unixs?):\/\/(.*)$/is
-/** The kernel's bound. Node.js may cut a longer path short without a word. */
+/** This is the kernel's limit. Node.js may silently truncate a longer path. */
 const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103
 
 const HOST_NAME =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*\.?$/
 
-/** Takes an IP host, or `localhost` for 127.0.0.1; a host name is refused because it may resolve to anything. */
+/**
+ * Accepts an IP address, or `localhost` for 127.0.0.1. A host name is refused because it may
+ * resolve to anything.
+ */
 export function parseListenUrl(text: string): Parsed<ListenAddress> {
   const parsed = parseUrl(text, 0)
   if (!parsed.ok) return parsed
@@ -36,17 +45,20 @@ export function parseListenUrl(text: string): Parsed<ListenAddress> {
   return parsed
 }
 
-/** As {@link parseListenUrl}, or a Unix socket. */
+/** Works like {@link parseListenUrl}, but also accepts a Unix socket. */
 export function parseClientListenUrl(text: string): Parsed<ListenAddress> {
   return parseSocketUrl(text) ?? parseListenUrl(text)
 }
 
-/** As {@link parseAdvertiseUrl}, or a Unix socket, or port 0 as the tests of Kubernetes give it: no member dials these. */
+/**
+ * Works like {@link parseAdvertiseUrl}, but also accepts a Unix socket, and port 0, which
+ * Kubernetes' tests use. No member dials these URLs.
+ */
 export function parseClientAdvertiseUrl(text: string): Parsed<string> {
   return advertised(parseSocketUrl(text) ?? parseUrl(text, 0))
 }
 
-/** As {@link parseAdvertiseUrl}, or a Unix socket. */
+/** Works like {@link parseAdvertiseUrl}, but also accepts a Unix socket. */
 export function parsePeerUrl(text: string): Parsed<string> {
   return advertised(parsePeerSocketUrl(text) ?? parseUrl(text, 1))
 }
@@ -55,7 +67,7 @@ export function parsePeerListenUrl(text: string): Parsed<ListenAddress> {
   return parsePeerSocketUrl(text) ?? parseListenUrl(text)
 }
 
-/** Peers read it as a URL, and have to find the same path. */
+/** Peers parse the text as a URL, and must arrive at the same path. */
 function parsePeerSocketUrl(text: string): Parsed<ListenAddress> | undefined {
   const parsed = parseSocketUrl(text)
   if (parsed?.ok !== true) return parsed
@@ -64,14 +76,14 @@ function parsePeerSocketUrl(text: string): Parsed<ListenAddress> | undefined {
   return refused('has a path that a URL cannot carry: write it in ASCII, without spaces or ..')
 }
 
-/** As {@link parseListenUrl}, for what is never served with TLS. */
+/** Works like {@link parseListenUrl}, for a port that is never served with TLS. */
 export function parsePlainListenUrl(text: string): Parsed<ListenAddress> {
   const parsed = parseListenUrl(text)
   if (parsed.ok && parsed.value.isSecure) return refused('is always served without TLS')
   return parsed
 }
 
-/** Takes a name or an IP that others can reach; returns the canonical URL. */
+/** Accepts a name or an IP address that others can reach, and returns the canonical URL. */
 export function parseAdvertiseUrl(text: string): Parsed<string> {
   return advertised(parseUrl(text, 1))
 }
@@ -83,7 +95,7 @@ function advertised(parsed: Parsed<ListenAddress>): Parsed<string> {
   return { ok: true, value: url }
 }
 
-/** `:8080`, `8080`, `127.0.0.1:8080` or `[::1]:8080`; without a host, every address. */
+/** Accepts `:8080`, `8080`, `127.0.0.1:8080` or `[::1]:8080`. No host means every address. */
 export function parseListenAddress(text: string): Parsed<HostPort> {
   const match = /^(?:(\[[^\]]*\]|[^:[\]]*):)?([0-9]{1,5})$/.exec(text)
   if (match === null) {
@@ -108,12 +120,14 @@ export function isLoopback(host: string): boolean {
   return host === '::1' || host.startsWith('127.')
 }
 
-/** Whether listening on `host` means every address of a family. */
+/** True if listening on `host` means every address of a family. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || (isIP(host) === 6 && /^[0:]+$/.test(host))
 }
 
-/** Whether two listeners cannot both be opened: the same port on the same address or on every address. */
+/**
+ * True if two listeners conflict: they have the same port, on the same address or on every address.
+ */
 export function isOverlapping(a: HostPort, b: HostPort): boolean {
   if (a.path !== undefined) return a.path === b.path
   if (a.port !== b.port || a.port === 0) return false
@@ -124,12 +138,15 @@ export function isOverlapping(a: HostPort, b: HostPort): boolean {
   return isIP(a.host) === isIP(b.host) && (isWildcard(a.host) || isWildcard(b.host))
 }
 
-/** Whether two URLs name exactly the same place, one with TLS and one without: they share a listener. */
+/**
+ * True if two URLs name exactly the same address, one with TLS and one without. Such twins share a
+ * listener.
+ */
 export function areTwins(a: ListenAddress, b: ListenAddress): boolean {
   return a.isSecure !== b.isSecure && a.host === b.host && a.port === b.port && a.path === b.path
 }
 
-/** One address for each listener: of twins, the one with TLS. */
+/** Returns one address for each listener. Of two twins, it keeps the one with TLS. */
 export function withoutPlainTwins(addresses: readonly ListenAddress[]): readonly ListenAddress[] {
   return addresses.filter((one) => one.isSecure || !addresses.some((other) => areTwins(one, other)))
 }
@@ -142,7 +159,9 @@ export function isSocketUrl(url: string): boolean {
   return SOCKET_URL.test(url)
 }
 
-/** `http://host:port`, with brackets where they belong; `https` when it is secure. */
+/**
+ * Returns `http://host:port`, with brackets around an IPv6 host, and with `https` if it is secure.
+ */
 export function httpUrl({ host, port, isSecure }: HostPort & { isSecure?: boolean }): string {
   const scheme = isSecure === true ? 'https' : 'http'
   return `${scheme}://${isIP(host) === 6 ? `[${host}]` : host}:${port}`
@@ -157,12 +176,15 @@ export function hostOf(url: string): string {
   return new URL(url).hostname.replace(/^\[|\]$/g, '')
 }
 
-/** Undefined for any other scheme. As in etcd, all behind the scheme is the path: `unix://localhost:1` is a file of that name. */
+/**
+ * Returns undefined for any other scheme. As in etcd, everything after the scheme is the path, so
+ * `unix://localhost:1` is a file of that name.
+ */
 function parseSocketUrl(text: string): Parsed<ListenAddress> | undefined {
   const match = SOCKET_URL.exec(text)
   if (match === null) return undefined
   const [scheme, path] = [match[1]!.toLowerCase(), match[2]!]
-  // Node.js takes a number for a port.
+  // Node.js would treat a numeric path as a port.
   if (path.endsWith('/') || !Number.isNaN(Number(path)))
     return refused(`names no file: write ${scheme}:///run/raftbase.sock`)
   if (/[\p{Cc}?#%]/u.test(path)) return refused('has ?, #, % or a control character in its path')
@@ -201,7 +223,7 @@ function parseUrl(text: string, portMin: 0 | 1): Parsed<ListenAddress> {
   return { ok: true, value: { host, port, isSecure, url: httpUrl({ host, port, isSecure }) } }
 }
 
-/** With what to write instead, where that can be told. */
+/** Returns the reason, with a suggested spelling where one can be derived. */
 function whyNoUrl(text: string): string {
   const isAddress = /^(\[[0-9a-f:.]+\]|[\w.-]+):[0-9]{1,5}\/?$/i.test(text)
   if (isAddress) return `has no scheme: write http://${text}, or https:// with certificates`

@@ -17,16 +17,16 @@ const SIGN_METHODS = [
 export const JWT_OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl']
 
 export interface JwtConfig {
-  /** As the header of a token names it. */
+  /** The algorithm, as a token's header names it. */
   readonly method: string
-  /** Paths; at least one is given. */
+  /** The paths of the keys. At least one is given. */
   readonly privateKey: string | undefined
   readonly publicKey: string | undefined
   readonly ttlMs: number
 }
 
 export interface AuthConfig {
-  /** Undefined: simple tokens. */
+  /** Undefined means simple tokens. */
   readonly jwt: JwtConfig | undefined
   readonly tokenTtlSeconds: number
   readonly bcryptCost: number

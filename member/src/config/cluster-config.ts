@@ -1,4 +1,4 @@
-// The settings that say how a member joins its cluster and changes it, with their defaults.
+// The settings that control how a member joins its cluster and changes it, with their defaults.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { type Parsed, parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
@@ -7,10 +7,10 @@ import { CLUSTER_MEMBERS_MAX } from './limits.ts'
 import { integerIn, parseInitialCluster, parseName, type SettingsReader } from './setting-values.ts'
 
 export interface ClusterConfig {
-  /** Of changes that clients of etcd ask for. */
+  /** These two apply to the membership changes that etcd clients request. */
   readonly learnersMax: number
   readonly isStrict: boolean
-  /** Whether a member that has data goes by it, whatever its name and the -initial settings say. */
+  /** If true, a member that has data ignores its configured name and the -initial settings. */
   readonly trustsDataDir: boolean
   /** The placeholder for this member in an initial cluster that comes from DNS. */
   readonly discoveredAs?: string
@@ -24,14 +24,15 @@ export function readCluster(reader: SettingsReader): ClusterConfig {
   }
 }
 
-/** The -initial-cluster of a member that joins. */
+/** Parses the -initial-cluster of a joining member. */
 export function parseExistingCluster(text: string): Parsed<readonly InitialMember[]> {
   return parsePrintedCluster(text) ?? parseInitialCluster(text)
 }
 
 /**
- * The list of a cluster that exists, as `etcdctl member add` prints it: a name stands once for each of its URLs, and other members
- * that have not started have none. Undefined for any other text.
+ * Parses the member list of an existing cluster as `etcdctl member add` prints it: a name appears
+ * once for each of its URLs, and other members that have not started have no name. Returns
+ * undefined for any other text.
  */
 function parsePrintedCluster(text: string): Parsed<readonly InitialMember[]> | undefined {
   const urlsByName = new Map<string, string[]>()

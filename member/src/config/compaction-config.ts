@@ -1,4 +1,5 @@
-// How much history a member keeps, from the text of two settings; names, meanings and units are etcd's.
+// Parses the two settings that control how much history a member keeps. Their names, meanings and
+// units are etcd's.
 
 import {
   parseDuration,
@@ -13,7 +14,7 @@ import {
 } from './limits.ts'
 import type { SettingsReader } from './setting-values.ts'
 
-/** What is kept of the history; 0 keeps all of it. */
+/** How much history is kept. A retention of 0 keeps all of it. */
 export type AutoCompaction =
   | { readonly mode: 'periodic'; readonly retentionMs: number }
   | { readonly mode: 'revision'; readonly retentionRevisions: number }
@@ -41,7 +42,7 @@ function parseRevisions(text: string): Parsed<number> {
   return isInRange ? parsed : { ok: false, reason: 'is out of range' }
 }
 
-/** A number alone is hours. */
+/** A number without a unit means hours. */
 function parseRetention(text: string): Parsed<number> {
   const parsed = parseDuration(text)
   const ms = /^\d{1,7}$/.test(text) ? Number(text) * HOUR_MS : parsed.ok ? parsed.value : undefined

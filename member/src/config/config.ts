@@ -86,38 +86,46 @@ import { checkTlsFiles, checkTlsUrls, type MemberTls, readTls } from './tls-conf
 
 const HTTP2_KINDS = ['node', 'own'] as const
 
-/** Frozen. URLs are canonical: lower case, port always given, no trailing slash. */
+/**
+ * The object is frozen. URLs are canonical: in lower case, always with a port, and without a
+ * trailing slash.
+ */
 export interface MemberConfig extends MemoryConfig {
   readonly name: string
-  /** Absolute. */
+  /** An absolute path. */
   readonly dataDir: string
   readonly listenClient: readonly ListenAddress[]
-  /** Given any, these serve only HTTP and `listenClient` only gRPC. */
+  /** If there are any, these serve only HTTP and `listenClient` serves only gRPC. */
   readonly listenClientHttp: readonly ListenAddress[]
-  /** Whether etcd's services are served as JSON too. */
+  /** True if etcd's services are also served as JSON. */
   readonly hasGateway: boolean
   readonly hasStickyAlarms: boolean
   readonly stateCheck: StateCheckConfig
   readonly listenPeer: readonly ListenAddress[]
   readonly advertiseClientUrls: readonly string[]
   readonly advertisePeerUrls: readonly string[]
-  /** Undefined: there is no REST API. */
+  /** Undefined if there is no REST API. */
   readonly apiListen: HostPort | undefined
   readonly advertiseApiUrls: readonly string[]
-  /** Canonical origins, or `*`: whose pages may use the client URLs. */
+  /** The canonical origins whose pages may use the client URLs, or `*` for all. */
   readonly corsOrigins: readonly string[]
-  /** In lower case, or `*`: under which names the client URLs answer HTTP without TLS. */
+  /**
+   * The host names, in lower case, under which the client URLs serve HTTP without TLS, or `*` for
+   * all.
+   */
   readonly hostWhitelist: readonly string[]
-  /** This member included. A member that has data ignores it. */
+  /** The list includes this member. A member that has data ignores it. */
   readonly initialCluster: readonly InitialMember[]
   readonly initialClusterState: 'new' | 'existing'
   readonly initialClusterToken: string
   readonly cluster: ClusterConfig
-  /** Probes and metrics only; may be none. */
+  /** These serve only probes and metrics. The list may be empty. */
   readonly listenMetrics: readonly ListenAddress[]
-  /** Absolute. Given, the three before it do not count. */
+  /** An absolute path. If it is set, the three `initialCluster` settings are not used. */
   readonly membershipFile: string | undefined
-  /** Absolute; undefined: the system's, if there is one. */
+  /**
+   * An absolute path. If it is undefined, the system's termination log is used, if there is one.
+   */
   readonly terminationLog: string | undefined
   readonly heartbeatMs: number
   readonly electionMs: number
@@ -126,7 +134,7 @@ export interface MemberConfig extends MemoryConfig {
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
   readonly watchProgressMs: number
-  /** What speaks HTTP/2 with clients without TLS. */
+  /** The HTTP/2 implementation for clients without TLS. */
   readonly clientHttp2: (typeof HTTP2_KINDS)[number]
   /** If it is undefined, the limit follows the file descriptors and the memory. */
   readonly clientConnectionsMax: number | undefined
@@ -134,7 +142,7 @@ export interface MemberConfig extends MemoryConfig {
   readonly auth: AuthConfig
   readonly logLevel: LogLevel
   readonly tls: MemberTls
-  /** As {@link ConfigSources.isEtcd}. */
+  /** See {@link ConfigSources.isEtcd}. */
   readonly isEtcd?: true
   /** This is --force-new-cluster, which only etcd's command line has. */
   readonly forcesNewCluster?: boolean
@@ -142,18 +150,24 @@ export interface MemberConfig extends MemoryConfig {
   readonly listedMembers?: readonly InitialMember[]
 }
 
-/** What a configuration is read from; tests bring their own. */
+/** The sources from which a configuration is read. Tests supply their own. */
 export interface ConfigSources {
-  /** Without the program and the command. */
+  /** The arguments, without the program and the command. */
   readonly argv: readonly string[]
   readonly environment: Readonly<Record<string, string | undefined>>
-  /** Returns the text of the file or throws an error whose message goes on after its name. */
+  /**
+   * Returns the text of the file, or throws an error whose message reads well after the file's
+   * name.
+   */
   readonly readFile: (path: string) => string
-  /** Relative paths are relative to it. */
+  /** Relative paths are resolved against this directory. */
   readonly workingDirectory: string
   /** Infinity means no limit. The default is the limit of this process. */
   readonly memoryLimitBytes?: number
-  /** For `raftbase etcd`: a REST API only where it is asked for, etcd's metrics URLs, several peer URLs for a name. */
+  /**
+   * Set for `raftbase etcd`. The REST API is then off by default, metrics URLs work as in etcd, and
+   * a name may have several peer URLs.
+   */
   readonly isEtcd?: true
 }
 
@@ -163,18 +177,18 @@ export type LoadedConfig =
   | {
       readonly kind: 'refused'
       readonly problems: readonly ConfigProblem[]
-      /** Where to leave them, as far as that was said properly. */
+      /** The file to write the problems to, if that setting itself was valid. */
       readonly terminationLog: string | undefined
     }
   | {
       readonly kind: 'config'
       readonly config: MemberConfig
       readonly warnings: readonly ConfigWarning[]
-      /** What each setting that somebody gave was given as. */
+      /** The text of each setting that the user gave. */
       readonly given: ReadonlyMap<string, string>
-      /** Absolute; undefined without a file. */
+      /** The absolute path of the configuration file, or undefined without one. */
       readonly file: string | undefined
-      /** What the file says its epoch is. */
+      /** The epoch that the file states. */
       readonly fileEpoch: number | undefined
     }
 
@@ -316,7 +330,9 @@ function readDataDir(reader: SettingsReader, fallback: string, workingDirectory:
   return reader.read('data-dir', fallback, (text) => parseDataDir(text, workingDirectory))
 }
 
-/** Listen and advertise URLs of one kind: what is not advertised explicitly is what is listened on. */
+/**
+ * Reads the listen and advertise URLs of one kind. The advertised URLs default to the listen URLs.
+ */
 function readUrls(
   reader: SettingsReader,
   kind: 'client' | 'peer',
@@ -340,7 +356,7 @@ function readUrls(
   return { listen, advertise: reader.read(advertiseName, urls, listOf(parse)) }
 }
 
-/** As a user of etcd knows them. */
+/** The names under which an etcd user knows these settings. */
 const ETCD_NAMES = {
   client: ['listen-client-urls', 'advertise-client-urls'],
   peer: ['listen-peer-urls', 'initial-advertise-peer-urls'],
@@ -362,7 +378,7 @@ function parseHeartbeat(text: string) {
   return parsed
 }
 
-/** Nobody can be told a port that the kernel has yet to choose. */
+/** Peers cannot be given a port that the kernel has yet to choose. */
 function checkPeerPort(config: MemberConfig, reader: SettingsReader): void {
   const isAlone = config.initialCluster.length === 1 && config.membershipFile === undefined
   if (isAlone || config.listenPeer.some(({ port, path }) => port !== 0 || path !== undefined))
@@ -402,7 +418,10 @@ function checkCluster(config: MemberConfig, reader: SettingsReader): void {
   reader.refuse('advertise-peer-url', reason)
 }
 
-/** Two sources of the same truth: one of them would be wrong. */
+/**
+ * The membership file and the -initial settings state the same facts, so one of them could be
+ * wrong.
+ */
 function checkMembership({ membershipFile }: MemberConfig, reader: SettingsReader): void {
   if (membershipFile === undefined) return
   for (const name of [
@@ -461,13 +480,13 @@ function checkTiming(config: MemberConfig, reader: SettingsReader): void {
   reader.refuse('election-timeout', reason)
 }
 
-/** Only that it is no file: whether it can be used shows when it is opened. */
+/** Checks only that the path is not a file. Opening the directory shows whether it can be used. */
 function checkDataDir(config: MemberConfig, reader: SettingsReader): void {
   if (!reader.areValid('data-dir')) return
   try {
     if (!statSync(config.dataDir).isDirectory()) reader.refuse('data-dir', 'is not a directory')
   } catch {
-    // It does not exist yet, or cannot be looked at: opening it says more.
+    // The path does not exist yet or cannot be inspected. Opening it gives a better error.
   }
 }
 

@@ -1,12 +1,13 @@
-// Variables of etcd, which raftbase does not read. A unit that was made for etcd has them, and without a word its three members
-// would be three clusters of one, each with its data in another place than it was told. Pure.
+// Warns of etcd's environment variables, which raftbase does not read. A unit file that was written
+// for etcd has them. Without a warning, its three members would silently become three clusters of
+// one, each with its data in an unintended place. This module does no I/O.
 
 import { type ConfigWarning, variable } from '../../../lib/config/config.ts'
 import { ENVIRONMENT_PREFIX, MEMBER_SETTINGS, type Setting } from './settings.ts'
 
 const SETTINGS: readonly Setting[] = MEMBER_SETTINGS
 
-/** Those that would set something that nobody has set otherwise. */
+/** Returns a warning for each etcd variable whose setting was not given in another way. */
 export function etcdVariables(
   environment: Readonly<Record<string, string | undefined>>,
   isGiven: (setting: string) => boolean,

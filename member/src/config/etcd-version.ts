@@ -1,5 +1,6 @@
-// The version of etcd that a member announces: clients look at it for what they may ask. A variable can name another one, to try a
-// client against it. That changes what the whole process says, and nothing that it does.
+// The etcd version that a member announces, from which clients derive the features that they may
+// use. An environment variable can set another version, to test a client against it. That changes
+// what the whole process reports, but not its behavior.
 
 import type { ConfigProblem } from '../../../lib/config/config.ts'
 
@@ -8,10 +9,10 @@ const FORM = /^3\.(0|[1-9][0-9]?)\.(0|[1-9][0-9]{0,2})$/
 const GIVEN = process.env[VARIABLE] ?? ''
 
 export const ETCD_VERSION = FORM.test(GIVEN) ? GIVEN : '3.7.0'
-/** Of the cluster and its storage, which have no patch releases. */
+/** The version of the cluster and its storage, which have no patch releases. */
 export const ETCD_CLUSTER_VERSION = ETCD_VERSION.replace(/[0-9]+$/, '0')
 
-/** None unless the variable has something that is no version. */
+/** Returns a problem only if the variable is set to something that is not a version. */
 export function etcdVersionProblems(): readonly ConfigProblem[] {
   if (GIVEN === '' || FORM.test(GIVEN)) return []
   const reason = 'is not an etcd version'

@@ -18,13 +18,13 @@ import {
 } from './limits.ts'
 import { inRange, integerIn, type SettingsReader } from './setting-values.ts'
 
-/** Zero turns each off. */
+/** Zero turns each of these off. */
 export interface PingTimes {
-  /** Silence of a client before it is pinged. */
+  /** How long a client may be silent before it is pinged. */
   readonly intervalMs: number
-  /** Further silence before it is cut off. */
+  /** How much longer the client may be silent before it is disconnected. */
   readonly timeoutMs: number
-  /** Least time between two pings of a client that is sent nothing. */
+  /** The minimum time between two pings from a client to which nothing is sent. */
   readonly spacingMs: number
 }
 
@@ -50,7 +50,7 @@ export function readGrpc(reader: SettingsReader): GrpcConfig {
     pings: {
       intervalMs: reader.read('grpc-keepalive-interval', PING_INTERVAL_MS_DEFAULT, parsePingTime),
       timeoutMs: reader.read('grpc-keepalive-timeout', PING_TIMEOUT_MS_DEFAULT, parsePingTime),
-      // Not etcd's five seconds: our own client pings every two.
+      // The default is not etcd's five seconds, because our own client pings every two.
       spacingMs: reader.read('grpc-keepalive-min-time', 0, parsePingTime),
     },
   }

@@ -1,19 +1,20 @@
-// Bounds of settings, and of what members exchange with each other and with clients, with the checks that relate them. Others
-// stand where they are enforced: those of the REST API in rest/limits.ts, of watchers and other calls of etcd's API in grpc/.
+// The bounds of settings, and of what members exchange with each other and with clients, with the
+// checks that relate them. Other limits are defined where they are enforced: those of the REST API
+// in rest/limits.ts, and those of watchers and other etcd calls in grpc/.
 
 import { invariant } from '../../../lib/assert.ts'
 import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/contracts/default-quota.ts'
 
 /** A member name may be as long as a DNS name, because units name members after their hosts. */
 export const NAME_LENGTH_MAX = 253
-/** Longest cluster token, in characters. */
+/** The longest cluster token, in characters. */
 export const TOKEN_LENGTH_MAX = 128
-/** URLs of one kind (client, peer, advertised) one member may have. */
+/** The most URLs of one kind (client, peer, advertised) that a member may have. */
 export const URLS_MAX = 8
-/** Members an initial cluster may list. */
+/** The most members that an initial cluster may list. */
 export const CLUSTER_MEMBERS_MAX = 32
 
-/** A configuration file that changes while a member runs: larger ones are refused. */
+/** A configuration file that is reloaded while a member runs is refused above this size. */
 export const CONFIG_BYTES_MAX = 1024 * 1024
 
 export const HEARTBEAT_MS_MIN = 10
@@ -21,7 +22,10 @@ export const HEARTBEAT_MS_MAX = 10_000
 export const HEARTBEAT_MS_DEFAULT = 100
 export const ELECTION_MS_MAX = 50_000
 export const ELECTION_MS_DEFAULT = 1000
-/** An election timeout is at least so many heartbeats: one lost heartbeat must not start an election. */
+/**
+ * An election timeout is at least this many heartbeats, because one lost heartbeat must not start
+ * an election.
+ */
 export const ELECTION_HEARTBEATS_MIN = 5
 
 /** Largest request accepted from a client, in bytes: etcd's default of 1.5 MiB. */
@@ -30,7 +34,7 @@ export const REQUEST_BYTES_MIN = 1024
 /** A request is one peer message, and may take half of the send queue of a peer. */
 export const REQUEST_BYTES_MAX = 32 * 1024 * 1024
 
-/** Operations of one transaction: the most of its guards and of either branch. */
+/** The limit on a transaction's guards, and on the operations of each of its branches. */
 export const TXN_OPS_DEFAULT = 128
 export const TXN_OPS_MAX = 65_536
 
@@ -39,19 +43,22 @@ export const TXN_KEYS_DEFAULT = 1_000_000
 export const TXN_KEYS_MIN = 1000
 export const TXN_KEYS_MAX = 1_000_000_000_000
 
-/** Calls at a time on one connection. The most is what HTTP/2 can say, and etcd's default. */
+/**
+ * The limit on concurrent calls per connection. The maximum is the largest value that HTTP/2 can
+ * express, and etcd's default.
+ */
 export const STREAMS_DEFAULT = 10_000
 export const STREAMS_MAX = 2 ** 32 - 1
 
-/** Times around pings of HTTP/2. The defaults are etcd's. */
+/** The timing of HTTP/2 keepalive pings. The defaults are etcd's. */
 export const PING_INTERVAL_MS_DEFAULT = 2 * 3_600_000
 export const PING_TIMEOUT_MS_DEFAULT = 20_000
 export const PING_MS_MIN = 100
 export const PING_MS_MAX = 24 * 3_600_000
 
-/** What the encoding of a request adds to it, and the message that carries it to a peer: far more than they do. */
+/** A generous bound on the bytes that the encoding and the peer message add to a request. */
 export const MESSAGE_OVERHEAD_BYTES = 64 * 1024
-/** Largest message between members: one with the largest request alone. */
+/** The largest message between members, which holds only the largest request. */
 export const MESSAGE_BYTES_MAX = REQUEST_BYTES_MAX + MESSAGE_OVERHEAD_BYTES
 
 /** Log growth, in bytes, after which a snapshot is due. */
@@ -71,16 +78,22 @@ export const CLIENT_MEMORY_BYTES_MAX = 64 * 1024 * 1024 * 1024
 /** History kept by time, in milliseconds: from one second to ten years of 365 days. */
 export const COMPACTION_RETENTION_MS_MIN = 1000
 export const COMPACTION_RETENTION_MS_MAX = 87_600 * 3_600_000
-/** History kept by number. */
+/** The most history that can be kept by number of revisions. */
 export const COMPACTION_RETENTION_REVISIONS_MAX = 1_000_000_000_000_000
 
-/** Snapshots that clients may be reading at the same time: each holds the state as it was when it began. */
+/**
+ * The most snapshots that clients may read at the same time. Each pins the state as it was at its
+ * start.
+ */
 export const SNAPSHOT_EXPORTS_MAX = 2
-/** How long a piece of one may wait for its client to read on, and how long the whole may take. */
+/**
+ * How long a piece of an export may wait for its client to read on, and how long the whole export
+ * may take.
+ */
 export const SNAPSHOT_EXPORT_STALL_MS = 30_000
 export const SNAPSHOT_EXPORT_MS_MAX = 3_600_000
 
-/** Between notices of progress to watchers that ask for them. */
+/** The interval of progress notifications for watchers that request them. */
 export const WATCH_PROGRESS_MS_MIN = 100
 export const WATCH_PROGRESS_MS_MAX = 86_400_000
 export const WATCH_PROGRESS_MS_DEFAULT = 600_000
@@ -89,41 +102,53 @@ export const WATCH_PROGRESS_MS_DEFAULT = 600_000
 export const SLOW_REQUEST_MS_DEFAULT = 300
 export const SLOW_REQUEST_MS_MAX = 86_400_000
 
-/** How long leadership may take to be handed over at a stop, in milliseconds. */
+/** How long the leadership transfer at shutdown may take. */
 export const SHUTDOWN_TRANSFER_TIMEOUT_MS = 5000
 
 /** Each port may always hold this many, so a full client URL shuts out no probe or operator. */
 export const PORT_CONNECTIONS_MIN = 16
 export const CLIENT_CONNECTIONS_MAX = 10_000_000
 
-/** Requests of clients that a member carries out at a time, at least and at most; how many follows from its speed. */
+/**
+ * The bounds on the client requests that a member runs concurrently. The actual limit follows its
+ * speed.
+ */
 const RUNNING_REQUESTS_MIN = 16
 const RUNNING_REQUESTS_START = 256
 const RUNNING_REQUESTS_MAX = 1024
-/** Requests of clients that wait for their turn. */
+/** The most client requests that may be queued. */
 const WAITING_REQUESTS_MAX = 10_000
-/** How long one waits for its turn before it is refused: clients should hear it long before they give up. */
+/**
+ * How long a request may be queued before it is rejected. Clients should get the error long before
+ * they time out.
+ */
 const WAITING_MS_MAX = 1000
-/** The same once there has been a line for that long: it is not going away by itself. */
+/**
+ * The same limit once the queue has not been empty for that long, which means that it will not
+ * drain by itself.
+ */
 const WAITING_MS_STANDING = 100
 
 export interface AdmissionLimits {
-  /** Requests carried out at a time, at least and at most. */
+  /** The lower and upper bounds of the concurrency limit. */
   readonly runningMin: number
   readonly runningMax: number
-  /** As long as nothing is known about how many it may be. */
+  /** The concurrency limit before any measurement. */
   readonly runningStart: number
-  /** Requests in line; further ones are refused at once. */
+  /** The most queued requests. Further ones are rejected at once. */
   readonly waitingMax: number
-  /** How long a request may wait in line before it is refused. */
+  /** How long a request may be queued before it is rejected. */
   readonly waitMsMax: number
-  /** The same once there has been a line for so long. */
+  /** The same limit once the queue has not been empty for `waitMsMax`. */
   readonly waitMsStanding: number
-  /** A linearizable read that takes longer shows that too many are carried out. */
+  /** A linearizable read that takes longer shows that the concurrency limit is too high. */
   readonly readMsMax: number
 }
 
-/** What node/requests/admission.ts holds the requests of clients to. A read that takes half an election timeout is too slow. */
+/**
+ * Returns the limits for node/requests/admission.ts. A read that takes half an election timeout is
+ * too slow.
+ */
 export function admissionLimits(electionMs: number): AdmissionLimits {
   return {
     runningMin: RUNNING_REQUESTS_MIN,
@@ -136,7 +161,7 @@ export function admissionLimits(electionMs: number): AdmissionLimits {
   }
 }
 
-/** How long a stop may take before the process ends without it, in milliseconds. */
+/** How long a shutdown may take before the process exits anyway. */
 export const STOP_TIMEOUT_MS = 10_000
 
 /** Fails unless the bounds fit together. Called once while a member is composed. */

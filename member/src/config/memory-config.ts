@@ -16,7 +16,7 @@ export interface MemoryConfig {
   readonly memoryLimitBytes: number
   /** Undefined means no quota. */
   readonly quotaBackendBytes: number | undefined
-  /** The budget for all unread answers, queued requests and watchers together. */
+  /** The budget for all unread responses, queued requests and watchers together. */
   readonly clientMemoryBytes: number
 }
 

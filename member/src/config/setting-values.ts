@@ -1,5 +1,5 @@
-// From the text of one setting to its value: parsers that say what is wrong, and the reader that files it under the name
-// the user wrote.
+// Turns the text of a setting into its value. The parsers explain what is wrong, and the reader
+// records each problem under the name that the user wrote.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { existsSync } from 'node:fs'
@@ -26,7 +26,10 @@ const TOKEN = new RegExp(`^[\\x21-\\x7e]{1,${TOKEN_LENGTH_MAX}}$`)
 const HOST_NAME =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*$/
 const DATA_DIR_LENGTH_MAX = 1024
-/** As `-data-dir "$DIR"` is where DIR is unset: the default would surprise. */
+/**
+ * `-data-dir "$DIR"` is empty if DIR is unset, and falling back to the default would surprise the
+ * user.
+ */
 const EMPTY = 'is empty: give a value, or leave it out'
 
 /** Reads settings one by one, collecting problems. */
@@ -39,7 +42,10 @@ export class SettingsReader {
     this.#gathered = gathered
   }
 
-  /** The value given, or `fallback` where none was given or the given one is refused (which files a problem). */
+  /**
+   * Returns the given value, or `fallback` if none was given or it is invalid. An invalid value
+   * records a problem.
+   */
   read<T>(name: MemberSettingName, fallback: T, parse: (text: string) => Parsed<T>): T {
     const given = this.#gathered.values.get(name)
     if (given === undefined) return fallback
@@ -49,7 +55,7 @@ export class SettingsReader {
     return fallback
   }
 
-  /** Files a problem with the setting; from then on it does not take part in comparisons. */
+  /** Records a problem with the setting, which is then left out of cross-field checks. */
   refuse(name: MemberSettingName, reason: string): void {
     const accepted = MEMBER_SETTINGS.find((setting) => setting.name === name)!.accepted
     const { text, typed = text } = this.#gathered.values.get(name) ?? {}
@@ -58,22 +64,25 @@ export class SettingsReader {
     this.#unread.add(name)
   }
 
-  /** As it was typed, where that is something else than what was read. */
+  /** Returns the text as it was typed, if that differs from the text that was parsed. */
   typed(name: MemberSettingName): string | undefined {
     return this.#gathered.values.get(name)?.typed
   }
 
-  /** Whether the user set it. */
+  /** True if the user gave the setting. */
   isGiven(name: MemberSettingName): boolean {
     return this.#gathered.values.has(name)
   }
 
-  /** Whether each of these is the user's intention or a default, so that comparing them makes sense. */
+  /**
+   * True if each of these settings has the user's value or its default, so that comparing them
+   * makes sense.
+   */
   areValid(...names: readonly MemberSettingName[]): boolean {
     return names.every((name) => !this.#unread.has(name))
   }
 
-  /** What the user wrote, or the flag's name where the default is in force. */
+  /** Returns the name that the user wrote, or the flag's name if the default is in effect. */
   field(name: MemberSettingName): string {
     return this.#gathered.values.get(name)?.field ?? `-${name}`
   }
@@ -161,7 +170,9 @@ export function listOf<T extends { readonly url: string } | string>(
   }
 }
 
-/** Pages of which origins; `*` stands for all. Returns them as browsers write them. */
+/**
+ * Parses a list of CORS origins, in which `*` stands for all. Returns them as browsers write them.
+ */
 export function parseOrigins(text: string): Parsed<readonly string[]> {
   return parseEach(text, (part) => {
     if (part === '*') return part
@@ -193,7 +204,10 @@ function parseEach(
   return { ok: true, value: values }
 }
 
-/** `n1=http://a:2380,n2=http://b:2380`. A repeated name is far more often a typing error than a second URL, which it is for etcd. */
+/**
+ * Parses `n1=http://a:2380,n2=http://b:2380`. etcd treats a repeated name as a second URL, but it
+ * is far more often a typing error.
+ */
 export function parseInitialCluster(
   text: string,
   { repeatsNames = false } = {},
@@ -227,7 +241,7 @@ export function parseInitialCluster(
   return { ok: true, value: members }
 }
 
-/** In etcd's words. */
+/** Uses etcd's wording. */
 function unusable(what: string): { readonly ok: false; readonly reason: string } {
   return refused(`error setting up initial cluster: ${what}`)
 }

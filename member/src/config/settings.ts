@@ -39,7 +39,7 @@ import { TLS_SETTINGS } from './tls-settings.ts'
 
 export const ENVIRONMENT_PREFIX = 'RAFTBASE_'
 
-/** What a command accepts, with what `--help` says about it. */
+/** A setting that a command accepts, with its text for `--help`. */
 export interface Setting extends SettingNames {
   /** One sentence fragment for `--help`. */
   readonly help: string
@@ -47,7 +47,10 @@ export interface Setting extends SettingNames {
   readonly fallback: string | undefined
   /** The accepted range in words, as error messages give it. */
   readonly accepted: string
-  /** Changed in the file while the member runs it takes effect at once (live-config.ts); any other at the next start. */
+  /**
+   * If set, a change in the file takes effect while the member runs (live-config.ts). Other
+   * settings need a restart.
+   */
   readonly isDynamic?: true
 }
 
@@ -419,7 +422,10 @@ export const MEMBER_SETTINGS = [
 
 export type MemberSettingName = (typeof MEMBER_SETTINGS)[number]['name']
 
-/** Flags of etcd whose code does not exist here yet: each is refused by name rather than accepted and ignored. */
+/**
+ * The etcd flags that are not implemented. Each is refused by name rather than accepted and
+ * ignored.
+ */
 export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   `backend-batch-interval backend-batch-limit backend-bbolt-freelist-type
   bootstrap-defrag-threshold-megabytes client-cert-file client-key-file
@@ -441,7 +447,7 @@ export const UNSUPPORTED_ETCD_SETTINGS: ReadonlySet<string> = new Set(
   unsafe-no-fsync v2-deprecation wal-dir warning-apply-duration`.split(/\s+/),
 )
 
-/** Cluster sizes `raftbase dev` starts. */
+/** The cluster sizes that `raftbase dev` can start. */
 export const DEV_MEMBER_COUNTS: readonly number[] = [1, 3, 5]
 
 /** The highest port without an offset is 8084. */

@@ -1,5 +1,5 @@
-// The TLS settings of a member with their types, and everything about them that can be checked before anything starts: that
-// they fit the URLs and each other, and that the files can be used.
+// The TLS settings of a member with their types, and the checks that are possible before anything
+// starts: the settings must fit the URLs and each other, and the files must be usable.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { readFileSync, statSync } from 'node:fs'
@@ -18,13 +18,13 @@ import {
   type TlsSettingName,
 } from './tls-settings.ts'
 
-/** TLS of one use. */
+/** The TLS configuration for either clients or peers. */
 export interface TlsUse {
   readonly files: TlsFiles
-  /** The files are made by the member itself; the other side is not checked. */
+  /** True if the member creates the files itself. The other side is then not verified. */
   readonly isSelfSigned: boolean
   readonly requiresCertificate: boolean
-  /** A certificate lets its client in, and names no user. */
+  /** If set, a certificate admits its client but does not name a user. */
   readonly ignoresCommonNames?: true
   readonly allowed: {
     readonly commonNames: readonly string[]
@@ -33,7 +33,7 @@ export interface TlsUse {
 }
 
 export interface MemberTls {
-  /** Of client listeners with https and of the REST API. */
+  /** This applies to the https client listeners and the REST API. */
   readonly client: TlsUse | undefined
   readonly peer: TlsUse | undefined
   /** A peer's certificate has to be valid for the host of its peer URL. */
@@ -41,7 +41,7 @@ export interface MemberTls {
   readonly versions: {
     readonly minVersion: 'TLSv1.2' | 'TLSv1.3'
     readonly maxVersion: 'TLSv1.2' | 'TLSv1.3'
-    /** OpenSSL's names. */
+    /** The cipher suites, by OpenSSL's names. */
     readonly ciphers: readonly string[] | undefined
   }
   readonly selfSignedYears: number
@@ -49,7 +49,7 @@ export interface MemberTls {
 
 type Kind = 'client' | 'peer'
 
-/** The settings of each kind, under the names they have there. */
+/** The names of the corresponding settings for clients and for peers. */
 const NAMES = {
   client: {
     certificate: 'cert-file',
@@ -138,7 +138,7 @@ function readUse(
     if (reader.isGiven(name)) reader.refuse(name, `has no effect with ${reader.field(names.auto)}`)
   }
   if (demands) reader.refuse(names.demand, `has no effect with ${reader.field(names.auto)}`)
-  // Where etcd has them.
+  // etcd keeps its self-signed certificates in the same place.
   const folder = join(folders.dataDir, 'fixtures', kind)
   const pair = { certificate: join(folder, 'cert.pem'), key: join(folder, 'key.pem') }
   const made = { ...pair, authorities: undefined, revocations: undefined }
@@ -172,11 +172,11 @@ function checkUse(
   needs(NAMES.peer.clientCertificate, NAMES.peer.clientKey)
   needs(NAMES.peer.clientKey, NAMES.peer.clientCertificate)
   needs(NAMES.peer.clientCertificate, NAMES.peer.certificate)
-  // Without authorities anybody could be a peer.
+  // Without a CA, any host could connect as a peer.
   needs(names.certificate, names.authorities)
 }
 
-/** That URLs and certificates speak of the same. */
+/** Checks that the URLs' schemes agree with the configured certificates. */
 export function checkTlsUrls(
   config: {
     readonly tls: MemberTls
@@ -222,7 +222,10 @@ export function checkTlsUrls(
   reader.refuse('initial-cluster', reason)
 }
 
-/** Where clients come in from other machines without TLS, although there is a certificate for them. */
+/**
+ * Returns the URLs at which remote clients connect without TLS although a certificate is
+ * configured.
+ */
 export function plainClientUrls(config: {
   readonly tls: MemberTls
   readonly listenClient: readonly ListenAddress[]
@@ -235,7 +238,7 @@ export function plainClientUrls(config: {
   return plain.map(({ url }) => url)
 }
 
-/** Reads the files once, so that what is wrong with them is said with everything else. */
+/** Reads the files once, so that their problems are reported together with all others. */
 export function checkTlsFiles(tls: MemberTls, reader: SettingsReader): void {
   for (const kind of ['client', 'peer'] as const) {
     const use = tls[kind]
@@ -252,7 +255,7 @@ export function checkTlsFiles(tls: MemberTls, reader: SettingsReader): void {
 function readNow(path: string): FileContent {
   try {
     const found = statSync(path)
-    // A pipe has its bytes once, and they are needed again.
+    // A pipe can be read only once, and its contents are needed again.
     if (!found.isFile()) return { error: found.isDirectory() ? 'EISDIR' : NOT_A_FILE }
     return found.size > REVOCATION_BYTES_MAX ? { error: 'EFBIG' } : { bytes: readFileSync(path) }
   } catch (error) {
@@ -270,7 +273,7 @@ function parseNames(text: string): Parsed<readonly string[]> {
   return { ok: true, value: names }
 }
 
-/** By the names of etcd or of OpenSSL. */
+/** Accepts the names that etcd or OpenSSL uses. */
 function parseCipherSuites(text: string): Parsed<readonly string[] | undefined> {
   const ciphers: string[] = []
   const known = [...CIPHER_SUITES.values()]
@@ -283,7 +286,7 @@ function parseCipherSuites(text: string): Parsed<readonly string[] | undefined> 
   return { ok: true, value: [...new Set(ciphers)] }
 }
 
-/** TLS1.3, as etcd writes it; people also write TLSv1.3, TLS 1.3 and 1.3. */
+/** etcd writes TLS1.3. This also accepts TLSv1.3, TLS 1.3 and 1.3. */
 function parseTlsVersion(text: string): Parsed<(typeof TLS_VERSIONS)[number]> {
   return oneOf(TLS_VERSIONS)(text.replace(/^(tls)?[ _v]*(?=1[._][0-9])/i, 'TLS').replace('_', '.'))
 }

@@ -1,5 +1,5 @@
-// The TLS settings of a member as its user sees them: etcd's names. A part of the table in settings.ts; tls-config.ts gives
-// the values their types.
+// The TLS settings of a member as its user sees them, under etcd's names. They are part of the
+// table in settings.ts, and tls-config.ts gives the values their types.
 
 import type { SettingNames } from '../../../lib/config/config.ts'
 
@@ -7,7 +7,10 @@ export const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'] as const
 export const SELF_SIGNED_YEARS_DEFAULT = 1
 export const SELF_SIGNED_YEARS_MAX = 100
 
-/** Of TLS 1.2, by the names that Go and so etcd gives them; TLS 1.3 has its own and none to choose from. */
+/**
+ * The cipher suites of TLS 1.2, by the names that Go and therefore etcd use. Those of TLS 1.3
+ * cannot be chosen.
+ */
 export const CIPHER_SUITES: ReadonlyMap<string, string> = new Map(
   Object.entries({
     TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: 'ECDHE-ECDSA-AES128-GCM-SHA256',

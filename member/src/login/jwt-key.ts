@@ -1,4 +1,4 @@
-// Reads the key of `-auth-token jwt` once, at the start, and says what is wrong with one that cannot be used.
+// Reads the key of `-auth-token jwt` once, at startup, and explains why an unusable key is refused.
 
 import { Buffer } from 'node:buffer'
 import { createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
@@ -15,9 +15,11 @@ const CURVES: Readonly<Record<string, string>> = {
   ES512: 'secp521r1',
 }
 
-/** The private or secret key, or the public key if there is no other. Throws CONFIG_INVALID. */
+/**
+ * Returns the private or secret key, or the public key if there is no other. Throws CONFIG_INVALID.
+ */
 export function readJwtKey({ method, privateKey, publicKey }: JwtConfig): KeyObject {
-  // Every byte counts, a last line end too: etcd reads the same file so.
+  // Every byte counts, including a final newline, because etcd reads the same file that way.
   if (method.startsWith('HS')) return createSecretKey(bytesOf(privateKey!))
   const path = privateKey ?? publicKey!
   const key = privateKey === undefined ? readPublic(path) : readPrivate(path)
@@ -44,7 +46,7 @@ function readPrivate(path: string): KeyObject {
   return keys[0] ?? refuse(path, others[0]?.reason ?? 'has no private key')
 }
 
-/** Of a certificate too. */
+/** The file may also be a certificate. */
 function readPublic(path: string): KeyObject {
   const decoded = decodeText(bytesOf(path))
   if (!decoded.ok) refuse(path, decoded.reason)

@@ -1,5 +1,5 @@
-// Puts together what a member needs for logins. Nothing of JWT is loaded unless it is configured, and nothing of bcrypt
-// before the first password.
+// Assembles what a member needs for logins. The JWT code is loaded only if it is configured, and
+// bcrypt only for the first password.
 
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { randomLetters } from '../../../lib/prng.ts'

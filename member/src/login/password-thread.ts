@@ -1,16 +1,16 @@
-// The thread that works out bcrypt, one job after the other. passwords.ts starts it.
+// The worker thread that computes bcrypt, one job at a time. passwords.ts starts it.
 
 import { Buffer } from 'node:buffer'
 import { timingSafeEqual } from 'node:crypto'
 import { parentPort } from 'node:worker_threads'
 import { genSaltSync, hashSync } from 'bcryptjs'
 
-/** Answered with the hash, or with whether the password has this hash. */
+/** The result is the new hash, or whether the password matches the given hash. */
 export type PasswordJob =
   | { readonly password: string; readonly cost: number }
   | { readonly password: string; readonly hash: string }
 
-/** What stands before the digest: version, cost and salt. */
+/** The length of the prefix before the digest: version, cost and salt. */
 const SETTING_LENGTH = 29
 
 function work(job: PasswordJob): string | boolean {

@@ -1,6 +1,7 @@
-// Hashes and checks passwords with bcrypt in one thread, which runs only while there is work (X11). The line before it is
-// bounded, and new hashes go first, so that a flood of logins keeps nobody from changing a password. A password that was right
-// is remembered under a keyed digest: REST clients send theirs with every request.
+// Hashes and checks passwords with bcrypt in one thread, which runs only while there is work (X11).
+// Its queues are bounded, and new hashes go first, so that a flood of logins does not block
+// password changes. A correct password is cached under a keyed digest, because REST clients send
+// theirs with every request.
 
 import { Buffer } from 'node:buffer'
 import { createHmac } from 'node:crypto'
@@ -12,10 +13,13 @@ import type { Passwords } from '../node/auth-node.ts'
 import { startThread } from '../start-thread.ts'
 import type { PasswordJob } from './password-thread.ts'
 
-/** Of checks, and as many again of new hashes. */
+/** The most checks that may be queued. The same number of new hashes may be queued as well. */
 export const WAITING_MAX = 128
 const REMEMBERED_MAX = 10_000
-/** The thread ends after so long without work, or with one job: a stored hash may name any cost. */
+/**
+ * The thread is terminated after this long without work, or on a single job, because a stored hash
+ * may specify any cost.
+ */
 export const THREAD_TIMEOUT_MS = 30_000
 /** bcrypt reads 72 bytes, and no character is shorter than one. */
 const CHARACTERS_MAX = 128
@@ -31,7 +35,10 @@ export class BcryptPasswords implements Passwords {
   readonly #cost: number
   readonly #timers: Timers
   readonly #secret = randomId() + randomId()
-  /** Checks under way and those that were right, by digest of hash and password; the oldest comes first. */
+  /**
+   * The checks that are in progress or have succeeded, by the digest of hash and password. The
+   * oldest comes first.
+   */
   readonly #checks = new Map<string, Promise<boolean>>()
   readonly #queues = { hashes: new Set<Waiting>(), checks: new Set<Waiting>() }
   #running: Waiting | undefined
@@ -62,7 +69,7 @@ export class BcryptPasswords implements Passwords {
     return check
   }
 
-  /** Whoever waits is told that the member stops. */
+  /** Rejects all waiting jobs with SHUTTING_DOWN. */
   async close(): Promise<void> {
     this.#isClosed = true
     const { hashes, checks } = this.#queues
@@ -124,7 +131,8 @@ export class BcryptPasswords implements Passwords {
   #startThread(): Worker {
     const worker = startThread('raftbase-passwords', { name: 'raftbase passwords' })
     worker.on('message', (result: string | boolean | object) => {
-      // An object comes from `node --watch`. Taking it would give each job its predecessor's answer.
+      // An object comes from `node --watch`. Taking it would give each job its predecessor's
+      // result.
       if (this.#worker !== worker || typeof result === 'object') return
       this.#running?.resolve(result)
       this.#next()
@@ -135,7 +143,7 @@ export class BcryptPasswords implements Passwords {
     return worker
   }
 
-  /** The job under way ends with `error`; those that wait get a new thread. */
+  /** Rejects the running job with `error`. The queued jobs get a new thread. */
   async #endThread(error: Error): Promise<void> {
     const worker = this.#worker
     this.#worker = undefined

@@ -1,4 +1,5 @@
-// What a member says about itself, put together from its parts. Reads memory only: no disk, no network, no waiting.
+// Builds a member's status from its parts. It only reads memory, and never waits for the disk or
+// the network.
 
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { RawNode } from '../raft/raw-node.ts'
@@ -16,7 +17,7 @@ import type {
   PeerInfo,
 } from './types.ts'
 
-/** Entries that what is applied may be behind what is committed on a member that is ready. */
+/** The most entries by which a ready member's applied index may lag its commit index. */
 const READY_LAG_ENTRIES_MAX = 10_000
 
 /** The status of a member whose log has been read. */
@@ -38,7 +39,9 @@ interface StatusParts {
   readonly connectionTo: (peer: MemberId) => PeerConnectionStatus
 }
 
-/** Why a member that runs cannot serve linearizable requests, as far as its own state tells. */
+/**
+ * Returns why a running member cannot serve linearizable requests, as far as its own state shows.
+ */
 export function whyNotReady(
   memberId: MemberId,
   { confState, appliedIndex, appliedTerm }: StateMachine,
@@ -51,18 +54,19 @@ export function whyNotReady(
 }
 
 /**
- * Whether what is there and what is remembered of it fill the quota. Members differ in this with the progress of their
- * compaction: it may decide what one of them proposes, and not what becomes of a request.
+ * True if the keys and their history fill the quota. Members differ in this, depending on the
+ * progress of their compactions. So it may decide what a member proposes, but never the outcome of
+ * a committed request.
  */
 export function isFullOfHistory({ footprintBytes }: StateMachine, quotaBytes: number): boolean {
   return footprintBytes >= quotaBytes
 }
 
-/** Every member as this one sees it, sorted by name. */
+/** Returns every member as this one sees it, sorted by name. */
 export function memberViews(parts: {
   readonly stateMachine: StateMachine
   readonly leader: MemberId | undefined
-  /** This member itself included. */
+  /** This is also called for the local member. */
   readonly isReachable: (member: MemberId) => boolean
 }): readonly NodeInfo[] {
   const { stateMachine, leader, isReachable } = parts
@@ -109,7 +113,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
     persistedIndex: raft.persistedIndex,
     membershipEpoch: stateMachine.membershipEpoch,
     revision: store.revision,
-    // -1 before the first compaction: everything can be read.
+    // The store has -1 before the first compaction, when every revision can be read.
     compactRevision: Math.max(0, store.compactRevision),
     keyCount: store.keyCount,
     stateBytes: store.bytes,
@@ -127,7 +131,7 @@ function alarmsOf({ stateMachine, quotaBytes, isDiskFull }: StatusParts): readon
   return [...new Set<Alarm>(isDiskFull || isFull ? ['NOSPACE', ...raised] : raised)]
 }
 
-/** By name, two lives of one name by id. */
+/** Sorts by name, and two incarnations of one name by ID. */
 function membersOf({ members, confState }: StateMachine): readonly ConfiguredMember[] {
   const order = [...members.values()].toSorted(
     (a, b) => compare(a.name, b.name) || compare(a.id, b.id),

@@ -90,9 +90,9 @@ export type NotReadyReason =
   | Exclude<MemberPhase, 'running'>
   | 'learner'
   | 'noLeader'
-  /** What it has applied is too far behind what is committed, or of an earlier term. */
+  /** The applied index is too far behind the commit index, or belongs to an earlier term. */
   | 'catchingUp'
-  /** No linearizable read of this member was answered for some seconds. */
+  /** No linearizable read has succeeded at this member for some seconds. */
   | 'unconfirmed'
 
 /**
@@ -103,24 +103,33 @@ export type StateCheckResult = 'agreed' | 'diverged' | 'disputed' | 'incomplete'
 
 /** How long a request may take, and whether its client has gone. */
 export interface CallOptions {
-  /** Milliseconds from now, 1 to 60,000. At the end: TIMEOUT (certainly not done) or OUTCOME_UNKNOWN. */
+  /**
+   * Milliseconds from now, 1 to 60,000. The request then fails with TIMEOUT (definitely not
+   * applied) or OUTCOME_UNKNOWN.
+   */
   readonly timeoutMs: number
   readonly signal?: {
     readonly aborted: boolean
     addEventListener(type: 'abort', listener: () => void, options?: { once: true }): void
   }
-  /** Of auth-node.ts. While authentication is on, keys and snapshots are refused without one. */
+  /**
+   * See auth-node.ts. While authentication is on, requests for keys and snapshots are denied
+   * without a caller.
+   */
   readonly caller?: Caller | undefined
 }
 
-/** Whether an answer has everything that was acknowledged before, anywhere, or is from the state as it is here. */
+/**
+ * A linearizable read sees every write that any member acknowledged before it. A serializable read
+ * sees the local state.
+ */
 export type Consistency = 'linearizable' | 'serializable'
 
 export type KeyValue = StoredKeyValue
 
 export interface PutResult {
   readonly revision: number
-  /** Of the key after this put: 1 when it created it. */
+  /** The key's version after this put, which is 1 if the put created the key. */
   readonly version: number
   readonly createRevision: number
 }
@@ -150,7 +159,10 @@ export interface SnapshotExport {
   readonly term: number
   readonly revision: number
   readonly memberCount: number
-  /** The file in pieces, made as they are asked for; to be called once. Throws SHUTTING_DOWN when the member stops. */
+  /**
+   * Yields the file in pieces, which are made on demand. Call it only once. Throws SHUTTING_DOWN
+   * when the member stops.
+   */
   chunks(): AsyncIterable<Uint8Array>
   /** Must be called, whatever happens; calling it again does nothing. */
   release(): void
@@ -237,42 +249,45 @@ export interface NodeStatus {
   readonly peers: readonly PeerInfo[]
 }
 
-/** A change of the membership, as a front end asks for it. */
+/** A membership change as a front end requests it. */
 export type MembershipRequest =
-  /** Joins as a learner. Its id is that of name and incarnation, and never that of a member that was removed. */
+  /**
+   * The member joins as a learner. Its ID is derived from name and incarnation, and must not be
+   * that of a removed member.
+   */
   | {
       readonly type: 'add'
       readonly name: string
       readonly incarnation: number
       readonly peerUrls: readonly string[]
     }
-  /** Learners that have caught up get a vote, all of them in one change. */
+  /** Learners that have caught up become voters, all in one change. */
   | { readonly type: 'promote'; readonly ids: readonly MemberId[] }
   | { readonly type: 'remove'; readonly id: MemberId }
   /** The learner takes the place of the voter in one change. */
   | { readonly type: 'replace'; readonly removed: MemberId; readonly promoted: MemberId }
-  /** The others reach the member there from now on. */
+  /** Peers reach the member at these URLs from now on. */
   | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
 
 export interface MembershipOutcome {
-  /** Log index of the newest membership change. */
+  /** The log index of the newest membership change. */
   readonly epoch: number
-  /** Of the member that was added; undefined otherwise. */
+  /** The ID of the added member, or undefined for other changes. */
   readonly id: MemberId | undefined
 }
 
 /** Raises the feature level of the cluster. */
 export interface FinalizeRequest {
-  /** Undefined: the highest that every member understands, as far as this member knows. */
+  /** The default is the highest level that every member supports, as far as this member knows. */
   readonly level?: number
-  /** Refused with MEMBERSHIP_CONFLICT in any other membership. */
+  /** In any other epoch, the request is rejected with MEMBERSHIP_CONFLICT. */
   readonly expectedEpoch?: number
 }
 
 export interface FinalizeResult {
-  /** The feature level of the cluster: what was asked for, or what it had been raised to before if that is more. */
+  /** The cluster's feature level: the requested one, or a higher one that it already had. */
   readonly level: number
-  /** Log index of the newest membership change. */
+  /** The log index of the newest membership change. */
   readonly epoch: number
 }
 
@@ -285,21 +300,24 @@ export interface PeerInfo {
   /** The highest index known to match the leader's log. Only the leader sets this and the rest. */
   readonly match: number | undefined
   readonly progress: 'probe' | 'replicate' | 'snapshot' | undefined
-  /** Whether the peer has responded within an election timeout. */
+  /** True if the peer has responded within an election timeout. */
   readonly active: boolean | undefined
 }
 
-/** What a node tells its metrics. Called on hot paths: implementations only add numbers up. */
+/**
+ * The events that a node reports to its metrics. The methods are called on hot paths, so
+ * implementations only add up numbers.
+ */
 export interface NodeObserver {
-  /** A write to the log with its flush. */
+  /** Called after a write to the WAL and its fsync. */
   fsynced(durationMs: number, bytes: number): void
   applied(entries: number): void
-  /** This member sees another leader than before. */
+  /** Called when this member sees a different leader. */
   leaderChanged(): void
-  /** A write has ended before its entry was applied. */
+  /** Called when a write has failed before its entry was applied. */
   proposalFailed(): void
   stateChecked(result: StateCheckResult): void
-  /** The own clock is so far ahead of the cluster time. */
+  /** Called with how far the local clock is ahead of the cluster time. */
   clockCompared(skewMs: number): void
   snapshotSaved(durationMs: number): void
   count(event: CountedEvent, times?: number): void

@@ -1,8 +1,12 @@
-// Lets the event loop turn during long work that has no wait of its own: status and probes are answered meanwhile.
+// Yields to the event loop during long work that never waits by itself, so that status requests and
+// probes are served meanwhile.
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 
-/** How long work may hold the event loop, in milliseconds: several such slices fit what a status may take. */
+/**
+ * How long work may hold the event loop. Several such slices fit into the time that a status
+ * request may take.
+ */
 const SLICE_MS = 5
 
 export class Yielder {
@@ -16,7 +20,7 @@ export class Yielder {
     this.#sinceMs = clock.monotonicMs()
   }
 
-  /** A promise to wait for when a slice is over; undefined otherwise. */
+  /** Returns a promise to await if the slice is over, and undefined otherwise. */
   pause(): Promise<void> | undefined {
     if (this.#clock.monotonicMs() - this.#sinceMs < SLICE_MS) return undefined
     return new Promise((resolve) => {
@@ -32,7 +36,10 @@ export class Yielder {
     while (work.next().done !== true) await this.pause()
   }
 
-  /** Between two steps that each take far longer than a slice. The end of a turn alone comes before any socket is read again. */
+  /**
+   * Pauses between two steps that each take far longer than a slice. Waiting for the end of one
+   * turn is not enough, because that comes before any socket is read again.
+   */
   async pauseWholeTurn(): Promise<void> {
     if (this.#clock.monotonicMs() - this.#sinceMs < SLICE_MS) return
     await this.pause()

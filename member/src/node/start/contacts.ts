@@ -1,6 +1,7 @@
-// What members tell each other about their disks whenever a connection opens, before anything passes on it. This member learns
-// there that its own disk is not the one that a peer knows, at whatever moment that peer comes; and deals with no disk that took
-// the place of one it knows.
+// Detects lost and rolled-back disks. Whenever a connection opens, and before any message passes,
+// the two members exchange what they know about each other's disks. This member learns there that
+// its own disk is not the one that a peer knows, however late that peer connects. It also refuses a
+// peer whose disk has replaced one that it knows.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -13,7 +14,10 @@ import type { DataDirectory } from './data-directory.ts'
 import { olderThanAcknowledged } from './forgotten.ts'
 import { type DirectoryIds, maxWatermark } from './lives.ts'
 
-/** Between two looks at whether the disks of others have shown more: as much of it may be forgotten in a crash. */
+/**
+ * The interval at which the peers' watermarks are saved. A crash may lose this much of their
+ * progress.
+ */
 const SAVE_WATERMARKS_MS = 2000
 
 interface LostDiskDetectorOptions {
@@ -23,18 +27,18 @@ interface LostDiskDetectorOptions {
   readonly timers: Timers
   readonly log: Logger
   readonly directory: DataDirectory
-  /** Whether anybody ever wrote a key here. */
+  /** True if a key was ever written to this store. */
   readonly hasKeys: () => boolean
-  /** That member knows this one from another disk. */
+  /** Called when the peer `knownBy` knows this member from another disk. */
   readonly onDiskLost: (knownBy: string) => void
-  /** The own disk holds less than it once did, or than it should. */
+  /** Called when the local disk holds less than it once did, or lacks a restored snapshot. */
   readonly onFailure: (error: RaftbaseError) => void
 }
 
 export class Contacts {
   readonly #options: LostDiskDetectorOptions
   readonly #heard = new Set<MemberId>()
-  /** Whose other disk the log has told of. */
+  /** The peers whose changed data directory has already been logged. */
   readonly #refused = new Set<MemberId>()
   #timer: TimerHandle | undefined
 
@@ -55,12 +59,15 @@ export class Contacts {
     this.#timer?.cancel()
   }
 
-  /** Of the own data directory. */
+  /** The ID of this member's data directory. */
   get directoryId(): string | undefined {
     return this.#options.directoryIds.own
   }
 
-  /** That member's core says something: it has its identity on its disk, and its life. */
+  /**
+   * Called when a message from that member's core arrives, which proves that its identity and
+   * directory ID are on its disk.
+   */
   recordContact(member: MemberId): void {
     if (this.#heard.has(member)) return
     const { directoryIds, transport } = this.#options
@@ -72,7 +79,9 @@ export class Contacts {
     return this.#options.directoryIds.of(member) !== undefined
   }
 
-  /** What that member is told; undefined: nothing is known of its disk. */
+  /**
+   * Returns the evidence to send to that member, or undefined if nothing is known about its disk.
+   */
   evidenceOf(member: MemberId): Evidence | undefined {
     const directoryId = this.#options.directoryIds.of(member) ?? ''
     const watermark = this.#watermarkOf(member)
@@ -85,12 +94,12 @@ export class Contacts {
     return maxWatermark(directoryIds.watermarkOf(member), raft.watermarkOf(member))
   }
 
-  /** Whether anything may pass on a new connection to this member. */
+  /** Returns true if messages may pass on a new connection to this peer. */
   admits({ memberId, name, life: directoryId, evidence }: PeerIdentity): boolean {
     const { directoryIds, log } = this.#options
     if (evidence !== undefined && !this.#matchesEvidence(evidence, name)) return false
     const known = directoryIds.of(memberId)
-    // One of 0.1.0 tells its life once it has been upgraded.
+    // A member of version 0.1.0 sends its directory ID once it has been upgraded.
     if (known === '') this.#heard.delete(memberId)
     if (known === undefined || known === '' || directoryId === undefined || known === directoryId)
       return true
@@ -106,8 +115,9 @@ export class Contacts {
   }
 
   /**
-   * One of the two was restored from a snapshot. If it is not this member, and it has nothing yet, it must not serve an empty store
-   * in the place of what was restored.
+   * Called when only one of this member and its peer was restored from a snapshot. If it was the
+   * peer, and this member has no keys yet, this member must not serve an empty store in place of
+   * the restored data.
    */
   onOtherOrigin({ memberId, name }: PeerIdentity): void {
     const { directory, hasKeys, log, onFailure } = this.#options
@@ -123,7 +133,10 @@ export class Contacts {
     onFailure(new RaftbaseError('CLUSTER_MISMATCH', message, { details }))
   }
 
-  /** Whether the own disk is the one that was seen, and holds what was seen on it. */
+  /**
+   * Returns true if the local disk is the one that the peer saw, and still holds what the peer saw
+   * on it.
+   */
   #matchesEvidence(evidence: Evidence, knownBy: string): boolean {
     const { directoryIds, raft, onDiskLost, onFailure } = this.#options
     const { life: directoryId, term, index } = evidence

@@ -1,5 +1,6 @@
-// Takes a data directory for this process and tells whose it is: the identity recorded there, and whether its member was
-// removed (docs/decisions/consensus.md#0010). Nothing in it is read or written before it is locked. What follows from it, start-plan.ts decides.
+// Locks a data directory for this process, and reads the recorded identity and whether its member
+// was removed (docs/decisions/consensus.md#0010). Nothing in the directory is read or written
+// before it is locked. start-plan.ts decides what to do with the findings.
 
 import { join } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -25,19 +26,28 @@ export interface DataDirectory {
   readonly path: string
   readonly logPath: string
   readonly snapshotPath: string
-  /** As recorded, or as configured when nothing is recorded yet. */
+  /** The recorded identity, or the configured one if none is recorded yet. */
   readonly identity: Identity
-  /** Whether an identity was recorded: then there must be a log. */
+  /** True if an identity was recorded, in which case a log must exist. */
   readonly isInitialized: boolean
-  /** Whether it begins with a snapshot that was restored into it. */
+  /** True if the directory begins with a restored snapshot. */
   readonly isRestored: boolean
-  /** Whether it held a peer's snapshot that no comparison had confirmed when it was opened. */
+  /**
+   * True if the directory, when it was opened, held a peer's snapshot that no state check had
+   * confirmed.
+   */
   readonly isCopy: boolean
-  /** Records the identity. The log exists by then, so that an identity without a log is damage and not a first start. */
+  /**
+   * Records the identity. The log exists by then, so an identity without a log means damage and not
+   * a first start.
+   */
   initialize(): Promise<void>
-  /** Removes a log in which nothing was ever written: the directory may be given to another member. */
+  /**
+   * Removes a log to which nothing was ever written, so that the directory may be given to another
+   * member.
+   */
   clearLog(): Promise<void>
-  /** Its member was removed: from now on the directory says so. */
+  /** Records in the directory that its member was removed. */
   bury(): Promise<void>
   /** From now on opening the directory rejects with STATE_DIVERGED. */
   markDiverged(evidence: object): Promise<void>
@@ -56,8 +66,9 @@ export class LockedDirectory {
   readonly #lock: DirectoryLock
 
   /**
-   * Rejects with DATA_DIR_LOCKED, DATA_DIR_UNUSABLE (also for an unfinished restore), METADATA_CORRUPT or DISK_FAILED, and
-   * keeps no lock then. `prepare` runs under the lock, before anything is read.
+   * Rejects with DATA_DIR_LOCKED, DATA_DIR_UNUSABLE (also for an unfinished restore),
+   * METADATA_CORRUPT or DISK_FAILED, and then holds no lock. `prepare` runs under the lock, before
+   * anything is read.
    */
   static async open(
     fs: FileSystem,
@@ -86,7 +97,10 @@ export class LockedDirectory {
     this.found = options.found
   }
 
-  /** For a member of this identity: the recorded one, or the one to record. */
+  /**
+   * Returns the directory for a member with this identity, which is either the recorded one or the
+   * one to record.
+   */
   use(identity: Identity): DataDirectory {
     const { path, restored, isCopy } = this.found
     const fs = this.#fs
@@ -115,15 +129,21 @@ export class LockedDirectory {
 
 interface OpenDataDirectoryOptions {
   readonly fs: FileSystem
-  /** Absolute. */
+  /** An absolute path. */
   readonly path: string
-  /** What the configuration describes. */
+  /** The identity that follows from the configuration. */
   readonly identity: Identity
-  /** Whether the configuration describes the members the cluster is made of, or those of one that exists. */
+  /**
+   * True if the configuration lists the initial members, and false if it lists the members of an
+   * existing cluster.
+   */
   readonly isNewCluster: boolean
 }
 
-/** For a member that is started as it is told: rejects as LockedDirectory.open, and with DATA_DIR_FOREIGN. */
+/**
+ * Opens the directory for a member that starts as configured, without a start plan. Rejects as
+ * LockedDirectory.open does, and with DATA_DIR_FOREIGN.
+ */
 export async function openDataDirectory(options: OpenDataDirectoryOptions): Promise<DataDirectory> {
   const { fs, path, identity, isNewCluster } = options
   const locked = await LockedDirectory.open(fs, path)

@@ -1,5 +1,6 @@
-// What a member with data does while its cluster is being recovered: it reads where its log ends, and carries out the order
-// of the membership file if it is the survivor. It stays parked either way, until the file says Running.
+// Handles a member with data while its cluster is being recovered. The member reads where its log
+// ends and, if it is the survivor, carries out the membership file's recovery order. Either way it
+// stays parked until the file's phase is Running.
 
 import { hasCode, type RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
@@ -18,11 +19,16 @@ export interface Fenced {
   readonly identity: Identity
 }
 
-/** Rejects with the errors of Survivor, except that a status tells of a full disk. */
+/**
+ * Rejects with the errors of Survivor, except for a full disk, which the returned status reports.
+ */
 export async function stayFenced(options: {
   readonly survivor: Survivor
   readonly directory: DataDirectory
-  /** As the file is at the moment: reading takes long, and an order can be withdrawn meanwhile. */
+  /**
+   * Returns the file's current contents. Reading the log takes long, and the order can be withdrawn
+   * meanwhile.
+   */
   readonly document: () => MembershipDocument
   readonly log: Logger
 }): Promise<Fenced> {

@@ -1,5 +1,6 @@
-// PURE: whose a data directory is, when the settings do not say the same as what is recorded in it. Nobody may start as another
-// member than the data is of; but a list of members grows old, and addresses change.
+// Decides whose a data directory is when the settings differ from what it has recorded. A member
+// must never start on another member's data, but a list of members goes stale and addresses change.
+// This module does no I/O.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { splitInitialCluster } from '../../../../lib/contracts/membership-file.ts'
@@ -9,7 +10,7 @@ export type IdentityField = 'name' | 'token' | 'initialCluster' | 'clusterId'
 
 export const RESTORED_ALONE = 'the snapshot was restored for a cluster of one'
 
-/** Whether the stored initial cluster has one member and the configured one has several. */
+/** True if the stored initial cluster has one member and the configured one has several. */
 export function isAloneAmongPeers(stored: string, configured: string): boolean {
   return memberCountOf(stored) === 1 && memberCountOf(configured) > 1
 }
@@ -28,13 +29,16 @@ export function differencesOf(
     .map((field) => `${field}: ${stored[field]} there, ${configured[field]} here`)
 }
 
-/** DATA_DIR_FOREIGN with every fact that differs, as a user would recognize it; undefined when none does. */
+/**
+ * Returns DATA_DIR_FOREIGN with every field that differs, in the user's terms, or undefined if none
+ * does.
+ */
 export function foreignDirectory(options: {
   readonly stored: Identity
   readonly configured: Identity
   readonly path: string
   readonly isNewCluster: boolean
-  /** Whether the directory holds a restored snapshot on which no member has started yet. */
+  /** True if the directory holds a restored snapshot on which no member has started yet. */
   readonly isRestored?: boolean
 }): RaftbaseError | undefined {
   const { stored, configured, path, isNewCluster, isRestored = false } = options
@@ -46,7 +50,7 @@ export function foreignDirectory(options: {
     }
     return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
   }
-  // A member that joined has not recorded who the founders were.
+  // A member that joined has not recorded the initial members.
   const fields: readonly IdentityField[] =
     isNewCluster && stored.initialCluster !== ''
       ? ['name', 'token', 'initialCluster']
@@ -58,14 +62,19 @@ export function foreignDirectory(options: {
   return new RaftbaseError('DATA_DIR_FOREIGN', message, { details })
 }
 
-/** By another name it is of another member: where no list of members is given, the list differs with the name. */
+/**
+ * A different name means another member and not another cluster, because the default list of
+ * members changes with the name.
+ */
 export function foreignOwnerKind(differences: readonly string[]): 'member' | 'cluster' {
   const differs = (field: IdentityField): boolean =>
     differences.some((one) => one.startsWith(`${field}:`))
   return differs('name') && !differs('token') && !differs('clusterId') ? 'member' : 'cluster'
 }
 
-/** What to type, of the first thing that differs: with it the others may be right. */
+/**
+ * Returns the remedy for the first field that differs. Correcting it may correct the others too.
+ */
 function remedyOf(
   stored: Identity,
   configured: Identity,
@@ -88,8 +97,9 @@ function remedyOf(
 }
 
 /**
- * Whether the data is of this member beyond doubt although -initial-cluster is not what its cluster was made of: somebody is reached
- * where he was (the list is that of today's members), or nobody but the member itself is named (it has moved).
+ * True if the data definitely belongs to this member, although -initial-cluster differs from the
+ * initial members. Either some member still has its original URL, so the list is that of the
+ * current members, or both lists name only this member, which has moved.
  */
 export function isOwnData(stored: Identity, configured: Identity): boolean {
   if (stored.name !== configured.name || stored.token !== configured.token) return false

@@ -1,10 +1,11 @@
-// What is said of a member whose disk has forgotten what the member promised: the cause, and the cure.
+// The errors and status texts, with cause and remedy, for a member whose disk has lost its votes or
+// acknowledged entries.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Identity } from '../identity.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 
-/** The data directory under a member that its peers know from another one. */
+/** The kind of data directory under a member that its peers know from another directory. */
 export type LostDiskKind = 'blank' | 'restored' | 'another'
 
 const DESCRIPTIONS: Readonly<Record<LostDiskKind, string>> = {
@@ -13,7 +14,7 @@ const DESCRIPTIONS: Readonly<Record<LostDiskKind, string>> = {
   another: 'is not the one it had',
 }
 
-/** What a member that was told about itself by a peer says of its directory. */
+/** Returns the directory status of a member that has learned from a peer that its disk was lost. */
 export function awaitingReplacement(
   { name, memberId }: Pick<Identity, 'name' | 'memberId'>,
   peer?: string,
@@ -27,11 +28,11 @@ export function awaitingReplacement(
   }
 }
 
-/** The directory is the member's own, as it was some time ago. */
+/** The directory is the member's own, but in an earlier state. */
 export function olderThanAcknowledged(details: {
   readonly acknowledged: number
   readonly lastIndex: number
-  /** Who has seen it acknowledge that. */
+  /** The peer that saw the acknowledgement. */
   readonly knownBy?: string
   readonly term?: number
   readonly ownTerm?: number

@@ -1,10 +1,13 @@
-// Between the transport and the core. A founder with a blank disk asks the others whether they know it, whenever one can be
-// reached; until enough of them have said that they do not, its core hears nothing and its time stands still: it neither votes,
-// acknowledges nor campaigns. What happened meanwhile comes then, so that a new cluster has a leader as soon as it has a majority.
+// Sits between the transport and the core during bootstrap. An initial member with a blank disk
+// asks each other initial member, as soon as it can be reached, whether it knows this member. Until
+// enough have said no, the core receives no messages and no ticks, so it neither votes,
+// acknowledges nor campaigns. The held ticks and vote requests are delivered afterwards, so that a
+// new cluster has a leader as soon as it has a majority.
 //
-// Invariant: a founder has its identity on its disk before its core says a first word, and asks only while it has none there. So
-// whoever has heard that core, and is asked by a blank disk, knows the member from another disk. That all may have heard it, the
-// first word goes to everybody, and to each one that comes later.
+// Invariant: an initial member has its identity on disk before its core sends any message, and it
+// asks only while it has no identity there. So a peer that has heard from that core, and is then
+// asked by a blank disk, knows the member from another disk. To let every peer hear from it, the
+// first message goes to all of them, and to each one that connects later.
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import type { MsgVote, PeerMessage } from '../../raft/message.ts'
@@ -20,24 +23,30 @@ import {
 import type { MemberOptions } from '../member-options.ts'
 import type { Ticker } from '../loop/ticker.ts'
 
-/** Between two questions to one that has not answered, or whose answer was not enough. */
+/**
+ * The interval between two queries to a peer that has not responded, or whose response was not
+ * enough.
+ */
 const ASK_AGAIN_MS = 500
-/** A new cluster is made faster: only who waits longer says so. */
+/** A new cluster normally forms faster, so only a member that waits longer logs a warning. */
 const WARN_AFTER_MS = 3000
 
 interface BootstrapGateOptions {
   readonly member: MemberOptions
-  /** Which is behind the gate. */
+  /** The handler behind the gate. */
   readonly core: TransportHandler
   readonly ticker: Ticker
-  /** Whose core says anything is heard here first. */
+  /** Called with the sender of every Raft message, before the gate handles the message. */
   readonly recordContact: (member: MemberId) => void
-  /** Puts the identity on the disk. */
+  /** Writes the identity to the disk. */
   readonly record: () => Promise<void>
   readonly onFailure: (error: unknown) => void
 }
 
-/** Not if it has its identity on its disk, joins a cluster, or makes one alone. */
+/**
+ * False if the member has its identity on disk, joins an existing cluster, or is the only initial
+ * member.
+ */
 export function mustAskInitialPeers(options: MemberOptions): boolean {
   const { directory, initialMembers, askInitialPeer } = options
   return askInitialPeer !== undefined && !directory.isInitialized && initialMembers.length > 1
@@ -46,17 +55,25 @@ export function mustAskInitialPeers(options: MemberOptions): boolean {
 export class FounderGate implements TransportHandler {
   readonly #options: BootstrapGateOptions
   readonly #others: readonly InitialPeer[]
-  /** Closed for good: when the member stops, or when it turns out to be known from another disk. */
+  /**
+   * The gate closes permanently when the member stops, or turns out to be known from another disk.
+   */
   #state: 'asking' | 'recording' | 'open' | 'closed'
   #isUnused = false
   readonly #responses = new Map<MemberId, PeerKnowledge>()
-  /** Who is being asked, and whether to ask again right after that. */
+  /**
+   * The peers with a query in flight. The value is true if the peer should be asked again right
+   * afterwards.
+   */
   readonly #asked = new Map<MemberId, boolean>()
   #timers: readonly TimerHandle[] = []
   #recording: Promise<void> | undefined
-  /** The last question for a vote of each founder that this one may not answer yet. */
+  /** The last vote request from each initial member, held until this member may respond. */
   readonly #earlyVoteRequests = new Map<MemberId, MsgVote>()
-  /** Until somebody campaigns, or turns out to have a log: there is no leader whose silence is worth an election timeout. */
+  /**
+   * True until a peer campaigns or turns out to have a log. Until then there is no leader that is
+   * worth waiting an election timeout for.
+   */
   #mayElectAtOnce: boolean
   readonly #reached = new Set<MemberId>()
 
@@ -80,7 +97,7 @@ export class FounderGate implements TransportHandler {
     ]
   }
 
-  /** Resolves once it writes nothing any more. */
+  /** Resolves once the gate has finished writing to the disk. */
   async stop(): Promise<void> {
     if (this.#state === 'asking') {
       this.#isUnused = true
@@ -89,12 +106,14 @@ export class FounderGate implements TransportHandler {
     await this.#recording
   }
 
-  /** Whether the member ended before it had used this disk, which may then get another identity. */
+  /**
+   * True if the member stopped before it had used this disk, which may then get another identity.
+   */
   get isUnused(): boolean {
     return this.#isUnused
   }
 
-  /** That member knows this one from another disk: its core says nothing more. */
+  /** Closes the gate, because the peer `knownBy` knows this member from another disk. */
   onDiskLost(knownBy: string): void {
     if (this.#state === 'closed') return
     this.#isUnused = this.#state === 'asking'
@@ -102,7 +121,7 @@ export class FounderGate implements TransportHandler {
     this.#options.member.onDiskLost?.(knownBy)
   }
 
-  /** The own disk holds less than it once did: its core says nothing more. */
+  /** Closes the gate, because the local disk holds less than it once did. */
   fail(error: unknown): void {
     if (this.#state === 'closed') return
     this.#close()
@@ -159,14 +178,17 @@ export class FounderGate implements TransportHandler {
     return this.#options.core.onSnapshot(from, chunks)
   }
 
-  /** In this form the core that hears it makes nothing of it, and one of 0.1.0 neither. */
+  /** The receiving core ignores a MsgTermNotice of term 0, and so does one of version 0.1.0. */
   #greet(peers: readonly MemberId[]): void {
     const { transport, directory } = this.#options.member
     const from = directory.identity.memberId
     transport.send(peers.map((to) => ({ type: 'MsgTermNotice', from, to, term: 0 })))
   }
 
-  /** Lets the first election timeout pass once a majority would hear the pre-vote. Of two that ask at once, one makes way. */
+  /**
+   * Skips the first election timeout once a majority would receive the pre-vote. If two members
+   * campaign at once, one yields.
+   */
   #maybeElect(): void {
     if (!this.#mayElectAtOnce || this.#state !== 'open') return
     if (2 * (this.#reached.size + 1) <= this.#others.length + 1) return
@@ -175,9 +197,12 @@ export class FounderGate implements TransportHandler {
     this.#options.ticker.skipAhead(electionTicks + electionJitterTicks)
   }
 
-  // Questions
+  // Queries to the other initial members
 
-  /** It can be reached now: two that wait for each other find out at once. */
+  /**
+   * Asks a peer as soon as it connects, so that two members that wait for each other proceed at
+   * once.
+   */
   #onReachable(id: MemberId): void {
     const peer = this.#others.find((other) => other.id === id)
     if (peer === undefined) return
@@ -197,7 +222,7 @@ export class FounderGate implements TransportHandler {
     const asksAgain = this.#asked.get(id) === true
     this.#asked.delete(id)
     if (this.#state !== 'asking') return
-    // At the address of one founder another may answer: nobody counts twice.
+    // Another member may respond at this peer's address, and no member must count twice.
     if (response?.memberId === id && response.clusterId === directory.identity.clusterId) {
       this.#responses.set(id, response)
       if (response.isBlank !== true) this.#mayElectAtOnce = false

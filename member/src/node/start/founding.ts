@@ -1,5 +1,6 @@
-// PURE: whether a founder with a blank disk may take part. It may be new, or it may have lost the disk on which it voted and
-// acknowledged: only the others can tell. founder-gate.ts asks them.
+// Decides whether an initial member with a blank disk may participate. It may be new, or it may
+// have lost the disk on which it voted and acknowledged, and only its peers can know which.
+// bootstrap-gate.ts asks them. This module does no I/O.
 
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -9,32 +10,36 @@ export interface InitialPeer extends InitialMember {
   readonly id: MemberId
 }
 
-/** What a peer says about this member, and who says it. */
+/** A peer's identity, and what the peer knows about this member. */
 export interface PeerKnowledge {
   readonly clusterId: string
   readonly memberId: MemberId
   readonly name: string
   readonly takenPart: boolean
-  /** The log of this member is as empty as that of a new cluster. Left out: it may not be. */
+  /**
+   * True if the responding peer's log is as empty as that of a new cluster. If this is absent, the
+   * log may have entries.
+   */
   readonly isBlank?: boolean
 }
 
 export type BootstrapDecision =
   | { readonly type: 'takesPart' }
   | { readonly type: 'waits'; readonly needed: number }
-  /** Somebody has heard of this member when it had another disk. */
+  /** A peer has heard from this member when it had another disk. */
   | { readonly type: 'forgot'; readonly knownBy: string }
 
 /**
- * What follows from the answers of the other founders, of which each counts once.
+ * Decides from the responses of the other initial members, each of which counts once.
  *
- * What this member may have forgotten was decided by a majority, itself among them. As soon as anybody has a log, so many others
- * that have one must answer that one of them was in that majority, wherever the rest is: one without a log may have forgotten as
- * much. While nobody has one, a majority that counts this member makes the cluster: nobody could tell it from one that has lost
- * every log within reach.
+ * Anything that this member may have lost was decided by a majority that included it. If any
+ * responding peer has a log, enough peers with a log must respond that at least one of them was in
+ * every such majority. Peers without a log do not count, because they may have lost just as much.
+ * While no peer has a log, a majority including this member bootstraps the cluster. That case
+ * cannot be distinguished from a cluster that has lost every reachable log.
  *
- * A list from DNS needs the answers of all founders to begin a cluster. A silent one may have seen
- * fewer records, and may have begun a cluster with those.
+ * With a list from DNS, bootstrapping needs the responses of all initial members. A silent one may
+ * have seen fewer records, and may have bootstrapped a cluster with those.
  */
 export function decideBootstrap(
   initialMemberCount: number,

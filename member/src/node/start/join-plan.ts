@@ -1,6 +1,7 @@
-// PURE: what a member with a blank directory does that is told to join an existing cluster (-initial-cluster-state existing).
-// The cluster says who belongs to it; this member must be among them as a learner that has never started: under its name, or, if it
-// was added without one, under its peer URLs. What is checked and the texts of the refusals are etcd's.
+// Plans the start of a member with a blank directory that joins an existing cluster
+// (-initial-cluster-state existing). The cluster reports its members, and this member must be among
+// them as a learner that has never started. It is matched by name or, if it was added without one,
+// by its peer URLs. The checks and the error texts are etcd's. This module does no I/O.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/contracts/identity.ts'
@@ -10,7 +11,7 @@ import { type Identity, memberIdOf } from '../identity.ts'
 import { awaitingReplacement } from './forgotten.ts'
 import type { ConfiguredStart, StartPlan } from './start-plan.ts'
 
-/** Who belongs to a cluster, as one of its members says. */
+/** A cluster's membership, as one of its members reports it. */
 export interface FoundCluster {
   readonly clusterId: string
   readonly epoch: number
@@ -19,10 +20,13 @@ export interface FoundCluster {
     readonly name: string
     readonly role: 'voter' | 'learner'
     readonly peerUrls: readonly string[]
-    /** It has told what it is. */
+    /** True if the member has published its attributes. */
     readonly hasStarted: boolean
   }[]
-  /** Told only while a member that was added without a name has not started: nobody has given it one. */
+  /**
+   * The token is sent only while a member that was added without a name has not started, because
+   * that member was not given it.
+   */
   readonly token?: string
   /** The feature level. Releases up to 0.2.0 leave it out. */
   readonly level?: number
@@ -32,10 +36,13 @@ type FoundMember = FoundCluster['members'][number]
 
 export type JoinPlan = Exclude<StartPlan, { readonly type: 'join' }>
 
-/** Beyond any number of disks that one name has lost. */
+/** This is more than the number of disks that one name can plausibly have lost. */
 const INCARNATION_MAX = 1000
 
-/** What this member tells others who want to join; undefined while it does not know itself. */
+/**
+ * Returns the description that this member sends to joining members, or undefined while it does not
+ * know the membership itself.
+ */
 export function describeCluster(
   { members, confState, membershipEpoch, level }: StateMachine,
   token?: string,
@@ -88,7 +95,7 @@ export function planJoin(
     : planUnnamed(configured, newest, own)
 }
 
-/** Whether it is the member that was added under the URLs that this one advertises, and has no name yet. */
+/** True if `member` was added under the URLs that this process advertises, and has no name yet. */
 function isUnnamedAt(member: FoundMember, { advertisePeerUrls }: ConfiguredStart): boolean {
   const isWaiting = member.name === '' && member.role === 'learner' && !member.hasStarted
   return isWaiting && member.peerUrls.some((url) => advertisePeerUrls.includes(url))
@@ -111,7 +118,7 @@ function planNamed(configured: ConfiguredStart, cluster: FoundCluster, path: str
   }
   if (own === undefined) {
     const why = listDifferenceOf(cluster, configured) ?? UNEQUAL
-    // Users of etcd's command line are told the commands of etcdctl (boot/rejoin-advice.ts).
+    // Users of etcd's command line get etcdctl commands instead (boot/rejoin-advice.ts).
     const remedy = configured.trustsDataDir === true ? '' : `: raftbase member add ${name}`
     const reason = `${why}; ${name} has not been added${remedy}`
     return refuseList(configured, cluster, reason)
@@ -123,7 +130,10 @@ function planNamed(configured: ConfiguredStart, cluster: FoundCluster, path: str
   return start(cluster, { memberId: own.id, name, incarnation, token })
 }
 
-/** The names in -initial-cluster do not count, as in etcd: `etcdctl member add` prints what it finds. */
+/**
+ * As in etcd, the names in -initial-cluster are ignored, because `etcdctl member add` prints
+ * whatever names it finds.
+ */
 function planUnnamed(
   configured: ConfiguredStart,
   cluster: FoundCluster,
@@ -165,13 +175,14 @@ function start(
 ): JoinPlan {
   return {
     type: 'start',
-    // It takes its membership from the leader, and not from the founders.
+    // A joining member takes its membership from the leader, and not from the initial members.
     identity: { ...own, clusterId, initialCluster: '' },
     members: [],
     peers: members
       .filter(({ id }) => id !== own.memberId)
       .map(({ id, name, peerUrls }) => ({ id, name, peerUrls })),
-    // What was asked may be old: somebody else may have taken part under this id since.
+    // The cluster's response may be stale: another process may have participated under this ID
+    // since.
     asks: 'aMajority',
     voters: members.filter(({ role }) => role === 'voter'),
   }
@@ -181,7 +192,7 @@ const UNEQUAL = 'member count is unequal'
 const PRINTED_LIST =
   'give -initial-cluster as "etcdctl member add" has printed it, with all current members'
 
-/** By URLs alone, in etcd's words. */
+/** Compares the lists by URLs alone, and describes a difference in etcd's words. */
 function listDifferenceOf(
   { members }: FoundCluster,
   { initialCluster }: ConfiguredStart,
@@ -222,7 +233,7 @@ function describeList(members: readonly InitialMember[]): string {
 const SAME_LIST =
   'give -initial-cluster as the cluster has it, or correct that first (raftbase member update)'
 
-/** Two lives of one name count once: those of a disk that was lost and of the one that replaces it. */
+/** Two incarnations of one name count once: the one whose disk was lost, and its replacement. */
 function differenceOf(
   { members }: FoundCluster,
   { initialCluster, name, advertisePeerUrls }: ConfiguredStart,

@@ -1,8 +1,10 @@
-// Tells disks apart that one member had after another. A data directory gets a random name when a member first uses it, its life,
-// which the member states at each contact; with whose disk this member has dealt, and what it has seen of it, is kept beside its log.
-// A member that comes back with another life has lost the disk on which it voted and acknowledged.
+// Distinguishes the successive disks of one member. A data directory gets a random ID when a member
+// first uses it, and the member sends that ID on every connection. The peers' directory IDs and
+// watermarks are stored beside the log. A member that comes back with another ID has lost the disk
+// on which it voted and acknowledged. `lives.json` and the peer protocol call the ID a "life".
 //
-// Invariant: a life is on its own disk before anybody else records it. It is recorded by the members that hear the core which has it.
+// Invariant: an ID is on its own disk before any peer records it. A peer records it when it first
+// hears from that member's core.
 
 import { hasCode } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
@@ -22,17 +24,17 @@ export class DirectoryIds {
   readonly #peerIds: Map<MemberId, string>
   readonly #watermarks: Map<MemberId, Seen>
   readonly #log: Logger
-  /** The log has been told that nothing can be written at present. */
+  /** True if the current write failure has already been logged. */
   #hasWarned = false
   #own: string | undefined
   #isStored: boolean
   #writing: Promise<void> = Promise.resolve()
-  /** A write that has not begun: it takes what comes until then. */
+  /** A write that has not begun yet. It will include all changes made until it does. */
   #next: Promise<void> | undefined
 
   /**
-   * `fresh`: the life of a directory that has none yet. Rejects with DISK_FAILED. What is damaged here is left out: neither this
-   * member nor others are told apart by it any more.
+   * `fresh` is the ID for a directory that has none yet. Rejects with DISK_FAILED. Damaged contents
+   * are ignored, and then no longer distinguish this member's disks or those of its peers.
    */
   static async open(options: {
     readonly fs: FileSystem
@@ -70,17 +72,25 @@ export class DirectoryIds {
     return this.#isStored
   }
 
-  /** Of this directory; undefined where nobody can tell it from another one. */
+  /**
+   * The ID of this directory, or undefined if it has none and cannot be distinguished from another.
+   */
   get own(): string | undefined {
     return this.#own
   }
 
-  /** With which life that member was first heard; empty: with none, as those of 0.1.0; undefined: not heard. */
+  /**
+   * Returns the directory ID that the member had when it was first heard from. It is empty for a
+   * member that sent none, as version 0.1.0 does, and undefined for one that was never heard from.
+   */
   of(member: MemberId): string | undefined {
     return this.#peerIds.get(member)
   }
 
-  /** That member's core was heard. Durable a moment later; in a blank directory, once it is used. */
+  /**
+   * Records that the member's core was heard from. The record is durable a moment later or, in a
+   * blank directory, once that is used.
+   */
   recordPeer(member: MemberId, directoryId = ''): void {
     const known = this.#peerIds.get(member)
     if (known === directoryId || (known ?? '') !== '' || this.#peerIds.size >= PEERS_MAX) return
@@ -88,12 +98,15 @@ export class DirectoryIds {
     this.#storeSoon()
   }
 
-  /** What this directory recalls of that member's disk. */
+  /** Returns the highest term and index that are recorded for that member's disk. */
   watermarkOf(member: MemberId): Seen {
     return this.#watermarks.get(member) ?? NO_WATERMARK
   }
 
-  /** Takes down what is more than before of those whose life it has. Durable a moment later. */
+  /**
+   * Raises the recorded watermarks of the peers whose directory IDs are known. They are durable a
+   * moment later.
+   */
   raiseWatermarks(all: Iterable<readonly [MemberId, Seen]>): void {
     let hasChanged = false
     for (const [member, { term, index }] of all) {
@@ -106,8 +119,9 @@ export class DirectoryIds {
   }
 
   /**
-   * A member of 0.1.0 that has no room for its life goes on without one, until its next start: nobody may be told what is not on the
-   * disk. Durable otherwise. Rejects with DISK_FAILED.
+   * Stores the IDs durably. If a directory from version 0.1.0 has no space for its ID, the member
+   * runs without one until its next start, because peers must not learn an ID that is not on the
+   * disk. Rejects with DISK_FAILED.
    */
   async storeIfSpace(): Promise<void> {
     try {
@@ -118,7 +132,7 @@ export class DirectoryIds {
     }
   }
 
-  /** Durable when it resolves. Rejects with NO_SPACE or DISK_FAILED. */
+  /** The IDs are durable when the promise resolves. Rejects with NO_SPACE or DISK_FAILED. */
   store(): Promise<void> {
     this.#next ??= this.settled().then(() => {
       this.#next = undefined
@@ -130,11 +144,14 @@ export class DirectoryIds {
 
   /** Resolves once nothing is being written. */
   async settled(): Promise<void> {
-    // The caller was told that it failed.
+    // The caller of `store` has already received the error.
     await this.#writing.catch(() => undefined)
   }
 
-  /** What cannot be stored is with what comes next: nothing that this member promises depends on it. */
+  /**
+   * After a failure, the next write includes the changes. None of this member's votes or
+   * acknowledgements depends on them.
+   */
   #storeSoon(): void {
     if (!this.#isStored) return
     void this.store().catch((err: unknown) => {
@@ -151,7 +168,10 @@ export class DirectoryIds {
   }
 }
 
-/** Each part of what was seen stays true for as long as that disk is the same. */
+/**
+ * Combines two watermarks. The term and the index each stay valid for as long as the disk is the
+ * same.
+ */
 export function maxWatermark(a: Seen, b: Seen): Seen {
   return { term: Math.max(a.term, b.term), index: Math.max(a.index, b.index) }
 }

@@ -1,5 +1,6 @@
-// The membership file, read again every second: a mounted ConfigMap changes by an exchange of symbolic links, which no
-// watch of one file sees. Keeps the newest document that is sound, and says when anything has changed.
+// Polls the membership file every second. A mounted ConfigMap changes by swapping symbolic links,
+// which a watch on the file would miss. It keeps the newest valid document, and reports every
+// change.
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
@@ -14,9 +15,9 @@ import type { FoundMembership } from './start-plan.ts'
 const PERIOD_MS = 1000
 
 interface MembershipSourceOptions {
-  /** Of this member. */
+  /** The name of this member. */
   readonly name: string
-  /** The file's text; rejects with UnreadableFile or the system's error. */
+  /** Returns the file's text. Rejects with UnreadableFile or the system's error. */
   readonly read: () => Promise<string>
   readonly timers: Timers
   readonly log: Logger
@@ -50,12 +51,12 @@ export class MembershipSource {
     return { epoch, phase, listed: own?.state ?? 'absent', ...problem }
   }
 
-  /** Resolves when the file has been read for the first time, whatever it said. */
+  /** Resolves when the file has been read for the first time, whatever its contents. */
   async start(): Promise<void> {
     await this.#read()
     if (this.#isStopped) return
     this.#timer = this.#options.timers.every(PERIOD_MS, () => {
-      // A volume that hangs holds one read, not one for each second.
+      // A hung volume must block only one read, and not one more each second.
       if (!this.#isReading) void this.#read()
     })
   }
@@ -66,7 +67,7 @@ export class MembershipSource {
     this.#wake()
   }
 
-  /** Resolves at the next change, and at the stop. */
+  /** Resolves at the next change, or when the source is stopped. */
   changed(): Promise<void> {
     return this.#next.promise
   }
@@ -97,7 +98,7 @@ export class MembershipSource {
     this.#options.onChange()
   }
 
-  /** Returns what is wrong. */
+  /** Adopts the document, or returns the problem with it. */
   #take(text: string): string | undefined {
     const parsed = parseMembership(text)
     if (!parsed.ok) return parsed.problems.join('; ')

@@ -1,5 +1,6 @@
-// Data of a member one directory above or below the blank one that it was started with: a volume was mounted elsewhere, or a
-// path has a part too many. Started there, the member would make an empty cluster, and nobody would hear where the keys are.
+// Detects a member's data one directory above or below the blank one that it was started with, as
+// when a volume is mounted elsewhere or a path has one component too many. Without this check the
+// member would bootstrap an empty cluster, and no message would say where the keys are.
 
 import { dirname, join } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -7,12 +8,12 @@ import type { FileSystem } from '../../wal/file-system.ts'
 import { METADATA_FILE, readMetadata, RESTORED_FILE, STORE_PLACES } from '../../wal/metadata.ts'
 import type { Identity } from '../identity.ts'
 
-/** Somebody's home directory is no place to search. */
+/** This bounds the search, in case the path is something like a home directory. */
 const ENTRIES_MAX = 100
 
 /**
- * Rejects with DATA_DIR_UNUSABLE where `path` has no data and a directory next to it has that of this very member. Nothing is
- * locked or changed.
+ * Rejects with DATA_DIR_UNUSABLE if `path` has no data and its parent or a subdirectory has the
+ * data of this same member. Nothing is locked or changed.
  */
 export async function refuseMisplaced(
   fs: FileSystem,
@@ -31,7 +32,7 @@ export async function refuseMisplaced(
   }
 }
 
-/** None where it cannot be read: opening it says why. */
+/** Returns no entries for an unreadable directory. Opening it reports the reason later. */
 async function entriesOf(fs: FileSystem, path: string): Promise<readonly string[]> {
   try {
     return await fs.readDirectory(path)
@@ -48,10 +49,11 @@ async function holdsDataOf(
   try {
     const found = await readMetadata(fs, directory)
     if (found !== undefined) return found.clusterId === clusterId && found.memberId === memberId
-    // The id of a restored cluster depends on the snapshot, so the settings cannot tell it.
+    // The ID of a restored cluster depends on the snapshot, so it cannot be derived from the
+    // settings.
     return (await readMetadata(fs, directory, RESTORED_FILE))?.name === name
   } catch {
-    // A file, or a directory of somebody else: not what is looked for.
+    // The path is a file or another owner's directory, and so not this member's data.
     return false
   }
 }

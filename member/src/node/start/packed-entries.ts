@@ -1,5 +1,6 @@
-// Consecutive entries of a log as a few columns and blocks of bytes, appended and cut at the end, forgotten at the front.
-// Blocks are used again, so that any number of entries passes through the same memory.
+// Stores consecutive log entries as a few columns and blocks of bytes. Entries are appended and
+// truncated at the end, and dropped at the front. Blocks are reused, so that any number of entries
+// passes through the same memory.
 
 import { Buffer } from 'node:buffer'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
@@ -7,15 +8,17 @@ import { invariant } from '../../../../lib/assert.ts'
 import type { ConfChange, Entry, Index, Term } from '../../raft/types.ts'
 
 const BLOCK_BYTES = 256 * 1024
-/** Emptied blocks that are kept for the next entries. They cover what a replay forgets at once. */
+/** The most empty blocks that are kept for reuse. They cover what a replay drops at once. */
 const SPARE_BLOCKS_MAX = 128
-/** Forgotten rows at the front are reclaimed once there are this many and they are half of all. */
+/**
+ * Dropped rows at the front are reclaimed once there are this many and they are half of all rows.
+ */
 const RECLAIM_COUNT_MIN = 1024
 
 interface Block {
   readonly memory: Buffer
   used: number
-  /** Entries whose data lie here. */
+  /** The number of entries whose data is in this block. */
   count: number
 }
 
@@ -62,7 +65,7 @@ export class PackedEntries {
     return this.#lengths[this.#row(index)]!
   }
 
-  /** Its data are a view that is valid until the entry is cut or forgotten. */
+  /** The entry's data is a view that is valid until the entry is truncated or dropped. */
   at(index: Index): Entry {
     const row = this.#row(index)
     const term = this.#terms[row]!
@@ -71,7 +74,7 @@ export class PackedEntries {
     return { index, term, type: change === undefined ? 'normal' : 'confChange', data, change }
   }
 
-  /** Copies all of it. The entry must be the next. */
+  /** Appends a copy of the entry, which must have the next index. */
   push(entry: Entry): void {
     const { index, term, data, change } = entry
     invariant(index === this.lastIndex + 1, 'entry is not the next', { index })
@@ -89,7 +92,7 @@ export class PackedEntries {
     this.#dataBytes += data.length
   }
 
-  /** Cuts away everything behind `index`, which may lie behind the end: then nothing. */
+  /** Truncates the entries after `index`. It does nothing if `index` is beyond the end. */
   cutAfter(index: Index): void {
     while (this.lastIndex > Math.max(index, this.#start.index)) {
       this.#changes.delete(this.lastIndex)
@@ -101,7 +104,7 @@ export class PackedEntries {
     }
   }
 
-  /** Forgets everything up to `index`. */
+  /** Drops the entries up to and including `index`. */
   dropThrough(index: Index): void {
     const count = index - this.#start.index
     if (count <= 0) return
@@ -118,7 +121,7 @@ export class PackedEntries {
     this.#head = 0
   }
 
-  /** All entries. Their memory is theirs from now on: this is not used again. */
+  /** Returns all entries. They take over the memory, so this object must not be used again. */
   unpack(): Entry[] {
     return Array.from({ length: this.count }, (_, i) => this.at(this.#start.index + 1 + i))
   }
@@ -150,7 +153,7 @@ export class PackedEntries {
   #release(row: number): void {
     const block = this.#blocks[row]
     this.#dataBytes -= this.#lengths[row]!
-    // A forgotten row stays for a while, and must not hold on to memory meanwhile.
+    // A dropped row stays for a while, and must not keep its block alive meanwhile.
     this.#blocks[row] = undefined
     if (block === undefined || --block.count > 0) return
     if (block === this.#open) block.used = 0

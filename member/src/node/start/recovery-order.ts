@@ -1,5 +1,7 @@
-// PURE: what the order in a membership file of phase Recovering means for one member. An order is carried out by the member
-// that it names, on the log that it describes, and once: afterwards the directory is of another cluster than the order is for.
+// Decides what the recovery order in a membership file of phase Recovering means for one member. An
+// order is carried out only by the member that it names, on the log that it describes. It runs
+// once, because afterwards the directory belongs to another cluster than the order is for. This
+// module does no I/O.
 
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import type { MembershipDocument } from '../../../../lib/contracts/membership-file.ts'
@@ -37,7 +39,7 @@ export function evaluateOrder(
   return { type: 'survives', clusterId: recoveredClusterIdOf(clusterId, recovery), peerUrl }
 }
 
-/** Whether this is the identity that the document's order has made. */
+/** True if this identity is the result of the document's order. */
 export function isOrderDone(
   { phase, recovery, clusterId, token }: MembershipDocument,
   identity: Identity,

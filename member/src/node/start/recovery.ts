@@ -1,5 +1,6 @@
-// What a member does before it takes part: reads its newest snapshot and the log behind it, and rebuilds the state that
-// was committed. Entries not known to be committed stay in the log for the core to settle.
+// Reads the newest snapshot and the log after it at startup, and rebuilds the committed state
+// before the member participates. Entries that are not known to be committed stay in the log for
+// the core to resolve.
 
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
@@ -33,12 +34,12 @@ export interface RecoverOptions {
   readonly timers: Timers
   readonly prng: Prng
   readonly log: Logger
-  /** Of this process: names the life of a directory that has none. */
+  /** The ID of this process. It becomes the ID of a data directory that has none. */
   readonly origin: string
   readonly onFsync: (durationMs: number, bytes: number) => void
-  /** Whether the identity is recorded later, by the caller. */
+  /** If true, the caller records the identity later. */
   readonly isUnrecorded?: boolean
-  /** The log failed beside a save. */
+  /** Called if the WAL fails outside of a save. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -46,11 +47,14 @@ export interface Recovered {
   readonly lives: DirectoryIds
   readonly wal: Wal
   readonly snapshots: SnapshotStore
-  /** Index of the newest snapshot on disk, 0 if there is none. */
+  /** The index of the newest snapshot on disk, or 0 if there is none. */
   readonly snapshotIndex: Index
-  /** Where the log of a new cluster begins that this member has not voted in yet; otherwise 0. */
+  /**
+   * The index at which a new cluster's log begins, if this member has not voted in it yet.
+   * Otherwise it is 0.
+   */
   readonly beginsAt: Index
-  /** Bytes of entry data behind it that were applied. */
+  /** The bytes of entry data after the snapshot that were applied. */
   readonly replayedBytes: number
   readonly stateMachine: StateMachine
   readonly raftInitial: InitialState
@@ -111,7 +115,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   if (options.isUnrecorded !== true) await recordIdentity(directory, directoryIds)
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)
-  // To unpack a long tail takes a turn, and so does building the member from it.
+  // Unpacking a long tail takes a whole turn, and so does building the member from it.
   await yielder.pauseWholeTurn()
   const { applied, hardState } = raftInitial
   const snapshotIndex = snapshot?.meta.index ?? 0
@@ -182,7 +186,10 @@ export async function restoreState(
   return machine
 }
 
-/** Puts on the disk who the member is, before it says a word: the life first, since a directory with an identity is a used one. */
+/**
+ * Writes the member's identity to the disk before it sends any message. The directory ID comes
+ * first, because a directory with an identity counts as used.
+ */
 export async function recordIdentity(
   directory: DataDirectory,
   directoryIds: DirectoryIds,
@@ -210,7 +217,10 @@ function freshState({ directory, initialMembers, settings }: RecoverOptions): St
   return new StateMachine({ ...membership, knownLevel: settings.knownLevel })
 }
 
-/** What a cluster's state says about its members when it is made of these. */
+/**
+ * Returns the member records and the configuration with which a cluster of these initial members
+ * begins.
+ */
 export function initialMembershipOf(
   token: string,
   initialMembers: readonly InitialMember[],
@@ -238,8 +248,9 @@ export function initialMembershipOf(
 }
 
 /**
- * A founder creates its log before it has met the others. If its list of founders changes while it
- * waits, that log names another cluster. It is replaced only if it holds no record at all.
+ * An initial member creates its log before it has reached the others. If its list of initial
+ * members changes while it waits, that log names another cluster. It is replaced only if it holds
+ * no record at all.
  */
 async function openLog(
   directory: DataDirectory,

@@ -1,7 +1,7 @@
-// The end of the log while it is read at a start: what is committed is applied at once, and of that only the newest part is
-// kept for followers that lag. A log may be many times longer than what is kept of it, so its entries wait as bytes in
-// memory that is used again and again, and become objects once the log has ended: a start leaves no garbage in the heap that
-// the process would hold on to.
+// Holds the end of the log while it is read at startup. Committed entries are applied at once, and
+// only the newest of them are kept for lagging followers. A log may be many times longer than the
+// kept part, so entries wait as bytes in reused memory and become objects only at the end. That way
+// a start leaves no garbage in the heap for the process to hold on to.
 
 import { requestIn } from '../../apply/request.ts'
 import { isBulk, type StateMachine } from '../../apply/state-machine.ts'
@@ -13,7 +13,10 @@ import { ENTRY_OVERHEAD_BYTES } from '../loop/applier.ts'
 import { applyEntry, type EntryLog } from '../loop/apply-entry.ts'
 import { PackedEntries } from './packed-entries.ts'
 
-/** So much more than what is kept may wait before it is forgotten, as a share: forgetting takes time. */
+/**
+ * The tail may exceed its limit by this share before old entries are dropped, because dropping
+ * takes time.
+ */
 const EXCESS = 0.25
 /** A longer tail would slow the start, and only helps if this member soon becomes the leader. */
 const TAIL_BYTES_MAX = 64 * 1024 * 1024
@@ -23,7 +26,7 @@ interface ReplayedTailOptions {
   readonly log: EntryLog
   /** The snapshot that the state was built from. */
   readonly after: SnapshotMeta | undefined
-  /** Bytes of applied entries to keep, given the size of the state. */
+  /** Returns the bytes of applied entries to keep, given the size of the state. */
   readonly tailBytesMax: (stateBytes: number) => number
 }
 
@@ -44,7 +47,7 @@ export class ReplayedTail {
     this.#commit = index
   }
 
-  /** Bytes of entry data that were applied. */
+  /** The bytes of entry data that were applied. */
   get appliedBytes(): number {
     return this.#appliedBytes
   }
@@ -68,7 +71,8 @@ export class ReplayedTail {
     const stored = hardState ?? { term: 0, vote: undefined, commit: 0 }
     const term = Math.max(stored.term, appliedTerm)
     return {
-      // A vote belongs to its term; a newer term of a snapshot has seen no vote of ours that left this member.
+      // A vote belongs to its term. If the snapshot has a newer term, this member has sent no vote
+      // in it.
       hardState: {
         term,
         vote: term === stored.term ? stored.vote : undefined,
@@ -98,7 +102,7 @@ export class ReplayedTail {
     return Math.min(TAIL_BYTES_MAX, this.#tailBytesMax(this.#stateMachine.store.bytes))
   }
 
-  /** As the applier counts it while the member runs. */
+  /** Counts the size as the applier does while the member runs. */
   #size(): number {
     return sizeOf(this.#entries.dataBytes, this.#entries.count)
   }

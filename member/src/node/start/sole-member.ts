@@ -44,7 +44,8 @@ export async function prepareSoleMember(options: SoleMemberOptions): Promise<voi
         '--force-new-cluster is ignored, because the last start had it too: remove the flag; to force another new cluster, delete this file and restart',
       )
     }
-    // A crash before this point repeats the work, which is harmless: nobody was served meanwhile.
+    // A crash before this point repeats the work, which is harmless because no client was served
+    // meanwhile.
     if (isForced && !wasForced) await (await fs.open(file, 'create')).close()
     if (!isForced && wasForced) await fs.unlink(file)
     if (isForced || wasForced) await fs.fsyncDirectory(path)

@@ -1,6 +1,7 @@
-// PURE: what a member does at its start, given what its data directory, its settings and the membership file say. A blank
-// directory is the dangerous case: a member that has lost its disk has forgotten its votes and what it acknowledged, and must not
-// take part under the id it had (docs/decisions/consensus.md#0010).
+// Plans a member's start from its data directory, its settings and the membership file. A blank
+// directory is the dangerous case: a member that has lost its disk has forgotten its votes and
+// acknowledgements, and must not participate under its old ID (docs/decisions/consensus.md#0010).
+// This module does no I/O.
 
 import {
   addedAs,
@@ -28,7 +29,7 @@ import { isOrderDone } from './recovery-order.ts'
 import { type Identity, identityOf, memberIdOf } from '../identity.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 
-/** What the settings say. */
+/** The settings that affect the start. */
 export interface ConfiguredStart {
   readonly name: string
   readonly token: string
@@ -37,9 +38,15 @@ export interface ConfiguredStart {
   /** This is etcd's --initial-cluster, which `initialCluster` omits once the member has data. */
   readonly listedMembers?: readonly InitialMember[] | undefined
   readonly initialClusterState: 'new' | 'existing'
-  /** Whether a member that has data goes by it, whatever is said above; and one without a name joins under any token. */
+  /**
+   * If true, a member with data ignores the settings above, and a member without a name joins under
+   * any token.
+   */
   readonly trustsDataDir?: boolean
-  /** A member without a name does not join a cluster that has more. Absent: any number. */
+  /**
+   * A member without a name does not join a cluster that has more learners. The default is no
+   * limit.
+   */
   readonly learnersMax?: number
   /**
    * SRV records carry no member names, so an `initialCluster` from DNS has placeholders, from which
@@ -48,18 +55,21 @@ export interface ConfiguredStart {
   readonly discoveredAs?: string
 }
 
-/** What lies in the data directory. */
+/** The contents of the data directory. */
 export interface FoundDirectory {
   readonly path: string
-  /** Undefined: it is blank, or no member has started in it since a snapshot was restored into it. */
+  /**
+   * Undefined if the directory is blank, or holds a restored snapshot on which no member has
+   * started.
+   */
   readonly identity: Identity | undefined
-  /** Of the member that is to start from a restored snapshot and has no log yet. */
+  /** The identity of a member that is to start from a restored snapshot and has no log yet. */
   readonly restored?: Identity | undefined
-  /** It says that its member was removed. */
+  /** True if the directory records that its member was removed. */
   readonly isTombstoned: boolean
 }
 
-/** What the membership file says, if there is one; undefined document: nothing that can be used. */
+/** The contents of the membership file. `document` is undefined if the file is unusable. */
 export interface FoundMembership {
   readonly document: MembershipDocument | undefined
   readonly problem: string | undefined
@@ -69,27 +79,39 @@ export type StartPlan =
   | {
       readonly type: 'start'
       readonly identity: Identity
-      /** The members that the cluster was made of, or is: the log begins with them. Empty for one that joined. */
+      /**
+       * The initial members, with which the log begins. The list is empty for a member that joined.
+       */
       readonly members: readonly InitialMember[]
-      /** The peers that a joined member talks to until its log tells. */
+      /** The peers that a joined member talks to until its log has the membership. */
       readonly peers: readonly PeerAddress[]
       /**
-       * Which voters are asked first whether this member took part before: any that answers while the cluster may not exist
-       * yet; once it has formed so many that no majority could be made without one of them.
+       * Which voters must first be asked whether this member has participated before. While the
+       * cluster may not exist yet, any that respond are enough. Once it has formed, so many must
+       * respond that every majority includes one of them.
        */
       readonly asks: 'nobody' | 'whoeverAnswers' | 'aMajority'
-      /** Those to ask, itself among them where it is one of them. */
+      /** The voters to ask. The list includes this member if it is a voter. */
       readonly voters: readonly InitialMember[]
-      /** The members that the cluster was made of, where the settings name others: the data counts. */
+      /**
+       * The recorded initial members, if the settings list others. The recorded ones take
+       * precedence.
+       */
       readonly recorded?: string
     }
-  /** Ask these who belongs to the cluster that this member is to join; join-plan.ts goes on with what they say. */
+  /**
+   * Ask these peers for the membership of the cluster to join. join-plan.ts continues with their
+   * responses.
+   */
   | { readonly type: 'join'; readonly peers: readonly InitialMember[] }
-  /** Stay up, take no part, look again when the file changes. */
+  /** Keep running without participating, and plan again when the file changes. */
   | {
       readonly type: 'park'
       readonly directory: DataDirectoryStatus
-      /** The document of phase Recovering, where the data is of its cluster: fenced.ts goes on with it. */
+      /**
+       * The document of phase Recovering, if the data belongs to its cluster. fenced.ts continues
+       * with it.
+       */
       readonly fencedBy?: MembershipDocument
     }
   | { readonly type: 'refuse'; readonly error: RaftbaseError }
@@ -104,7 +126,7 @@ export function planStart(
   if (directory.isTombstoned) return parkTombstoned(REMOVED_TEXT)
   if (document === undefined) {
     const { identity } = directory
-    // The log is the authority; without a file nobody fences it.
+    // The log is authoritative, and without a usable file nothing fences the member.
     if (identity?.name === configured.name) return resume(identity)
     if (identity !== undefined) {
       return park(
@@ -128,7 +150,7 @@ export function planStart(
   return planUsed({ configured, document, identity: directory.identity, path: directory.path })
 }
 
-/** Without a file: what is wrong ends the process with one line. */
+/** Without a membership file, a problem ends the process with a one-line error. */
 function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory): StartPlan {
   const { name, initialCluster, initialClusterState } = configured
   const { path, identity: recorded } = directory
@@ -195,17 +217,18 @@ function planBlank(configured: ConfiguredStart, document: MembershipDocument): S
   if (own.state === 'Voter') return parkAwaiting(identity)
   return {
     type: 'start',
-    // It takes its membership from the leader, and not from the founders.
+    // A joining member takes its membership from the leader, and not from the initial members.
     identity: { ...identity, initialCluster: '' },
     members: [],
     peers: peersIn(document, name),
-    // The file may be behind the log: a learner that was promoted since, and has lost its disk, must not take part either.
+    // The file may be behind the log. A learner that has since been promoted and has lost its disk
+    // must not participate either.
     asks: 'aMajority',
     voters: votersIn(document),
   }
 }
 
-/** Makes the cluster with the other founders. */
+/** Plans to bootstrap the cluster together with the other initial members. */
 function bootstrap(
   identity: Identity,
   initialMembers: readonly InitialMember[],
@@ -221,7 +244,7 @@ function bootstrap(
   }
 }
 
-/** Where a blank one would start as a founder, one that begins with a restored snapshot may as well. */
+/** A restored directory may bootstrap the cluster wherever a blank one could. */
 function planRestored(
   configured: ConfiguredStart,
   document: MembershipDocument,
@@ -259,7 +282,8 @@ function planUsed(options: {
     return { type: 'park', directory: FENCED, fencedBy: document }
   }
   const own = document.members.find((entry) => entry.name === configured.name)
-  // A file that is behind the log is no reason to stay away; one that is ahead means that this disk was given up.
+  // A file that is behind the log is no reason to park. One that is ahead means that this disk was
+  // replaced.
   if (own !== undefined && own.incarnation > identity.incarnation) {
     const { incarnation } = identity
     return parkTombstoned(
@@ -269,7 +293,7 @@ function planUsed(options: {
   return resume(identity, peersIn(document, configured.name))
 }
 
-/** What a blank member says that was told to ask a majority and did not reach one. */
+/** Returns the status of a blank member that had to ask a majority and did not reach one. */
 export function unanswered(answers: number, needed: number): DataDirectoryStatus {
   const detail = `the data directory is blank and the cluster has formed: ${answers} of the ${needed} members that have to be asked answered`
   return { state: 'Fresh', detail }
@@ -281,17 +305,20 @@ const RECOVERING_TEXT = 'the cluster is being recovered; all members are fenced 
 
 export const FENCED: DataDirectoryStatus = { state: 'Valid', detail: RECOVERING_TEXT }
 
-/** Clients write to the new cluster only once the file names it: until then another survivor may still be chosen. */
+/**
+ * Clients write to the new cluster only once the file names it. Until then, another survivor may
+ * still be chosen.
+ */
 export const RECOVERED: DataDirectoryStatus = {
   state: 'Valid',
   detail: 'this member has been recovered as a new cluster, which starts in phase Running',
 }
 
-/** As etcd says it. */
+/** The text is etcd's. */
 export const REMOVED_TEXT =
   'the member has been permanently removed from the cluster; data-dir used by this member must be removed'
 
-/** A log begins with the members that are recorded beside it, whatever the settings say today. */
+/** A log begins with the members that are recorded beside it, whatever the current settings say. */
 function resume(
   identity: Identity,
   peers: readonly PeerAddress[] = [],
@@ -301,8 +328,9 @@ function resume(
 }
 
 /**
- * A restored snapshot is not proof that this member never took part: restored a second time, it has forgotten what it did
- * after the first. So it asks, like a blank one.
+ * A restored snapshot does not prove that this member never participated. If it was restored a
+ * second time, it has forgotten what it did after the first. So it asks its peers, as a blank
+ * member does.
  */
 function beginRestored(identity: Identity, asks: 'whoeverAnswers' | 'aMajority'): StartPlan {
   return bootstrap(identity, membersOf(identity.initialCluster), asks)

@@ -1,6 +1,6 @@
-// Brings a member up in its host: looks at the data directory, follows the plan for what it found, and keeps a parked
-// member waiting for the membership file to change. Also takes a member out again that was removed from its cluster, or whose
-// cluster is being recovered.
+// Starts a member in its host: it inspects the data directory, follows the start plan, and keeps a
+// parked member waiting for the membership file to change. It also stops a member that was removed
+// from its cluster, or whose cluster is being recovered.
 
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import type { Timers } from '../../../../lib/clock.ts'
@@ -28,7 +28,7 @@ import {
 } from './start-plan.ts'
 import type { Survivor } from './survivor.ts'
 
-/** Who is told how far the start is, and what it came to. */
+/** Receives the progress and the result of the start. */
 export type StartObserver = Pick<
   MemberHost,
   'enter' | 'found' | 'attach' | 'complete' | 'park' | 'stopped'
@@ -41,37 +41,54 @@ interface StarterOptions {
   readonly fs: FileSystem
   readonly timers: Timers
   readonly log: Logger
-  /** Undefined without a membership file: then what is wrong is thrown, not waited out. */
+  /**
+   * Undefined without a membership file. A problem is then thrown, and does not park the member.
+   */
   readonly membership: MembershipSource | undefined
-  /** Absent where no cluster is ever recovered, as in the simulator: phase Recovering only parks then. */
+  /**
+   * Absent where no cluster is ever recovered, as in the simulator. Phase Recovering then only
+   * parks the member.
+   */
   readonly survivor?: Survivor
-  /** Asks each of these members that answers in time what it knows about this one. */
+  /**
+   * Asks these members what they know about this one, and returns the responses that arrive in
+   * time.
+   */
   readonly askPeers: (
     identity: Identity,
     members: readonly InitialMember[],
   ) => Promise<readonly PeerKnowledge[]>
-  /** Asks each of these members that answers in time who belongs to its cluster. */
+  /**
+   * Asks these members for their cluster's membership, and returns the responses that arrive in
+   * time.
+   */
   readonly askForCluster: (members: readonly InitialMember[]) => Promise<readonly FoundCluster[]>
   readonly openMember: (options: OpenMemberOptions) => Promise<Member>
-  /** The member must end, with the process: the disk failed, an invariant broke, or it was removed. */
+  /**
+   * Called when the member and the process must end: the disk failed, an invariant was violated, or
+   * the member was removed.
+   */
   readonly onFailure: (error: unknown) => void
-  /** How long what is queued for the peers may take to leave at a stop. */
+  /** How long messages that are queued for peers may take to be sent at shutdown. */
   readonly graceMs: number
 }
 
 type Startable = Extract<StartPlan, { type: 'start' }>
 
-/** How long a blank member waits for more peers to answer before it asks again. */
+/** How long a blank member that has too few responses waits before it asks its peers again. */
 const ASK_AGAIN_MS = 2000
 
 export interface OpenMemberOptions {
   readonly directory: DataDirectory
   readonly plan: Startable
   readonly askInitialPeer: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
-  /** That member knows this one from another disk. */
+  /** Called when the peer `knownBy` knows this member from another disk. */
   readonly onDiskLost: (knownBy: string) => void
   readonly onRemoved: () => void
-  /** The member must end: its disk failed, what is on it turned out to be damaged, or an invariant broke. */
+  /**
+   * Called when the member must end: its disk failed, its data turned out to be damaged, or an
+   * invariant was violated.
+   */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -79,15 +96,18 @@ export class Starter {
   readonly #options: StarterOptions
   #member: Member | undefined
   #isStopped = false
-  /** It takes part, as far as the last look at the membership file went. */
+  /** True if the member was participating at the last check of the membership file. */
   #isParticipating = false
-  /** It was removed: nothing can bring it back. */
+  /** True once the member has been removed. Nothing can bring it back. */
   #isRemoved = false
-  /** A member that is being taken out. */
+  /** The shutdown of a member that is being parked. */
   #leaving: Promise<void> | undefined
-  /** Parked only until more peers answer or the disk has room: worth another try without a change of the file. */
+  /**
+   * True if the member is parked only until more peers respond or the disk has space, so that a
+   * retry needs no change of the file.
+   */
   #retriesOnTimer = false
-  /** What the log said last about why this member is parked. */
+  /** The reason for parking that was logged last. */
   #parkedFor: string | undefined
 
   constructor(options: StarterOptions) {
@@ -95,9 +115,9 @@ export class Starter {
   }
 
   /**
-   * Resolves when the member takes part or is parked; a parked one starts later by itself, when the membership file lets
-   * it. Rejects without a membership file for whatever keeps the member from starting, with one only for what a restart
-   * could help against.
+   * Resolves when the member participates or is parked. A parked member starts by itself later,
+   * when the membership file allows it. Without a membership file, this rejects for anything that
+   * prevents the start. With one, it rejects only for problems that a restart might fix.
    */
   async start(): Promise<void> {
     const { membership } = this.#options
@@ -108,7 +128,10 @@ export class Starter {
     void this.#follow(changed).catch((error: unknown) => this.#options.onFailure(error))
   }
 
-  /** Stops what runs. Reading a log is not waited for: it changes nothing that matters. */
+  /**
+   * Stops the running member. It does not wait for a log that is being read, which changes nothing
+   * that matters.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true
     const { host, membership, graceMs } = this.#options
@@ -120,13 +143,16 @@ export class Starter {
     host.stopped()
   }
 
-  /** Looks again whenever the file changes: a parked member may start, one that takes part may have to stay away. */
+  /**
+   * Plans again whenever the file changes. A parked member may then start, and a running one may
+   * have to park.
+   */
   async #follow(changed: Promise<void>): Promise<void> {
     let next = changed
     for (;;) {
       await this.#waitForRetry(next)
       if (this.#isStopped || this.#isRemoved) return
-      // Before it looks: a change while it does is another reason.
+      // Subscribe before the check, so that a change during the check causes another one.
       next = this.#options.membership!.changed()
       if (this.#isParticipating && !(await this.#maybeFence())) continue
       if (this.#isStopped || this.#isRemoved) return
@@ -143,8 +169,9 @@ export class Starter {
   }
 
   /**
-   * Takes the member out when its cluster is being recovered, or has been: a file may change twice before it is read once. Of
-   * everything else that the file says the log is the authority. Returns whether the member is parked now.
+   * Parks the member if its cluster is being recovered or already has been, because the file may
+   * change twice between two reads. On everything else in the file, the log is authoritative.
+   * Returns true if the member is now parked.
    */
   async #maybeFence(): Promise<boolean> {
     const { configured, membership, dataDir } = this.#options
@@ -169,7 +196,7 @@ export class Starter {
     await this.#leaving
   }
 
-  /** Returns whether the member takes part now; false: it is parked. */
+  /** Returns true if the member now participates, and false if it is parked. */
   async #attempt(): Promise<boolean> {
     const { dataDir, fs, survivor } = this.#options
     this.#retriesOnTimer = false
@@ -188,7 +215,7 @@ export class Starter {
     return this.#run(locked, plan)
   }
 
-  /** Undefined: it is parked. */
+  /** Returns undefined if the member is parked. */
   async #decide(locked: LockedDirectory): Promise<Startable | undefined> {
     const { configured, membership } = this.#options
     const { found } = locked
@@ -220,7 +247,7 @@ export class Starter {
     const { survivor, membership, log } = this.#options
     const document = (): MembershipDocument => membership?.found.document ?? fencedBy
     const identity = locked.found.identity!
-    // Reading takes long. What a parked member has said stays until it knows better.
+    // Reading the log takes long. A parked member keeps its status until it has a newer one.
     if (this.#parkedFor === undefined || survivor === undefined) this.#park(FENCED, identity)
     if (survivor === undefined) return
     try {
@@ -233,7 +260,7 @@ export class Starter {
     }
   }
 
-  /** What comes of a plan once the cluster that is to be joined was asked, if one is. */
+  /** Resolves a `join` plan by asking the cluster. Any other plan is returned as it is. */
   async #resolveJoin(plan: StartPlan, path: string): Promise<Exclude<StartPlan, { type: 'join' }>> {
     if (plan.type !== 'join') return plan
     const { configured, askForCluster } = this.#options
@@ -241,12 +268,14 @@ export class Starter {
     return planJoin(configured, await askForCluster(plan.peers), path)
   }
 
-  /** A parked member that tries again is shown as parked until it is about to start. */
+  /** A parked member that retries is reported as parked until it is about to start. */
   #enter(phase: 'openingDirectory' | 'askingPeers'): void {
     if (this.#parkedFor === undefined) this.#options.host.enter(phase)
   }
 
-  /** Asks the other voters about this member, which has no log; undefined when nothing speaks against it. */
+  /**
+   * Asks the other voters about this member, which has no log. Returns undefined if it may start.
+   */
   async #ask(
     { identity, voters, asks }: Startable,
     isRestored: boolean,
@@ -258,7 +287,7 @@ export class Starter {
     const responses = (await askPeers(identity, others)).filter(
       (response) => response.clusterId === identity.clusterId,
     )
-    // A member answers at each of its URLs, and counts once.
+    // A member responds at each of its URLs, but counts once.
     const answered = new Set(responses.map(({ memberId }) => memberId)).size
     const known = responses.find((response) => response.takenPart)
     if (known !== undefined) {
@@ -305,7 +334,7 @@ export class Starter {
     host.enter('openingPeers')
     await member.start()
     if (this.#isStopped) return true
-    // A peer that it met meanwhile may know it from another disk.
+    // A peer that connected meanwhile may know the member from another disk.
     if (this.#member !== member) return false
     host.complete()
     this.#parkedFor = undefined
@@ -316,8 +345,8 @@ export class Starter {
   }
 
   /**
-   * DNS may give founders different lists, each with a majority of its own. So no answer counts
-   * while any founder from DNS answers for another cluster.
+   * DNS may give the initial members different lists, each with a majority of its own. So no
+   * response counts while any initial member from DNS responds for another cluster.
    */
   async #askInitialPeer(
     { identity, members }: Startable,
@@ -330,7 +359,10 @@ export class Starter {
     return responses.find(({ memberId }) => memberId === peer.id)
   }
 
-  /** The settings name others than the cluster was made of: today's members, or some that nobody has added. */
+  /**
+   * The settings list other members than the initial ones: either the current members, or some that
+   * were never added.
+   */
   #logIgnoredInitialCluster(recorded: string, { stateMachine }: Member): void {
     const { log, configured } = this.#options
     const known = new Set([...stateMachine.members.values()].map(({ name }) => name))
@@ -351,7 +383,10 @@ export class Starter {
     log.warn({ names, cure }, 'serving as a cluster of one, although -initial-cluster lists peers')
   }
 
-  /** Damage is for the operator to decide on, if there is one; everything else ends the process, as before. */
+  /**
+   * With a membership file, damage parks the member for the operator to decide on. Every other
+   * error ends the process.
+   */
   #parkOrThrow(error: unknown): false {
     if (this.#options.membership === undefined) throw error
     const directory = damageOf(error)
@@ -370,7 +405,9 @@ export class Starter {
     log.warn({ dataDirectory: state, ...rest }, 'member is parked')
   }
 
-  /** A member that finds damage only while it runs is parked as one that finds it at its start. */
+  /**
+   * Damage that is found at run time parks the member, just like damage that is found at startup.
+   */
   #onFailure(cause: unknown): void {
     const { membership, onFailure, graceMs } = this.#options
     const directory = membership === undefined ? undefined : damageOf(cause)
@@ -387,7 +424,10 @@ export class Starter {
     )
   }
 
-  /** It has lost its disk, and somebody who could not be asked before knows. Another change of the file may bring it back. */
+  /**
+   * Handles a lost disk that is reported by a peer which could not be asked at startup. A later
+   * change of the file may restart the member.
+   */
   async #handleLostDisk(knownBy: string, found: LostDiskKind): Promise<void> {
     const { membership, onFailure, dataDir, graceMs } = this.#options
     const member = this.#member
@@ -418,7 +458,7 @@ export class Starter {
   }
 }
 
-/** What ends a process that would wait if it had a membership file. */
+/** Returns the error that ends a process which would park if it had a membership file. */
 function startRefusedError(
   { state, detail }: DataDirectoryStatus,
   { clusterId }: Identity,
@@ -428,7 +468,7 @@ function startRefusedError(
   return new RaftbaseError(code, detail!, { details: { directory, clusterId } })
 }
 
-/** Undefined: it is not the data that is damaged, or missing. */
+/** Returns undefined unless the error means that data is damaged or missing. */
 function damageOf(error: unknown): DataDirectoryStatus | undefined {
   if (!(error instanceof RaftbaseError)) return undefined
   const { code, message, details } = error

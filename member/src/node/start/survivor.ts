@@ -1,9 +1,10 @@
-// The disk of a member whose cluster is being recovered: tells where its log ends, and turns it into the disk of a new cluster
-// of this member alone. Whether that may be done, recovery-order.ts or sole-member.ts decides.
-// The caller holds the directory's lock.
+// Works on the disk of a member whose cluster is being recovered. It reports where the log ends,
+// and turns the disk into that of a new cluster of this member alone. recovery-order.ts or
+// sole-member.ts decides whether that is allowed. The caller holds the directory's lock.
 //
-// The new state is written beside the old data. Then `recovering.json` is written: before that nothing has changed, and from
-// then on every start finishes the exchange, whatever the membership file says.
+// The new state is written beside the old data, and then `recovering.json` is written. Before that
+// point nothing has changed. After it, every start finishes the exchange, whatever the membership
+// file says.
 
 import { join } from 'node:path'
 import { invariant } from '../../../../lib/assert.ts'
@@ -35,7 +36,10 @@ import { ReplayedTail } from './replayed-tail.ts'
 /** More than the lost members can have written beyond the survivor: a year at 30,000 writes a second. */
 export const RECOVERY_REVISION_RAISE = 1_000_000_000_000
 
-/** As SnapshotStore names its files: nothing else is removed there. */
+/**
+ * This matches the file names of SnapshotStore. No other file is removed from the staging
+ * directory.
+ */
 const STAGED_NAME = /^([0-9a-f]{16}-[0-9a-f]{16}\.snap|\d+\.tmp)$/
 
 interface SurvivorOptions {
@@ -44,7 +48,7 @@ interface SurvivorOptions {
   readonly timers: Timers
   readonly prng: Prng
   readonly log: EntryLog
-  /** Of the log that it begins; tests take small ones. */
+  /** The segment size of the new log. Tests use small segments. */
   readonly segmentBytes?: number
 }
 
@@ -72,9 +76,10 @@ export class Survivor {
   }
 
   /**
-   * Makes the cluster `clusterId` from everything in the log, committed or not; durable when it resolves. `founders` is the state
-   * before the first entry. `isWanted` is asked at the last moment; undefined: it said no, and nothing has changed.
-   * Rejects as `readLogEnd`, and with NO_SPACE.
+   * Creates the cluster `clusterId` from every entry in the log, committed or not. It is durable
+   * when the promise resolves. `initialState` is the state before the first entry. `isWanted` is
+   * called at the last moment. If it returns false, nothing changes and the result is undefined.
+   * Rejects as `readLogEnd` does, and with NO_SPACE.
    */
   async makeCluster(options: {
     readonly directory: DataDirectory
@@ -85,7 +90,7 @@ export class Survivor {
     readonly isWanted: () => boolean
   }): Promise<Identity | undefined> {
     const { directory, initialState, clusterId, peerUrl } = options
-    // Like a member that joined, it begins with a snapshot and not with founders.
+    // Like a member that joined, the survivor begins with a snapshot and not with initial members.
     const identity = { ...directory.identity, clusterId, initialCluster: '' }
     const { machine, term } = await this.#applyAll(directory, initialState)
     const peerUrls =
@@ -100,7 +105,10 @@ export class Survivor {
     return this.#replace(directory, { machine: alone, identity, isWanted: options.isWanted })
   }
 
-  /** Gives a restored directory that no member has used another identity, and its founders. */
+  /**
+   * Gives a restored directory that no member has used a new identity, with that identity's initial
+   * members.
+   */
   async rebootstrap(directory: DataDirectory, identity: Identity): Promise<void> {
     const snapshots = await this.#snapshots(directory.snapshotPath, directory.identity)
     const snapshot = await snapshots.newest()
@@ -139,7 +147,10 @@ export class Survivor {
     return isWanted ? identity : undefined
   }
 
-  /** Finishes an exchange that was decided, and clears away one that was not. To be called before the directory is read. */
+  /**
+   * Finishes an exchange that was decided, and removes the files of one that was not. Call it
+   * before the directory is read.
+   */
   async finish(path: string): Promise<void> {
     const { fs } = this.#options
     const identity = await readMetadata(fs, path, RECOVERING_FILE)
@@ -153,7 +164,7 @@ export class Survivor {
     await fs.fsyncDirectory(stagingPath)
   }
 
-  /** Can be repeated from its beginning until its last step. */
+  /** This can be repeated from the beginning until its last step has completed. */
   async #exchange(path: string, identity: Identity): Promise<void> {
     const { fs } = this.#options
     const stagingPath = join(path, STAGING_DIRECTORY)
@@ -174,7 +185,7 @@ export class Survivor {
     await fs.rename(join(path, RECOVERING_FILE), join(path, METADATA_FILE))
   }
 
-  /** The state after the last entry, and the newest term that this member knows. */
+  /** Returns the state after the last entry, and the newest term that this member knows. */
   async #applyAll(
     directory: DataDirectory,
     initialState: StateMachine,
@@ -193,7 +204,8 @@ export class Survivor {
       await yielder.finish(tail.add(batch))
       await yielder.pause()
     })
-    // A follower learns of a commit later than the client: what it takes for uncommitted may have been acknowledged.
+    // A follower learns of a commit later than the client, so an entry that looks uncommitted may
+    // have been acknowledged.
     const term = hardState?.term ?? 0
     const allCommitted = { term, vote: undefined, commit: lastIndex }
     await yielder.finish(tail.add({ entries: [], snapshot: undefined, hardState: allCommitted }))
@@ -202,7 +214,7 @@ export class Survivor {
     return { machine, term: Math.max(term, machine.appliedTerm) }
   }
 
-  /** Makes an empty log where there is none and need not be one. */
+  /** Creates an empty log if there is none and the directory is not initialized. */
   async #readLog(
     directory: Pick<DataDirectory, 'logPath' | 'identity' | 'isInitialized'>,
     after: SnapshotMeta | undefined,
@@ -236,8 +248,8 @@ async function verify(chunks: AsyncIterator<Uint8Array>, yielder: Yielder): Prom
 }
 
 /**
- * The state with the revision raised, and after one more entry, which removes everybody else. So no id of the old cluster is
- * used again, and the membership's epoch grows.
+ * Returns the state with a raised revision and one more entry, which removes all other members. So
+ * no ID of the old cluster is reused, and the membership epoch grows.
  */
 function withSoleMember(
   old: StateMachine,

@@ -1,6 +1,7 @@
 // Compares this member's state with that of its peers, in rounds. The leader names the last index
-// of its log; each member hashes its state at that index, tells all others, and judges itself. The
-// leader has no special say, and nothing but an alarm goes through the log.
+// of its log. Each member hashes its state at that index, sends the hash to all others, and
+// evaluates the result for itself. The leader's hash has no special weight, and only an alarm goes
+// through the log.
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import { ALARM_LEVEL } from '../../apply/request.ts'
@@ -24,7 +25,7 @@ const DISPUTES_BEFORE_ALARM = 2
 const REST_MS_MAX = 24 * 3_600_000
 /** A hung disk must not keep a diverged member from saying why it has stopped. */
 const MARK_TIMEOUT_MS = 5000
-/** As in etcd, an alarm that no single member can be blamed for carries the id 0. */
+/** As in etcd, an alarm that no single member can be blamed for carries the ID 0. */
 const WHOLE_CLUSTER = '0'.repeat(16) as MemberId
 
 type Dependencies = 'directory' | 'settings' | 'transport' | 'clock' | 'timers' | 'log' | 'metrics'

@@ -1,5 +1,6 @@
 // Computes the hash by which members compare their replicated states. It is a function of the
-// applied log alone. Peer URLs are left out, because founders take them from their own settings.
+// applied log alone. Peer URLs are left out, because initial members take them from their own
+// settings.
 
 import { createHash } from 'node:crypto'
 import type { StateMachine } from '../../apply/state-machine.ts'

@@ -1,5 +1,6 @@
-// Decides what the hashes of one round mean for one member. A majority is always one of all
-// voters, so that members which do not answer can neither convict another nor cause a dispute.
+// Decides what the hashes of one round mean for one member. A majority is always counted among all
+// voters, so members that do not respond can neither make another count as diverged nor cause a
+// dispute.
 
 import type { MemberId } from '../../raft/types.ts'
 import type { HashReport } from '../../transport/transport.ts'
@@ -17,7 +18,7 @@ export function roundResultFor(id: MemberId, { voters, reports }: Tally): StateC
   const votes = voters.flatMap((voter) => reports.get(voter) ?? [])
   const groups = Map.groupBy(votes, ({ hash }) => hash)
   for (const [hash, group] of groups) {
-    // A diverged leader and the copies that it has made must not outvote a sound member.
+    // A diverged leader and the copies that it has made must not outvote a healthy member.
     const witnesses = group.filter(({ isCopy }) => !isCopy)
     if (group.length === voters.length || 2 * witnesses.length > voters.length) {
       return hash === own ? 'agreed' : 'diverged'

@@ -1,6 +1,6 @@
 // Estimates the cluster time, which is the median of the members' wall clocks. Each peer's clock is
-// kept as an offset to the own monotonic clock, so it survives the peer's death and a step of the
-// own wall clock. Only history depends on this time: elections, leases and reads never do.
+// kept as an offset to the local monotonic clock, so it survives the peer's death and a step of the
+// local wall clock. Only history depends on this time: elections, leases and reads never do.
 
 import type { Clock } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
@@ -21,7 +21,7 @@ interface ClusterClockOptions {
   readonly stateMachine: () => Pick<StateMachine, 'timeMs' | 'removed' | 'confState'>
   /** The time between two readings of a peer's clock. With 0, no peer is asked. */
   readonly intervalMs: number
-  /** Is told how far the own clock is ahead of the cluster time. */
+  /** Called with how far the local clock is ahead of the cluster time. */
   readonly onSkew: (skewMs: number) => void
 }
 
@@ -50,7 +50,7 @@ export class ClusterClock {
     return this.#lastMs
   }
 
-  /** The answer travels ahead of the peer's vote, so a new leader knows its voters' clocks. */
+  /** The response travels ahead of the peer's vote, so a new leader knows its voters' clocks. */
   onConnected(peer: MemberId): void {
     if (this.#options.intervalMs === 0) return
     this.#peers.add(peer)
@@ -79,12 +79,12 @@ export class ClusterClock {
     const { question, echo } = reading
     if (echo !== 0) this.#sample(from, reading)
     if (question === 0) return
-    // The peer cannot answer a question that arrives before its own connection is open.
+    // The peer cannot respond to a request that arrives before its own connection is open.
     this.#send(from, { asks: echo === 0 && !this.#offsets.has(from), echo: question })
   }
 
   /**
-   * The peer read its clock between question and answer, which confines its offset to an interval.
+   * The peer read its clock between request and response, which confines its offset to an interval.
    * The known offset moves only as far as that demands, so a delay or a pause cannot distort it.
    */
   #sample(from: MemberId, { echo, wallMs, agreedMs }: ClockReading): void {

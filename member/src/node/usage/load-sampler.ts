@@ -1,6 +1,6 @@
-// Samples the reads and writes that clients ask of this member, with their keys and users. Each of
+// Samples the reads and writes that clients send to this member, with their keys and users. Each of
 // the last ten seconds has a reservoir of fixed size, so totals are exact and memory is bounded. An
-// operation that is not sampled costs a look at the clock and a random number.
+// operation that is not sampled costs a clock reading and a random number.
 
 import { asBuffer } from '../../../../lib/bytes.ts'
 import type { Clock } from '../../../../lib/clock.ts'
