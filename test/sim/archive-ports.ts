@@ -1,4 +1,4 @@
-// The storage and the cluster as one life of a simulated archiver sees them. Every call waits in
+// The storage and the cluster as one process of a simulated archiver sees them. Every call waits in
 // the archiver's process, so that nothing continues once it is killed.
 
 import { RaftbaseError } from '../../lib/errors.ts'
@@ -129,14 +129,14 @@ export class SimSource implements ArchiveSource {
     }
   }
 
-  /** Any member may be asked first, including a deposed leader or a removed member. */
+  /** Any member may be tried first, including a deposed leader or a removed member. */
   #members(): readonly SimMember[] {
     const { cluster, prng } = this.#options
     const first = prng.next(cluster.members.length)
     return [...cluster.members.slice(first), ...cluster.members.slice(0, first)]
   }
 
-  /** Resolves with undefined if the member refuses or does not answer in time. */
+  /** Resolves with undefined if the member refuses or does not respond in time. */
   #ask<T>(via: SimMember, call: (member: Member) => Promise<T>): Promise<T | undefined> {
     const { process, cluster } = this.#options
     const { promise, resolve } = Promise.withResolvers<T | undefined>()

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { planOf } from '../../member/src/simulator/plan.ts'
 import { runPlan } from './run.ts'
 
-/** This seed meets everything that is counted. Later ones run only if a change has shifted it. */
+/** This seed hits every counted event. Later seeds run only if a change has shifted its run. */
 const FIRST_SEED = 79
 const SEEDS_MAX = 40
 

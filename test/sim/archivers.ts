@@ -26,7 +26,10 @@ export function drawsArchiver({ seed, settings }: Plan): boolean {
   return settings.raisesNewCluster && new SeededPrng(seed + ARCHIVE_STREAM).next(3) === 0
 }
 
-/** Members hold little log, and most runs have right clocks, so that times can be checked. */
+/**
+ * Adapts a plan to archiving. Members retain little log, and most runs have accurate clocks, so
+ * that times can be checked.
+ */
 export function archiving(plan: Plan): Plan {
   const prng = new SeededPrng(plan.seed + ARCHIVE_STREAM + 2 ** 36)
   const archiveHoldBytes = pick(prng, [0, 64, 4096]) * 1024
@@ -84,9 +87,12 @@ export class Archivers {
     if (this.#lives.length === 0) this.#launch()
   }
 
-  /** Returns undefined once `index` can be restored and the archiver's report is true. */
+  /**
+   * Explains why the archive lags. Returns undefined once `index` can be restored and the
+   * archiver's report is accurate.
+   */
   whyBehind(index: number): string | undefined {
-    // Early faults can leave a new cluster at level 0 until somebody finalizes it.
+    // Early faults can leave a new cluster at level 0 until an administrator finalizes it.
     const levels = this.#cluster.current.flatMap(({ member }) => member?.stateMachine.level ?? [])
     if (Math.max(...levels) === 0 && this.#checker.counts.log === 0) return undefined
     const report = this.#lives[0]!.archiver.report()
@@ -152,7 +158,7 @@ export class Archivers {
     while (await this.#wait(AUDIT_MS)) await this.#checker.audit(this.#cluster, this.#policy)
   }
 
-  /** Resolves with whether the faults go on. */
+  /** Waits, and resolves with true if the fault phase continues. */
   async #wait(delayMs: number): Promise<boolean> {
     await this.#cluster.world.sleep(delayMs)
     return !this.#isHealed

@@ -1,5 +1,5 @@
-// Everybody who uses the cluster of a run, as its plan says: who writes and reads single keys, applications, whoever compacts, holds
-// leases, watches, or sends odd requests. Each has a stream of random numbers of its own.
+// All clients of a run, as its plan selects them: single-key readers and writers, applications,
+// compactions, lease holders, watchers and odd requests. Each has its own random stream.
 
 import { SeededPrng } from '../../lib/prng.ts'
 import { Alarms } from './alarms.ts'
@@ -18,7 +18,7 @@ import { Workload } from '../../member/src/simulator/workload.ts'
 
 interface Client {
   start(): void
-  /** Nothing new begins. */
+  /** Stops sending new requests. */
   stop(): void
 }
 

@@ -36,7 +36,7 @@ async function makeLeader(scenario: Scenario, one: SimMember): Promise<void> {
 }
 
 describe.each([HOUR_MS, -HOUR_MS, 5 * YEAR_MS, -70 * YEAR_MS])('a clock off by %d ms', (byMs) => {
-  test.each([0, 1, 2])('is outvoted from the founding on, at member %d', async (which) => {
+  test.each([0, 1, 2])('is outvoted from bootstrap on, at member %d', async (which) => {
     const scenario = new Scenario(OPTIONS)
     for (const one of scenario.members) one.start()
     scenario.members[which]!.process!.jumpWallClock(byMs)
@@ -100,7 +100,7 @@ test('the time returns after all clocks were ahead, and waits out a small step b
   await expectTime(scenario, -800)
 })
 
-test('answers that waited out a pause do not move the time', async () => {
+test('responses that were delayed by a pause do not move the cluster time', async () => {
   const scenario = await started()
   const { process, member } = scenario.followers[0]!
   for (const { id } of [scenario.leader, scenario.followers[1]!]) member!.driver.onPeerUp(id)

@@ -1,5 +1,6 @@
-// Somebody who compacts now and then, through any member, as an operator or kube-apiserver does; what becomes of it is compared by
-// the checker of the state. Beside it, leaders compact by themselves as the plan's settings say.
+// A client that occasionally compacts through any member, as an administrator or kube-apiserver
+// does. The state checker compares the results. Leaders also compact automatically if the plan's
+// settings say so.
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
@@ -11,7 +12,7 @@ import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const REST_MS_MAX = 6000
 const TIMEOUT_MS = 3000
-/** How many of the newest revisions stay, at the most. */
+/** A compaction keeps up to this many of the newest revisions. */
 const KEPT_MAX = 60
 
 export interface CompactionsOptions {
@@ -53,7 +54,7 @@ export class Compactions {
     world.schedule({ delayMs: 0.1, owner: process, run })
   }
 
-  /** In the member's process. */
+  /** Runs in the member's process. */
   #serve(member: Member, process: SimProcess, kept: number): void {
     process.callCount++
     const run = async (): Promise<void> => {
@@ -61,7 +62,7 @@ export class Compactions {
       try {
         await member.compact({ revision }, { timeoutMs: TIMEOUT_MS, caller: OWN_WORK })
       } catch (error) {
-        // Refused, or nobody knows: either is an answer.
+        // A refusal and an unknown outcome are both valid responses.
         if (!(error instanceof RaftbaseError)) throw error
       }
       process.callCount--

@@ -1,5 +1,6 @@
-// etcd's services Lock and Election under simulated faults, with what clients ask about their leases meanwhile: nobody holds a lock
-// that another client holds, nobody leads beside a leader, and a lease is said to be there exactly while it is.
+// etcd's Lock and Election services under simulated faults, while clients also query their leases.
+// A lock has at most one holder, an election has at most one leader, and a lease is reported to
+// exist exactly while it does.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
@@ -11,13 +12,15 @@ import type { ProgramChannel } from '../../member/src/simulator/program-channel.
 import { Programs } from '../../member/src/simulator/programs.ts'
 
 const CLIENTS = 4
-/** Longer than a client waits and holds on, so that its lease is certainly there all that time. */
+/**
+ * This is longer than a client waits and holds a lock, so that its lease cannot expire meanwhile.
+ */
 const TTL_SECONDS = 60
 const PATIENCE_MS = 5000
 const HELD_MS_MAX = 1000
 const [LOCK, ELECTION] = [Buffer.from('lock'), Buffer.from('election')]
 
-/** A client may go on elsewhere after these; nothing else may happen to it. */
+/** After these codes a client may retry elsewhere. Any other error fails the test. */
 const PASSING: ReadonlySet<number> = new Set([CODES.unavailable, CODES.resourceExhausted])
 
 class Client {
@@ -29,7 +32,7 @@ class Client {
     this.#channel = programs.channelOf(number)
   }
 
-  /** The answer; undefined where none came in time. */
+  /** Resolves with the response, or undefined if none arrived in time. */
   ask(path: string, request: Uint8Array): Promise<Uint8Array | undefined> {
     const { world } = this.#programs.cluster
     return new Promise((resolve) => {
@@ -65,7 +68,7 @@ class Client {
     return (await this.ask('/etcdserverpb.Lease/LeaseRevoke', request)) !== undefined
   }
 
-  /** The time that the lease was granted for, 0 for one that is not there. */
+  /** Resolves with the lease's granted TTL, or 0 if the lease does not exist. */
   async grantedSeconds(ID: bigint): Promise<number | undefined> {
     const request = leases.encodeLeaseTimeToLiveRequest({ ID, keys: true })
     const answer = await this.ask('/etcdserverpb.Lease/LeaseTimeToLive', request)
@@ -86,7 +89,7 @@ class Client {
   }
 }
 
-/** Nobody else is among those that do the same. */
+/** Runs `act`, and checks that no other client is in `those` when it starts. */
 async function alone(those: Set<bigint>, lease: bigint, act: () => Promise<void>): Promise<void> {
   expect([...those]).toEqual([])
   those.add(lease)
@@ -101,7 +104,7 @@ interface Tally {
 }
 
 test.each([1, 2, 3, 4])(
-  'one holds the lock, one leads, and everybody is told of a lease what is so, seed %i',
+  'a lock has one holder, an election has one leader, and leases are reported accurately, seed %i',
   async (seed) => {
     const programs = new Programs(seed, { leases: true })
     const { world, members } = programs.cluster
@@ -136,7 +139,7 @@ test.each([1, 2, 3, 4])(
         if (told === undefined) return
         const { kv } = election.decodeLeaderResponse(told)
         expect(kv!.lease).toBe(lease)
-        // Nobody knows of a proclamation without an answer whether it happened.
+        // A proclamation without a response may or may not have taken effect.
         const values = proclaimed === undefined ? [String(ELECTION), value] : [value]
         expect(values).toContain(String(Buffer.from(kv!.value)))
       })

@@ -32,7 +32,7 @@ function isAlarmed({ leader }: Scenario): boolean {
 test.each([
   ['follower', true],
   ['leader', false],
-])('a diverged %s stops for good, and the others go on', async (role, isAlone) => {
+])('a diverged %s stops permanently, and the others continue', async (role, isAlone) => {
   const scenario = await started(undefined, { clients: 2, isAlone })
   const victim = role === 'leader' ? scenario.leader : scenario.followers[0]!
   changeByte(victim)
@@ -61,7 +61,7 @@ test('three different states raise CORRUPT, and no member gives up its own', asy
   expect(scenario.followers).toHaveLength(2)
 })
 
-test('an absent member raises nothing, until the two others differ', async () => {
+test('an absent member raises no alarm until the other two differ', async () => {
   const scenario = await started()
   const [absent, other] = scenario.followers as [SimMember, SimMember]
   absent.crash(undefined)
@@ -112,7 +112,7 @@ test('a confirmed copy has a full vote after a restart', async () => {
   expect(isAlarmed(scenario)).toBe(false)
 })
 
-test('without a schedule, states are compared when a member starts, after the rest that one asked for', async () => {
+test('without a schedule, states are compared when a member starts, after the pause that a member requested', async () => {
   const scenario = await started({ intervalMs: 0, checksAtStart: true })
   await scenario.pass(5000)
   const [restarted, victim] = scenario.followers as [SimMember, SimMember]

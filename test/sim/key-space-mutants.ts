@@ -1,4 +1,4 @@
-// Broken builds whose mistake is in how a member keeps keys and their history.
+// Mutants of how a member stores keys and their history.
 
 import type { Mutant } from './mutant.ts'
 

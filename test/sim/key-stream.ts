@@ -1,4 +1,5 @@
-// A client of the REST API that watches keys with a prefix; below HTTP, where the changes come from (node/requests/keys.ts).
+// A REST client that watches a prefix. It attaches below HTTP, at the source of the changes
+// (node/requests/keys.ts).
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { KeyChange, KeyListener, KeyWatch } from '../../member/src/node/key-node.ts'
@@ -8,7 +9,7 @@ import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
 import type { Stream, WatchContext, Wish } from './stream.ts'
 
-/** Until a client takes more: most keep up. */
+/** The pause before a client reads more changes. Most clients keep up. */
 const READ_MS = [0, 0, 30, 500]
 
 const encoder = new TextEncoder()
@@ -25,7 +26,7 @@ export class KeyStream implements Stream, KeyListener {
   #watch: KeyWatch | undefined
   #watched: Watched | undefined
   #isOver = false
-  /** What comes next is compacted. */
+  /** True if the next changes have been compacted. */
   #isLost = false
   eventCount = 0
 
@@ -69,7 +70,7 @@ export class KeyStream implements Stream, KeyListener {
     try {
       this.#watched!.events(changes.map(toldEvent), undefined)
     } catch (error) {
-      // Thrown into the member it would look like a failure of the member.
+      // If the error were thrown into the member, it would look like the member's own failure.
       this.#context.world.fail(error)
     }
     if (this.#readMs === 0) return true
@@ -110,7 +111,7 @@ export class KeyStream implements Stream, KeyListener {
     }
   }
 
-  /** The client reads the present, and goes on from there. */
+  /** Ends the stream. The client reads the current state and continues from there. */
   #startAnew(): void {
     this.#isLost = true
     this.ended()

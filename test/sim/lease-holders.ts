@@ -1,5 +1,6 @@
-// Clients that hold leases: each has one after the other, hangs keys on it, renews it in time, at the last moment or too late,
-// through whichever member, and revokes it or lets it run out. checkers/lease-times.ts hears what they are told.
+// Clients that hold one lease after another. Each attaches keys to its lease, and renews it through
+// any member in time, at the last moment or too late. It then revokes the lease or lets it expire.
+// checkers/lease-times.ts checks the responses.
 
 import type { Prng } from '../../lib/prng.ts'
 import { toLease } from '../../member/src/apply/request.ts'
@@ -25,7 +26,7 @@ const TTL_SECONDS_MAX = 6
 const RENEWALS_MAX = 5
 const KEYS = 6
 const FIRST_ID = 0x1000n
-/** Between a refusal and the next attempt, and between two leases, at most. */
+/** The longest pause after a refusal, and between two leases. */
 const REST_MS = 1000
 
 const encoder = new TextEncoder()
@@ -53,7 +54,7 @@ export class LeaseHolders {
     }
   }
 
-  /** Nobody asks for anything more: what leases there are run out. */
+  /** Stops sending requests, so that the remaining leases expire. */
   stop(): void {
     this.#isStopped = true
   }
@@ -67,7 +68,7 @@ export class LeaseHolders {
       const TTL = BigInt(prng.next(TTL_SECONDS_MAX + 1))
       onLease({ type: 'granting', id: toLease(ID) })
       const { response } = await this.#ask(leaseGrant, encodeLeaseGrantRequest({ ID, TTL }))
-      // It may have been granted all the same, and runs out then.
+      // The lease may have been granted anyway, and will then expire.
       if (response === undefined) continue
       const ttlMs = 1000 * Number(decodeLeaseGrantResponse(response).TTL)
       await this.#hangKeys(ID)
@@ -81,7 +82,7 @@ export class LeaseHolders {
   async #hangKeys(lease: bigint): Promise<void> {
     const { prng } = this.#options
     for (let left = prng.next(4); left > 0; left--) {
-      // Some hang on another lease by now, which lets go of them.
+      // The key may be attached to another lease, from which this put detaches it.
       const key = encoder.encode(`l${prng.next(KEYS)}`)
       const value = encoder.encode(String(lease))
       await this.#ask(put, encodePutRequest(newPutRequest({ key, value, lease })))

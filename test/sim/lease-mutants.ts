@@ -1,4 +1,4 @@
-// Broken builds whose mistake is in how long leases last, and in what hangs on them.
+// Mutants of how long leases last, and of the keys attached to them.
 
 import type { Mutant } from './mutant.ts'
 

@@ -1,4 +1,4 @@
-// Leases under single faults, told as stories; random ones are in sim.test.ts.
+// Scenarios of leases under single faults. Random faults are in sim.test.ts.
 
 import { expect, test } from 'vitest'
 import type { WaitingLease } from '../../member/src/node/requests/leases.ts'
@@ -23,7 +23,7 @@ class Question implements WaitingLease {
   failed(): void {}
 }
 
-test('what a member asked about a lease before its restart is no answer to what it asks after it', async () => {
+test('a response to a lease query from before a restart does not complete a query from after it', async () => {
   const scenario = await Scenario.started({ seed: 1 })
   const [follower] = scenario.followers
   const [before, after] = [new Question('000000000000000a'), new Question('000000000000000b')]

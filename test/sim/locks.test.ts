@@ -1,4 +1,5 @@
-// Locks and leadership of programs under simulated faults: whoever holds one writes through it alone.
+// Locks and leadership of programs under simulated faults. Only the holder can write through a
+// lock.
 
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../lib/errors.ts'
@@ -28,7 +29,7 @@ async function increment({ kv }: Held, tally: Tally): Promise<void> {
 }
 
 test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
-  'nobody writes through a lock that another program holds, seed %i',
+  'no program writes through a lock that another program holds, seed %i',
   async (seed) => {
     const programs = new Programs(seed, { leases: true })
     const { world } = programs.cluster
@@ -45,13 +46,13 @@ test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
             'one',
             async (held) => {
               tokens.push(held.token)
-              // By its own clock each learns in time that it may have lost the lock.
+              // With equal clock speeds, each holder learns in time that it may have lost the lock.
               if (!programs.cluster.plan.clocksDiffer) {
                 overlaps += [...holders].filter(({ signal }) => !signal.aborted).length
               }
               holders.add(held)
               for (let left = prng.next(5); left > 0; left--) {
-                // Some stand still for longer than their lease lasts.
+                // Some holders stall for longer than their lease lasts.
                 await world.sleep(prng.next(10) === 0 ? 5000 : 1 + prng.next(200))
                 await increment(held, tally)
               }

@@ -1,5 +1,6 @@
-// A disk that dropped what it had flushed, or was put back to an earlier state (docs/testing.md, F29): the member says so as soon as
-// it hears the leader that it had acknowledged more to, takes no further part, and is rebuilt from the others.
+// A disk has dropped fsynced data, or was rolled back to an earlier state (docs/testing.md, F29).
+// The member reports this as soon as it hears from a leader to which it had acknowledged more. It
+// then stops taking part and is rebuilt from the others.
 
 import { expect, test } from 'vitest'
 import type { SimMember } from '../../member/src/simulator/member.ts'
@@ -8,7 +9,7 @@ import { ELECTION_MS, Scenario } from './scenario.ts'
 
 const SEEDS = [1, 2, 3, 4, 5]
 
-/** A follower, or whoever leads, whose disk is that of three seconds ago, with writes in between. */
+/** Rolls a member's disk back by three seconds of writes. The default member is a follower. */
 async function rolledBack(scenario: Scenario, old = scenario.followers[0]!): Promise<SimMember> {
   await scenario.pass(1500)
   const copy = old.disk.fs.clone()
@@ -18,7 +19,7 @@ async function rolledBack(scenario: Scenario, old = scenario.followers[0]!): Pro
   return old
 }
 
-test('a member on an earlier copy of its disk is found out, and replaced under load (F29)', async () => {
+test('a member on an earlier copy of its disk is detected, and replaced under load (F29)', async () => {
   for (const seed of SEEDS) {
     const scenario = await Scenario.started({ seed, clients: 4 })
     const { leader } = scenario
@@ -37,7 +38,7 @@ test('a member on an earlier copy of its disk is found out, and replaced under l
   }
 })
 
-/** Another member than the one on the old copy leads from now on. */
+/** Transfers leadership to a member other than the one with the old disk. */
 async function handOver(scenario: Scenario, old: SimMember): Promise<SimMember> {
   const { leader } = scenario
   const next = scenario.followers.find((other) => other !== old)!
@@ -47,7 +48,7 @@ async function handOver(scenario: Scenario, old: SimMember): Promise<SimMember> 
   return next
 }
 
-test('a peer that led before finds it out as well (F29)', async () => {
+test('a former leader also detects a rolled-back disk (F29)', async () => {
   for (const seed of SEEDS) {
     const scenario = await Scenario.started({ seed, clients: 4 })
     const old = await rolledBack(scenario)
@@ -67,7 +68,7 @@ async function startOthersAnew(scenario: Scenario, old: SimMember): Promise<void
 }
 
 test.each(['followed', 'led'])(
-  'peers that were started anew since find it out as well, if it %s (F29)',
+  'peers that have restarted since also detect the rolled-back disk of a member that %s (F29)',
   async (part) => {
     for (const seed of SEEDS) {
       const scenario = await Scenario.started({ seed, clients: 4 })
@@ -82,7 +83,7 @@ test.each(['followed', 'led'])(
   },
 )
 
-test('where nobody recalls that it had more, it is brought up to date (F29)', async () => {
+test('a rolled-back member catches up if no peer remembers that it had more (F29)', async () => {
   for (const seed of SEEDS) {
     const scenario = await Scenario.started({ seed })
     await scenario.pass(3000)

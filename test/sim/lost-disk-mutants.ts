@@ -1,4 +1,4 @@
-// Broken builds in which a member goes on with a disk that has forgotten what it promised.
+// Mutants in which a member continues with a disk that has lost what the member had promised.
 
 import type { Mutant } from './mutant.ts'
 

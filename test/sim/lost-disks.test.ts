@@ -1,5 +1,6 @@
-// One disk of three is lost, and its member starts with the settings that it always had, in every order with one that is behind and
-// the one that has everything: what was acknowledged is served again as soon as two whole disks are back, and never missing.
+// One of three disks is lost, and its member starts with unchanged settings. It, a lagging member
+// and an up-to-date member start in every possible order. Acknowledged writes are never missing,
+// and are served again as soon as two intact disks are back.
 
 import { expect, test } from 'vitest'
 import type { SimMember } from '../../member/src/simulator/member.ts'
@@ -18,7 +19,10 @@ const ORDERS: readonly (readonly Name[])[] = [
   ['behind', 'blank', 'whole'],
 ]
 
-/** All are down: one has everything, one a blank disk, and one has missed the last writes. */
+/**
+ * Returns a stopped cluster in which one member has everything, one has a blank disk, and one has
+ * missed the last writes.
+ */
 async function struck(seed: number): Promise<{ scenario: Scenario; all: Record<Name, SimMember> }> {
   const scenario = await Scenario.started({ seed, isAlone: true })
   const { leader: whole, followers } = scenario
@@ -34,7 +38,7 @@ test.for(ORDERS)('a lost disk loses no acknowledged write: %s, %s, %s (F60)', as
   for (const pauseMs of [0, 10, 700, 5000]) {
     const { scenario, all } = await struck(pauseMs + 1)
     for (const name of order) {
-      // Two that do not have it cannot answer for it.
+      // The two members that lack the write must not elect a leader.
       expect(name === 'whole' ? scenario.cluster.leader : undefined).toBeUndefined()
       all[name].start()
       await scenario.pass(pauseMs)

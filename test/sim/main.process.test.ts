@@ -1,4 +1,4 @@
-// `make sim` as people call it, and whole clusters in builds whose every bound is small.
+// Runs `make sim` as users call it, and whole clusters in builds with small limits.
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -22,7 +22,7 @@ function simulate(env: Readonly<Record<string, string>>): Promise<Ended> {
 }
 
 test.for(['1', '2', '3'])(
-  'whole clusters keep every promise when every bound is small (LIMITS=%s)',
+  'whole clusters keep every guarantee when every limit is small (LIMITS=%s)',
   async (limits) => {
     const { code, stdout } = await simulate({
       LIMITS: limits,
@@ -35,13 +35,13 @@ test.for(['1', '2', '3'])(
   },
 )
 
-test('a seed that is replayed is not taken for the first of many', async () => {
+test('SEED is refused together with a variable that only applies to a range of seeds', async () => {
   const { code, stdout, stderr } = await simulate({ SEED: '7', SECONDS: '5000' })
   expect([code, stdout]).toEqual([2, ''])
   expect(stderr).toContain('make sim FROM=7 SECONDS=5000')
 })
 
-test('a seed that is no number is refused', async () => {
+test('a seed that is not a number is refused', async () => {
   const { code, stderr } = await simulate({ SEED: 'x7' })
   expect([code, stderr]).toEqual([2, 'SEED=x7 is not a number\n'])
 })

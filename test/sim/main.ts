@@ -1,12 +1,15 @@
-// `make sim`: runs fresh seeds on every core until enough virtual time has passed, or one seed with its timeline. The only
-// part of the simulator that knows real time, processes and the environment.
+// `make sim` runs fresh seeds on every core until enough virtual time has passed, or replays one
+// seed with its timeline. This is the only part of the simulator that uses real time, processes and
+// the environment.
 //
 //   SECONDS=100000    virtual seconds to run (the default)
 //   HOURS=8           real hours to run instead
-//   SEED=1234         one run, told line by line; FAULTS=3,7 keeps only these of its faults; TRACE=all tells every message
-//   FROM=1            the first seed, the next ones follow; drawn anew if left out
-//   WORKERS=2         processes
-//   LIMITS=7          bounds that are constants of the sources are drawn small, from this seed (mutate.ts)
+//   SEED=1234         replays one run and prints its timeline
+//   FAULTS=3,7        with SEED, keeps only these faults
+//   TRACE=all         with SEED, prints every message
+//   FROM=1            the first of consecutive seeds; random by default
+//   WORKERS=2         the number of processes
+//   LIMITS=7          shrinks limits that are constants in the source, by this seed (mutate.ts)
 
 import { execFileSync, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -18,7 +21,7 @@ import type { RunCounts, RunFailure, RunOptions, RunResult } from './run.ts'
 
 const { env } = process
 const SHRINK_RUNS_MAX = 300
-/** Lines of a failure's timeline that are shown with it. */
+/** The number of timeline lines that are printed with a failure. */
 const TIMELINE_MAX = 60
 const PROGRESS_MS = 10_000
 
@@ -51,7 +54,7 @@ async function replay(seed: number): Promise<void> {
   process.exitCode = 1
 }
 
-/** What the environment says that cannot be, or has no effect: nothing is run then. */
+/** Describes a variable that is invalid or would have no effect. Nothing runs in that case. */
 function complaint(): string | undefined {
   for (const name of ['SECONDS', 'HOURS', 'SEED', 'FROM', 'WORKERS']) {
     const value = env[name] ?? ''
@@ -207,7 +210,7 @@ function commit(): string {
   }
 }
 
-/** Replays a seed. */
+/** Returns the command that replays a seed. */
 function command(seed: number): string {
   const limits = env['LIMITS'] ?? ''
   return `make sim SEED=${seed}${limits === '' ? '' : ` LIMITS=${limits}`}`

@@ -1,4 +1,4 @@
-// Faults that wait for a state do find members in it, each kind of them.
+// Every kind of fault that waits for a state does find members in that state.
 
 import { expect, test } from 'vitest'
 import { MOMENTS } from '../../member/src/simulator/faults/fault-plan.ts'
@@ -14,7 +14,7 @@ async function momentsOf(seed: number): Promise<readonly (string | undefined)[]>
   return trace.map((line) => / is at the moment (\w+)/.exec(line)?.[1])
 }
 
-test('members are met at every moment that a fault can wait for', async () => {
+test('members reach every moment that a fault can wait for', async () => {
   let missing: readonly string[] = MOMENTS
   for (let seed = 5; missing.length > 0 && seed < 5 + SEEDS_MAX; seed++) {
     const met = await momentsOf(seed)

@@ -5,32 +5,38 @@ import type { Patch } from './patches.ts'
 
 export interface Mutant {
   readonly name: string
-  /** What is wrong with this build. */
+  /** A description of the bug. */
   readonly what: string
   readonly file: string
   readonly from: string
   readonly to: string
-  /** Where several parts of the product guard the same promise, the others. */
+  /** Further patches, for a guarantee that several parts of the product guard. */
   readonly also?: readonly Patch[]
   /**
-   * Checkers that may notice it first. `InvariantViolation` and `RaftbaseError` are the product's own: it trips over itself,
-   * or ends for a reason nobody gave it.
+   * The checkers that may notice the bug first. `InvariantViolation` and `RaftbaseError` come from
+   * the product itself: an invariant fails, or a member exits for a reason that no injected fault
+   * explains.
    */
   readonly caughtBy: readonly string[]
-  /** Caught within so many seeds from `fromSeed` on, 1 if left out. */
+  /** The mutant is caught within this many seeds from `fromSeed`, which defaults to 1. */
   readonly seedsMax: number
   readonly fromSeed?: number
-  /** It is told this story instead of random faults. */
+  /** The mutant runs this scenario instead of random faults. */
   readonly story?: 'cutOffAndBack' | 'overtaking' | 'splitWhileJoint'
-  /** Bounds are small in this build, by this seed (small-limits.ts). Each such seed costs the tests a process. */
+  /**
+   * The seed of this build's small limits (small-limits.ts). Each such seed costs the tests a
+   * process.
+   */
   readonly limits?: number
-  /** It runs in test/transport-sim, where members are their transport alone. */
+  /**
+   * True if the mutant runs in test/transport-sim, where members consist only of their transport.
+   */
   readonly isTransport?: boolean
-  /** Every run of it has these kinds of faults among its own. */
+  /** The conditions that every run of this mutant has, in addition to those of its seed. */
   readonly with?: MutantConditions
 }
 
-/** What a run must have for the mutant to matter at all; drawn by chance otherwise. */
+/** The conditions without which a mutant has no effect. Otherwise they occur only by chance. */
 export interface MutantConditions {
   readonly damage?: boolean
   readonly doubles?: boolean
@@ -38,13 +44,13 @@ export interface MutantConditions {
   readonly membership?: boolean
   /** History is compacted. */
   readonly compaction?: boolean
-  /** Limits, programs, the feature level and addresses do. */
+  /** Limits, versions, the feature level and peer URLs change. */
   readonly operations?: boolean
   /** Clients hold leases. */
   readonly leases?: boolean
   /** Clients watch keys. */
   readonly watches?: boolean
-  /** Somebody sends requests of every kind. */
+  /** A client sends requests of every kind. */
   readonly isOdd?: boolean
   /** An archiver follows the cluster. This needs `leases`, which raises the feature level. */
   readonly archives?: boolean
@@ -54,6 +60,6 @@ export interface MutantConditions {
   readonly trims?: boolean
   /** The run ends with this strain. */
   readonly strain?: Strain
-  /** Faults follow the state, and snapshots take long under heavy writes. */
+  /** Faults wait for states, and snapshots are slow under heavy writes. */
   readonly overlaps?: boolean
 }

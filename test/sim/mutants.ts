@@ -1,6 +1,6 @@
-// Deliberately broken builds: each changes one place of the source as it is loaded (mutate.ts), and some checker must catch
-// it. Nothing of this is in the product: the product's files stay as they are, and a change that is no longer found in
-// them fails the test that uses it.
+// Deliberately broken builds. Each changes one place in the source as it is loaded (mutate.ts), and
+// some checker must catch it. The product's files are never modified. If a mutant's text no longer
+// occurs in them, its test fails.
 
 import { ALARM_MUTANTS } from './alarm-mutants.ts'
 import { ARCHIVE_MUTANTS } from './archive-mutants.ts'
@@ -372,7 +372,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'member/src/transport/link.ts',
     from: 'last.length > writeBytes ? last.subarray(writeBytes) : undefined',
     to: 'last.length > Infinity ? last.subarray(writeBytes) : undefined',
-    // An acceptor of 0.3.0 or earlier repeats no pong.
+    // In version 0.3.0 and earlier, the accepting side does not repeat its pong.
     also: [
       { file: 'member/src/transport/link.ts', from: 'if (this.#isPongOwed) this.#pong()', to: '' },
     ],

@@ -1,6 +1,6 @@
-// Loaded before anything else (node --import): makes the build that the environment asks for. LIMITS is the seed of small
-// limits. SIM_MUTANT names a mutant; `switched` stands for all that need these limits, each behind a switch. With neither
-// variable the sources stay as they are.
+// This module is loaded first (node --import), and patches the sources as the environment requests.
+// LIMITS is the seed of small limits. SIM_MUTANT names a mutant, or is `switched` for all mutants
+// that use these limits, each behind a switch. Without either variable the sources are unchanged.
 
 import { MUTANTS } from './mutants.ts'
 import { install } from './patches.ts'

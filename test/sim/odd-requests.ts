@@ -1,5 +1,6 @@
-// Somebody who sends whatever a log can hold (F58): requests that contradict themselves, want compacted revisions or what was never
-// written, and now and then one that is too large. What becomes of each is the same on all members (checkers/same-results.ts).
+// A client that sends anything that a log can hold (F58): requests that contradict themselves, that
+// name compacted revisions or data that was never written, and sometimes one that is too large.
+// Each must have the same result on all members (checkers/same-results.ts).
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
@@ -11,18 +12,18 @@ import type { World } from '../../member/src/simulator/environment/world.ts'
 
 const REST_MS_MAX = 800
 const TIMEOUT_MS = 2000
-/** Of so many requests one is too large, or just fits. */
+/** One in this many requests is too large, or only just fits. */
 const ONE_IS_LARGE = 60
-/** What keys of nobody else begin with, and the key behind all of those. */
+/** The prefix of this client's keys, and the end of their range. No other client writes them. */
 const BEGINNING = 'x'
 const END = 'y'
 
 interface OddRequestsOptions {
   readonly world: World
   readonly prng: Prng
-  /** The largest request that members take, but for what its encoding adds. */
+  /** The largest request that members accept, not counting the overhead of its encoding. */
   readonly requestBytesMax: number
-  /** Whether it may ask for compactions. */
+  /** True if the client may request compactions. */
   readonly compacts: boolean
   readonly members: () => readonly SimMember[]
 }
@@ -58,7 +59,7 @@ export class OddRequests {
       try {
         await member.requests.propose(request, { timeoutMs: TIMEOUT_MS }, () => undefined)
       } catch (error) {
-        // Refused, or nobody knows: either is an answer.
+        // A refusal and an unknown outcome are both valid responses.
         if (!(error instanceof RaftbaseError)) world.fail(error)
       }
       process.callCount--
@@ -66,7 +67,10 @@ export class OddRequests {
     world.schedule({ delayMs: 0.1, owner: process, run: () => world.act(() => void serve()) })
   }
 
-  /** Undefined for one that would disturb others: what members say of themselves, and the feature level. */
+  /**
+   * Draws a request. Returns undefined for one that would disturb other clients, such as a change
+   * of member attributes or of the feature level.
+   */
   #draw(revision: number): RequestBody | undefined {
     const { prng, compacts, requestBytesMax } = this.#options
     if (prng.next(ONE_IS_LARGE) === 0) {
@@ -92,7 +96,7 @@ export class OddRequests {
   }
 }
 
-// The same request with keys that nobody else writes. What it reads may be anybody's.
+// These functions move a request's writes to this client's own keys. It may read any key.
 
 function ownKey(key: Uint8Array): Uint8Array {
   return key.length === 0 ? key : Buffer.concat([Buffer.from(BEGINNING), key])

@@ -1,11 +1,11 @@
-// Changes places of sources as they are loaded, for the process that asks for it. A place that is not found exactly once is
-// an error: nothing would be changed, and nobody would notice.
+// Patches source files as they are loaded in this process. A patch whose text does not occur
+// exactly once is an error, because it would otherwise silently change nothing.
 
 import { enableCompileCache, registerHooks } from 'node:module'
 import { fileURLToPath } from 'node:url'
 
 export interface Patch {
-  /** From the root of the repository. */
+  /** The path from the root of the repository. */
   readonly file: string
   readonly from: string | RegExp
   readonly to: string
@@ -13,7 +13,7 @@ export interface Patch {
 
 const ROOT = new URL('../../', import.meta.url)
 
-/** To be called before anything of the member is loaded. */
+/** This must be called before any of the member's modules is loaded. */
 export function install(patches: readonly Patch[]): void {
   rewriteOnLoad(patches, (source, here) => here.reduce(patched, source))
 }
@@ -23,7 +23,7 @@ export function rewriteOnLoad<P extends Patch>(
   patches: readonly P[],
   rewrite: (source: string, here: readonly P[]) => string,
 ): void {
-  // Compiled sources are looked up by what they say: the changed ones are compiled anew, the others once for all builds.
+  // The compile cache is keyed by content, so only the patched files are compiled again.
   enableCompileCache(fileURLToPath(new URL('node_modules/.cache/raftbase-mutants', ROOT)))
   const byUrl = Map.groupBy(patches, ({ file }) => new URL(file, ROOT).href)
   registerHooks({
@@ -37,7 +37,7 @@ export function rewriteOnLoad<P extends Patch>(
   })
 }
 
-/** Where the text that it replaces begins. */
+/** Returns the offset of the text that the patch replaces. */
 export function placeOf(source: string, { file, from }: Patch): number {
   const parts = source.split(from)
   if (parts.length !== 2) throw new Error(`${file} does not have once: ${from}`)

@@ -1,5 +1,6 @@
-// A snapshot of a living cluster restored beside it, under the same names, token, addresses and so the same member ids
-// (docs/testing.md, F54, promise 6): two clusters from then on, in one time, neither of which listens to the other.
+// A snapshot of a running cluster is restored next to it, with the same names, token and addresses,
+// and thus the same member IDs (docs/testing.md, F54, guarantee 6). From then on two clusters run
+// at once, and neither accepts the other's members.
 
 import { expect, test } from 'vitest'
 import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
@@ -12,7 +13,7 @@ import { Scenario } from './scenario.ts'
 const FILE = '/backups/a.snap'
 const SEEDS = [1, 2, 3, 4, 5]
 
-/** As a client of this member saves it, under load. */
+/** Saves a snapshot under load, as a client of this member would. */
 async function saved(scenario: Scenario, via: SimMember): Promise<Uint8Array> {
   let file: Uint8Array | undefined
   const save = async (): Promise<void> => {
@@ -28,7 +29,7 @@ async function saved(scenario: Scenario, via: SimMember): Promise<Uint8Array> {
   return file!
 }
 
-/** A disk that begins with the file, and the id of the cluster that it makes. */
+/** Restores the file onto a new disk. Returns the disk and the ID of the new cluster. */
 async function restored(
   file: Uint8Array,
   name: string,
@@ -55,7 +56,7 @@ function valueIn(member: SimMember, key: string): string | undefined {
   return read.ok && read.kvs.length > 0 ? Buffer.from(read.kvs.at(0).value).toString() : undefined
 }
 
-test('a restored cluster and the living one it came from are two, whatever their members are called (F54)', async () => {
+test('a restored cluster stays separate from its running original, even with the same member names (F54)', async () => {
   for (const seed of SEEDS) {
     const old = await Scenario.started({ seed, clients: 4, isAlone: true })
     await old.pass(3000)
@@ -80,7 +81,7 @@ test('a restored cluster and the living one it came from are two, whatever their
     expect(revision).toBeGreaterThan(1000)
     expect(valueIn(made.leader, 'probe-story')).toBe(valueIn(old.leader, 'probe-story'))
 
-    // Each goes on by itself, through the death of both leaders.
+    // Each cluster continues independently when both leaders crash.
     for (const { leader } of [old, made]) {
       leader.crash(old.prng)
       world.schedule({ delayMs: 500, run: () => world.act(() => leader.start()) })
@@ -93,7 +94,8 @@ test('a restored cluster and the living one it came from are two, whatever their
     await made.pass(2000)
     await made.agreed()
     await old.agreed()
-    // Who reaches the other cluster by an old address is told so, in both directions and under any id.
+    // A member that reaches the other cluster at an old address is refused, in both directions and
+    // under any ID.
     for (const here of old.members) {
       for (const there of made.members) {
         for (const judged of [here.validateHelloOf(there), there.validateHelloOf(here)]) {

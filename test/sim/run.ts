@@ -1,5 +1,6 @@
-// One run: a cluster lives through the faults of its plan under load, then a majority of it must make progress while
-// everything else stays broken, then all of it must agree. Nothing is ever acknowledged and lost on the way.
+// One run of the simulator. The cluster first suffers the faults of its plan under load. Then a
+// majority must make progress while the other faults remain, and finally all members must agree. No
+// acknowledged write may be lost at any point.
 
 import type { Checker } from '../../member/src/simulator/checkers/checker.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
@@ -25,9 +26,9 @@ import type { TraceLevel } from '../../member/src/simulator/trace.ts'
 
 export interface RunOptions {
   readonly plan: Plan
-  /** Only the faults with these numbers, counted from 0; all if left out. */
+  /** The numbers of the faults to inject, counted from 0. By default all are injected. */
   readonly faults?: readonly number[]
-  /** Whether an archiver follows the cluster. The seed decides if this is left out. */
+  /** True if an archiver follows the cluster. By default the seed decides. */
   readonly archives?: boolean
   readonly traceLevel?: TraceLevel
   readonly traceLinesMax?: number
@@ -36,16 +37,16 @@ export interface RunOptions {
 export interface RunResult {
   readonly plan: Plan
   readonly virtualMs: number
-  /** Undefined: nothing was wrong. */
+  /** This is undefined if the run passed. */
   readonly failure: RunFailure | undefined
   readonly counts: RunCounts
   readonly trace: readonly string[]
-  /** Equal for equal runs. */
+  /** A summary that is equal for identical runs. */
   readonly digest: string
 }
 
 export interface RunFailure {
-  /** The checker that failed, or what else did. */
+  /** The name of the checker that failed, or of the error. */
   readonly checker: string
   readonly what: string
   readonly error: unknown
@@ -57,12 +58,12 @@ export interface RunCounts {
   readonly acknowledged: number
   readonly elections: number
   readonly lives: number
-  /** Leases that were granted, and those of them that ran out. */
+  /** The leases that were granted, and those of them that expired. */
   readonly leases: number
   readonly expiries: number
-  /** Changes that watchers were told of. */
+  /** The changes that watchers received. */
   readonly watched: number
-  /** Requests of users that needed a permission and had it, and puts that had not. */
+  /** Users' requests that needed and had a permission, and puts that lacked it. */
   readonly allowed: number
   readonly denied: number
   /** Acknowledged trims of history. */
@@ -71,20 +72,20 @@ export interface RunCounts {
   readonly strains: number
   readonly events: number
   readonly archive: Archived['counts'] | undefined
-  /** From the moment a majority was healthy until it had acknowledged a write through each of its members. */
+  /** The time from healing a majority until each of its members had acknowledged a write. */
   readonly livenessMs: number
 }
 
 /** How many election timeouts a healthy majority has for its first write, its starts and replays included. */
 const LIVENESS_ELECTIONS = 10
 const CONVERGENCE_ELECTIONS = 40
-/** Until one that joins has read who the voters are, and asked them twice. */
+/** The time that a joining member needs to read who the voters are and to query them twice. */
 const FILE_MS = 5000
 
-/** Between two looks at whether everybody who watches knows everything, and how long that may take. */
+/** The interval between checks that all watchers are up to date, and the time limit for that. */
 const READING_MS = 500
 const READING_MS_MAX = 60_000
-/** What is left of the longest lease after its last renewal, by a slow clock. */
+/** How long the longest lease can last after its last renewal, on a slow clock. */
 const LEASE_MS_MAX = 10_000
 /** This covers the archiver's longest pause after a failure, and a backlog in small pages. */
 const ARCHIVING_MS_MAX = 120_000
@@ -183,7 +184,7 @@ class Run {
     if (world.failure !== undefined) throw world.failure
   }
 
-  /** Nobody renews them any more. */
+  /** Waits until all leases have expired. No client renews them any more. */
   async #letLeasesEnd(): Promise<void> {
     const limitMs =
       LEASE_MS_MAX + CONVERGENCE_ELECTIONS * this.#plan.electionMs + 10 * this.#slackMs()
@@ -231,7 +232,7 @@ class Run {
     }
   }
 
-  /** Whoever watches is told of all that happened, however slowly they read. */
+  /** Waits until every watcher has received all changes, however slowly it reads. */
   async #tellEverything(): Promise<void> {
     const { current } = this.#cluster
     const untilMs = this.#cluster.nowMs + READING_MS_MAX
@@ -251,24 +252,26 @@ class Run {
     checkApplications(this.#clients.applications.calls, { store, keys: KEYS })
   }
 
-  /** Lets time pass; throws what went wrong meanwhile. */
+  /** Advances time, and throws any failure that occurred meanwhile. */
   async #advance(ms: number, isDone?: () => boolean): Promise<void> {
     const { world } = this.#cluster
     await world.run(world.nowMs + ms, isDone)
     if (world.failure !== undefined) throw world.failure
   }
 
-  /** Liveness: a healthy, connected majority answers writes, and goes on doing so, whatever the others suffer. */
+  /**
+   * Checks liveness: a healthy, connected majority serves writes, whatever faults the others have.
+   */
   async #demandProgress(): Promise<void> {
     const cluster = this.#cluster
-    // While the membership changes, what a majority is may not be known to anybody: then all of it is made healthy.
+    // While the membership changes, the majority may be unknown, so all members are healed.
     const { reconfigures } = this.#plan
     const { members } = cluster
     const majority = reconfigures
       ? members.filter((member) => !member.isRemoved && cluster.canTakePart(member))
       : someMajority(members, members.length, cluster.fork())
     if (!reconfigures && 2 * majority.length <= members.length) return
-    // Too many disks are lost by what the membership is now: that is what recovery is for.
+    // The current membership has lost too many disks, which calls for disaster recovery.
     if (reconfigures && cluster.isStuck) return
     const startMs = cluster.nowMs
     this.#injector.keepHealthy(majority)
@@ -291,14 +294,17 @@ class Run {
     }
   }
 
-  /** A leader outside the healthy majority may serve most of it and be cut off from some: those are owed nothing (F16). */
+  /**
+   * A leader outside the healthy majority may serve most of it but be cut off from some members.
+   * Those members need not make progress (F16).
+   */
   #reachesLeader(member: SimMember, healthy: readonly SimMember[]): boolean {
     const { leader, network } = this.#cluster
     if (leader === undefined || healthy.includes(leader)) return true
     return !network.isCut(member.id, leader.id) && !network.isCut(leader.id, member.id)
   }
 
-  /** What slow disks and wires add to every step. */
+  /** Returns the time that slow disks and links add to every step. */
   #slackMs(): number {
     const { diskSpeed, network, reconfigures } = this.#plan
     const { fsyncMs, changeMs, snapshotMs = 0 } = diskSpeed
@@ -317,7 +323,7 @@ class Run {
     void attempt()
   }
 
-  /** Everybody who can run does, and has applied the same. */
+  /** Waits until every member that can run is running and has applied the same entries. */
   async #converge(): Promise<void> {
     const cluster = this.#cluster
     if (cluster.isStuck) return

@@ -1,5 +1,5 @@
-// Single situations told as a story, on a calm simulated cluster: what a numbered fault is, and what must follow from it.
-// All checkers watch; the end demands that everybody agrees.
+// A scripted scenario on an otherwise fault-free simulated cluster. It plays one numbered fault and
+// asserts what must follow. All checkers are active, and at the end all members must agree.
 
 import { SeededPrng } from '../../lib/prng.ts'
 import { type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
@@ -19,16 +19,16 @@ export interface ScenarioOptions {
   readonly seed: number
   readonly members?: number
   readonly settings?: Partial<NodeSettings>
-  /** Nobody wants its timeline. */
+  /** If true, no timeline is recorded. */
   readonly isQuiet?: boolean
-  /** Clients that go on all the time; none if left out. */
+  /** The number of clients that run throughout. The default is none. */
   readonly clients?: number
   readonly onMessage?: (message: PeerMessage) => void
-  /** The story damages states on purpose, so the checkers that would notice are left out. */
+  /** The scenario corrupts states on purpose, so the checkers that would notice are left out. */
   readonly changesMemory?: boolean
-  /** Its members have no membership file. */
+  /** If true, the members have no membership file. */
   readonly isAlone?: boolean
-  /** Beside another, in the same time; its disks may have been restored. */
+  /** Runs the cluster in the same world as another one. Its disks may have been restored. */
   readonly beside?: Pick<ClusterOptions, 'world' | 'clusterId'>
 }
 
@@ -118,7 +118,7 @@ export class Scenario {
     })
   }
 
-  /** All members run and agree on a leader; clients, if there are any, have begun. */
+  /** Starts all members, waits until they agree on a leader, and starts the clients, if any. */
   static async started(options: ScenarioOptions): Promise<Scenario> {
     const scenario = new Scenario(options)
     for (const member of scenario.members) member.start()
@@ -157,7 +157,9 @@ export class Scenario {
     if (world.failure !== undefined) this.fail(world.failure)
   }
 
-  /** Lets time pass until it holds; fails after `withinMs`. Returns how long it took. */
+  /**
+   * Advances time until `holds` returns true, and fails after `withinMs`. Returns the time taken.
+   */
   async until(what: string, holds: () => boolean, withinMs: number): Promise<number> {
     const { world } = this.cluster
     const startMs = world.nowMs
@@ -167,7 +169,7 @@ export class Scenario {
     return world.nowMs - startMs
   }
 
-  /** Everybody who runs and is not cut off follows one leader and has applied an entry of its term. */
+  /** Waits until the given members follow one leader and have applied an entry of its term. */
   agreed(among = this.members, withinMs = 5 * ELECTION_MS): Promise<number> {
     const isAgreed = (): boolean => {
       const leaders = new Set(among.map(({ member }) => member?.driver.leader))
@@ -180,7 +182,7 @@ export class Scenario {
     this.cluster.network.cut(from.id, to.id)
   }
 
-  /** `out`: nothing it sends arrives; `in`: nothing arrives at it. */
+  /** Cuts a member's links. `out` drops what it sends, and `in` drops what is sent to it. */
   cutOff(one: SimMember, direction: 'in' | 'out' | 'both'): void {
     for (const other of this.members) {
       if (other === one) continue
@@ -193,7 +195,7 @@ export class Scenario {
     this.cluster.network.healAll()
   }
 
-  /** The outcome, once it is known; time has to pass for that. */
+  /** Sends a put. The returned object gets the outcome once enough time has passed. */
   put(via: SimMember, timeoutMs = 1000, client = 'story'): { outcome: Outcome | undefined } {
     const asked: { outcome: Outcome | undefined } = { outcome: undefined }
     void this.#keep(asked, this.workload.put(via, client, timeoutMs))
@@ -206,14 +208,14 @@ export class Scenario {
     return asked
   }
 
-  /** Whether a write through `via` is acknowledged within the time. */
+  /** Resolves with true if a write through `via` is acknowledged in time. */
   async serves(via: SimMember, withinMs: number): Promise<boolean> {
     const asked = this.put(via, withinMs)
     await this.pass(withinMs + 20)
     return asked.outcome?.type === 'done'
   }
 
-  /** Everything heals; all who run agree, and nothing was lost on the way. */
+  /** Heals everything, and checks that all running members agree and that nothing was lost. */
   async end(): Promise<void> {
     this.healAll()
     this.workload.stop()

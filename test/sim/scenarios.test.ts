@@ -1,5 +1,6 @@
-// The numbered faults that a simulation can tell better than anything else: elections under cuts, reads through members
-// that are cut off, crashes around flushes and files. Each for several seeds; limits are those of docs/testing.md.
+// The numbered faults that simulation tests best: elections under partitions, reads through
+// isolated members, and crashes around fsyncs and file operations. Each runs with several seeds.
+// The limits are those of docs/testing.md.
 
 import { expect, test } from 'vitest'
 import type { SimMember } from '../../member/src/simulator/member.ts'
@@ -23,7 +24,7 @@ function isLeading({ member }: SimMember): boolean {
   return member?.driver.raft.role === 'leader'
 }
 
-test('everything comes back after all members were killed at once (F3)', async () => {
+test('the cluster recovers after all members are killed at once (F3)', async () => {
   await expectEach({ clients: 4 }, async (scenario) => {
     await scenario.pass(2000)
     for (const member of scenario.members) member.crash(scenario.prng)
@@ -32,13 +33,14 @@ test('everything comes back after all members were killed at once (F3)', async (
   })
 })
 
-test('a leader cut off from everyone steps down within an election timeout, and the rest goes on (F12)', async () => {
+test('an isolated leader steps down within an election timeout, and the others continue (F12)', async () => {
   await expectEach({ clients: 3 }, async (scenario) => {
     const { leader: old, followers } = scenario
     scenario.cutOff(old, 'both')
     const write = scenario.put(old, 900)
     const read = scenario.get(old, 900)
-    // Check-quorum looks once an election timeout: what was heard just before the cut counts until the next look.
+    // Check-quorum runs once per election timeout, so contact just before the cut counts until the
+    // next check.
     await scenario.until('it steps down', () => !isLeading(old), 2 * ELECTION_MS)
     await scenario.until('another leads', () => followers.some(isLeading), 3 * ELECTION_MS)
     expect(await scenario.serves(followers[0]!, 1500)).toBe(true)
@@ -47,11 +49,11 @@ test('a leader cut off from everyone steps down within an election timeout, and 
   })
 })
 
-test('a follower cut off for a minute disturbs nobody when it returns (F13)', async () => {
+test('a follower that was cut off for a minute does not disrupt the cluster when it returns (F13)', async () => {
   await expectEach({ clients: 2 }, cutOffAndBack)
 })
 
-test('a member that can send and not receive keeps nobody from working (F14)', async () => {
+test('a member that can send but not receive does not block the others (F14)', async () => {
   await expectEach({ clients: 2 }, async (scenario) => {
     const [deaf, other] = scenario.followers
     const before = scenario.elections
@@ -62,7 +64,7 @@ test('a member that can send and not receive keeps nobody from working (F14)', a
   })
 })
 
-test('a leader that can send and not receive steps down within two election timeouts (F15)', async () => {
+test('a leader that can send but not receive steps down within two election timeouts (F15)', async () => {
   await expectEach({ clients: 2 }, async (scenario) => {
     const { leader: old, followers } = scenario
     scenario.cutOff(old, 'in')
@@ -73,7 +75,7 @@ test('a leader that can send and not receive steps down within two election time
 })
 
 test.each([0, 1, 2])(
-  'two of three that cannot talk find a stable leader, placement %i (F16)',
+  'three members find a stable leader although two cannot reach each other, placement %i (F16)',
   async (at) => {
     await expectEach({ clients: 2 }, async (scenario) => {
       const before = scenario.elections
@@ -115,7 +117,7 @@ test('a candidate with an old log cannot win; earlier entries are not counted (F
   })
 })
 
-test('power lost around the flush of a vote never makes a second one (F19)', async () => {
+test('a power loss around the fsync of a vote never causes a second vote (F19)', async () => {
   for (let seed = 1; seed <= 40; seed++) {
     const scenario = await Scenario.started({ seed })
     for (let round = 0; round < 4; round++) {
@@ -133,7 +135,7 @@ test('power lost around the flush of a vote never makes a second one (F19)', asy
   }
 })
 
-test('a hand-over to a dead target is given up within an election timeout (F20)', async () => {
+test('a leadership transfer to a dead target is aborted within an election timeout (F20)', async () => {
   await expectEach({ clients: 2 }, async (scenario) => {
     const { leader, followers } = scenario
     const [target, other] = followers
@@ -151,7 +153,7 @@ test('a hand-over to a dead target is given up within an election timeout (F20)'
   })
 })
 
-test('links that come and go all the time leave room for progress (F21)', async () => {
+test('the cluster makes progress while a link keeps flapping (F21)', async () => {
   await expectEach({ clients: 2 }, async (scenario) => {
     const before = scenario.elections
     const [a, b] = scenario.members
@@ -167,7 +169,7 @@ test('links that come and go all the time leave room for progress (F21)', async 
   })
 })
 
-test('messages that are doubled, out of order and minutes late are ignored (F22)', async () => {
+test('messages that are duplicated, reordered and minutes late are ignored (F22)', async () => {
   for (const seed of [1, 2]) {
     const scenario = await Scenario.started({ seed, clients: 3 })
     const { network } = scenario.cluster
@@ -193,7 +195,7 @@ test('messages that are doubled, out of order and minutes late are ignored (F22)
   }
 })
 
-test('a read that meets a fresh leader waits for its first entry, and is answered (F46)', async () => {
+test('a read on a new leader waits for its first entry, and then succeeds (F46)', async () => {
   await expectEach({ clients: 2 }, async (scenario) => {
     const { leader: old, followers } = scenario
     expect(await scenario.serves(old, 500)).toBe(true)
@@ -229,7 +231,7 @@ test('a wall clock moved by an hour changes nothing (F48)', async () => {
   })
 })
 
-test('power lost in any operation of the disk leaves no gap and no double (F28, F31, F34)', async () => {
+test('a power loss in any disk operation leaves no gap and no duplicate (F28, F31, F34)', async () => {
   const settings = { segmentBytes: 16 * 1024, snapshotLogBytes: 4096, tailBytesMax: () => 0 }
   for (let seed = 1; seed <= 10; seed++) {
     const scenario = await Scenario.started({ seed, clients: 6, settings })
@@ -242,13 +244,13 @@ test('power lost in any operation of the disk leaves no gap and no double (F28, 
       await scenario.pass(500)
     }
     await scenario.end()
-    // It did lose its power, nearly each time.
+    // Nearly every armed power loss must actually have happened.
     const lives = scenario.members.reduce((sum, { startCount }) => sum + startCount, 0)
     expect(lives).toBeGreaterThan(3 + 6)
   }
 })
 
-test('a removed leader steps down, and one that keeps running disturbs nobody (F51)', async () => {
+test('a removed leader steps down, and a removed member that keeps running causes no election (F51)', async () => {
   await expectEach({ members: 5, clients: 2 }, async (scenario) => {
     const { leader: old, followers } = scenario
     const removed = old.member!.membership.change(
@@ -272,11 +274,11 @@ test('a removed leader steps down, and one that keeps running disturbs nobody (F
   })
 })
 
-test('a cut through a joint configuration leaves one side that goes on (§6, F53)', async () => {
+test('only one side continues when a joint configuration is partitioned (§6, F53)', async () => {
   await expectEach({}, splitWhileJoint)
 })
 
-test('a replacement asked for again while its joint change is under way is done already (F53)', async () => {
+test('a replacement that is retried during its joint configuration reports the first result (F53)', async () => {
   await expectEach({}, async (scenario) => {
     const { leader, followers } = scenario
     const learner = await joinAs(scenario)
@@ -294,7 +296,7 @@ test('a replacement asked for again while its joint change is under way is done 
       () => leader.member!.stateMachine.confState.votersOutgoing.length > 0,
       1000,
     )
-    // Nobody can leave it meanwhile.
+    // The cut keeps the cluster from leaving the joint configuration.
     scenario.cutOff(leader, 'both')
     const again = ask()
     await scenario.pass(10)
@@ -304,10 +306,10 @@ test('a replacement asked for again while its joint change is under way is done 
   })
 })
 
-test('a leader that was just elected counts nobody who has not answered it (F53)', async () => {
+test('a newly elected leader does not count members that have not responded to it (F53)', async () => {
   await expectEach({}, async (scenario) => {
     const { leader: old, followers } = scenario
-    // Of three one is gone for good, and the next leader has not noticed yet.
+    // One of three members is gone permanently, and the next leader has not noticed yet.
     old.crash(undefined)
     await scenario.until('another leader', () => followers.some(isLeading), 3000)
     const leader = followers.find(isLeading)!

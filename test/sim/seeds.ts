@@ -1,4 +1,5 @@
-// seeds.txt: seeds whose runs need what few others do, each with the mistake that it shows. Every test run runs them.
+// Reads seeds.txt, which lists seeds whose runs reach rare situations, each with the bug that it
+// exposes. Every test run includes them.
 
 import { readFileSync } from 'node:fs'
 

@@ -1,11 +1,12 @@
-// Finds the fewest faults that still make a run fail in the same way: takes away halves, quarters, … down to single ones
-// (delta debugging), as long as there is patience left. The cluster and its clients stay those of the seed.
+// Finds the fewest faults that still make a run fail in the same way. It removes halves, then
+// quarters, down to single faults (delta debugging), until it reaches `runsMax`. The cluster and
+// its clients remain those of the seed.
 
 import type { Plan } from '../../member/src/simulator/plan.ts'
 import { type RunFailure, runPlan } from './run.ts'
 
 export interface Shrunk {
-  /** Numbers of the faults that are left. */
+  /** The numbers of the remaining faults. */
   readonly faults: readonly number[]
   readonly failure: RunFailure
   readonly runs: number
@@ -49,7 +50,9 @@ class Search implements Shrunk {
     return this.runs >= this.#runsMax
   }
 
-  /** Tries to do without each stretch of `size` faults; returns whether it could without any. */
+  /**
+   * Tries to remove each group of `size` consecutive faults. Returns true if any could be removed.
+   */
   async #pass(size: number): Promise<boolean> {
     let isShorter = false
     let at = 0

@@ -1,12 +1,12 @@
-// The simulator's part of every test run: a fixed set of seeds, those of seeds.txt, and the proof that a seed means
-// one run. `make sim` goes on from here with fresh seeds.
+// The simulator's part of every test run: a fixed set of seeds, the seeds of seeds.txt, and a check
+// that a seed determines its run. `make sim` continues from here with fresh seeds.
 
 import { expect, test } from 'vitest'
 import { planOf } from '../../member/src/simulator/plan.ts'
 import { runPlan } from './run.ts'
 import { knownSeeds } from './seeds.ts'
 
-/** About 1,200 virtual seconds. */
+/** These seeds take about 1,200 virtual seconds. */
 const SEEDS = Array.from({ length: 12 }, (_, i) => 1001 + i)
 
 async function mustHold(seed: number): Promise<number> {
@@ -17,13 +17,13 @@ async function mustHold(seed: number): Promise<number> {
   return virtualMs
 }
 
-test('whole clusters keep every promise under random faults (F35, F50, F57)', async () => {
+test('whole clusters keep every guarantee under random faults (F35, F50, F57)', async () => {
   let virtualMs = 0
   for (const seed of SEEDS) virtualMs += await mustHold(seed)
   expect(virtualMs).toBeGreaterThan(800_000)
 })
 
-test.for(knownSeeds())('seed $seed holds, which shows whether $mistake', async ({ seed }) => {
+test.for(knownSeeds())('seed $seed passes, which tests whether $mistake', async ({ seed }) => {
   expect(await mustHold(seed)).toBeGreaterThan(0)
 })
 

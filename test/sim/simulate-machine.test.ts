@@ -1,4 +1,5 @@
-// State machines of applications under simulated faults, and that a machine with a mistake is found out.
+// Runs applications' state machines under simulated faults, and checks that faulty ones are
+// detected.
 
 import { expect, test } from 'vitest'
 import type { MachineDefinition } from '../../member/src/sdk/machine/definition.ts'
@@ -27,14 +28,14 @@ function check({ balance }: Account): void {
 }
 
 test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
-  'every program comes to the same account, seed %i',
+  'every program reaches the same account balance, seed %i',
   async (seed) => {
     const report = await simulateMachine(ACCOUNT, { seed, command, check })
     expect(report.acknowledged).toBeGreaterThan(20)
   },
 )
 
-test('a machine that depends on more than its state and commands is found out', async () => {
+test('a machine that depends on more than its state and commands is detected', async () => {
   let calls = 0
   const apply: typeof ACCOUNT.apply = (state, amount) =>
     (state.balance += amount + (++calls % 7 === 0 ? 1 : 0))
@@ -102,7 +103,7 @@ test.each<[string, Partial<typeof ACCOUNT>, RegExp]>([
     { apply: (state) => Object.assign(state, { pattern: /x/ }).balance },
     /: state\.pattern is an instance of RegExp/,
   ],
-])('%s is found out', async (_, mistake, message) => {
+])('%s is detected', async (_, mistake, message) => {
   await expect(simulateMachine({ ...ACCOUNT, ...mistake }, { seed: 1, command })).rejects.toThrow(
     message,
   )

@@ -1,5 +1,6 @@
-// Bounds that are constants of the sources, drawn small: a run of a minute then passes each many times, as a real member does
-// in months. LIMITS=7 is the seed of the draw; it holds for the whole process. What is a setting is drawn in plan.ts.
+// Draws small values for limits that are constants in the source. A run of a minute then reaches
+// each limit many times, as a real member does in months. LIMITS=7 is the seed of the draw, and
+// applies to the whole process. Limits that are settings are drawn in plan.ts.
 
 import { SeededPrng } from '../../lib/prng.ts'
 import type { Patch } from './patches.ts'
@@ -26,7 +27,8 @@ const LIMITS: readonly (readonly [
   ['mvcc/compaction.ts', 'REMEMBERED_MAX', [1, 2]],
   ['mvcc/snapshot.ts', 'STEP_RECORDS_MAX', [1, 20]],
   ['mvcc/watchers.ts', 'NEWS_RECORDS_MAX', [1, 10]],
-  // Slabs that are full, joined and given back, and leaves that split and merge: a short run has one of each otherwise.
+  // Slabs then fill, merge and are freed, and leaves split and merge. Otherwise a short run has
+  // only one of each.
   ['mvcc/slab.ts', 'SLAB_RECORDS_MAX', [3, 40]],
   ['mvcc/slab.ts', 'SLAB_WORDS_MAX', [2 ** 9, 2 ** 12]],
   ['mvcc/leaf-pool.ts', 'LEAF_ENTRIES_MAX', [4, 8]],
@@ -36,7 +38,7 @@ const LIMITS: readonly (readonly [
   ['wal/snapshot-file.ts', 'READ_BYTES', [100, 5000]],
   ['wal/snapshot-stream.ts', 'DATA_FRAME_BYTES_MAX', [100, 3000]],
   ['node/requests/watching.ts', 'SLICE: HistorySlice', ['{ recordsMax: 1, bytesMax: 1 }']],
-  // New rows go last: a seed then still draws the same for those above, which mutants rely on.
+  // New rows go last, so that a seed keeps drawing the same values above, which mutants rely on.
   ['node/requests/leases.ts', 'REVOKED_MAX', [2, 3]],
   ['node/requests/leases.ts', 'MESSAGE_QUESTIONS_MAX', [1, 2]],
   ['node/start/packed-entries.ts', 'SPARE_BLOCKS_MAX', [0, 1]],
@@ -67,7 +69,7 @@ export function setSafetyPhase(simSafetyPhase: boolean): void {
   Object.assign(globalThis, { simSafetyPhase })
 }
 
-/** Each keeps its own value now and then. */
+/** Returns the patches for a seed. Each limit sometimes keeps its real value. */
 export function smallLimits(seed: number): readonly Patch[] {
   const prng = new SeededPrng(seed)
   return LIMITS.flatMap(([path, name, values]) => {

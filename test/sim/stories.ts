@@ -1,10 +1,10 @@
-// Stories that a test tells and a broken build must fail (mutants.ts).
+// Scenarios that tests run, and that certain mutants must fail (mutants.ts).
 
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Scenario } from './scenario.ts'
 
-/** F13: who was cut off for a minute deposes nobody when it is back. */
+/** F13: a member that was cut off for a minute does not depose the leader when it returns. */
 export async function cutOffAndBack(scenario: Scenario): Promise<void> {
   const { leader, elections } = scenario
   const term = leader.member!.status().term
@@ -20,9 +20,10 @@ export async function cutOffAndBack(scenario: Scenario): Promise<void> {
 }
 
 /**
- * §6: three voters become five, and the moment the joint configuration is in force on the leader the two others of the old
- * half, who do not know of it yet, are on the other side of a cut. Only one side may go on, and the leader answers no reads:
- * the others may have elected another.
+ * §6: three voters become five. As soon as the leader has applied the joint configuration, a
+ * partition separates it from the other two old voters, which have not applied it yet. Only one
+ * side may continue, and the leader must serve no reads, because the others may have elected
+ * another leader.
  */
 export async function splitWhileJoint(scenario: Scenario): Promise<void> {
   const { leader, followers } = scenario
@@ -44,7 +45,9 @@ export async function splitWhileJoint(scenario: Scenario): Promise<void> {
   if (done > 1) throw new CheckFailure('one cluster', 'both sides of a cut acknowledge writes')
 }
 
-/** Requests of a follower overtake each other on their way to the leader: none is taken for one that was there before. */
+/**
+ * A follower's forwarded requests are reordered, and the leader must not drop any as a duplicate.
+ */
 export async function overtaking(scenario: Scenario): Promise<void> {
   const { network } = scenario.cluster
   network.profile = { ...network.profile, reorders: true, delayMaxMs: 20 }

@@ -1,4 +1,5 @@
-// A majority that can commit, commits: on narrow links under a burst of writes, and with a slow disk among it.
+// A majority that can commit does so: under a burst of writes on narrow links, and with a slow
+// disk.
 
 import { expect, test } from 'vitest'
 import { planOf, STRAINS } from '../../member/src/simulator/plan.ts'
@@ -8,7 +9,7 @@ import { demandProgressUnder } from './strains.ts'
 
 const CASES = STRAINS.flatMap((strain) => [3, 5].map((members) => ({ strain, members })))
 
-test.for(CASES)('$members members go on committing under $strain', async ({ strain, members }) => {
+test.for(CASES)('$members members keep committing under $strain', async ({ strain, members }) => {
   for (let seed = 1; seed <= 6; seed++) {
     const scenario = await Scenario.started({ seed, members })
     await scenario.pass(ELECTION_MS)

@@ -22,7 +22,7 @@ export interface StrainOptions {
   readonly prng: Prng
 }
 
-/** Returns whether the cluster was in a state to be tested. It is healthy again afterwards. */
+/** Returns true if the cluster was in a state to be tested. It is healthy again afterwards. */
 export async function demandProgressUnder(
   strain: Strain,
   options: StrainOptions,

@@ -1,4 +1,4 @@
-// What clients that watch have in common, whichever API they use.
+// The types that all watching clients share, whichever API they use.
 
 import type { Prng } from '../../lib/prng.ts'
 import type { Chronicle } from './checkers/chronicle.ts'
@@ -12,25 +12,25 @@ export interface WatchContext {
   readonly prng: Prng
   readonly frontEnd: FrontEnd
   readonly chronicle: Chronicle
-  /** Whether nothing is ever compacted. */
+  /** True if history is never compacted. */
   readonly keepsHistory: boolean
 }
 
-/** What somebody wants to be told of, whichever member does it. */
+/** The changes that a client wants to watch, through any member. */
 export interface Wish {
   readonly range: WatchedRange
-  /** 0: what happens from now on. */
+  /** 0 means from now on. */
   readonly startRevision: number
 }
 
-/** A client and what it is told by one member. */
+/** One client's watch stream to one member. */
 export interface Stream {
   readonly via: SimMember
   /** Resolves when the member or the client has ended it. */
   readonly over: Promise<void>
-  /** What it has still to be told of. */
+  /** The changes that the client has yet to receive. */
   readonly wishes: readonly Wish[]
-  /** Whether something that happened is still to be told. */
+  /** True if the client has not yet received some change that has happened. */
   readonly isBehind: boolean
   readonly eventCount: number
 }

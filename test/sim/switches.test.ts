@@ -1,4 +1,4 @@
-// A build with switches runs the mutant that is switched on, and the source as it is otherwise.
+// A build with switches runs the mutant that is switched on, and otherwise the original source.
 
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'

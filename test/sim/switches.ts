@@ -7,14 +7,18 @@ import type { Mutant } from './mutant.ts'
 import { type Patch, patched, placeOf, rewriteOnLoad } from './patches.ts'
 
 export interface SwitchedPatch extends Patch {
-  /** Of its mutant. */
+  /** The name of the patch's mutant. */
   readonly name: string
 }
 
-/** By mutant, why one of its patches does not fit the source. That fails its own test, and not those of the others. */
+/**
+ * For each mutant whose patch does not fit the source, the error. It fails only that mutant's test.
+ */
 const misfits = new Map<string | undefined, unknown>()
 
-/** To be called before anything of the member is loaded. All mutants are off. */
+/**
+ * This must be called before any of the member's modules is loaded. All mutants start switched off.
+ */
 export function installSwitches(mutants: readonly Mutant[]): void {
   const patches = mutants.flatMap((mutant) =>
     [mutant, ...(mutant.also ?? [])].map((patch) => ({ ...patch, name: mutant.name })),
@@ -38,7 +42,7 @@ function fits(source: string, patch: SwitchedPatch): boolean {
   }
 }
 
-/** From now on this mutant is on and all others are off. Throws if the build could not take it. */
+/** Switches this mutant on and all others off. Throws if its patches did not fit. */
 export function switchTo(name: string | undefined): void {
   if (misfits.has(name)) throw misfits.get(name)
   Object.assign(globalThis, { simMutant: name })
@@ -47,7 +51,7 @@ export function switchTo(name: string | undefined): void {
 export function withSwitches(source: string, patches: readonly SwitchedPatch[]): string {
   const byBody = Map.groupBy(patches, (patch) => bodyAround(source, patch).start)
   let result = source
-  // From the end of the file, so that the places before stay where they are.
+  // Patching from the end of the file keeps the earlier offsets valid.
   for (const [, inBody] of [...byBody].toSorted(([a], [b]) => b - a)) {
     const { start, end } = bodyAround(source, inBody[0]!)
     const body = source.slice(start, end)
@@ -61,8 +65,9 @@ export function withSwitches(source: string, patches: readonly SwitchedPatch[]):
 }
 
 /**
- * What stands between the braces of the function or method that a patch changes. The sources are formatted, so the
- * indentation tells: none for a function, two spaces for a method.
+ * Returns the range between the braces of the function or method that a patch changes. The sources
+ * are formatted, so the indentation identifies it: none for a function, and two spaces for a
+ * method.
  */
 function bodyAround(source: string, patch: Patch): { start: number; end: number } {
   const place = placeOf(source, patch)

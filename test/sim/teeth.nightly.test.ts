@@ -1,5 +1,6 @@
-// The simulator has teeth: every broken build of mutants.ts is caught by the checkers named there, within the seeds named
-// there. One process tries them one after the other (switches.ts). Bounds are constants: each seed of small ones has its own.
+// Mutation testing of the simulator: every mutant in mutants.ts is caught by the checkers and
+// within the seeds that it names. One process tries them one after another (switches.ts). Limits
+// are constants, so each seed of small limits needs its own process.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +12,7 @@ import type { Question, Verdict } from './teeth.ts'
 const here = import.meta.dirname
 const OPTIONS = { timeout: 600_000 }
 
-/** By the seed of small bounds, the process that waits for the next question. One that has not answered is ended. */
+/** The idle process for each seed of small limits. A process that has not responded is killed. */
 const idle = new Map<number | undefined, ChildProcess>()
 afterAll(async () => {
   for (const child of idle.values()) {
@@ -56,7 +57,7 @@ test.for(MUTANTS)('a build in which $what is caught ($name)', OPTIONS, async (mu
   expect(mutant.caughtBy).toContain(checker)
 })
 
-/** One for each process, and for each kind of run in it. */
+/** There is one control for each process, and for each kind of run in it. */
 const CONTROLS = [
   MUTANTS.find(({ name }) => name === 'no-flush')!,
   MUTANTS.find(({ limits }) => limits !== undefined)!,

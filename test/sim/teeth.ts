@@ -1,5 +1,6 @@
-// The process of teeth.nightly.test.ts. It is sent the name of a mutant, runs seeds against it until a checker catches it, and
-// answers with the verdict. Its build has a switch for each mutant (mutate.ts).
+// The child process of the nightly mutation test. It receives the name of a mutant, runs seeds
+// against it until a checker catches it, and responds with the result. Its build has a switch for
+// each mutant (mutate.ts).
 
 import { runSeed } from '../transport-sim/run.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
@@ -16,14 +17,17 @@ export interface Question {
   readonly isOff?: boolean
 }
 
-/** Empty if no checker failed. */
+/** The result is empty if no checker failed. */
 export interface Verdict {
   readonly seed?: number
   readonly checker?: string
   readonly what?: string
 }
 
-/** The plan of a seed, with what the mutant needs to show at all. Damage and changes of membership do not go together. */
+/**
+ * Returns the plan of a seed with the conditions that the mutant needs. Disk damage and membership
+ * changes are never combined.
+ */
 function conditioned(seed: number, conditions: MutantConditions): Plan {
   const {
     damage,
@@ -38,7 +42,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     overlaps = false,
     trims = false,
   } = conditions
-  // What is compacted cannot be looked back at: other mutants are caught sooner without.
+  // Checkers cannot read compacted history, so other mutants are caught sooner without compaction.
   const plan = planOf(seed, {
     reconfigures: membership === true,
     compacts: compaction,
@@ -108,7 +112,7 @@ async function judge({ name, isOff = false }: Question): Promise<Verdict> {
   return {}
 }
 
-// A rejection that nobody handles ends the process, and fails the test that waits for it.
+// An unhandled rejection ends the process, and fails the test that waits for it.
 process.on('message', (question: Question) => {
   void judge(question).then((verdict) => process.send!(verdict))
 })

@@ -1,4 +1,4 @@
-// Mutants of users and their rights.
+// Mutants of users and their permissions.
 
 import type { Mutant } from './mutant.ts'
 

@@ -1,5 +1,6 @@
-// An administrator who turns authentication on and off, and changes passwords and permissions, through any member while faults
-// come and go; and users who log in and put, read and watch meanwhile. All other clients of such a run may do everything.
+// An administrator turns authentication on and off, and changes passwords and permissions, through
+// any member while faults come and go. Meanwhile users log in, put, read and watch. All other
+// clients of such a run have every permission.
 
 import type { Prng } from '../../lib/prng.ts'
 import { AUTH_METHODS } from '../../member/src/etcd-api/services/auth.ts'
@@ -35,7 +36,7 @@ interface Session {
 
 export class Users {
   readonly #options: UsersOptions
-  /** The last one that was sent for each user; no two are the same. */
+  /** The last password that was sent for each user. No password is used twice. */
   readonly #passwords = new Map(NAMES.map((name) => [name, '0']))
   #passwordCount = 0
   #isStopped = false
@@ -55,7 +56,9 @@ export class Users {
     this.#isStopped = true
   }
 
-  /** Until each first step was acknowledged or found done; then at random. */
+  /**
+   * Repeats each setup step until it is acknowledged or found done, and then makes random changes.
+   */
   async #administer(): Promise<void> {
     const { cluster, prng, frontEnd } = this.#options
     const steps = firstSteps()

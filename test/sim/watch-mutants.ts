@@ -1,4 +1,4 @@
-// Broken builds whose mistake is in what watchers are told.
+// Mutants of the events that watchers receive.
 
 import type { Mutant } from './mutant.ts'
 

@@ -1,4 +1,5 @@
-// A client of etcd's Watch service with several watchers on one stream. It asks for progress now and then.
+// A client of etcd's Watch service with several watchers on one stream. It periodically requests
+// progress.
 
 import { toLease } from '../../member/src/apply/request.ts'
 import { watch } from '../../member/src/etcd-api/services/watch.ts'
@@ -17,9 +18,9 @@ import type { SimCall } from '../../member/src/simulator/front-end.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Stream, WatchContext, Wish } from './stream.ts'
 
-/** Between two questions for progress. */
+/** The interval between two progress requests. */
 const ASK_MS = 900
-/** Between two messages that are read: most clients keep up. */
+/** The time that a client takes to read a message. Most clients keep up. */
 const READ_MS = [0, 0, 0, 20, 300]
 const NO_PUTS = 0
 const NO_DELETES = 1
@@ -30,7 +31,7 @@ const decoder = new TextDecoder()
 
 interface Watcher {
   readonly wish: Wish
-  /** Undefined until the member has said that it exists. */
+  /** This is undefined until the member has confirmed the watcher's creation. */
   watched: Watched | undefined
 }
 
@@ -131,7 +132,7 @@ export class WatchStream implements Stream {
     if (canceled) {
       if (compactRevision === 0) this.#fail('a watcher ends that nobody ended')
       watched.compacted(compactRevision)
-      // The client reads the present anew, and goes on from there.
+      // The client reads the current state again, and continues from there.
       this.#watchers.delete(watchId)
     } else if (events.length === 0) {
       watched.progress(revision)

@@ -1,24 +1,25 @@
-// Clients that watch keys through any member, by etcd's service or as the REST API does: some read slowly, some begin in the past
-// or the future. When their member goes, they go on elsewhere from where they were. checkers/watched.ts judges what they hear.
+// Clients that watch keys through any member, with etcd's service or as the REST API does. Some
+// read slowly, and some start in the past or the future. When their member goes away, they resume
+// on another one. checkers/watched.ts checks what they receive.
 
 import { KeyStream } from './key-stream.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { Stream, WatchContext, Wish } from './stream.ts'
 import { WatchStream } from './watch-stream.ts'
 
-/** Clients of etcd's service, and watchers on a stream of theirs at the most. */
+/** The number of clients of etcd's service, and the most watchers on one of their streams. */
 const STREAMS = 3
 const WATCHERS_MAX = 3
 /** Clients of the REST API, with one watcher each. */
 const KEY_STREAMS = 1
 const REST_MS = 500
-/** How long a client stays with a member at the most. */
+/** The longest time that a client stays with one member. */
 const STAY_MS = 20_000
-/** How far in the past a watcher begins at the most, and in the future. */
+/** The most revisions by which a watcher starts in the past, and in the future. */
 const BACK_MAX = 40
 const AHEAD_MAX = 5
 
-/** What keys of all clients begin with. */
+/** The prefixes of all clients' keys. */
 const KEY_BEGINNINGS = ['a', 'k', 'l', 'p']
 
 interface WatchersOptions extends WatchContext {
@@ -35,7 +36,7 @@ export class Watchers {
     this.#options = options
   }
 
-  /** Changes that anybody was told of. */
+  /** The number of changes that all watchers have received. */
   get eventCount(): number {
     let count = this.#eventCount
     for (const stream of this.#streams) count += stream.eventCount
@@ -48,12 +49,12 @@ export class Watchers {
     }
   }
 
-  /** Nobody begins anew; those who watch go on. */
+  /** Opens no new streams. The open ones continue. */
   stop(): void {
     this.#isStopped = true
   }
 
-  /** Somebody who watches through one of these and does not know everything yet. */
+  /** Returns a stream through one of these members that has not yet received every change. */
   behind(among: readonly SimMember[]): Stream | undefined {
     for (const stream of this.#streams) {
       if (among.includes(stream.via) && stream.isBehind) return stream

@@ -1,6 +1,7 @@
-// What applications are told of many keys at once is what the keys were, one by one, at the revision that the answer carries:
-// rows, count and limit of a range; the guard and the effect of a transaction, all of it or nothing; what a delete of a range
-// took away. Read from a member at the end, revision by revision. No answer is older than one that was seen before.
+// Checks each multi-key response against the individual keys at the response's revision: the rows,
+// count and limit of a range, the comparison and the atomic effect of a transaction, and the keys
+// that a range delete removed. The keys are read from a member at the end of the run, revision by
+// revision. No response may be older than one that was seen before its request.
 
 import { unreachable } from '../../../lib/assert.ts'
 import type { Store as WholeStore } from '../../../member/src/mvcc/store.ts'
@@ -11,16 +12,19 @@ type Store = Pick<WholeStore, 'get' | 'compactRevision'>
 export type Ask =
   | {
       readonly type: 'range'
-      /** The first key, and the one behind the last. */
+      /** The half-open key range `[from, to)`. */
       readonly from: string
       readonly to: string
-      /** 0: none. */
+      /** 0 means no limit. */
       readonly limit: number
-      /** 0: the latest. */
+      /** 0 means the latest revision. */
       readonly revision: number
       readonly isSerializable: boolean
     }
-  /** Writes both keys if the first was last changed at `modRevision`; 0: if it does not exist. */
+  /**
+   * Writes both keys if the first was last changed at `modRevision`, or with 0 if it does not
+   * exist.
+   */
   | {
       readonly type: 'swap'
       readonly keys: readonly [string, string]
@@ -49,7 +53,7 @@ export type Told =
 export interface Call {
   readonly via: string
   readonly ask: Ask
-  /** The newest revision that anybody had been told of when it was asked. */
+  /** The newest revision that any client had seen when the request was sent. */
   readonly seen: number
   readonly told: Told
 }
@@ -57,7 +61,7 @@ export interface Call {
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** `store`: of a member that has applied everything; `keys` in their order. */
+/** `store` must belong to a member that has applied everything, and `keys` must be sorted. */
 export function checkApplications(
   calls: readonly Call[],
   { store, keys }: { readonly store: Store; readonly keys: readonly string[] },
@@ -85,7 +89,7 @@ function problemOf(
   const { revision } = told
   const isSerializable = ask.type === 'range' && ask.isSerializable
   if (revision < seen && !isSerializable) return `an answer older than revision ${seen}`
-  // What is before a write cannot be read where that write is the oldest that is left.
+  // The state before a write cannot be read if that write is the oldest revision left.
   if (revision - 1 < Math.max(1, store.compactRevision)) return undefined
   const within = (from: string, to: string, when: number): readonly Row[] =>
     keys

@@ -32,7 +32,7 @@ import { MemoryArchive, replayOptions, stateHashOf } from '../../support/memory-
 /** Hashing reads the whole state, so only every so many indexes have a hash. */
 const HASH_EVERY = 16
 
-/** What the first member that applied an entry had then. */
+/** The state of the first member that applied an entry, right after it did. */
 interface Moment {
   readonly index: number
   readonly revision: number
@@ -64,7 +64,7 @@ export class Archived implements Checker {
   /** These include the files that were removed since. */
   readonly #bases: BaseFile[] = []
   readonly #logEnds = new Set<number>()
-  /** The heads of the pages which said that entries were gone. */
+  /** The head indexes of the pages that reported entries as gone. */
   readonly #goneAt = new Set<number>()
   #committed = 0
 

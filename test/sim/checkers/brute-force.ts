@@ -1,5 +1,6 @@
-// Linearizability by trying every order on a concrete store of all keys with one revision: slow, obvious, for the checker's
-// own test. Others may write between two revisions (the checker allows it too), so revisions may leave gaps.
+// Checks linearizability by trying every order on a concrete store of all keys with one revision.
+// It is slow but obviously correct, and serves to test the real checker. Like that checker, it
+// allows other clients to write between two revisions, so revisions may have gaps.
 
 import {
   mayWrite,
@@ -13,7 +14,7 @@ interface Store {
   readonly keys: ReadonlyMap<string, ReadValue>
 }
 
-/** Whether some order explains the history. At most eight operations or so. */
+/** True if some order explains the history. It handles up to about eight operations. */
 export function bruteForce(operations: readonly Operation[]): boolean {
   const possible = operations.filter(
     ({ request, outcome }) =>
@@ -42,7 +43,7 @@ function search(store: Store, left: readonly Operation[], revisionMax: number): 
   return false
 }
 
-/** Every store the operation can lead to if it takes effect now with its answer. */
+/** Returns every store that can result if the operation takes effect now with its response. */
 function effects(store: Store, operation: Operation, revisionMax: number): Store[] {
   const { request, outcome } = operation
   if (outcome.type === 'done') {

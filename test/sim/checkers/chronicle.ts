@@ -1,5 +1,6 @@
-// Every change of the key space in the order of its revisions, as the members that applied it first showed it: told apart by what
-// the keys are after each entry, and not by the history that watchers are served from.
+// Records every change of the key space in revision order, from the first member that applies it.
+// Changes are derived by comparing the keys after each entry, independently of the history from
+// which watchers are served.
 
 import type { Store as WholeStore } from '../../../member/src/mvcc/store.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
@@ -11,13 +12,13 @@ export interface KeyState {
   readonly value: string
   readonly createRevision: number
   readonly modRevision: number
-  /** Undefined: not told. */
+  /** This is undefined if the API does not report the lease. */
   readonly lease: string | undefined
 }
 
 export interface Change {
   readonly key: string
-  /** Undefined: it is deleted. */
+  /** This is undefined if the key is deleted. */
   readonly after: KeyState | undefined
   readonly before: KeyState | undefined
 }
@@ -29,12 +30,12 @@ const decoder = new TextDecoder()
 export class Chronicle implements Checker {
   readonly name = 'chronicle'
   readonly #keys = new Map<string, KeyState>()
-  /** By revision, in the order of their keys; a revision without an entry was seen by nobody. */
+  /** The changes of each revision, sorted by key. A revision that was not observed has no entry. */
   readonly #changes = new Map<number, readonly Change[]>()
   #revision = 1
   #index = 0
 
-  /** The newest that any member has shown. */
+  /** The newest revision that any member has applied. */
   get revision(): number {
     return this.#revision
   }
@@ -46,7 +47,8 @@ export class Chronicle implements Checker {
 
   onApplied(_member: SimMember, { index, stateMachine: { store } }: AppliedEntry): void {
     if (store.revision <= this.#revision) return
-    // An entry makes one revision at the most: where several are new, nobody has shown those before the last.
+    // An entry creates at most one revision. If several are new, the earlier ones were not
+    // observed.
     const isWhole = store.revision === this.#revision + 1
     const changes = this.#look(store, this.#revision + 1)
     this.#revision = store.revision
@@ -54,12 +56,12 @@ export class Chronicle implements Checker {
     if (isWhole) this.#changes.set(this.#revision, changes)
   }
 
-  /** Undefined: nobody knows what was changed. */
+  /** Returns the changes of a revision, or undefined if they were not observed. */
   at(revision: number): readonly Change[] | undefined {
     return this.#changes.get(revision)
   }
 
-  /** Keys as they are after the newest revision. */
+  /** Returns the keys that are attached to the lease at the newest revision. */
   hangingOn(lease: string): readonly string[] {
     return Array.from(this.#keys)
       .filter(([, state]) => state.lease === lease)

@@ -1,5 +1,6 @@
-// Election Safety (§5.2): at most one leader a term, at most one vote of a member a term, across all its lives. A vote is
-// what left the member: a granted MsgVoteResp, or its own MsgVote, which is a vote for itself. Pre-votes bind nobody (F19).
+// Election Safety (§5.2): a term has at most one leader, and a member casts at most one vote per
+// term, even across restarts. A vote is a message that the member sent: a granted MsgVoteResp, or
+// its own MsgVote, which is a vote for itself. Pre-votes are not binding (F19).
 
 import type { PeerMessage } from '../../../member/src/raft/message.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'

@@ -1,6 +1,7 @@
-// How long leases last (F49): never shorter than they were granted or renewed for, whoever leads by then, and after a change of
-// leader an election timeout longer. Only the leader of the term lets them run out, each of them once. Time is the world's:
-// clocks of members may run faster, and then a lease ends as much earlier.
+// Checks how long leases last (F49). A lease lasts at least its TTL from its grant or renewal,
+// whichever member leads, and an election timeout longer after a leader change. Only the leader of
+// the term expires a lease, and only once. Times are in simulated world time: if a member's clock
+// runs fast, a lease may end correspondingly earlier.
 
 import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
@@ -14,29 +15,32 @@ import {
 
 interface Lease {
   readonly ttlMs: number
-  /** Its time began anew at this moment, or later. */
+  /** The TTL restarted at this time or later. */
   sinceMs: number
-  /** Until when a renewal may have had its effect: for ever where one has no answer. */
+  /**
+   * The latest time at which a renewal may have taken effect. It is infinite while one has no
+   * response.
+   */
   renewedUntilMs: number
   unansweredCount: number
   isRevoked: boolean
   endedMs: number | undefined
 }
 
-/** Of fractions of milliseconds that clocks round. */
+/** This allows for clocks that round fractions of a millisecond. */
 const ROUNDING_MS = 1
 
 export class LeaseTimes implements Checker {
   readonly name = 'lease times'
-  /** Leases of clients that tell what they do with them. */
+  /** The leases whose clients report what they do with them. */
   readonly #known = new Set<string>()
   readonly #leases = new Map<string, Lease>()
-  /** Who led each term, and since when. */
+  /** The leader of each term, and the time of its election. */
   readonly #leaders = new Map<number, { readonly member: SimMember; readonly sinceMs: number }>()
   #appliedIndex = 0
   expiredCount = 0
 
-  /** One that has not ended. */
+  /** The ID of some lease that has not ended. */
   get open(): string | undefined {
     for (const [id, { endedMs }] of this.#leases) if (endedMs === undefined) return id
     return undefined
@@ -56,7 +60,7 @@ export class LeaseTimes implements Checker {
     this.#leaders.set(fields['term'] as number, { member, sinceMs: nowMs })
   }
 
-  /** When something happened that nobody was seen to apply is not known: such leases are left alone. */
+  /** Forgets leases that ended in entries that were not observed, because the time is unknown. */
   onState({ appliedIndex, leases }: Parameters<NonNullable<Checker['onState']>>[0]): void {
     if (appliedIndex <= this.#appliedIndex) return
     this.#appliedIndex = appliedIndex
@@ -66,7 +70,7 @@ export class LeaseTimes implements Checker {
   }
 
   onApplied(_member: SimMember, { index, term, result }: AppliedEntry, view: View): void {
-    // The first to apply an entry shows when it happened.
+    // The first member to apply an entry determines its time.
     if (index <= this.#appliedIndex) return
     this.#appliedIndex = index
     if (result === undefined) return
@@ -92,7 +96,7 @@ export class LeaseTimes implements Checker {
       case 'renewed':
         if (--lease.unansweredCount === 0) lease.renewedUntilMs = view.nowMs
         lease.sinceMs = Math.max(lease.sinceMs, news.askedMs)
-        // What ended while the answer was on its way ended too early all the same.
+        // A lease that ended while the response was in flight still ended too early.
         if (lease.endedMs !== undefined) this.#mustHaveLasted(news.id, lease, view)
         return
       default:
@@ -123,7 +127,7 @@ export class LeaseTimes implements Checker {
       this.#fail(`lease ${id} is ended in term ${by.term} by another member than ${member.name}`)
     }
     if (lease.renewedUntilMs >= sinceMs) return
-    // Whoever led before may have renewed it until a moment ago.
+    // The previous leader may have renewed the lease until just before the election.
     this.#mustHaveLasted(id, { ...lease, sinceMs, ttlMs: lease.ttlMs + view.plan.electionMs }, view)
   }
 

@@ -1,5 +1,5 @@
-// What hangs on a lease goes with it, all of it in one revision and nothing else (F49): compared with the chronicle, which has
-// to be told of each entry first.
+// Checks that the end of a lease deletes all its keys, and no others, in one revision (F49). It
+// compares with the chronicle, which must receive each entry first.
 
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import type { Chronicle } from './chronicle.ts'

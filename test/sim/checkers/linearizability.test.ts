@@ -1,4 +1,5 @@
-// The checker against brute force on small random histories, against histories whose verdict is known, and for speed.
+// Tests the checker against brute force on small random histories, against histories with a known
+// result, and for speed.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -15,7 +16,7 @@ import {
 import { checkLinearizable } from '../../../member/src/simulator/checkers/linearizability.ts'
 import { PERTURBATIONS, type Perturbation, randomHistory } from './random-history.ts'
 
-/** One random small history, the same for the same seed. */
+/** Returns a small random history that depends only on its arguments. */
 function smallHistory(
   seed: number,
   perturbation: Perturbation,
@@ -38,7 +39,7 @@ function show(operations: readonly Operation[]): string {
 
 describe('against brute force', () => {
   for (const perturbation of PERTURBATIONS) {
-    test(`gives the same verdict on 1,500 small histories of one key (${perturbation})`, () => {
+    test(`the checker gives the same result on 1,500 small histories of one key (${perturbation})`, () => {
       let accepted = 0
       for (let seed = 0; seed < 1500; seed++) {
         const operations = smallHistory(seed, perturbation, 1)
@@ -47,14 +48,14 @@ describe('against brute force', () => {
         expect(verdict.accepted, `seed ${seed}\n${show(operations)}`).toBe(expected)
         accepted += Number(expected)
       }
-      // Both verdicts occur, or none of this would show anything.
+      // Both results must occur, or the comparison would prove nothing.
       const [least, most] = perturbation === 'none' ? [1500, 1500] : [150, 1425]
       expect(accepted).toBeGreaterThanOrEqual(least)
       expect(accepted).toBeLessThanOrEqual(most)
     })
   }
 
-  test('gives the same verdict on 3,000 small histories of two keys with every outcome known', () => {
+  test('the checker gives the same result on 3,000 small histories of two keys with every outcome known', () => {
     for (let seed = 0; seed < 3000; seed++) {
       const perturbation = PERTURBATIONS[seed % PERTURBATIONS.length]!
       const prng = new SeededPrng(seed)
@@ -71,7 +72,7 @@ describe('against brute force', () => {
     }
   })
 
-  test('never refuses a history of two keys with unknown outcomes that brute force explains', () => {
+  test('the checker accepts every history of two keys with unknown outcomes that brute force explains', () => {
     for (let seed = 0; seed < 3000; seed++) {
       const operations = smallHistory(seed, PERTURBATIONS[seed % PERTURBATIONS.length]!, 2)
       if (!bruteForce(operations)) continue
@@ -81,7 +82,7 @@ describe('against brute force', () => {
   })
 })
 
-/** Builds a history from lines: each starts or ends one operation, in this order. */
+/** Builds a history from calls that each start or end one operation, in order. */
 class Story {
   readonly #history = new History()
   readonly #ids = new Map<string, number>()
@@ -101,7 +102,7 @@ class Story {
     return this
   }
 
-  /** A whole operation by itself. */
+  /** Adds an operation that starts and ends without overlapping another start or end. */
   whole(name: string, request: Request, response: Response | 'failed' | 'unknown'): this {
     return this.start(name, request).end(name, response)
   }
@@ -143,7 +144,7 @@ const removed = (revision: number, deleted = 1): Response => ({
   deleted,
 })
 
-describe('histories that one store can have given', () => {
+describe('histories that a single store can produce', () => {
   test('an unknown put takes effect long after its client gave up', () => {
     const story = new Story()
       .whole('a', put('1'), 'unknown')
@@ -162,7 +163,7 @@ describe('histories that one store can have given', () => {
     expect(story.verdict()).toBe('accepted')
   })
 
-  test('an unknown put nobody read explains a version', () => {
+  test('an unknown put that no client read explains a version', () => {
     const story = new Story()
       .whole('a', put('1'), written(2))
       .whole('b', put('2'), 'unknown')
@@ -170,7 +171,7 @@ describe('histories that one store can have given', () => {
     expect(story.verdict()).toBe('accepted')
   })
 
-  test('an unknown delete explains a key that starts anew', () => {
+  test('an unknown delete explains a key that is created again', () => {
     const story = new Story()
       .whole('a', put('1'), written(2))
       .whole('b', remove(), 'unknown')
@@ -181,7 +182,7 @@ describe('histories that one store can have given', () => {
     expect(story.verdict()).toBe('accepted')
   })
 
-  test('reads that overlap a put see it or not', () => {
+  test('a read that overlaps a put may or may not see it', () => {
     const story = new Story()
       .start('a', put('1'))
       .whole('b', get(), read(1))
@@ -190,7 +191,7 @@ describe('histories that one store can have given', () => {
     expect(story.verdict()).toBe('accepted')
   })
 
-  test('a serializable read is old', () => {
+  test('a serializable read may be stale', () => {
     const story = new Story()
       .whole('a', put('1'), written(2))
       .whole('b', put('2'), written(3, 2, 2))
@@ -200,7 +201,7 @@ describe('histories that one store can have given', () => {
   })
 })
 
-describe('histories that no store can have given', () => {
+describe('histories that no store can produce', () => {
   const first = (): Story => new Story().whole('a', put('1'), written(2))
   const cases: [name: string, story: Story, says: string][] = [
     ['an acknowledged put is gone', first().whole('b', get(), read(3)), 'misses a write'],

@@ -1,5 +1,5 @@
-// Histories of a store that behaves, or misbehaves in one stated way, under random concurrency: for the checker's own test
-// and for measuring its speed.
+// Generates random concurrent histories of a store that is correct, or has one given bug. They
+// serve to test the checker and to measure its speed.
 
 import type { Prng } from '../../../lib/prng.ts'
 import {
@@ -11,17 +11,17 @@ import {
 } from '../../../member/src/simulator/checkers/history.ts'
 
 export const PERTURBATIONS = [
-  /** Behaves. */
+  /** The store is correct. */
   'none',
-  /** A put that is acknowledged and forgotten. */
+  /** A put is acknowledged and lost. */
   'lostWrite',
-  /** A read of the state as it was a few operations ago. */
+  /** A read returns the state of a few operations ago. */
   'staleRead',
-  /** A put that takes effect twice. */
+  /** A put takes effect twice. */
   'appliedTwice',
-  /** A put that took effect and is reported as certainly failed. */
+  /** A put takes effect but is reported as definitely failed. */
   'failedButApplied',
-  /** An answer with one number changed. */
+  /** One number in a response is wrong. */
   'wrongNumber',
 ] as const
 export type Perturbation = (typeof PERTURBATIONS)[number]
@@ -37,7 +37,7 @@ export interface RandomHistoryOptions {
   readonly operations: number
   readonly clients: number
   readonly keys: number
-  /** One in so many operations ends unknown; 0: none. */
+  /** One in this many operations has an unknown outcome. With 0, none has. */
   readonly unknownOneIn: number
   readonly perturbation: Perturbation
 }
@@ -54,7 +54,7 @@ class RandomStore {
   readonly #options: RandomHistoryOptions
   readonly #prng: Prng
   #running: Running[] = []
-  /** Gave up waiting: may take effect at any time. */
+  /** The operations that their clients gave up on. They may take effect at any time. */
   readonly #forgotten: Running[] = []
   #keys = new Map<string, ReadValue>()
   #revision = 1

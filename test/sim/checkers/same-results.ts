@@ -1,5 +1,5 @@
-// What becomes of an entry is the same on all members that apply it, refusals and what transactions read included (promise 9,
-// F58): whichever member answers, its client is told the same.
+// Checks that an entry has the same result on all members that apply it, including refusals and
+// what transactions read (guarantee 9, F58). A client thus gets the same response from any member.
 
 import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
 import { Records } from '../../../member/src/mvcc/records.ts'
@@ -18,7 +18,7 @@ interface Seen {
 export class SameResults implements Checker {
   readonly name = 'same results'
   readonly #results = new Map<number, Seen>()
-  /** Entries by what was refused, and `done` for the others. */
+  /** The number of entries by reason for refusal, with the others under `done`. */
   readonly counts = new Map<string, number>()
 
   onApplied(member: SimMember, { index, result }: AppliedEntry): void {

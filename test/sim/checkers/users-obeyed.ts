@@ -1,6 +1,7 @@
-// No member applies a put, answers a read or tells a watcher unless the state at that moment lets its user do so, with the
-// password that the user logged in with (X10, X11). The value of a put is its login, `name:password`. That members have the same
-// users is part of the hash of their states.
+// Checks that a member applies a put, serves a read or notifies a watcher only if its state at that
+// moment permits this to the user, with the password of the user's login (X10, X11). The value of a
+// put is its login, `name:password`. The state hash already checks that members have the same
+// users.
 
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
@@ -10,18 +11,18 @@ import {
   type Checker,
 } from '../../../member/src/simulator/checkers/checker.ts'
 
-/** In their order; no other client has them. */
+/** The keys, in sorted order. No other client uses them. */
 export const USER_KEYS = ['user-a', 'user-b', 'user-c']
-/** In place of a login, while authentication is off. */
+/** This stands for any login while authentication is off. */
 const ANYBODY = '*'
 
 type State = Pick<StateMachine, 'store' | 'auth'>
 
 export class UsersObeyed implements Checker {
   readonly name = 'users'
-  /** By revision of the store: `login key` of all that could be read at some time during it. */
+  /** For each revision, every `login key` pair that was readable at some time during it. */
   readonly #readable = new Map<number, Set<string>>()
-  /** Puts and answers that needed a permission, and requests that were refused for want of one. */
+  /** The puts and responses that needed a permission, and the requests refused for lack of one. */
   allowedCount = 0
   refusedCount = 0
 
@@ -45,7 +46,7 @@ export class UsersObeyed implements Checker {
     }
   }
 
-  /** A member at this revision has told a user about the key. */
+  /** Checks that the user was allowed to read the key that a member returned at this revision. */
   told(login: string, key: string, revision: number): void {
     if (this.#allows(this.#readable.get(revision) ?? new Set(), login, key)) return
     throw new CheckFailure(this.name, `${login} is told of ${key} at revision ${revision}`)
@@ -58,7 +59,7 @@ export class UsersObeyed implements Checker {
   }
 }
 
-/** From the records alone, key by key. */
+/** Yields each permitted `login key` pair, computed from the stored users and roles alone. */
 function* rightsOf({ isEnabled, users, roles }: State['auth'], use: 'read' | 'write') {
   if (!isEnabled) yield ANYBODY
   for (const { name, passwordHash, roles: held } of users.values()) {

@@ -1,12 +1,14 @@
-// What one watcher is told (promise 3): every change that it asked for, once, in the order of revisions, none of them in two
-// parts, with the value before it; a notice of progress only once everything up to it was told; and an end for want of history
-// only where some of that is compacted. Compared with the chronicle after each message.
+// Checks the messages of one watcher against the chronicle (guarantee 3):
+// - It receives every requested change once, in revision order, with the previous value.
+// - No revision is split.
+// - A progress notification comes only after all changes up to its revision.
+// - The watch ends as compacted only if some of the history that it needs is compacted.
 
 import type { Change, Chronicle, KeyState } from './chronicle.ts'
 import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
 
 export interface WatchedRange {
-  /** The first key, and the one behind the last. */
+  /** The half-open key range `[from, to)`. */
   readonly from: string
   readonly to: string
   readonly isWithoutPuts: boolean
@@ -17,22 +19,22 @@ export interface WatchedRange {
 export interface ToldEvent {
   readonly key: string
   readonly revision: number
-  /** Undefined for a deletion. */
+  /** This is undefined for a deletion. */
   readonly after: KeyState | undefined
-  /** Undefined also where it was not asked for. */
+  /** This is also undefined if the previous value was not requested. */
   readonly before: KeyState | undefined
 }
 
 export class Watched {
   readonly #chronicle: Chronicle
   readonly #range: WatchedRange
-  /** Whether what came before a change is always there still. */
+  /** True if the previous value of a change is always still available. */
   readonly #keepsHistory: boolean
-  /** For people. */
+  /** The watcher's name in failure messages. */
   readonly #who: string
-  /** Of a message that came in pieces: not all of it is there yet. */
+  /** The events of a fragmented message that is still incomplete. */
   #parts: ToldEvent[] = []
-  /** Everything before it has been told. */
+  /** All changes before this revision have been received. */
   nextRevision: number
 
   constructor(options: {
@@ -49,7 +51,7 @@ export class Watched {
     this.#who = options.who
   }
 
-  /** `revision`: of the message, if it has one. */
+  /** Checks the events of one message. `revision` is the message's revision, if it has one. */
   events(events: readonly ToldEvent[], revision: number | undefined, isPart = false): void {
     const all = [...this.#parts, ...events]
     this.#parts = isPart ? all : []
@@ -61,7 +63,7 @@ export class Watched {
     this.#mustBeAll(all, last)
   }
 
-  /** Nothing up to `revision` is still to come. */
+  /** Checks a progress notification, which says that all changes up to `revision` were sent. */
   progress(revision: number): void {
     if (this.#parts.length > 0) this.#fail('is told of progress within a message')
     this.#mustBeAll([], revision)
@@ -73,7 +75,7 @@ export class Watched {
     this.#fail(`ends for a compaction ${what}`)
   }
 
-  /** Whether something that happened is still to be told. */
+  /** True if the watcher has not yet received some change that has happened. */
   get isBehind(): boolean {
     for (let at = this.nextRevision; at <= this.#chronicle.revision; at++) {
       if ((this.#expected(at) ?? []).length > 0) return true
@@ -81,7 +83,7 @@ export class Watched {
     return false
   }
 
-  /** `told` is all that there was to be told from the next revision to `revision`. */
+  /** Checks that `received` is exactly the changes from `nextRevision` to `revision`. */
   #mustBeAll(told: readonly ToldEvent[], revision: number): void {
     let next = 0
     for (let at = this.nextRevision; at <= revision; at++) {
