@@ -42,7 +42,7 @@ function put(api: string, key: string): Promise<number> {
 async function flush(file: FileHandle, number: number): Promise<number> {
   const bytes = Buffer.alloc(FLUSH_BYTES, number)
   const startMs = performance.now()
-  await file.writeAndFlush([bytes], (number * FLUSH_BYTES) % ROOM_BYTES)
+  await file.writeAndFsync([bytes], (number * FLUSH_BYTES) % ROOM_BYTES)
   return performance.now() - startMs
 }
 
@@ -55,7 +55,7 @@ function row(name: string, times: readonly number[]): number {
 
 const directory = await mkdtemp(join(tmpdir(), 'raftbase-bench-'))
 const file = await new DiskFileSystem().open(join(directory, 'flushed'), 'create')
-await file.writeAndFlush([Buffer.alloc(ROOM_BYTES)], 0)
+await file.writeAndFsync([Buffer.alloc(ROOM_BYTES)], 0)
 const cluster = await ProcessCluster.create(3)
 try {
   cluster.startAll()

@@ -22,7 +22,7 @@ const LIMITS: readonly (readonly [
   ['node/start/packed-entries.ts', 'RECLAIM_COUNT_MIN', [1, 20]],
   ['raft/log.ts', 'RECLAIM_COUNT_MIN', [1, 20]],
   ['wal/gatherer.ts', 'WRITE_BYTES', [100, 5000]],
-  ['wal/gatherer.ts', 'FLUSH_BYTES', [1000, 20_000]],
+  ['wal/gatherer.ts', 'FSYNC_BYTES', [1000, 20_000]],
   ['wal/wal.ts', 'SPARES_MAX', [0, 1]],
   ['mvcc/compaction.ts', 'REMEMBERED_MAX', [1, 2]],
   ['mvcc/snapshot.ts', 'STEP_RECORDS_MAX', [1, 20]],

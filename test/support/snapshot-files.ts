@@ -42,7 +42,7 @@ export async function place(fs: MemoryFileSystem, path: string, bytes: Uint8Arra
   const directory = path.slice(0, path.lastIndexOf('/'))
   await fs.makeDirectory(directory)
   const file = await fs.open(path, 'create')
-  await file.writeAndFlush([bytes], 0)
+  await file.writeAndFsync([bytes], 0)
   await file.close()
   await fs.fsyncDirectory(directory)
 }

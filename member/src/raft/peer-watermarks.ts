@@ -40,7 +40,7 @@ export class PeerWatermarks {
    * Raises the peers' watermarks from a leader's progress. Only the committed part of `match`
    * counts, because a later leader may truncate the rest.
    */
-  take({ peers }: Tracker, committed: Index): void {
+  recordProgress({ peers }: Tracker, committed: Index): void {
     for (const { id, match } of peers) {
       const seen = this.#seen.get(id) ?? NOTHING
       const index = Math.min(match, committed)

@@ -248,7 +248,7 @@ export class RawNode {
   /** Returns what this process has learned about the disk of `member` since it started. */
   watermarkOf(member: MemberId): Watermark {
     const { role, watermarks, tracker, log } = this.#state
-    if (role === 'leader') watermarks.take(tracker, log.committed)
+    if (role === 'leader') watermarks.recordProgress(tracker, log.committed)
     return watermarks.of(member)
   }
 

@@ -103,7 +103,7 @@ function changeRole(state: RaftState, { role, term, leader, reason }: RoleChange
 
 /** Records the peers' watermarks and clears the state of a leader that has stepped down. */
 function clearLeaderState(state: RaftState, reason: string): void {
-  state.watermarks.take(state.tracker, state.log.committed)
+  state.watermarks.recordProgress(state.tracker, state.log.committed)
   if (state.transfer !== undefined) {
     const { target } = state.transfer
     state.transfer = undefined

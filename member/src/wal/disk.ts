@@ -301,7 +301,7 @@ class DiskFile implements FileHandle {
     return writeAll({ path: this.path, fd: this.#fd, buffers, position })
   }
 
-  async writeAndFlush(buffers: readonly Uint8Array[], position: number): Promise<void> {
+  async writeAndFsync(buffers: readonly Uint8Array[], position: number): Promise<void> {
     if (this.#through !== undefined) {
       await writeAll({ path: this.path, fd: this.#through, buffers, position })
       return

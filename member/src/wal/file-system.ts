@@ -18,7 +18,7 @@ export interface FileHandle {
    */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>
   /** Like `write`, but durable when it resolves. It takes one system call where possible. */
-  writeAndFlush(buffers: readonly Uint8Array[], position: number): Promise<void>
+  writeAndFsync(buffers: readonly Uint8Array[], position: number): Promise<void>
   /** Makes the written bytes and the size durable (fdatasync). Never retry a failed fsync. */
   fsync(): Promise<void>
   truncate(size: number): Promise<void>

@@ -43,7 +43,7 @@ export async function withFile<T>(
  * Runs an fsync, and turns NO_SPACE into DISK_FAILED, because a failed fsync is fatal whatever its
  * cause.
  */
-export async function flushed(fsync: () => Promise<void>): Promise<void> {
+export async function mustFsync(fsync: () => Promise<void>): Promise<void> {
   try {
     await fsync()
   } catch (cause) {

@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { FileHandle } from './file-system.ts'
-import { flushed } from './files.ts'
+import { mustFsync } from './files.ts'
 
 /** Writes begin at this size and grow with the file, because each takes a turn of a busy event loop. */
 const WRITE_BYTES = 1024 * 1024
@@ -62,6 +62,6 @@ export class BufferedWriter {
 
   async #fsync(): Promise<void> {
     this.#unsyncedBytes = 0
-    await flushed(() => this.#file.fsync())
+    await mustFsync(() => this.#file.fsync())
   }
 }

@@ -21,8 +21,8 @@ export function reclaimingSpace(fs: FileSystem, freeSpace: FreeSpace): FileSyste
     path: file.path,
     read: (buffer, at) => file.read(buffer, at),
     write: (buffers, at) => retryIfFreed(freeSpace, () => file.write(buffers, at)),
-    writeAndFlush: (buffers, at) =>
-      retryIfFreed(withoutRetry, () => file.writeAndFlush(buffers, at)),
+    writeAndFsync: (buffers, at) =>
+      retryIfFreed(withoutRetry, () => file.writeAndFsync(buffers, at)),
     fsync: () => retryIfFreed(withoutRetry, () => file.fsync()),
     truncate: (size) => file.truncate(size),
     size: () => file.size(),

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
 import type { MemberId } from '../raft/types.ts'
-import { flushed, removeIfPresent, withFile } from './files.ts'
+import { mustFsync, removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
 
 export const METADATA_FILE = 'member.json'
@@ -127,13 +127,13 @@ export async function writeDirectoryIds(
 /** Durably records that the snapshot of the member in RESTORING_FILE is complete. */
 export async function completeRestore(fs: FileSystem, directory: string): Promise<void> {
   await fs.rename(join(directory, RESTORING_FILE), join(directory, RESTORED_FILE))
-  await flushed(() => fs.fsyncDirectory(directory))
+  await mustFsync(() => fs.fsyncDirectory(directory))
 }
 
 /** Durably removes the record of an unfinished restore. */
 export async function abandonRestore(fs: FileSystem, directory: string): Promise<void> {
   await removeIfPresent(fs, join(directory, RESTORING_FILE))
-  await flushed(() => fs.fsyncDirectory(directory))
+  await mustFsync(() => fs.fsyncDirectory(directory))
 }
 
 /** Returns true if the directory records that its member was removed from the cluster. */
@@ -161,9 +161,9 @@ export async function markDiverged(
   evidence: object,
 ): Promise<void> {
   await withFile(await fs.open(join(directory, DIVERGED_FILE), 'create'), async (file) => {
-    await flushed(() => fs.fsyncDirectory(directory))
+    await mustFsync(() => fs.fsyncDirectory(directory))
     await file.write([Buffer.from(`${JSON.stringify(evidence)}\n`)], 0)
-    await flushed(() => file.fsync())
+    await mustFsync(() => file.fsync())
   })
 }
 
@@ -181,7 +181,7 @@ export async function readMarks(fs: FileSystem, directory: string): Promise<{ is
 export async function markCopy(fs: FileSystem, directory: string): Promise<void> {
   const path = join(directory, COPY_FILE)
   if ((await readText(fs, path)) === undefined) await (await fs.open(path, 'create')).close()
-  await flushed(() => fs.fsyncDirectory(directory))
+  await mustFsync(() => fs.fsyncDirectory(directory))
 }
 
 /** This needs no fsync: a mark that comes back after a power loss costs one more comparison. */
@@ -207,12 +207,12 @@ async function replaceFile(
   await removeIfPresent(fs, temporary)
   await withFile(await fs.open(temporary, 'create'), async (file) => {
     await file.write([Buffer.from(text)], 0)
-    await flushed(() => file.fsync())
+    await mustFsync(() => file.fsync())
   })
   // failpoint: await identityWritten
   await fs.rename(temporary, path)
   // failpoint: await identityRenamed
-  await flushed(() => fs.fsyncDirectory(directory))
+  await mustFsync(() => fs.fsyncDirectory(directory))
   // failpoint: await identityStored
 }
 

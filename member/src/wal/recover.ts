@@ -169,16 +169,16 @@ async function readLog(
   const file = await fs.open(path, 'readWrite')
   try {
     const last = await readLast(options, { header, file, view, index })
-    const { tail, flushedThrough, size, mark, tornBytes } = last
+    const { tail, fsyncedThrough, size, mark, tornBytes } = last
     const mustRestart = await view.finish()
     await eraseTail(file, tail, tornBytes)
     // An earlier process's writes may exist only in the page cache, and are about to count as
     // durable.
-    if (flushedThrough < tail) await writeAgain(file, flushedThrough, tail)
+    if (fsyncedThrough < tail) await writeAgain(file, fsyncedThrough, tail)
     else await file.fsync()
     await fs.fsyncDirectory(directory)
     return {
-      writer: new SegmentWriter(writerOptions, { file, header, tail, room: size, mark }),
+      writer: new SegmentWriter(writerOptions, { file, header, tail, allocated: size, mark }),
       segments: headers,
       index,
       hardState: view.hardState,
@@ -251,13 +251,13 @@ async function readLast(
   const onRecord = recordHandler(consumers, file)
   const read = await replaySegment({ file, header, end: size, onRecord })
   const tail = read.end
-  const flushedThrough = Math.max(read.fsyncedThrough, mark.flushed)
+  const fsyncedThrough = Math.max(read.fsyncedThrough, mark.fsynced)
   const tornBytes = await inspectTail({ file, header, mark, offset: tail, size })
   if (mark.sealed) {
     const missing = join(directory, segmentName(header.sequence + 1))
     throw walCorrupt('segment is missing', { file: missing, offset: 0 })
   }
-  return { tail, flushedThrough, size, mark, tornBytes }
+  return { tail, fsyncedThrough, size, mark, tornBytes }
 }
 
 function recordHandler({ view, index }: Omit<SegmentToRead, 'header'>, file: FileHandle) {

@@ -33,11 +33,11 @@ interface TailOptions {
  */
 export async function inspectTail(options: TailOptions): Promise<number> {
   const { file, header, mark, offset, size } = options
-  if (offset < mark.flushed) {
+  if (offset < mark.fsynced) {
     throw walCorrupt('record is invalid although it was fsynced', {
       file: file.path,
       offset,
-      flushedThrough: mark.flushed,
+      flushedThrough: mark.fsynced,
     })
   }
   const place = { salt: header.salt, sequence: header.sequence, offset }
@@ -98,7 +98,7 @@ async function rejectLaterRecord(
 export async function eraseTail(file: FileHandle, offset: number, bytes: number): Promise<void> {
   for (let done = 0; done < bytes; done += SCAN_BYTES) {
     const piece = ZEROS.subarray(0, Math.min(SCAN_BYTES, bytes - done))
-    await file.writeAndFlush([piece], offset + done)
+    await file.writeAndFsync([piece], offset + done)
   }
 }
 
@@ -109,7 +109,7 @@ export async function eraseTail(file: FileHandle, offset: number, bytes: number)
 export async function writeAgain(file: FileHandle, from: number, to: number): Promise<void> {
   for (let at = from; at < to; at += SCAN_BYTES) {
     const bytes = await readUpTo(file, at, Math.min(SCAN_BYTES, to - at))
-    await file.writeAndFlush([bytes], at)
+    await file.writeAndFsync([bytes], at)
   }
 }
 

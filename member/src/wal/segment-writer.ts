@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { invariant } from '../../../lib/assert.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
-import { flushed, withFile } from './files.ts'
+import { mustFsync, withFile } from './files.ts'
 import { sealRecord } from './record.ts'
 import {
   encodeMark,
@@ -47,7 +47,7 @@ interface SegmentState {
   readonly header: SegmentHeader
   readonly tail: number
   /** The allocated size. Everything before this offset is written, as zeros or records. */
-  readonly room: number
+  readonly allocated: number
   readonly mark: Mark
 }
 
@@ -77,18 +77,18 @@ export class SegmentWriter {
     const { fs, directory, segmentBytes } = options
     const path = join(directory, segmentName(header.sequence))
     const temporary = spare === undefined ? `${path}.tmp` : join(directory, spare)
-    const firstRoom = Math.min(FIRST_ALLOCATION_BYTES, segmentBytes)
-    const room = await writeUnnamed(fs, { path: temporary, header, firstRoom })
+    const firstBytes = Math.min(FIRST_ALLOCATION_BYTES, segmentBytes)
+    const allocated = await writeUnnamed(fs, { path: temporary, header, firstBytes })
     // failpoint: await segmentCreated
-    await flushed(async () => {
+    await mustFsync(async () => {
       await fs.rename(temporary, path)
       // failpoint: await segmentRenamed
       await fs.fsyncDirectory(directory)
     })
     // failpoint: await segmentNamed
     const file = await fs.open(path, 'readWrite')
-    const mark = { number: 0, flushed: 0, sealed: false }
-    return new SegmentWriter(options, { file, header, tail: RECORDS_AT, room, mark })
+    const mark = { number: 0, fsynced: 0, sealed: false }
+    return new SegmentWriter(options, { file, header, tail: RECORDS_AT, allocated, mark })
   }
 
   constructor(options: SegmentWriterOptions, state: SegmentState) {
@@ -96,7 +96,7 @@ export class SegmentWriter {
     this.header = state.header
     this.#file = state.file
     this.#tail = state.tail
-    this.#allocated = state.room
+    this.#allocated = state.allocated
     this.#mark = state.mark
     this.#growAhead()
   }
@@ -107,7 +107,7 @@ export class SegmentWriter {
   }
 
   get isMarked(): boolean {
-    return this.#mark.flushed === this.#tail
+    return this.#mark.fsynced === this.#tail
   }
 
   /**
@@ -127,9 +127,9 @@ export class SegmentWriter {
     // These zeros claim the space, so that a full disk shows before the record is begun. They are
     // not fsynced: the record replaces them in the page cache, and its fsync covers the file's size.
     const wanted = Math.max(end, Math.min(end + SPARE_BYTES, this.#options.segmentBytes))
-    const room = Math.ceil(wanted / PAGE_BYTES) * PAGE_BYTES
-    await this.#file.write(zeros(room - this.#allocated), this.#allocated)
-    this.#allocated = room
+    const allocated = Math.ceil(wanted / PAGE_BYTES) * PAGE_BYTES
+    await this.#file.write(zeros(allocated - this.#allocated), this.#allocated)
+    this.#allocated = allocated
   }
 
   /**
@@ -144,7 +144,7 @@ export class SegmentWriter {
       room: this.#allocated,
     })
     sealRecord(record, { salt, sequence, offset: this.#tail }, this.#tail)
-    await this.#file.writeAndFlush([record], this.#tail)
+    await this.#file.writeAndFsync([record], this.#tail)
     // failpoint: await walAfterWrite
     this.#tail += record.length
     this.#growAhead()
@@ -152,8 +152,8 @@ export class SegmentWriter {
 
   /** Writes a mark, which records on a separate page how much of the segment is fsynced. */
   async mark(options: { readonly sealed: boolean }): Promise<void> {
-    const mark = { number: this.#mark.number + 1, flushed: this.#tail, sealed: options.sealed }
-    await this.#file.writeAndFlush([encodeMark(mark, this.header)], markOffset(mark))
+    const mark = { number: this.#mark.number + 1, fsynced: this.#tail, sealed: options.sealed }
+    await this.#file.writeAndFsync([encodeMark(mark, this.header)], markOffset(mark))
     // failpoint: await walMarked
     this.#mark = mark
   }
@@ -194,7 +194,7 @@ export class SegmentWriter {
     const from = this.#allocated
     const bytes = Math.min(STEP_BYTES, this.#options.segmentBytes - from)
     await this.#file.write(zeros(bytes), from)
-    await flushed(() => this.#file.fsync())
+    await mustFsync(() => this.#file.fsync())
     this.#allocated = from + bytes
   }
 }
@@ -211,16 +211,16 @@ function zeros(bytes: number): Buffer[] {
  */
 async function writeUnnamed(
   fs: FileSystem,
-  request: { readonly path: string; readonly header: SegmentHeader; readonly firstRoom: number },
+  request: { readonly path: string; readonly header: SegmentHeader; readonly firstBytes: number },
 ): Promise<number> {
-  const { path, header, firstRoom } = request
+  const { path, header, firstBytes } = request
   const file = await fs.open(path, header.recycled ? 'readWrite' : 'create')
   try {
     return await withFile(file, async () => {
-      const room = header.recycled ? Math.max(await file.size(), RECORDS_AT) : firstRoom
-      const rest = zeros((header.recycled ? RECORDS_AT : firstRoom) - PAGE_BYTES)
-      await file.writeAndFlush([encodeSegmentHeader(header), ...rest], 0)
-      return room
+      const allocated = header.recycled ? Math.max(await file.size(), RECORDS_AT) : firstBytes
+      const rest = zeros((header.recycled ? RECORDS_AT : firstBytes) - PAGE_BYTES)
+      await file.writeAndFsync([encodeSegmentHeader(header), ...rest], 0)
+      return allocated
     })
   } catch (error) {
     await fs.unlink(path)

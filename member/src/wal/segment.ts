@@ -52,7 +52,7 @@ export interface SegmentHeader extends LogIdentity {
 export interface Mark {
   /** Counts from 1, and the highest one is current. It is written to page 1 + number % 2. */
   readonly number: number
-  readonly flushed: number
+  readonly fsynced: number
   /** True if the log continues in the next segment, whose file was already durable. */
   readonly sealed: boolean
 }
@@ -159,7 +159,7 @@ export function encodeMark(mark: Mark, header: SegmentHeader): Buffer {
   bytes.writeUInt32LE(mark.sealed ? 1 : 0, 4)
   bytes.writeBigUInt64LE(BigInt(header.sequence), 8)
   bytes.writeUInt32LE(mark.number, 16)
-  bytes.writeUInt32LE(mark.flushed, 20)
+  bytes.writeUInt32LE(mark.fsynced, 20)
   bytes.writeUInt32LE(crc32(bytes.subarray(0, MARK_BYTES - 4), header.salt), MARK_BYTES - 4)
   return bytes
 }
@@ -168,7 +168,7 @@ export function encodeMark(mark: Mark, header: SegmentHeader): Buffer {
 export async function readMark(file: FileHandle, header: SegmentHeader): Promise<Mark> {
   const pages = Buffer.alloc(2 * PAGE_BYTES)
   await file.read(pages, PAGE_BYTES)
-  let newest: Mark = { number: 0, flushed: 0, sealed: false }
+  let newest: Mark = { number: 0, fsynced: 0, sealed: false }
   for (const at of [0, PAGE_BYTES]) {
     const bytes = pages.subarray(at, at + MARK_BYTES)
     const checksum = crc32(bytes.subarray(0, MARK_BYTES - 4), header.salt)
@@ -177,7 +177,7 @@ export async function readMark(file: FileHandle, header: SegmentHeader): Promise
     if (bytes.readBigUInt64LE(8) !== BigInt(header.sequence)) continue
     const mark: Mark = {
       number: bytes.readUInt32LE(16),
-      flushed: bytes.readUInt32LE(20),
+      fsynced: bytes.readUInt32LE(20),
       sealed: bytes.readUInt32LE(4) === 1,
     }
     if (mark.number > newest.number) newest = mark

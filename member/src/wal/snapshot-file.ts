@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { invariant } from '../../../lib/assert.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Index, SnapshotMeta } from '../raft/types.ts'
-import { flushed, namesIn, removeIfPresent, withFile } from './files.ts'
+import { mustFsync, namesIn, removeIfPresent, withFile } from './files.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 import { BufferedWriter } from './gatherer.ts'
 import { readAhead } from './read-ahead.ts'
@@ -228,7 +228,7 @@ export class SnapshotStore {
     // failpoint: await snapshotWritten
     await this.#fs.rename(temporary, path)
     // failpoint: await snapshotRenamed
-    await flushed(() => this.#fs.fsyncDirectory(this.#directory))
+    await mustFsync(() => this.#fs.fsyncDirectory(this.#directory))
     // failpoint: await snapshotNamed
     this.#newestBytes = bytes
     return path

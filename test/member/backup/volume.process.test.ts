@@ -125,7 +125,7 @@ test('an address that a member advertises is never asked, and endpoints are of o
 
 test('a backup is not reported while its name cannot be flushed', async () => {
   const failure = Object.assign(new Error('i/o error'), { code: 'EIO', syscall: 'fsync' })
-  const flush = vi.spyOn(DiskFileSystem.prototype, 'flushDirectory')
+  const flush = vi.spyOn(DiskFileSystem.prototype, 'fsyncDirectory')
   onTestFinished(() => flush.mockRestore())
   flush.mockImplementation(() => (existsSync(file) ? Promise.reject(failure) : Promise.resolve()))
   const failed = { exitCode: 1, code: 'STORAGE_FAILED' }

@@ -177,7 +177,7 @@ describe("with another platform's errors injected", () => {
     async (platform) => {
       replaceInSystem(() => ({ fdatasync: (_fd, done) => done({ code: 'EPERM' }) }))
       const file = await new DiskFileSystem({ platform }).open(join(directory, 'a'), 'create')
-      expect(await outcomeOf(file.writeAndFlush([new Uint8Array(1)], 0))).toBe('DISK_FAILED')
+      expect(await outcomeOf(file.writeAndFsync([new Uint8Array(1)], 0))).toBe('DISK_FAILED')
       await file.close()
     },
   )
@@ -189,7 +189,7 @@ describe('files', () => {
     const file = await fs.open(join(directory, 'a'), 'create')
     const pieces = Array.from({ length: 1500 }, (_, i) => new Uint8Array(3).fill(i & 0xff))
     await file.write(pieces, 10)
-    await file.writeAndFlush([new Uint8Array([1, 2, 3])], 4)
+    await file.writeAndFsync([new Uint8Array([1, 2, 3])], 4)
     await file.fsync()
     expect(await file.size()).toBe(10 + 4500)
     const buffer = new Uint8Array(5000)
@@ -216,7 +216,7 @@ describe('files', () => {
     })
     const fs = new DiskFileSystem()
     const file = await fs.open(join(directory, 'a'), 'create')
-    await file.writeAndFlush([new Uint8Array(1)], 0)
+    await file.writeAndFsync([new Uint8Array(1)], 0)
     const [written] = write.mock.lastCall!
     const fsynced = fdatasync.mock.calls.map(([descriptor]) => descriptor)
     expect(fsynced.includes(written) || (await writesThrough(written))).toBe(true)
@@ -244,7 +244,7 @@ describe('files', () => {
     const bytes = Buffer.from(Array.from({ length: 5000 }, (_, i) => (i * 7 + (i >> 8)) & 0xff))
     await file.write([bytes], 3)
     await file.write([bytes.subarray(0, 100), bytes.subarray(100)], 10_000)
-    await file.writeAndFlush([bytes], 20_000)
+    await file.writeAndFsync([bytes], 20_000)
     for (const position of [3, 10_000, 20_000]) {
       const found = Buffer.alloc(bytes.length)
       expect(await file.read(found, position)).toBe(bytes.length)

@@ -41,7 +41,7 @@ describe('a record', () => {
   test('decodes to what was stored in it', () => {
     const record = sealed(PLACE)
     const header = readRecordHeader(record, 0, PLACE)
-    expect(header).toMatchObject({ flushedThrough: PLACE.offset })
+    expect(header).toMatchObject({ fsyncedThrough: PLACE.offset })
     expect(decodePayload(record.subarray(RECORD_HEADER_BYTES), header!.flags)).toEqual({
       entries: entries(5, 3, 2),
       hardState: hardState(2, 4),

@@ -353,7 +353,7 @@ class MemoryFile implements FileHandle {
     return this.#write('write', { buffers, position }, () => undefined)
   }
 
-  writeAndFlush(buffers: readonly Uint8Array[], position: number): Promise<void> {
+  writeAndFsync(buffers: readonly Uint8Array[], position: number): Promise<void> {
     const end = position + buffers.reduce((sum, buffer) => sum + buffer.length, 0)
     const onSynced = (): void => this.#inode.fsyncRange(position, end)
     const onLost = (): void => this.#inode.loseRange(position, end)

@@ -18,7 +18,7 @@ const open = () => openArchive(join(temporaryFolder(), 'archive/'))
 testStore(open, MIB + 1)
 
 test('files and folders are private, and folders are fsynced even if the name is taken', async () => {
-  const fsync = vi.spyOn(DiskFileSystem.prototype, 'flushDirectory')
+  const fsync = vi.spyOn(DiskFileSystem.prototype, 'fsyncDirectory')
   onTestFinished(() => fsync.mockRestore())
   const { store } = await open()
   const at = (name: string): string => join(store.location, name)
