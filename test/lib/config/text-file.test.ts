@@ -21,9 +21,9 @@ describe('text is read in whatever encoding an editor left it', () => {
     ['UTF-8', Buffer.from(TEXT)],
     ['UTF-8 with a mark', Buffer.from(`\uFEFF${TEXT}`)],
     ['UTF-16 with a mark, as Windows saves it', utf16(`\uFEFF${TEXT}`, little)],
-    ['UTF-16 with a mark, big end first', utf16(`\uFEFF${TEXT}`, big)],
+    ['UTF-16 with a mark, big-endian', utf16(`\uFEFF${TEXT}`, big)],
     ['UTF-16 without a mark', utf16(TEXT, little)],
-    ['UTF-16 without a mark, big end first', utf16(TEXT, big)],
+    ['UTF-16 without a mark, big-endian', utf16(TEXT, big)],
   ])('%s', (_, bytes) => {
     expect(decodeText(bytes)).toEqual({ ok: true, text: TEXT })
   })

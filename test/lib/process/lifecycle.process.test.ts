@@ -196,14 +196,18 @@ describe.each([
     `throw new RaftbaseError('DATA_DIR_LOCKED', 'in use')`,
     'start failed',
   ],
-  ['a failure of what runs', `return up({ failed: Promise.resolve(new Error('EIO')) })`, 'failed'],
   [
-    'an error nobody caught',
+    'a failure of the running service',
+    `return up({ failed: Promise.resolve(new Error('EIO')) })`,
+    'failed',
+  ],
+  [
+    'an uncaught error',
     `setTimeout(() => { throw new Error('x') }); return up({})`,
     'uncaught error',
   ],
   [
-    'a rejection nobody caught',
+    'an unhandled rejection',
     `void Promise.reject(new Error('x')); return up({})`,
     'uncaught error',
   ],

@@ -13,11 +13,15 @@ const ACK: Answer = { term: 1, index: 7, reject: false }
 const REFUSAL: Answer = { ...ACK, reject: true }
 
 test.each<[string, readonly Answer[], readonly boolean[]]>([
-  ['a repetition leaves with the next one', [ACK, ACK, { ...ACK, index: 8 }], [true, false, true]],
-  ['a second repetition leaves at once', [ACK, ACK, ACK], [true, false, true]],
-  ['that of another term is no repetition', [ACK, { ...ACK, term: 2 }], [true, true]],
   [
-    'a refusal never waits, nor what follows it',
+    'a repetition waits for the next message',
+    [ACK, ACK, { ...ACK, index: 8 }],
+    [true, false, true],
+  ],
+  ['a second repetition is sent immediately', [ACK, ACK, ACK], [true, false, true]],
+  ['one of another term is not a repetition', [ACK, { ...ACK, term: 2 }], [true, true]],
+  [
+    'a rejection and its successor never wait',
     [ACK, REFUSAL, REFUSAL, ACK],
     [true, true, true, true],
   ],

@@ -79,11 +79,11 @@ test('a guest that turns out to be removed is cut off, and kept out', async () =
 
 test.each([
   {
-    what: 'whose id is not made of its name',
+    what: 'whose ID is not derived from its name',
     identity: { memberId: memberId(7), name: 'n8' },
     status: 403,
   },
-  { what: 'that does not say where it is reached', identity: { peerUrls: [] }, status: 403 },
+  { what: 'without peer URLs', identity: { peerUrls: [] }, status: 403 },
   {
     what: 'of another cluster',
     identity: { clusterId: '00000000000000c9' },

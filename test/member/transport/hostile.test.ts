@@ -72,7 +72,7 @@ test.each([
     fault: 'pingLength',
   },
   {
-    what: 'a message that is none',
+    what: 'an invalid message',
     bytes: rawFrame(FRAME_TYPE.raft, Buffer.alloc(40, 0xff)),
     fault: 'message',
   },

@@ -124,7 +124,7 @@ test.each([
     problem: { code: 'MEMBER_REMOVED', reason: 'removed' },
   },
   {
-    what: 'an id that is no id',
+    what: 'a malformed ID',
     identity: { memberId: '../../etc' as never },
     status: 400,
     problem: { code: 'WIRE_MALFORMED', reason: 'malformed' },

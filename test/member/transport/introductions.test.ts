@@ -44,8 +44,8 @@ test.each<[string, Partial<PeerIdentity>, Partial<PeerIdentity>?]>([
   ],
   ['eight addresses', { peerUrls: urls(8) }],
   ['an initial cluster', { initialCluster: 'né=http://[::1]:2380,100%=unix:///a b' }],
-  ['addresses that are too long to tell', { peerUrls: urls(8, 'n'.repeat(250)) }, { peerUrls: [] }],
-  ['an initial cluster that is too long to tell', { initialCluster: 'n'.repeat(5000) }, {}],
+  ['addresses that are too long to send', { peerUrls: urls(8, 'n'.repeat(250)) }, { peerUrls: [] }],
+  ['an initial cluster that is too long to send', { initialCluster: 'n'.repeat(5000) }, {}],
 ])('a member with %s is accepted as dialler and as acceptor', (_, sent, heard = sent) => {
   const other = identityOf(2, sent)
   const result = [

@@ -101,7 +101,7 @@ describe('silence', () => {
   // A dialled link sends pings. Whether they are sent or stuck proves nothing about the peer.
   const KINDS = [
     { what: 'an accepted connection', direction: 'accepted', leaves: false },
-    { what: 'a dialled one whose pings leave', direction: 'dialled', leaves: true },
+    { what: 'a dialled one whose pings are sent', direction: 'dialled', leaves: true },
     { what: 'a dialled one whose pings are stuck', direction: 'dialled', leaves: false },
   ] as const
 

@@ -111,17 +111,17 @@ test('a malformed query is rejected like any other request on this port', async 
 const GOOD = { clusterId: CLUSTER_ID, memberId: ABOUT, name: 'n', takenPart: false }
 
 test.each([
-  ['what is not JSON', () => answering('ok')],
-  ['an answer without ids', () => answering('{"clusterId":"x","takenPart":false}')],
+  ['a body that is not JSON', () => answering('ok')],
+  ['a body without IDs', () => answering('{"clusterId":"x","takenPart":false}')],
   [
-    'an answer that does not say',
+    'a body without takenPart',
     () => answering(JSON.stringify({ clusterId: CLUSTER_ID, memberId: ABOUT, name: 'n' })),
   ],
   ['a refusal', () => answering(JSON.stringify(GOOD), 404)],
-  ['an answer too large', () => answering(JSON.stringify({ ...GOOD, more: 'x'.repeat(200_000) }))],
+  ['an oversized body', () => answering(JSON.stringify({ ...GOOD, more: 'x'.repeat(200_000) }))],
   ['a peer that closes', () => urlOf(createTcpServer((socket) => socket.destroy()))],
   ['a name that does not resolve', () => Promise.resolve('http://nobody.invalid:2380')],
-  ['nobody', () => Promise.resolve('http://127.0.0.1:1')],
+  ['a closed port', () => Promise.resolve('http://127.0.0.1:1')],
 ])('%s counts as no response', async (_what, peer) => {
   expect(await ask(await peer(), 1000)).toBeUndefined()
 })

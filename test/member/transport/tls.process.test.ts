@@ -163,7 +163,7 @@ test('members with certificates from one CA connect over TLS', async () => {
 const EXPIRED = { notBeforeMs: Date.now() - 7_200_000, notAfterMs: Date.now() - 3_600_000 }
 
 test.each([
-  { what: 'of another authority', reason: 'authority', pair: leaf(authority('other')) },
+  { what: 'from another CA', reason: 'authority', pair: leaf(authority('other')) },
   { what: 'that has expired', reason: 'expired', pair: leaf(CA, EXPIRED) },
   {
     what: 'that is not valid yet',
