@@ -1,16 +1,18 @@
-// Where the image begins. A process number 1 never hears a signal it does not listen for: the kernel drops it, and a stop in
-// the first instants would wait for its whole grace period. So listening comes first, then everything else is loaded.
+// The entry point of the container image. The kernel drops a signal that PID 1 has no handler for,
+// so a stop in the first moments would wait for its whole grace period. The handlers are therefore
+// installed before anything else is loaded.
 //
-// What remains is the time Node.js needs until it comes here. Only another process number 1 would close it: an init
-// (`init: true` of Compose), or the pause of a pod that shares its process namespace. The latter would change the template of
-// every member's pod, and with it restart them all, for a stop that hits one of them as it starts; that costs its grace period.
+// A window remains while Node.js itself starts. Only another PID 1 would close it: an init process
+// (Compose's `init: true`), or the pause container of a pod that shares its process namespace. The
+// latter would change every member's pod template and so restart them all, only to save the grace
+// period of a member that is stopped just as it starts.
 
 for (const [signal, exitCode] of [
   ['SIGTERM', 0],
   ['SIGINT', 130],
 ] as const) {
   process.on(signal, () => {
-    // Once something runs that must be stopped in order, it listens as well, and what it does counts.
+    // Code that needs an orderly shutdown adds its own listener, which then takes over.
     if (process.listenerCount(signal) === 1) process.exit(exitCode)
   })
 }

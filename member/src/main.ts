@@ -1,4 +1,5 @@
-// The command line: a member when there is no command, else the command. Loads only what is needed; returns the exit code.
+// The command line. It runs the given command, or a member if there is none. It loads only the code
+// that is needed, and returns the exit code.
 
 import { EXIT_FAILED } from '../../lib/process/exit-codes.ts'
 import { raiseAddressTimeout } from '../../lib/net/far-hosts.ts'
@@ -7,9 +8,12 @@ import { plainArguments } from '../../lib/config/typed-text.ts'
 import { collectBeforeExit } from '../../lib/process/exit-collection.ts'
 import { printError } from '../../lib/process/terminal.ts'
 
-/** Runs what `argv`, without the program, asks for and returns the exit code for `process.exit`. */
+/**
+ * Runs the command line `argv`, which excludes the program, and returns the code for
+ * `process.exit`.
+ */
 export async function main(argv: readonly string[]): Promise<number> {
-  // Whatever runs here goes on under nohup.
+  // Under nohup, every command keeps running after SIGHUP.
   if (!endsWithTerminal() && process.listenerCount('SIGHUP') === 0) process.on('SIGHUP', () => {})
   collectBeforeExit()
   raiseAddressTimeout()
@@ -23,7 +27,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     const { runMember } = await import('./cli/member/member.ts')
     return runMember(argv)
   }
-  // A member has no use for the table of commands.
+  // A member does not need the table of commands.
   if (word === 'etcd') {
     return (await import('./etcd-command/run.ts')).runEtcd(argv.slice(1))
   }
@@ -34,7 +38,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   return withStandardOutput(() => runCommand(argv))
 }
 
-/** Nothing that takes a path works without the one it is relative to. */
+/** True if the working directory exists. Without it, no relative path can be resolved. */
 function hasDirectory(): boolean {
   try {
     return process.cwd() !== ''

@@ -1,4 +1,5 @@
-// Who is let in at a member that may be behind, while users change under it, and after a majority was away (X1, X10, X11).
+// Authentication and authorization at a member that may be behind, while users change, and after
+// the majority was lost (X1, X10, X11).
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -91,7 +92,7 @@ function scene(signedTokens?: SignedTokens) {
     state.auth.apply(one)
     access.changed()
   }
-  /** The newest read is confirmed, with these changes applied by then. */
+  /** Applies these changes, and then confirms the newest read. */
   const confirm = async (...changes: readonly AuthChange[]): Promise<void> => {
     await setImmediate()
     for (const one of changes) change(one)
@@ -105,7 +106,7 @@ function scene(signedTokens?: SignedTokens) {
   return { clock, state, world, reads, access, change, confirm, keys }
 }
 
-test('who comes while the member catches up waits for a read of its own, which all who come then share', async () => {
+test('callers that arrive during a catch-up wait for the next read, which they all share', async () => {
   const { access, reads, confirm } = scene()
   const first = watch(access.admit(BY_NAME, ROOT))
   await setImmediate()
@@ -126,7 +127,7 @@ test('who comes while the member catches up waits for a read of its own, which a
   ])
 })
 
-test('without a majority a caller is judged by what is here, and the next one catches up again', async () => {
+test('without a majority a caller is authorized by the local state, and the next caller catches up again', async () => {
   const { access, world, reads, confirm } = scene()
   const first = watch(access.admit(BY_NAME, ROOT))
   await setImmediate()
@@ -147,7 +148,7 @@ test('without a majority a caller is judged by what is here, and the next one ca
   expect(third.outcome).toBe('done')
 })
 
-test('who may is let in without a read, and so is anybody once catching up has turned authentication off', async () => {
+test('a permitted caller is admitted without a read, and any caller is once catching up has turned authentication off', async () => {
   const { access, reads, confirm } = scene()
   expect([await access.admit(BY_NAME, USER), reads.length]).toEqual([
     { user: 'app', revision: 0 },
@@ -173,7 +174,7 @@ test.each([
   ['a request', undefined, (access: Access) => access.admitByPassword(APP, USER, CALL)],
   ['a simple token', undefined, (access: Access) => access.logIn(APP, CALL)],
   ['a signed token', SIGNED, (access: Access) => access.logIn(APP, CALL)],
-])('a password that is changed while it is checked is not good for %s', async (_, signed, use) => {
+])('a password that is changed while it is checked is not valid for %s', async (_, signed, use) => {
   const { access, world, change, confirm } = scene(signed)
   world.whileHashing = () => change(NEW_PASSWORD)
   const used = watch(use(access))
@@ -181,7 +182,7 @@ test.each([
   expect(used.outcome).toBe('UNAUTHENTICATED')
 })
 
-test('a login is judged by what the member has once it has caught up, and its token lasts as it was set', async () => {
+test('a login is checked against the state after catching up, and its token expires after the configured TTL', async () => {
   const { access, clock, confirm } = scene()
   const old = watch(access.logIn(APP, CALL))
   await confirm(NEW_PASSWORD)
@@ -198,7 +199,7 @@ test('a login is judged by what the member has once it has caught up, and its to
   expect(access.identify({ token, commonName: 'root' })).toBe('invalidToken')
 })
 
-test('a signed token is good for keys although something else changed while its password was checked', async () => {
+test('a signed token is valid for keys although something else changed while its password was checked', async () => {
   const { access, world, change, confirm } = scene(SIGNED)
   world.whileHashing = () => change({ action: 'addRole', role: 'other' })
   const loggedIn = access.logIn(APP, CALL)
@@ -211,7 +212,7 @@ test('a signed token is good for keys although something else changed while its 
   expect(access.identify({ token }, verified)).toBe('oldRevision')
 })
 
-test('a member that has no private key says so at a login', async () => {
+test('a member without a private key reports that at a login', async () => {
   const { access, confirm } = scene({ ...SIGNED, sign: async () => undefined })
   const refused = access.logIn(APP, CALL).catch((error: unknown) => error)
   await confirm()
@@ -220,7 +221,7 @@ test('a member that has no private key says so at a login', async () => {
 
 const REVOKE = { action: 'revokePermission', role: 'app', permission } as const
 
-test('a list needs all of its prefix, by the rights that there are once it is confirmed', async () => {
+test('a list needs permission for its whole prefix, as of the moment when its read is confirmed', async () => {
   const { keys, confirm } = scene()
   const list = async (prefix: string, ...changes: readonly AuthChange[]): Promise<string> => {
     const request = { prefix: Buffer.from(prefix), limit: 1, consistency: 'linearizable' } as const
@@ -236,7 +237,7 @@ test('a list needs all of its prefix, by the rights that there are once it is co
   expect(await list('a', REVOKE)).toBe('PERMISSION_DENIED')
 })
 
-test('a watch outlives the revision of its signed token, and ends once when its right goes; a closed one hears nothing', () => {
+test("a watch outlives its signed token's revision and ends once when its permission is revoked, and a closed watch gets nothing", () => {
   const { keys, access, change } = scene()
   const heard: string[] = []
   const caller = { user: 'app', revision: access.revision, isPinned: true }

@@ -1,5 +1,5 @@
-// Admission on a clock that stands still: who begins, who waits, who is refused, and how many are carried out at a time
-// (docs/testing.md, F43).
+// Admission control on a manual clock: which requests begin, wait or are rejected, and how the
+// concurrency limit adapts (docs/testing.md, F43).
 
 import { describe, expect, test } from 'vitest'
 import type { AdmissionLimits } from '../../../member/src/config/limits.ts'
@@ -35,7 +35,7 @@ class Scene {
     })
   }
 
-  /** Requests arrive; what becomes of each is found in the array. */
+  /** Submits requests. The returned array tracks the outcome of each. */
   arrive(count: number, options: { timeoutMs?: number; isAborted?: () => boolean } = {}): Fate[] {
     const { timeoutMs = 5000, isAborted = () => false } = options
     const fates: Fate[] = []
@@ -60,7 +60,7 @@ class Scene {
     return fates
   }
 
-  /** Time passes, in steps so that reads that end are seen before the next sweep. */
+  /** Advances time in steps, so that finished reads are seen before the next sweep. */
   async pass(ms: number): Promise<void> {
     for (let i = 0; i < ms; i += 5) {
       this.timers.advance(5)
@@ -80,8 +80,8 @@ function counts(fates: readonly Fate[]): Partial<Record<Fate, number>> {
   return result
 }
 
-describe('the line', () => {
-  test('requests begin while there are places, and then in the order in which they came', () => {
+describe('the queue', () => {
+  test('requests begin while there are free slots, and then in the order of their arrival', () => {
     const scene = new Scene()
     const fates = scene.arrive(20)
     expect(counts(fates)).toEqual({ begun: 16, waits: 4 })
@@ -90,7 +90,7 @@ describe('the line', () => {
     expect(scene.admission.running).toBe(16)
   })
 
-  test('nobody overtakes those who wait', () => {
+  test('a new request does not overtake queued ones', () => {
     const scene = new Scene()
     const first = scene.arrive(18)
     scene.leave(1)
@@ -98,7 +98,7 @@ describe('the line', () => {
     expect(counts(first)).toEqual({ begun: 17, waits: 1 })
   })
 
-  test('a burst may wait for a second, and is refused then', async () => {
+  test('a burst may wait for a second, and is then rejected', async () => {
     const scene = new Scene()
     const fates = scene.arrive(20)
     await scene.pass(980)
@@ -108,7 +108,7 @@ describe('the line', () => {
     expect(scene.admission.refused).toBe(4)
   })
 
-  test('once there has been a line for a second, nobody waits longer than a tenth of that', async () => {
+  test('once the queue has stood for a second, no request waits longer than a tenth of that', async () => {
     const scene = new Scene()
     scene.arrive(16)
     const late: Fate[][] = []
@@ -123,7 +123,7 @@ describe('the line', () => {
     expect(counts(late.slice(0, 10).flat())).toEqual({ begun: 20 })
   })
 
-  test('a line that went away is a burst again', async () => {
+  test('after the queue has drained, new requests count as a burst again', async () => {
     const scene = new Scene()
     scene.arrive(17)
     await scene.pass(900)
@@ -134,7 +134,7 @@ describe('the line', () => {
     expect(fates).toEqual(['waits'])
   })
 
-  test('a request whose own time ends first learns that', async () => {
+  test('a request whose own timeout expires first fails with a timeout', async () => {
     const scene = new Scene()
     scene.arrive(16)
     const fates = scene.arrive(1, { timeoutMs: 200 })
@@ -142,19 +142,19 @@ describe('the line', () => {
     expect(fates).toEqual(['timeout'])
   })
 
-  test('what is too much even for the line is refused at once', () => {
+  test('requests that do not fit into the queue are rejected at once', () => {
     const scene = new Scene({ waitingMax: 10 })
     expect(counts(scene.arrive(30))).toEqual({ begun: 16, waits: 10, overloaded: 4 })
   })
 
-  test('the line has room again for as many as have begun from it', () => {
+  test('the queue has space again for as many requests as have left it', () => {
     const scene = new Scene({ waitingMax: 10 })
     scene.arrive(26)
     scene.leave(5)
     expect(counts(scene.arrive(6))).toEqual({ waits: 5, overloaded: 1 })
   })
 
-  test('whoever has gone is not refused either, and leaves the line', async () => {
+  test('an aborted request leaves the queue without being rejected', async () => {
     const scene = new Scene()
     scene.arrive(16)
     const fates = scene.arrive(3, { isAborted: () => true })
@@ -163,7 +163,7 @@ describe('the line', () => {
     expect([scene.admission.waiting, scene.admission.refused]).toEqual([0, 0])
   })
 
-  test('whoever has gone is passed over, and takes no place', () => {
+  test('an aborted request is skipped and takes no slot', () => {
     const scene = new Scene()
     scene.arrive(16)
     let hasGone = false
@@ -177,7 +177,7 @@ describe('the line', () => {
     expect(scene.admission.waiting).toBe(0)
   })
 
-  test('refusing takes no more than its share of the time, however many are due', async () => {
+  test('rejections take no more than their share of the time, however many are due', async () => {
     const scene = new Scene()
     scene.refusalMs = 1
     scene.arrive(16)
@@ -191,8 +191,8 @@ describe('the line', () => {
   })
 })
 
-describe('how many are carried out', () => {
-  test('more while reads are quick and somebody waits, up to the limit', async () => {
+describe('the concurrency limit', () => {
+  test('grows up to the maximum while reads are quick and requests wait', async () => {
     const scene = new Scene({ runningMax: 64 })
     const fates = scene.arrive(100)
     await scene.pass(900)
@@ -200,14 +200,14 @@ describe('how many are carried out', () => {
     expect(counts(fates)).toEqual({ begun: 64, waits: 36 })
   })
 
-  test('no more than before when nobody waits', async () => {
+  test('does not grow while no request waits', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.arrive(16)
     await scene.pass(900)
     expect(scene.admission.runningMax).toBe(16)
   })
 
-  test('a few more once somebody had to wait, and no more than that when nobody has since', async () => {
+  test('grows by one step after a request had to wait, and no further if none has since', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.arrive(17)
     scene.leave(1)
@@ -215,7 +215,7 @@ describe('how many are carried out', () => {
     expect(scene.admission.runningMax).toBe(20)
   })
 
-  test('one measurement takes nine tenths at most', async () => {
+  test('shrinks by at most nine tenths in one measurement', async () => {
     const scene = new Scene({ runningMin: 1, runningStart: 100, runningMax: 100 })
     scene.readMs = 9900
     scene.arrive(100)
@@ -223,7 +223,7 @@ describe('how many are carried out', () => {
     expect(scene.admission.runningMax).toBe(10)
   })
 
-  test('as many fewer as reads take too long, and never fewer than the least', async () => {
+  test('shrinks in proportion to the excess read latency, but not below the minimum', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.readMs = 1000
     scene.arrive(16)
@@ -233,7 +233,7 @@ describe('how many are carried out', () => {
     expect(scene.admission.runningMax).toBe(4)
   })
 
-  test('fewer places are given once those who had them have left', async () => {
+  test('takes effect after shrinking as the running requests finish', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.readMs = 1000
     scene.arrive(16)
@@ -243,7 +243,7 @@ describe('how many are carried out', () => {
     expect(scene.admission.running).toBe(8)
   })
 
-  test('reads that fail say nothing: there is no leader, which is no overload', async () => {
+  test('ignores failed reads, because a missing leader is not overload', async () => {
     const timers = new ManualTimers()
     const admission = new Admission({
       limits: LIMITS,
@@ -259,7 +259,7 @@ describe('how many are carried out', () => {
     expect(admission.runningMax).toBe(16)
   })
 
-  test('what a busy time taught is forgotten in a quiet one, and nothing runs then', async () => {
+  test('is reset in a quiet period after it has grown, and no timer runs then', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.arrive(100)
     await scene.pass(900)
@@ -272,7 +272,7 @@ describe('how many are carried out', () => {
     expect(scene.timers.count).toBe(0)
   })
 
-  test('a lull in an overload teaches nothing', async () => {
+  test('is not reset by a lull in an overload', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.readMs = 5000
     scene.arrive(16)
@@ -283,7 +283,7 @@ describe('how many are carried out', () => {
     expect(scene.admission.runningMax).toBe(4)
   })
 
-  test('so is what an overload taught', async () => {
+  test('is reset in a quiet period after it has shrunk', async () => {
     const scene = new Scene({ runningMax: 64 })
     scene.readMs = 5000
     scene.arrive(16)
@@ -295,7 +295,7 @@ describe('how many are carried out', () => {
   })
 })
 
-test('a line that has overflowed takes fewer, until it has gone', () => {
+test('a queue that has overflowed is kept short until it has drained', () => {
   const scene = new Scene()
   const { admission } = scene
   const waiter = { timeoutMs: 5000, isAborted: false, begin() {}, refuse() {} }

@@ -1,5 +1,5 @@
-// Applying what is committed: in slices that leave room for heartbeats, each request answered by its own entry, and a bounded tail
-// of the log in memory.
+// Committed entries are applied in slices that leave time for heartbeats. Each request is completed
+// by its own entry, and the log's tail in memory is bounded.
 
 import { expect, test } from 'vitest'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
@@ -44,7 +44,7 @@ function stateAt(index: number): StateMachine {
   return machine
 }
 
-/** `before`: applied at the start, with `uncommitted` entries behind it in the log. */
+/** `before` is already applied at the start, and `uncommitted` follows it in the log. */
 function scene({
   tailBytesMax = Infinity,
   before = [] as Entry[],
@@ -52,7 +52,7 @@ function scene({
   onInstalled = (): void => undefined,
 } = {}) {
   const timers = new ManualTimers()
-  /** Each entry takes so long: the clock moves as entries are applied. */
+  /** The time that applying one entry takes on the clock. */
   const pace = { entryMs: 0 }
   const proposals = new Proposals<ApplyResult>({
     clock: timers,
@@ -89,7 +89,7 @@ function scene({
   return { timers, pace, proposals, reads, applier, applyAll, counted }
 }
 
-test('a long queue leaves the event loop every few milliseconds, and is applied whole and in order', () => {
+test('a long queue yields to the event loop every few milliseconds, and is applied completely and in order', () => {
   const { timers, pace, applier, counted } = scene()
   pace.entryMs = 1
   applier.enqueue(entries(1, 50))
@@ -98,7 +98,7 @@ test('a long queue leaves the event loop every few milliseconds, and is applied 
   for (let slices = 1; applier.hasWork; slices++) {
     const startMs = timers.monotonicMs()
     expect(applier.applySlice()).toBe(applier.stateMachine.appliedIndex)
-    // The clock is looked at after every few entries.
+    // The clock is checked after every few entries.
     expect(timers.monotonicMs() - startMs).toBeLessThan(2 * SLICE_MS)
     expect(slices).toBeLessThan(20)
   }
@@ -107,7 +107,7 @@ test('a long queue leaves the event loop every few milliseconds, and is applied 
   expect([counted, applier.appliedBytes]).toEqual([{ entries: 60, bytes }, bytes])
 })
 
-test('an entry answers the request of this process that it carries, and nobody who has the same number elsewhere', async () => {
+test('an entry completes the local request that it carries, and not one with the same sequence from another origin', async () => {
   const { proposals, reads, applier } = scene()
   const answers = [1, 2].map(() =>
     proposals.add({ data: new Uint8Array(1), timeoutMs: 100, read: ({ sequence }) => sequence }),
@@ -123,7 +123,7 @@ test('an entry answers the request of this process that it carries, and nobody w
   expect(await Promise.all([...answers, read])).toEqual([1, 2, undefined])
 })
 
-test('the first entry of a later term says that what was sent before it is lost', () => {
+test('the first entry of a later term marks the requests that were sent before it as lost', () => {
   const { proposals, applier } = scene()
   void proposals.add({ data: new Uint8Array(1), timeoutMs: 100, read: () => 0 })
   proposals.sent(1, proposals.takeUnsent(1, 100))
@@ -135,11 +135,11 @@ test('the first entry of a later term says that what was sent before it is lost'
   expect(proposals.takeUnsent(2, 100)).toHaveLength(1)
 })
 
-test('of what is applied a bounded tail stays in memory: of the start, of what follows, and of what follows a snapshot', () => {
+test('the tail of applied entries in memory is bounded at startup, afterwards, and after a snapshot', () => {
   const tailBytesMax = 512 * KIB
   const large = { bytes: 10 * KIB }
   const before = entries(1, 150, large)
-  // Those of the log that nobody knows to be committed are no part of it yet.
+  // Entries that are not known to be committed are not part of the tail yet.
   const { applier, applyAll } = scene({
     tailBytesMax,
     before,
@@ -149,7 +149,7 @@ test('of what is applied a bounded tail stays in memory: of the start, of what f
   const mustKeepTail = (): void => {
     forgotten = applier.compactable() ?? forgotten
     const keptBytes = (applier.stateMachine.appliedIndex - forgotten) * large.bytes
-    // Forgotten in stretches.
+    // The tail is dropped in steps.
     expect(keptBytes).toBeLessThanOrEqual(tailBytesMax + 150 * KIB)
     expect(keptBytes).toBeGreaterThan(tailBytesMax - 150 * KIB)
   }
@@ -169,7 +169,7 @@ test('of what is applied a bounded tail stays in memory: of the start, of what f
   }
 })
 
-test('a snapshot takes the place of what waits, and what comes behind it waits for it', async () => {
+test('a snapshot replaces the queued entries, and later entries wait until it is installed', async () => {
   const { proposals, reads, applier, applyAll } = scene({ tailBytesMax: 100 * KIB })
   const lost = proposals.add({ data: new Uint8Array(1), timeoutMs: 100, read: () => 0 })
   proposals.sent(1, proposals.takeUnsent(1, 100))
@@ -187,13 +187,13 @@ test('a snapshot takes the place of what waits, and what comes behind it waits f
   applier.install(restored, meta)
   await expect(lost).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   await read
-  // The log in memory begins behind it: nothing of before is to be forgotten.
+  // The log in memory begins after the snapshot, so there is nothing older to drop.
   expect(applier.compactable()).toBe(undefined)
   applyAll()
   expect([applier.stateMachine, restored.appliedIndex]).toEqual([restored, 11])
 })
 
-test('the member learns of a snapshot before the reads that waited for it: it judges them by the new users', () => {
+test('the member is notified of a snapshot before the waiting reads, so that the new users authorize them', () => {
   const order: string[] = []
   const { reads, applier } = scene({ onInstalled: () => void order.push('installed') })
   const confirmed = () => void order.push('read')
@@ -204,7 +204,10 @@ test('the member learns of a snapshot before the reads that waited for it: it ju
   expect(order).toEqual(['installed', 'read'])
 })
 
-/** A store of 3,000 keys, whose next entry has a guard and a sorted range over all of them. Each look at the clock takes 1 ms. */
+/**
+ * Returns a store of 3,000 keys, whose next entry has a guard and a sorted range over all of them.
+ * Each clock reading takes 1 ms.
+ */
 function costlyScene(origin: string, lastRequests: readonly RequestBody[] = []) {
   const putCount = 3000 - lastRequests.length
   const last = lastRequests.map((request, i): Entry => {
@@ -228,7 +231,7 @@ function costlyScene(origin: string, lastRequests: readonly RequestBody[] = []) 
   return made
 }
 
-test('a costly transaction leaves the event loop in between, and only its own member reads its ranges (X12)', async () => {
+test('a costly transaction yields to the event loop, and only its own member reads its ranges (X12)', async () => {
   const [own, other] = [costlyScene(OWN), costlyScene(OTHER)]
   const answer = own.proposals.add({
     data: new Uint8Array(1),
@@ -246,7 +249,7 @@ test('a costly transaction leaves the event loop in between, and only its own me
   expect(own.applier.stateMachine.hash()).toBe(other.applier.stateMachine.hash())
 })
 
-test('a costly transaction that its caller may not make is refused at once (X12)', () => {
+test('a costly transaction without permission is refused at once (X12)', () => {
   const changes = [
     { action: 'addUser', user: 'root', passwordHash: Buffer.from('hash'), hasNoPassword: false },
     { action: 'grantRole', user: 'root', role: 'root' },
@@ -278,44 +281,41 @@ test.each<RequestBody>([
   { type: 'deleteRange', ...PREFIX },
   { type: 'txn', compares: [], success: [{ type: 'delete', delete: PREFIX }], failure: [] },
   { type: 'leaseRevoke', id: LEASE },
-])(
-  'a $type of many keys leaves the event loop in between, and takes effect at once (X12)',
-  (bulk) => {
-    const requests: RequestBody[] = [
-      { type: 'finalize', level: 1, epoch: undefined },
-      { type: 'leaseGrant', id: LEASE, ttlSeconds: 60 },
-    ]
-    for (let i = 0; i < 6000; i++) {
-      requests.push({ type: 'put', key: Buffer.from(`k${i}`), value: PREFIX.key, lease: LEASE })
-    }
-    const log = [...requests, bulk].map((request, i): Entry => {
-      return { ...entry(i + 1), data: encodeRequest({ origin: OTHER, sequence: i, request }) }
-    })
-    const { applier, timers } = scene({ before: log.slice(0, -1) })
-    let nowMs = 0
-    timers.monotonicMs = () => (nowMs += SLICE_MS)
-    const { stateMachine: state } = applier
-    const seen = ({ appliedIndex, store, leases } = state) => [
-      appliedIndex,
-      store.revision,
-      store.keyCount,
-      leases.size,
-    ]
-    const [before, hashBefore] = [seen(), state.hash()]
-    applier.enqueue(log.slice(-1))
-    let writingCount = 0
-    let hashMeanwhile: number | undefined
-    while (applier.applySlice() === requests.length) {
-      expect(seen()).toEqual(before)
-      if (state.store.isWriting && ++writingCount === 5) hashMeanwhile = state.hash()
-    }
-    expect(hashMeanwhile).toBe(hashBefore)
-    expect(writingCount).toBeGreaterThan(10)
-    const replayed = scene({ before: log }).applier.stateMachine
-    expect([seen(), state.hash()]).toEqual([seen(replayed), replayed.hash()])
-    expect([state.store.revision, state.store.keyCount]).toEqual([before[1]! + 1, 0])
-  },
-)
+])('a $type of many keys yields to the event loop, and takes effect atomically (X12)', (bulk) => {
+  const requests: RequestBody[] = [
+    { type: 'finalize', level: 1, epoch: undefined },
+    { type: 'leaseGrant', id: LEASE, ttlSeconds: 60 },
+  ]
+  for (let i = 0; i < 6000; i++) {
+    requests.push({ type: 'put', key: Buffer.from(`k${i}`), value: PREFIX.key, lease: LEASE })
+  }
+  const log = [...requests, bulk].map((request, i): Entry => {
+    return { ...entry(i + 1), data: encodeRequest({ origin: OTHER, sequence: i, request }) }
+  })
+  const { applier, timers } = scene({ before: log.slice(0, -1) })
+  let nowMs = 0
+  timers.monotonicMs = () => (nowMs += SLICE_MS)
+  const { stateMachine: state } = applier
+  const seen = ({ appliedIndex, store, leases } = state) => [
+    appliedIndex,
+    store.revision,
+    store.keyCount,
+    leases.size,
+  ]
+  const [before, hashBefore] = [seen(), state.hash()]
+  applier.enqueue(log.slice(-1))
+  let writingCount = 0
+  let hashMeanwhile: number | undefined
+  while (applier.applySlice() === requests.length) {
+    expect(seen()).toEqual(before)
+    if (state.store.isWriting && ++writingCount === 5) hashMeanwhile = state.hash()
+  }
+  expect(hashMeanwhile).toBe(hashBefore)
+  expect(writingCount).toBeGreaterThan(10)
+  const replayed = scene({ before: log }).applier.stateMachine
+  expect([seen(), state.hash()]).toEqual([seen(replayed), replayed.hash()])
+  expect([state.store.revision, state.store.keyCount]).toEqual([before[1]! + 1, 0])
+})
 
 test('a snapshot ends the work on a costly transaction', () => {
   const { applier } = costlyScene(OWN)
@@ -326,7 +326,7 @@ test('a snapshot ends the work on a costly transaction', () => {
   expect(applier.applySlice()).toBe(4001)
 })
 
-test('the tail is bounded by its number of entries too, and later for a peer that catches up', () => {
+test('the tail is also bounded by its number of entries, with a higher bound for a peer that catches up', () => {
   const data = new Uint8Array(0)
   const before = Array.from(
     { length: 260_000 },

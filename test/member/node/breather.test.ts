@@ -1,11 +1,11 @@
-// Long work that lets the event loop turn: how often, and that a log of any length is read in such slices.
+// How often long work yields to the event loop.
 
 import { stat } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { type Clock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { Yielder } from '../../../member/src/node/yielder.ts'
 
-/** Every look at the clock is a millisecond of work. */
+/** Every reading of this clock counts as a millisecond of work. */
 class WorkingClock implements Clock, Timers {
   nowMs = 0
   turns = 0
@@ -43,7 +43,7 @@ test('a slice of work ends after five milliseconds, and the next begins with the
     await pause
   }
   expect(pauses).toBe(clock.turns)
-  // Five looks a slice and one at its end.
+  // A slice takes five clock readings, and one more at its end.
   expect(pauses).toBeGreaterThanOrEqual(1000 / 6 - 1)
   expect(pauses).toBeLessThanOrEqual(1000 / 5)
 })
@@ -55,7 +55,7 @@ test('work that takes no time is never interrupted', () => {
   expect(clock.turns).toBe(0)
 })
 
-test('a pause of a whole turn that begins in a callback of the disk ends in a later turn', async () => {
+test('a pause of a whole turn that begins in a disk callback ends in a later turn', async () => {
   const clock = new WorkingClock()
   const yielder = new Yielder(clock, systemTimers)
   await stat(import.meta.filename)

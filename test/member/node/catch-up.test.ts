@@ -1,11 +1,12 @@
-// A follower that needs a snapshot while writes go on: one is enough, and what the leader keeps for it has a bound.
+// A follower needs a snapshot while writes continue. One snapshot is enough, and the entries that
+// the leader keeps for it are bounded.
 
 import { expect, test } from 'vitest'
 import { MemberCluster, put } from '../../support/member-cluster.ts'
 
 const VALUE = 'v'.repeat(1024 * 1024)
 
-/** The leader keeps no tail; its first snapshot stays on its way until `arrive`. */
+/** The leader keeps no tail, and its first snapshot stays in transit until `arrive`. */
 async function duringTransfer() {
   const cluster = await MemberCluster.started({ count: 3, settings: { tailBytesMax: () => 0 } })
   const { leader } = cluster
@@ -46,20 +47,20 @@ async function duringTransfer() {
   return { cluster, follower, write, arrive }
 }
 
-test('what is written during a transfer follows from the log, and is forgotten afterwards', async () => {
+test('entries written during a transfer are sent from the log, and dropped afterwards', async () => {
   const { write, arrive } = await duringTransfer()
   await write(3)
   expect(await arrive()).toBe(1)
   expect(await write(1)).toBe(0)
 })
 
-test('beside a small state no more than 16 MiB are kept for it', async () => {
+test('with a small state, the leader keeps at most 16 MiB for the follower', async () => {
   const { write, arrive } = await duringTransfer()
   expect([await write(15), await write(2)]).toEqual([15, 0])
   expect(await arrive()).toBe(2)
 })
 
-test('nothing is kept for one that no longer answers', async () => {
+test('the leader keeps nothing for a follower that no longer responds', async () => {
   const { cluster, follower, write } = await duringTransfer()
   expect(await write(2)).toBe(2)
   cluster.kill(follower)

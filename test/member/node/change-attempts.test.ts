@@ -1,5 +1,5 @@
-// Changes of the membership that fail first, overlap or get no answer: what the leader's coordinator does next, and what the member
-// that was asked tells its client (promise 4).
+// Membership changes that fail at first, overlap or get no response: what the leader's coordinator
+// does next, and what the member that received the request reports to its client (guarantee 4).
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -94,7 +94,7 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
     )
     await setImmediate()
   }
-  /** Answers the newest question. */
+  /** Responds to the newest request. */
   const tell = async (
     verdict: MemberChangeResponse['verdict'],
     other: Partial<MemberChangeResponse> = {},
@@ -137,7 +137,7 @@ describe("the leader's coordinator", () => {
     ['again', failure('MEMBERSHIP_CONFLICT')],
     ['again', failure('NO_LEADER')],
   ])(
-    'says %s of a change that fails, however often, and then makes the next (%#)',
+    'returns %s for a change that fails, however often, and then makes the next change (%#)',
     async (verdict, error) => {
       const { coordinator, world } = scene({ leader: SELF })
       world.make = () => Promise.reject(error)
@@ -147,7 +147,7 @@ describe("the leader's coordinator", () => {
     },
   )
 
-  test('works on 64 questions at a time, also after it has sent more away', async () => {
+  test('handles 64 requests at a time, also after it has turned others away', async () => {
     const { coordinator } = scene({ leader: SELF })
     for (let round = 0; round < 2; round++) {
       const verdicts = await Promise.all(Array.from({ length: 100 }, () => coordinator.handle(ASK)))
@@ -155,11 +155,11 @@ describe("the leader's coordinator", () => {
     }
   })
 
-  test('makes nothing for a peer where an operator manages the cluster', async () => {
+  test('makes no change for a peer if an operator manages the cluster', async () => {
     expect(await scene({ leader: SELF, isManaged: true }).coordinator.handle(ASK)).toBe('managed')
   })
 
-  test('hands over before its own removal from two voters, but not for a question of an earlier epoch', async () => {
+  test('transfers leadership before its own removal from two voters, but not for a request of an earlier epoch', async () => {
     const { coordinator, state, world } = scene({ leader: SELF })
     const own = { ...ASK, id: SELF }
     expect(await coordinator.handle(own)).toBe('done')
@@ -172,7 +172,7 @@ describe("the leader's coordinator", () => {
     )
   })
 
-  test('gives each who was added as a voter its vote, whoever fails before it and however often', async () => {
+  test('promotes each member that was added as a voter, however often an earlier promotion fails', async () => {
     const { coordinator, state, world, timers, pass } = scene({
       leader: SELF,
       learners: [LEARNER, VOTER, NEXT_VOTER],
@@ -190,7 +190,7 @@ describe("the leader's coordinator", () => {
     await pass(200)
     expect([state.confState.learners, timers.count]).toEqual([[LEARNER], 0])
 
-    // And the one that is added later, once it has started.
+    // A member that is added later is promoted too, once it has started.
     state.confState.learners.push(VOTER)
     state.members.get(VOTER)!.version = ''
     coordinator.wake()
@@ -202,13 +202,13 @@ describe("the leader's coordinator", () => {
   })
 })
 
-describe('the member that was asked', () => {
+describe('the member that received the request', () => {
   const REMOVE = { action: 'remove', id: THIRD } as const
   const PROMOTE = { action: 'promote', id: LEARNER } as const
   const UPDATE = { action: 'update', id: THIRD, peerUrls: ['http://moved'] } as const
   const ADD = { action: 'add', peerUrls: ['http://new'], isLearner: true } as const
 
-  test('passes a refusal on only if no earlier question may still make the change', async () => {
+  test('passes a refusal on only if no earlier attempt may still make the change', async () => {
     for (const [first, outcome] of [
       ['again', 'learnerBehind'],
       ['unknown', 'OUTCOME_UNKNOWN'],
@@ -225,7 +225,7 @@ describe('the member that was asked', () => {
     ['a removal is judged anew', REMOVE, 'unhealthy'],
     ['a promotion may have been undone', PROMOTE, 'OUTCOME_UNKNOWN'],
     ['an update may have been undone', UPDATE, 'OUTCOME_UNKNOWN'],
-  ])('without an answer, and in a later epoch, %s', async (_, request, outcome) => {
+  ])('without a response and in a later epoch, %s', async (_, request, outcome) => {
     const { ask, tell, client, state, world, asks } = scene()
     await ask(request)
     state.membershipEpoch++
@@ -234,7 +234,7 @@ describe('the member that was asked', () => {
     expect([client.outcome, asks.length]).toEqual([outcome, 1])
   })
 
-  test('takes no answer to an earlier process or an earlier question', async () => {
+  test('ignores a response to an earlier process or an earlier request', async () => {
     const { ask, tell, client, asks } = scene()
     await ask(PROMOTE)
     await tell('again')
@@ -243,7 +243,7 @@ describe('the member that was asked', () => {
     expect([client.outcome, asks.length]).toEqual(['pending', 2])
   })
 
-  test('asks the next leader at once, for the same member, which has no id that was ever used', async () => {
+  test('sends the same new member to the next leader at once, under an ID that was never used', async () => {
     const { ask, pass, member, asks, state } = scene()
     state.removed.add(unnamedIdOf(TOKEN, 'learner', 2) as MemberId)
     await ask(ADD)
@@ -256,7 +256,7 @@ describe('the member that was asked', () => {
     ])
   })
 
-  test('says done once the change is applied here, or was and a later one has replaced it', async () => {
+  test('reports success once the change is applied locally, even if a later one has replaced it', async () => {
     const { ask, tell, pass, client, state } = scene()
     await ask(UPDATE)
     await tell('done')
@@ -266,7 +266,7 @@ describe('the member that was asked', () => {
     expect(client.outcome).toBe('done')
   })
 
-  test('does not add a member again that was added and removed while the answer was lost', async () => {
+  test('does not add a member again that was added and removed while the response was lost', async () => {
     const { ask, tell, client, state, asks } = scene()
     await ask(ADD)
     state.removed.add(asks[0]!.id)
@@ -291,7 +291,7 @@ describe('the member that was asked', () => {
     ['a stop', false, false, 'SHUTTING_DOWN'],
     ['a stop', true, false, 'OUTCOME_UNKNOWN'],
   ])(
-    'ends at %s, by whether the question has left (%s)',
+    'fails at %s with an error that depends on whether the request was sent (%s)',
     async (_, isConnected, isRunning, outcome) => {
       const { ask, pass, client, world } = scene()
       world.isConnected = isConnected
@@ -305,7 +305,7 @@ describe('the member that was asked', () => {
   test.each([
     [{ level: 0 }, 'needsLevel'],
     [{ level: 0, version: '' }, 'pending'],
-  ])('sends nothing to a leader that may not know the question: %o', async (record, outcome) => {
+  ])('sends nothing to a leader that may not support the request: %o', async (record, outcome) => {
     const { ask, pass, client, state, asks } = scene()
     Object.assign(state.members.get(LEADER)!, record)
     await ask(UPDATE)
@@ -313,7 +313,7 @@ describe('the member that was asked', () => {
     expect([client.outcome, asks]).toEqual([outcome, []])
   })
 
-  test('judges by what it has once it has caught up', async () => {
+  test('validates a change against its state after catching up', async () => {
     const { ask, client, state, world } = scene()
     world.confirm = async () => {
       await Promise.resolve()

@@ -1,5 +1,5 @@
-// A whole member after its cluster has changed under it: by snapshots, one after the other, or by authentication. Every part
-// goes on with the state as it is now.
+// Every part of a member continues with the current state after successive snapshots have replaced
+// it, or after authentication was turned on.
 
 import { expect, test } from 'vitest'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
@@ -40,12 +40,12 @@ async function started(count: number, settings: Partial<NodeSettings> = {}) {
       expect(type).toBe(request.type)
     }
   }
-  /** The host hears nothing of what `work` does, and then gets it in a snapshot. */
+  /** Isolates the host while `work` runs, so that it gets the changes in a snapshot. */
   const miss = async (host: Host, work: () => Promise<unknown>): Promise<void> => {
     const before = host.member!.stateMachine
     cluster.network.isolate(host.id)
     await work()
-    // Entries are forgotten in stretches of 128 KiB.
+    // Entries are dropped in steps of 128 KiB.
     await propose({ type: 'put', key: Buffer.from('filler'), value: Buffer.alloc(140_000) })
     cluster.network.healAll()
     await cluster.until('a snapshot', () => host.member!.stateMachine !== before)
@@ -72,7 +72,7 @@ function watchAt(host: Host): readonly string[] {
   return heard
 }
 
-test('a watch, a read and an export go on after each of two snapshots, and a restart finds the second alone', async () => {
+test('a watch, a read and an export continue after each of two snapshots, and a restart finds only the second', async () => {
   const { cluster, ended, propose, miss, behind } = await started(3)
   const heard = watchAt(behind)
   const keys: string[] = []
@@ -93,7 +93,7 @@ test('a watch, a read and an export go on after each of two snapshots, and a res
   expect((await cluster.start(behind)).status()).toMatchObject({ applied, snapshotIndex })
 })
 
-test('authentication that a snapshot turns on, or off, holds at once: no watcher hears what it may not (X1)', async () => {
+test('authentication that a snapshot turns on or off applies at once, so no watcher gets forbidden changes (X1)', async () => {
   const { propose, miss, behind } = await started(3)
   const heard = watchAt(behind)
   await miss(behind, () => propose(...TURN_ON, putOf('k')))
@@ -109,7 +109,7 @@ test('authentication that a snapshot turns on, or off, holds at once: no watcher
   expect(behind.member!.access.isEnabled).toBe(false)
 })
 
-test('the members that a snapshot names are the peers from then on, and whoever listens is told', async () => {
+test('the members in a snapshot become the peers, and listeners are notified', async () => {
   const { cluster, ended, miss, behind } = await started(3)
   const transport = cluster.network.find(behind.id)!
   const setPeers = transport.setPeers.bind(transport)
@@ -135,7 +135,7 @@ test('the members that a snapshot names are the peers from then on, and whoever 
   expect(behind.member!.status().members[0]).toMatchObject({ name: 'a0', role: 'learner' })
 })
 
-test('with authentication on, a leader still compacts and ends leases, and a member still tells what it is', async () => {
+test('with authentication on, a leader still compacts and expires leases, and a member still publishes its attributes', async () => {
   const autoCompaction = { mode: 'periodic', retentionMs: 200 } as const
   const { cluster, propose } = await started(1, { autoCompaction })
   const [host] = cluster.hosts as [Host]
@@ -158,7 +158,7 @@ test('with authentication on, a leader still compacts and ends leases, and a mem
   ])
 })
 
-test('with sticky alarms a write over the quota raises one, unless its caller may not write or it takes no room', async () => {
+test('with sticky alarms a write over the quota raises an alarm, unless it lacks permission or takes no space', async () => {
   const { cluster, ended, propose } = await started(1, {
     hasStickyAlarms: true,
     quotaBytes: 10_000,
@@ -166,7 +166,7 @@ test('with sticky alarms a write over the quota raises one, unless its caller ma
   const member = cluster.leader.member!
   const large = { key: Buffer.from('k'), value: Buffer.alloc(3000) }
   await propose(...TURN_ON)
-  // Its history fills the quota, and not what exists.
+  // The history fills the quota, but the current keys do not.
   for (let i = 0; i < 3; i++) await ended(member.put(large, CALL))
 
   const stranger = { ...CALL, caller: { user: 'nobody', revision: 0 } }
@@ -184,7 +184,7 @@ test('with sticky alarms a write over the quota raises one, unless its caller ma
 
 const at = (modRevision: number) => ({ type: 'unchanged', modRevision }) as const
 
-test('a write on a condition happens exactly if the key is so, also after it was deleted and made again', async () => {
+test('a conditional write is applied exactly if the key meets the condition, also after it was deleted and recreated', async () => {
   const { cluster, ended } = await started(1)
   const keys = new Keys(() => cluster.leader.member!)
   const [key, value] = [Buffer.from('k'), Buffer.from('v')]

@@ -1,4 +1,5 @@
-// Changes that clients of etcd ask of any voter: made once, whatever is lost on the way, and answered honestly.
+// A membership change that an etcd client sends to any voter is made once, whichever messages are
+// lost, and its outcome is reported accurately.
 
 import { expect, test } from 'vitest'
 import { addedAs, unnamedIdOf } from '../../../lib/contracts/identity.ts'
@@ -31,7 +32,7 @@ async function started({ level = FEATURE_LEVEL, isStrict = true } = {}): Promise
   return cluster
 }
 
-/** `done`, the refusal, or the code of the error. */
+/** Returns `done`, the refusal, or the error's code. */
 async function ask(cluster: MemberCluster, host: Host, request: ClusterRequest): Promise<string> {
   const asked = host.member!.clusterChanges.change(request, { timeoutMs: 7000 })
   const watched = watch(asked)
@@ -56,7 +57,7 @@ test.each(['MemberAsk', 'MemberTold'])(
 )
 
 test.each([1, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16])(
-  'a member is added once although the leader dies %i ms after the question',
+  'a member is added once although the leader dies %i ms after the request',
   async (ms) => {
     const cluster = await started({ isStrict: false })
     const [leader, follower] = [cluster.leader, cluster.followers[0]!]
@@ -67,7 +68,7 @@ test.each([1, 3, 4, 5, 6, 7, 8, 10, 12, 14, 16])(
   },
 )
 
-test('a member that has not heard that authentication is on makes no change for nobody (X1)', async () => {
+test('a member that has not yet applied the enabling of authentication makes no change for an anonymous caller (X1)', async () => {
   const cluster = await started()
   const [leader, behind] = [cluster.leader, cluster.followers[0]!]
   let isCut = true
@@ -87,13 +88,13 @@ test('a member that has not heard that authentication is on makes no change for 
   expect(await ask(cluster, behind, ADD)).toBe('UNAUTHENTICATED')
 })
 
-test('a change that nobody answers has an unknown outcome', async () => {
+test('a change without a response has an unknown outcome', async () => {
   const cluster = await started()
   cluster.network.lose((message) => message.type === 'MemberAsk')
   expect(await ask(cluster, cluster.followers[0]!, ADD)).toBe('OUTCOME_UNKNOWN')
 })
 
-test('of two learners that are added at once at two members, the limit lets one in', async () => {
+test('of two learners that are added concurrently through two members, the limit admits one', async () => {
   const cluster = await started()
   const answers = cluster.followers.map(({ member }, i) =>
     member!.clusterChanges.change({ ...ADD, peerUrls: [`http://x${i}:1`] }, { timeoutMs: 5000 }),
@@ -104,7 +105,7 @@ test('of two learners that are added at once at two members, the limit lets one 
   expect(refusals.toSorted()).toEqual(['done', 'tooManyLearners'])
 })
 
-test('a question of an earlier epoch changes nothing', async () => {
+test('a request of an earlier epoch changes nothing', async () => {
   const cluster = await started()
   const [leader, follower] = [cluster.leader, cluster.followers[0]!]
   expect(await ask(cluster, follower, ADD)).toBe('done')
@@ -115,7 +116,7 @@ test('a question of an earlier epoch changes nothing', async () => {
   expect(learnerCount(leader)).toBe(1)
 })
 
-test('before the upgrade is finished nobody is added, and a member can be removed', async () => {
+test('before the upgrade is finalized no member can be added, but one can be removed', async () => {
   const cluster = await started({ level: 0 })
   const [asked, other] = cluster.followers as [Host, Host]
   expect(await ask(cluster, asked, ADD)).toBe('needsLevel')
@@ -123,7 +124,7 @@ test('before the upgrade is finished nobody is added, and a member can be remove
   expect(asked.member!.stateMachine.confState.voters).toHaveLength(2)
 })
 
-test('a founder that never started is removed, and another member added in its place', async () => {
+test('an initial member that never started can be removed, and another member added in its place', async () => {
   const cluster = new MemberCluster({ count: 3, settings: { raisesNewCluster: true } })
   const [first, second, missing] = cluster.hosts as [Host, Host, Host]
   await Promise.all([cluster.start(first), cluster.start(second)])
@@ -135,7 +136,7 @@ test('a founder that never started is removed, and another member added in its p
   expect(await ask(cluster, follower, ADD)).toBe('done')
 })
 
-test('a member without a majority says so at once', async () => {
+test('a member without a majority reports that at once', async () => {
   const cluster = await started()
   const { leader, followers } = cluster
   for (const follower of followers) cluster.kill(follower)
@@ -143,14 +144,17 @@ test('a member without a majority says so at once', async () => {
   expect(await ask(cluster, leader, ADD)).toBe('unhealthy')
 })
 
-test('an id tells the role that its member was added in, to its own cluster alone', () => {
+test('an ID encodes the role in which its member was added, but only for its own cluster', () => {
   const ids = [unnamedIdOf('a', 'voter', 7), unnamedIdOf('a', 'learner', 2 ** 32 - 1)]
   expect(ids).toEqual(ids.map(() => expect.stringMatching(/^[0-9a-f]{16}$/)))
   expect(ids.map((id) => addedAs('a', id))).toEqual(['voter', 'learner'])
   expect(ids.map((id) => addedAs('b', id))).toEqual([undefined, undefined])
 })
 
-/** A letter for each member: a voter that is `s`teady, `y`oung, `d`own or `u`nstarted, or a `l`earner. Ids are positions. */
+/**
+ * Each letter is a member: a voter that is `s`teady, `y`oung, `d`own or `u`nstarted, or a
+ * `l`earner. IDs are positions.
+ */
 function viewOf(letters: string, isStrict = true): ChangeView {
   const members = letters.split('').map((letter, i): EtcdMemberView => {
     const record = { name: '', clientUrls: [], apiUrls: [], version: '', level: 1 }
@@ -188,7 +192,7 @@ test.each<[keyof typeof REQUESTS, string, string | undefined]>([
   ['promote', 'lsuu', 'notEnoughStarted'],
   ['promote', 'lssu', undefined],
 ])(
-  'the strict check judges %s in %s as %s, and lets it pass when it is off',
+  'the strict check of %s in %s gives %s, and the change passes with the check off',
   (name, letters, refusal) => {
     expect(validateChange(REQUESTS[name], viewOf(letters))).toBe(refusal)
     expect(validateChange(REQUESTS[name], viewOf(letters, false))).toBeUndefined()

@@ -1,4 +1,4 @@
-// When and how far history is compacted, on a clock of the test.
+// When history is compacted and to which revision, on a manual clock.
 
 import { describe, expect, test } from 'vitest'
 import type { AutoCompaction } from '../../../member/src/config/compaction-config.ts'
@@ -16,7 +16,7 @@ class Scene {
   readonly compactions: { readonly atMs: number; readonly revision: number }[] = []
   setting: AutoCompaction
   isLeader = true
-  /** What becomes of an attempt. */
+  /** True if attempts succeed. */
   succeeds = true
   attempts = 0
   nowMs = 0
@@ -53,31 +53,35 @@ class Scene {
   }
 }
 
-describe('periodic', () => {
+describe('periodic compaction', () => {
   test.each([
     ['5 minutes', 5 * MINUTE_MS, 5 * MINUTE_MS],
     ['59 minutes', 59 * MINUTE_MS, 59 * MINUTE_MS],
     ['an hour', HOUR_MS, HOUR_MS],
     ['a day', 24 * HOUR_MS, HOUR_MS],
-  ])('of %s: first after that time, then every so often, to what was so long ago', (...row) => {
-    const [, retentionMs, periodMs] = row
-    const scene = new Scene({ mode: 'periodic', retentionMs })
-    scene.run(retentionMs - 1000)
-    expect(scene.compactions).toEqual([])
-    scene.run(3 * periodMs + 5000)
-    const times = scene.compactions.map(({ atMs }) => atMs)
-    expect(times.length).toBeGreaterThanOrEqual(3)
-    for (const { atMs, revision } of scene.compactions) {
-      // Never younger than the retention, and older by no more than the time between two records.
-      expect(revision).toBeLessThanOrEqual(scene.at(atMs - retentionMs))
-      expect(revision).toBeGreaterThanOrEqual(scene.at(atMs - retentionMs - periodMs / 10 - 2000))
-    }
-    const gaps = times.slice(1).map((atMs, i) => atMs - times[i]!)
-    expect(Math.min(...gaps)).toBeGreaterThanOrEqual(periodMs)
-    expect(Math.max(...gaps)).toBeLessThanOrEqual(periodMs * 1.1 + 2000)
-  })
+  ])(
+    'with a retention of %s first runs after that time and then periodically, to the revision of that age',
+    (...row) => {
+      const [, retentionMs, periodMs] = row
+      const scene = new Scene({ mode: 'periodic', retentionMs })
+      scene.run(retentionMs - 1000)
+      expect(scene.compactions).toEqual([])
+      scene.run(3 * periodMs + 5000)
+      const times = scene.compactions.map(({ atMs }) => atMs)
+      expect(times.length).toBeGreaterThanOrEqual(3)
+      for (const { atMs, revision } of scene.compactions) {
+        // The revision is at least as old as the retention, and older by at most the time between two
+        // records.
+        expect(revision).toBeLessThanOrEqual(scene.at(atMs - retentionMs))
+        expect(revision).toBeGreaterThanOrEqual(scene.at(atMs - retentionMs - periodMs / 10 - 2000))
+      }
+      const gaps = times.slice(1).map((atMs, i) => atMs - times[i]!)
+      expect(Math.min(...gaps)).toBeGreaterThanOrEqual(periodMs)
+      expect(Math.max(...gaps)).toBeLessThanOrEqual(periodMs * 1.1 + 2000)
+    },
+  )
 
-  test('a follower remembers, so that it goes on where the leader before it has stopped', () => {
+  test("a follower records revisions, so that it can continue the previous leader's schedule", () => {
     const scene = new Scene({ mode: 'periodic', retentionMs: 10 * MINUTE_MS })
     scene.isLeader = false
     scene.run(15 * MINUTE_MS)
@@ -88,7 +92,7 @@ describe('periodic', () => {
     expect(scene.compactions[0]!.revision).toBeGreaterThanOrEqual(5)
   })
 
-  test('a cluster in which nothing happens writes nothing', () => {
+  test('an idle cluster writes nothing', () => {
     const scene = new Scene({ mode: 'periodic', retentionMs: 10 * MINUTE_MS })
     scene.revisionMs = Number.POSITIVE_INFINITY
     scene.run(5 * HOUR_MS)
@@ -96,10 +100,11 @@ describe('periodic', () => {
     expect(scene.schedule.recordCount).toBe(1)
   })
 
-  test('what was refused is tried again after a tenth of the period', () => {
+  test('a refused compaction is retried after a tenth of the period', () => {
     const scene = new Scene({ mode: 'periodic', retentionMs: HOUR_MS })
     scene.succeeds = false
-    // The first record is of revision 1, before which there is nothing: the second one is the first that counts.
+    // The first record is of revision 1, before which there is nothing, so the second is the first
+    // that counts.
     scene.run(HOUR_MS + 31 * MINUTE_MS)
     expect(scene.attempts).toBe(5)
     scene.succeeds = true
@@ -107,7 +112,7 @@ describe('periodic', () => {
     expect(scene.compactions).toHaveLength(1)
   })
 
-  test('however long the retention, memory is bounded and nothing younger goes', () => {
+  test('however long the retention is, memory is bounded and no younger revision is compacted', () => {
     const retentionMs = 5000 * HOUR_MS
     const scene = new Scene({ mode: 'periodic', retentionMs })
     const { schedule, setting } = scene
@@ -124,7 +129,7 @@ describe('periodic', () => {
     expect(schedule.recordCount).toBeLessThanOrEqual(1002)
   })
 
-  test('a process that slept forgets no more than it would have', () => {
+  test('a process that was suspended compacts no more than it would have otherwise', () => {
     const scene = new Scene({ mode: 'periodic', retentionMs: 10 * MINUTE_MS })
     scene.run(5 * MINUTE_MS)
     scene.nowMs += 3 * HOUR_MS
@@ -134,8 +139,8 @@ describe('periodic', () => {
   })
 })
 
-describe('by revision', () => {
-  test('every five minutes the last so many stay', () => {
+describe('compaction by revision', () => {
+  test('runs every five minutes and keeps the configured number of revisions', () => {
     const scene = new Scene({ mode: 'revision', retentionRevisions: 3 })
     scene.run(16 * MINUTE_MS)
     expect(scene.compactions).toEqual([
@@ -146,7 +151,7 @@ describe('by revision', () => {
     expect(scene.schedule.recordCount).toBe(0)
   })
 
-  test('nothing happens while there are not so many', () => {
+  test('does nothing while there are fewer revisions than the retention', () => {
     const scene = new Scene({ mode: 'revision', retentionRevisions: 1000 })
     scene.run(HOUR_MS)
     expect(scene.attempts).toBe(0)
@@ -154,7 +159,7 @@ describe('by revision', () => {
 })
 
 describe('a changed setting', () => {
-  test('of nothing keeps everything, and costs no memory', () => {
+  test('keeps everything and costs no memory if its retention is zero', () => {
     const scene = new Scene({ mode: 'periodic', retentionMs: 10 * MINUTE_MS })
     scene.run(5 * MINUTE_MS)
     scene.setting = { mode: 'periodic', retentionMs: 0 }
@@ -162,7 +167,7 @@ describe('a changed setting', () => {
     expect([scene.attempts, scene.schedule.recordCount]).toEqual([0, 0])
   })
 
-  test('is in force at the next look', () => {
+  test('takes effect at the next check', () => {
     const scene = new Scene({ mode: 'revision', retentionRevisions: 0 })
     scene.run(20 * MINUTE_MS)
     scene.setting = { mode: 'revision', retentionRevisions: 5 }
@@ -173,7 +178,7 @@ describe('a changed setting', () => {
     expect(scene.compactions.map(({ revision }) => revision)).toEqual([16, 19])
   })
 
-  test('of a shorter time uses what is remembered', () => {
+  test('uses the recorded revisions if its retention is shorter', () => {
     const scene = new Scene({ mode: 'periodic', retentionMs: HOUR_MS })
     scene.run(40 * MINUTE_MS)
     scene.setting = { mode: 'periodic', retentionMs: 10 * MINUTE_MS }

@@ -1,5 +1,6 @@
-// Compaction as a member does it: through the log, alike on all members, by itself or because somebody asks; and what becomes of a
-// quota that history has filled (docs/testing.md, F35). Time is the test’s.
+// Compaction goes through the log and is the same on all members, whether it is automatic or
+// requested. These tests also cover a quota that history has filled (docs/testing.md, F35). The
+// clock is manual.
 
 import { describe, expect, test } from 'vitest'
 import type { Host } from '../../support/member-cluster.ts'
@@ -45,8 +46,8 @@ function expectAlike(cluster: MemberCluster): void {
   for (const view of all) expect(view).toEqual(all[0])
 }
 
-describe('asked for through any member', () => {
-  test('compacts on all of them alike, once; a repetition and the future are refused', async () => {
+describe('a compaction that is requested through any member', () => {
+  test('compacts all members alike, and a repetition or a future revision is rejected', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const follower = cluster.followers[0]!
     for (let i = 0; i < 30; i++) await put(cluster, follower, `k${i % 3}`, `value ${i}`)
@@ -74,7 +75,7 @@ describe('asked for through any member', () => {
     ).rejects.toMatchObject({ code: 'REVISION_FUTURE', details: { revision } })
   })
 
-  test('holds after a restart, from the log and from a snapshot', async () => {
+  test('survives a restart, from the log and from a snapshot', async () => {
     const cluster = await MemberCluster.started({
       count: 1,
       settings: { snapshotLogBytes: 20_000, segmentBytes: 64 * 1024 },
@@ -102,10 +103,10 @@ describe('asked for through any member', () => {
   })
 })
 
-describe('by itself', () => {
+describe('automatic compaction', () => {
   const settings = { autoCompaction: { mode: 'periodic', retentionMs: 1000 } } as const
 
-  test('the leader lets go what is older than the retention, and its successor goes on', async () => {
+  test('the leader compacts revisions older than the retention, and its successor continues', async () => {
     const cluster = await MemberCluster.started({ count: 3, settings })
     const first = cluster.leader
     for (let i = 0; i < 10; i++) await put(cluster, first, 'k', `early ${i}`)
@@ -114,7 +115,7 @@ describe('by itself', () => {
       return cluster.running.every(({ member }) => member!.status().compactRevision === early)
     })
     await cluster.pass(3000)
-    // Nothing has happened since: nothing is written either.
+    // Nothing has changed since, so nothing is written.
     const { lastIndex } = first.member!.status()
     await cluster.pass(3000)
     expect(first.member!.status().lastIndex).toBe(lastIndex)
@@ -133,7 +134,7 @@ describe('by itself', () => {
     expectAlike(cluster)
   })
 
-  test('a full disk is asked for nothing, and history goes once there is space (F27)', async () => {
+  test('a leader with a full disk proposes no compaction, and compacts once there is space (F27)', async () => {
     const cluster = await MemberCluster.started({
       count: 1,
       settings: { ...settings, segmentBytes: 16 * 1024 },
@@ -155,7 +156,7 @@ describe('by itself', () => {
     })
   })
 
-  test('a leader that cannot commit says so once, and tries on', async () => {
+  test('a leader that cannot commit warns once and keeps trying', async () => {
     const cluster = await MemberCluster.started({ count: 1, settings })
     const host = cluster.leader
     for (let i = 0; i < 5; i++) await put(cluster, host, 'k', `early ${i}`)
@@ -171,7 +172,7 @@ describe('by itself', () => {
 })
 
 describe('a quota that history has filled', () => {
-  test('refuses puts, lets deletes pass, and is left by compacting', async () => {
+  test('rejects puts, allows deletes, and is freed by a compaction', async () => {
     const cluster = await MemberCluster.started({ count: 1, settings: { quotaBytes: 100_000 } })
     const host = cluster.leader
     const fill = async (): Promise<number> => {
@@ -197,8 +198,8 @@ describe('a quota that history has filled', () => {
   })
 })
 
-describe('a quota that keys have all but filled', () => {
-  test('raises the alarm with the first refused write, on every member, until there is room', async () => {
+describe('a quota that keys have almost filled', () => {
+  test('raises the alarm on every member with the first rejected write, until there is space', async () => {
     const cluster = await MemberCluster.started({ count: 3, settings: { quotaBytes: 3000 } })
     const host = cluster.leader
     await put(cluster, host, 'a', 'x'.repeat(1000))

@@ -1,5 +1,5 @@
-// What two members make of what they tell each other about their disks: whoever lost one goes no further, and whoever is sound does
-// (docs/testing.md, F29, F60).
+// Two members exchange what they know about each other's disks. A member that has lost its disk
+// stops, and a healthy one continues (docs/testing.md, F29, F60).
 
 import { beforeEach, expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
@@ -63,7 +63,7 @@ beforeEach(async () => {
   scene = await setUp()
 })
 
-test('a peer that was heard with one disk is let in with no other, which is said once', () => {
+test('a peer that is known with one disk is refused with another, and that is logged once', () => {
   const { contacts, admits, lines } = scene
   expect([admits(THEIRS), admits(OTHER)]).toEqual([true, true])
   contacts.recordContact(PEER)
@@ -76,12 +76,12 @@ test('a peer that was heard with one disk is let in with no other, which is said
   expect(lines.filter((line) => line.includes('different data directory'))).toHaveLength(1)
 })
 
-test('a peer of 0.1.0 is known by its disk as soon as it tells of one', () => {
+test('a peer of version 0.1.0 is known by its disk as soon as it sends a directory ID', () => {
   const { contacts, admits, world } = scene
   world.life = undefined
   contacts.recordContact(PEER)
   expect([contacts.hasHeard(PEER), admits(undefined)]).toEqual([true, true])
-  // It has been upgraded.
+  // The peer has been upgraded.
   world.life = THEIRS
   expect(admits(THEIRS)).toBe(true)
   contacts.recordContact(PEER)
@@ -100,18 +100,21 @@ test.each([
     [],
     ['WAL_CORRUPT'],
   ],
-])('when a peer knows %s', (_, evidence, isAdmitted, forgotten, codes) => {
-  expect(scene.admits(THEIRS, evidence)).toBe(isAdmitted)
-  expect(scene.forgotten).toEqual(forgotten)
-  expect(scene.failures.map(({ code }) => code)).toEqual(codes)
-})
+])(
+  'a member checks its disk against a peer that knows %s',
+  (_, evidence, isAdmitted, forgotten, codes) => {
+    expect(scene.admits(THEIRS, evidence)).toBe(isAdmitted)
+    expect(scene.forgotten).toEqual(forgotten)
+    expect(scene.failures.map(({ code }) => code)).toEqual(codes)
+  },
+)
 
-test('a blank log of which anybody has heard was lost, also by the word of a peer of 0.1.0', async () => {
+test('a blank log counts as lost if a peer has heard from the member, even a peer of version 0.1.0', async () => {
   const { admits, forgotten } = await setUp([])
   expect([admits(THEIRS, { term: 1, index: 0 }), forgotten]).toEqual([false, ['b']])
 })
 
-test('a peer is told the most that was ever seen of its disk, also by an earlier process', async () => {
+test('a peer is sent the highest watermark of its disk, which also survives a restart', async () => {
   const { timers, contacts, lives, open, node } = scene
   expect(contacts.evidenceOf(PEER)).toBe(undefined)
   contacts.start()
@@ -126,7 +129,7 @@ test('a peer is told the most that was ever seen of its disk, also by an earlier
   expect(timers.count).toBe(0)
 })
 
-test('of two members only one of which was restored, the one without anything ends', async () => {
+test('if only one of two members was restored, the one without any data stops', async () => {
   const peer = { memberId: PEER, name: 'b' } as never
   scene.contacts.onOtherOrigin(peer)
   expect(scene.failures).toMatchObject([{ code: 'CLUSTER_MISMATCH' }])

@@ -1,5 +1,5 @@
-// What a leader does about a disk that is slow, hung or full: it hands over to a voter that answers and whose disk does better, and to
-// nobody else (docs/testing.md, F27, F33).
+// How a leader reacts to a slow, hung or full disk. It transfers leadership only to a responsive
+// voter with a better disk (docs/testing.md, F27, F33).
 
 import { expect, test } from 'vitest'
 import { DiskWatch } from '../../../member/src/node/loop/disk-watch.ts'
@@ -20,7 +20,7 @@ interface Situation {
   readonly votersOutgoing?: readonly MemberId[]
   /** How far each peer has stored the log, which ends at 9. */
   readonly matches?: Readonly<Record<string, number>>
-  /** How far the leader itself has: 5 unless given. */
+  /** How far the leader itself has stored the log. The default is 5. */
   readonly persistedIndex?: number
   readonly silent?: readonly string[]
   readonly role?: 'leader' | 'follower'
@@ -97,7 +97,7 @@ test.each<readonly [string, Situation, string]>([
   ['that hangs', { stalledMs: HUNG_MS + 1, matches: { a: 9 } }, 'hung'],
   ['that may still return', { stalledMs: HUNG_MS }, 'fine'],
   ['that hangs, of a follower', { stalledMs: HUNG_MS + 1, role: 'follower' }, 'hung'],
-])('a disk %s', (_, situation, expected) => {
+])('the check assesses a disk %s', (_, situation, expected) => {
   const verdict = watchOf(situation).check(0)
   const told = verdict.kind === 'handOver' ? `${verdict.target} ${verdict.reason}` : verdict.kind
   expect(told).toBe(expected)
@@ -108,7 +108,7 @@ test.each<readonly [string, Situation, string]>([
   ['without space for a moment, as another may take over', { fullMs: 99 }, 'later'],
   ['without space', { fullMs: 100 }, 'no'],
   ['without space and alone', { fullMs: 0, voters: [SELF] }, 'no'],
-])('whether a leader %s takes writes', (_, situation, expected) => {
+])('a leader %s decides whether it accepts writes', (_, situation, expected) => {
   expect(watchOf(situation).mayPropose(0)).toBe(expected)
 })
 
@@ -121,7 +121,7 @@ test('a leader whose writes are quick but fall far behind transfers its leadersh
   expect(watch.check(4 * SLOW_MS).kind).toBe('fine')
 })
 
-test('leadership goes to the voter that has most of the log, among those that answer', () => {
+test('leadership goes to the responsive voter with the longest matching log', () => {
   const matches = { [LEARNER]: 9, a: 7, b: 8 }
   expect(bestSuccessor(raftOf({ matches }))).toBe(B)
   expect(bestSuccessor(raftOf({ matches, silent: ['b'] }))).toBe(A)

@@ -1,14 +1,14 @@
-// The loop around the core while its own work takes time, or its disk does not answer.
+// The loop around the core while its own work takes time, or its disk does not respond.
 
 import { expect, test } from 'vitest'
 import { ELECTION_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 
-test('a long queue is applied to its end, a slice after the other, though nothing else happens', async () => {
+test('a long queue is applied to its end, slice by slice, even if nothing else happens', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   const [host] = cluster.hosts as [Host]
   const { stateMachine } = host.member!
   const { time } = cluster
-  // Each entry takes two milliseconds, of which no timer hears.
+  // Each entry takes two milliseconds, which the timers do not see.
   let workMs = 0
   const monotonicMs = time.monotonicMs.bind(time)
   time.monotonicMs = () => monotonicMs() + workMs
@@ -18,13 +18,13 @@ test('a long queue is applied to its end, a slice after the other, though nothin
     return applyNormal(...entry)
   }
   const writes = Array.from({ length: 100 }, (_, i) => put(host, `k${i}`))
-  // Shorter than a tick of the core.
+  // This is shorter than a tick of the core.
   await cluster.pass(5)
   expect(writes.filter(({ outcome }) => outcome !== 'done')).toEqual([])
   expect(workMs).toBe(200)
 })
 
-test('a flush that does not return ends the member, and one that is slow does not', async () => {
+test('an fsync that does not return stops the member, but a slow one does not', async () => {
   const flushHungMs = 500
   const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs: flushHungMs } })
   const [host] = cluster.hosts as [Host]
@@ -43,7 +43,7 @@ test('a flush that does not return ends the member, and one that is slow does no
   }
 })
 
-test('a pause of the process during a flush does not count as a hung disk', async () => {
+test('a pause of the process during an fsync does not count as a hung disk', async () => {
   const flushHungMs = 500
   const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs: flushHungMs } })
   const [host] = cluster.hosts as [Host]
@@ -60,7 +60,7 @@ test('a pause of the process during a flush does not count as a hung disk', asyn
   expect(host.failure).toMatchObject({ code: 'DISK_FAILED' })
 })
 
-test('whoever waits for the own log is told by the flush that reaches its entry, also after earlier ones', async () => {
+test('a wait for the local log ends with the fsync that covers its entry, also after earlier fsyncs', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   const [host] = cluster.hosts as [Host]
   const { driver } = host.member!
@@ -76,7 +76,7 @@ test('whoever waits for the own log is told by the flush that reaches its entry,
   }
 })
 
-test('a leader that was frozen sees the time before it proposes, also when a turn was asked for first', async () => {
+test('a leader that was frozen sees the elapsed time before it proposes, even if a turn was already scheduled', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const { leader, time } = cluster
   for (const follower of cluster.followers) cluster.kill(follower)

@@ -1,5 +1,5 @@
-// The state handed out to a client: as it was at one log position, whatever happens meanwhile; few at a time; ended with the
-// member (docs/testing.md, F54, X5).
+// An export gives a client the state at one log position, whatever happens meanwhile. Only a few
+// run at a time, and they end with the member (docs/testing.md, F54, X5).
 
 import { expect, test } from 'vitest'
 import type { SnapshotExport } from '../../../member/src/node/types.ts'
@@ -22,7 +22,7 @@ async function write(cluster: MemberCluster, key: string, value: string): Promis
   expect(written.outcome).toBe('done')
 }
 
-test('is the state at one position, however late it is read, and whatever is written and compacted meanwhile', async () => {
+test('an export is the state at one position, however late it is read and whatever is written and compacted meanwhile', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const [follower] = cluster.followers as [Host]
   for (let i = 0; i < 50; i++) await write(cluster, `k${i % 10}`, `before ${i}`)
@@ -47,7 +47,7 @@ test('is the state at one position, however late it is read, and whatever is wri
   expect(description.hash).toBe((hash as { hash: number }).hash.toString(16).padStart(8, '0'))
 })
 
-test('a third one at a time is refused, until one is released, once', async () => {
+test('a third concurrent export is rejected until one is released, and a double release counts once', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   const [host] = cluster.hosts as [Host]
   const first = await open(cluster, host)
@@ -63,7 +63,7 @@ test('a third one at a time is refused, until one is released, once', async () =
   third.release()
 })
 
-test('without a majority it is to be had as the member has it, and only so', async () => {
+test('without a majority only a serializable export succeeds', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   await write(cluster, 'k', 'v')
   const [alone, ...others] = cluster.hosts as [Host, Host, Host]
@@ -76,10 +76,10 @@ test('without a majority it is to be had as the member has it, and only so', asy
   snapshot.release()
 })
 
-test('a member that stops ends what is being read, and begins nothing', async () => {
+test('a stopping member ends running exports and begins no new one', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   const [host] = cluster.hosts as [Host]
-  // More than one piece of the state.
+  // The state must be larger than one piece.
   for (let i = 0; i < 3; i++) await write(cluster, `k${i}`, 'x'.repeat(200_000))
   const snapshot = await open(cluster, host)
   const iterator = snapshot.chunks()[Symbol.asyncIterator]()

@@ -1,4 +1,5 @@
-// The feature level of a cluster over an upgrade: raised when asked for, not before every member understands it, and for good.
+// A cluster's feature level during an upgrade. It is raised on request, not before every member
+// supports it, and permanently.
 
 import { expect, test } from 'vitest'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
@@ -6,7 +7,7 @@ import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import type { FinalizeRequest, FinalizeResult } from '../../../member/src/node/types.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
 
-/** What came of it: the answer, or the error. */
+/** Returns the result or the error. */
 async function finalize(
   cluster: MemberCluster,
   host: Host,
@@ -20,7 +21,7 @@ async function finalize(
   return cluster.until('an answer', () => outcome)
 }
 
-/** Three members, of which each understands so much. */
+/** Starts three members that support these levels. */
 async function clusterOf(levels: readonly number[]): Promise<MemberCluster> {
   const cluster = new MemberCluster({ count: 3 })
   await Promise.all(cluster.hosts.map((host, i) => cluster.start(host, { knownLevel: levels[i]! })))
@@ -29,7 +30,10 @@ async function clusterOf(levels: readonly number[]): Promise<MemberCluster> {
   return cluster
 }
 
-/** Waits until every member knows what every other understands: the members of that name in this order. */
+/**
+ * Waits until every member knows the others' levels, which `levels` lists in the order of their
+ * names.
+ */
 function published(cluster: MemberCluster, levels: readonly number[]): Promise<unknown> {
   const expected = JSON.stringify(levels)
   return cluster.until('the levels of all', () =>
@@ -43,7 +47,7 @@ function published(cluster: MemberCluster, levels: readonly number[]): Promise<u
 const levelsOf = (cluster: MemberCluster): number[] =>
   cluster.running.map(({ member }) => member!.status().featureLevel)
 
-test('it stays as it is until it is raised, through any member, and survives a restart of all', async () => {
+test('the level stays until it is raised through any member, and survives a restart of all members', async () => {
   const cluster = await clusterOf([2, 2, 2])
   expect(levelsOf(cluster)).toEqual([0, 0, 0])
   const [follower] = cluster.followers
@@ -53,19 +57,20 @@ test('it stays as it is until it is raised, through any member, and survives a r
   await Promise.all(cluster.hosts.map((host) => cluster.start(host, { knownLevel: 2 })))
   await cluster.agreedLeader()
   expect(levelsOf(cluster)).toEqual([1, 1, 1])
-  // Without a number: as high as all of them go. Twice: done already.
+  // Without a number, the level is the highest that all support. A lower request afterwards changes
+  // nothing.
   expect(await finalize(cluster, cluster.leader, {})).toEqual({ level: 2, epoch: 0 })
   expect(await finalize(cluster, cluster.leader, { level: 1 })).toEqual({ level: 2, epoch: 0 })
 })
 
-test('a member that is too old stands in the way, by name, until it has been upgraded', async () => {
+test('a member that is too old blocks the level and is named in the error until it is upgraded', async () => {
   const cluster = await clusterOf([1, 1, 0])
   const [, , old] = cluster.hosts
   expect(await finalize(cluster, cluster.hosts[0]!, { level: 1 })).toMatchObject({
     code: 'LEVEL_UNSUPPORTED',
     details: { level: 1, members: ['n3'] },
   })
-  // What all of them understand is nothing new.
+  // The level that all members support is the current one.
   expect(await finalize(cluster, cluster.hosts[0]!, {})).toEqual({ level: 0, epoch: 0 })
   cluster.kill(old!)
   await cluster.start(old!, { knownLevel: 1 })
@@ -74,14 +79,14 @@ test('a member that is too old stands in the way, by name, until it has been upg
   expect(await finalize(cluster, old!, {})).toEqual({ level: 1, epoch: 0 })
 })
 
-test('a caller that means another membership is refused and nothing is raised', async () => {
+test('a request for another membership epoch is rejected and raises nothing', async () => {
   const cluster = await clusterOf([1, 1, 1])
   const refused = await finalize(cluster, cluster.leader, { level: 1, expectedEpoch: 7 })
   expect(refused).toMatchObject({ code: 'MEMBERSHIP_CONFLICT', details: { epoch: 0 } })
   expect(levelsOf(cluster)).toEqual([0, 0, 0])
 })
 
-test('until then an upgrade can be taken back; afterwards the older version refuses the data', async () => {
+test('an upgrade can be rolled back until it is finalized, and afterwards the older version refuses the data', async () => {
   const cluster = await clusterOf([1, 1, 1])
   const [host] = cluster.followers
   cluster.kill(host!)
@@ -98,7 +103,7 @@ test('until then an upgrade can be taken back; afterwards the older version refu
   expect(await finalize(cluster, cluster.leader, {})).toEqual({ level: 1, epoch: 0 })
   await cluster.until('the level on all', () => levelsOf(cluster).every((level) => level === 1))
   cluster.kill(host!)
-  // From its own log, or from what the others send.
+  // The member learns the level from its own log, or from its peers.
   const stopped = await cluster.start(host!, { knownLevel: 0 }).then(
     () => cluster.until('its end', () => host!.failure),
     (error: unknown) => error,
@@ -110,7 +115,7 @@ test('until then an upgrade can be taken back; afterwards the older version refu
   })
 })
 
-test('a member that waits to be added does not know how high all of them go, and says so', async () => {
+test('a member that waits to be added reports that it does not know the common level', async () => {
   const cluster = new MemberCluster({ count: 1 })
   const [host] = cluster.hosts
   await cluster.start(host!, { knownLevel: 1 }, [])

@@ -1,5 +1,5 @@
-// The first feature level of a new cluster: its leader raises it once everybody understands it, and requests that need it wait for
-// it, but not for long.
+// The leader of a new cluster raises the first feature level once every member supports it.
+// Requests that need the level wait for it, but not for long.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -32,7 +32,7 @@ function scene(changes: Partial<Pick<StateMachine, 'isNew' | 'level'>> = {}) {
   return { timers, state, raises, first, wait, calls: () => calls }
 }
 
-test('it is raised once all understand it, by the leader, again after a failure, and one attempt at a time', async () => {
+test('the leader raises the level once all support it, one attempt at a time, and retries after a failure', async () => {
   const { timers, state, raises, first, wait, calls } = scene()
   first.changed()
   state.commonLevel = 1
@@ -59,7 +59,7 @@ test('it is raised once all understand it, by the leader, again after a failure,
   expect(calls()).toBe(3)
 })
 
-test('a request that needs it waits for a while only, and goes on at a stop', () => {
+test('a request that needs the level waits only for a while, and continues at shutdown', () => {
   const { timers, first, wait, calls } = scene()
   wait()
   timers.advance(WAIT_MS - 1)
@@ -79,7 +79,7 @@ test('a request that needs it waits for a while only, and goes on at a stop', ()
   expect(calls()).toBe(5)
 })
 
-test('a stop ends its attempts', async () => {
+test('a stop ends the attempts to raise the level', async () => {
   const { timers, state, raises, first } = scene()
   state.commonLevel = 1
   first.changed()

@@ -1,4 +1,5 @@
-// A leader proposes each carried request at most once in its term (docs/decisions/consensus.md#0009).
+// A leader proposes each forwarded request at most once in its term
+// (docs/decisions/consensus.md#0009).
 
 import assert from 'node:assert/strict'
 import { expect, test } from 'vitest'
@@ -18,13 +19,13 @@ test('a request is new once in a term, and again in the next', () => {
   expect(filter.check(2, PEER, 'a', 7)).toBe('new')
 })
 
-test('a peer that restarted counts its requests anew', () => {
+test('a restarted peer may reuse its sequence numbers', () => {
   const filter = new ForwardFilter()
   filter.accept(1, PEER, 'a', 7)
   expect(filter.check(1, PEER, 'b', 7)).toBe('new')
 })
 
-test('a request of an earlier life that arrives twice is still known (F22)', () => {
+test("a duplicate request from a peer's previous process is still recognized (F22)", () => {
   const filter = new ForwardFilter()
   filter.accept(1, PEER, 'a', 7)
   filter.accept(1, PEER, 'b', 1)
@@ -32,7 +33,7 @@ test('a request of an earlier life that arrives twice is still known (F22)', () 
   expect(filter.check(1, PEER, 'b', 1)).toBe('seen')
 })
 
-test('a life before the last two has ended: nothing of it is proposed', () => {
+test('no request is proposed from an origin that is older than the last two', () => {
   const filter = new ForwardFilter()
   for (const origin of ['a', 'b', 'c']) filter.accept(1, PEER, origin, 7)
   expect(filter.check(1, PEER, 'a', 7)).toBe('tooOld')
@@ -40,7 +41,7 @@ test('a life before the last two has ended: nothing of it is proposed', () => {
   expect(filter.check(1, PEER, 'b', 8)).toBe('new')
 })
 
-test('requests out of order are told apart like a set would, inside the window', () => {
+test('inside the window, reordered requests are recognized exactly as by a set', () => {
   const filter = new ForwardFilter()
   const prng = new SeededPrng(1)
   const accepted = new Set<number>()

@@ -1,5 +1,6 @@
-// The gate in front of the core of a founder with a blank disk: nothing passes before enough others have said that they do not know
-// it and its identity is on its disk; then what came meanwhile does (docs/testing.md, F60).
+// The gate in front of the core of an initial member with a blank disk. Nothing passes until enough
+// peers have said that they do not know the member and its identity is on disk. Then the held input
+// is delivered (docs/testing.md, F60).
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -21,7 +22,7 @@ const ASK_AGAIN_MS = 500
 function setUp({ isRestored = false, electsAtOnce = false } = {}) {
   const warnings: string[] = []
   const timers = new ManualTimers()
-  /** What happened, in order. */
+  /** The events, in order. */
   const events: string[] = []
   const asked: {
     readonly founder: InitialPeer
@@ -82,7 +83,7 @@ function vote(from: string, term: number): MsgVote {
   return { type: 'MsgPreVote', from: idOf(from), to: idOf('a'), term, ...log }
 }
 
-test('its core hears nothing until its identity is stored; then the newest question of each founder, and the time that has passed', async () => {
+test("the core gets nothing until the identity is stored, and then each peer's newest vote request and the elapsed time", async () => {
   const { timers, events, asked, record, ticker, gate } = setUp()
   gate.start()
   gate.onMessage(vote('b', 1))
@@ -98,14 +99,14 @@ test('its core hears nothing until its identity is stored; then the newest quest
   expect(events).toEqual(['records', 'greets b,c', 'MsgPreVote of b', 'MsgPreVote of c'])
   timers.advance(10)
   expect(ticker.due(false)).toBeGreaterThan(5)
-  // From now on it is open, and asks nobody.
+  // From now on the gate is open and asks no peer.
   gate.onMessage(vote('b', 3))
   gate.onPeerUp(idOf('c'))
   expect(events.slice(4)).toEqual(['MsgPreVote of b', 'greets c'])
   expect(timers.count).toBe(0)
 })
 
-test('each founder is asked once at a time, again after a while, and at once when it can be reached', async () => {
+test('each peer has one query at a time, which is repeated after a while and at once when the peer connects', async () => {
   const { timers, asked, askedNames, gate } = setUp()
   gate.start()
   timers.advance(10 * ASK_AGAIN_MS)
@@ -123,7 +124,7 @@ test('each founder is asked once at a time, again after a while, and at once whe
 test.each([
   ['another member that answers at its address', { memberId: idOf('c') }],
   ['a member of another cluster', { clusterId: 'f'.repeat(16) }],
-])('the word of %s does not count', async (_, changes) => {
+])('the response of %s does not count', async (_, changes) => {
   const { events, asked, gate } = setUp()
   gate.start()
   await asked[0]!.answer(changes)
@@ -132,7 +133,7 @@ test.each([
   expect(events).toEqual(['records'])
 })
 
-test('a founder that somebody knows from another disk says nothing more, and has not used this one', async () => {
+test('an initial member that a peer knows from another disk stays silent and leaves this disk unused', async () => {
   const { timers, events, asked, gate } = setUp()
   gate.start()
   await asked[1]!.answer({ takenPart: true })
@@ -142,7 +143,7 @@ test('a founder that somebody knows from another disk says nothing more, and has
   expect([events, gate.isUnused, timers.count]).toEqual([['known by c'], true, 0])
 })
 
-test('a founder that is known from another disk while it stores its identity stays silent', async () => {
+test('an initial member that turns out to be known from another disk while it stores its identity stays silent', async () => {
   const { events, asked, record, gate } = setUp()
   gate.start()
   gate.onMessage(vote('b', 1))
@@ -153,7 +154,7 @@ test('a founder that is known from another disk while it stores its identity sta
   expect([events, gate.isUnused]).toEqual([['records', 'known by b'], false])
 })
 
-test('a stop waits for what is being written, and opens nothing afterwards', async () => {
+test('a stop waits for the write in progress, and the gate stays closed afterwards', async () => {
   const asking = setUp()
   asking.gate.start()
   await asking.gate.stop()
@@ -174,15 +175,18 @@ test('a stop waits for what is being written, and opens nothing afterwards', asy
 test.each([
   ['is blank', false],
   ['begins with a restored snapshot', true],
-])('a founder that waits for long says that its directory %s', async (state, isRestored) => {
-  const { gate, timers, warnings } = setUp({ isRestored })
-  gate.start()
-  timers.advance(3000)
-  expect(warnings).toEqual([expect.stringContaining(`the data directory ${state}: waiting`)])
-  await gate.stop()
-})
+])(
+  'an initial member that waits for long warns that its directory %s',
+  async (state, isRestored) => {
+    const { gate, timers, warnings } = setUp({ isRestored })
+    gate.start()
+    timers.advance(3000)
+    expect(warnings).toEqual([expect.stringContaining(`the data directory ${state}: waiting`)])
+    await gate.stop()
+  },
+)
 
-test('the first election timeout of a new cluster passes at once when a majority is reached, and only once', async () => {
+test('the first election timeout of a new cluster is skipped when a majority is connected, and only once', async () => {
   const { asked, record, ticker, gate } = setUp({ electsAtOnce: true })
   gate.start()
   gate.onPeerUp(idOf('c'))
@@ -201,7 +205,7 @@ test('the first election timeout of a new cluster passes at once when a majority
 test.each([
   ['asks for its vote', { isBlank: true }, [vote('b', 1)]],
   ['has a log', { isBlank: false }, []],
-])('a founder does not hurry to campaign when another %s', async (_, answer, messages) => {
+])('an initial member does not campaign early when another %s', async (_, answer, messages) => {
   const { asked, events, record, ticker, gate } = setUp({ electsAtOnce: true })
   gate.start()
   gate.onPeerUp(idOf('b'))

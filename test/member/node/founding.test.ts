@@ -1,5 +1,5 @@
-// Founders with blank disks: a new cluster is made at once, and one that has lost its disk never votes for a member that is
-// behind, whoever of the others is away meanwhile (promises 1 and 6).
+// Initial members with blank disks bootstrap a new cluster at once. One that has lost its disk
+// never votes for a member that is behind, whichever peers are down meanwhile (guarantees 1 and 6).
 
 import { rm } from 'node:fs/promises'
 import { expect, test } from 'vitest'
@@ -10,7 +10,10 @@ import { idOf, MemberGroup, type Running } from './member-group.ts'
 const KEY = new TextEncoder().encode('greeting')
 const VALUE = new TextEncoder().encode('acknowledged')
 
-/** `blank`: with an empty log; `used`: with a log, and without a word of the one that asks; `knows`: it has heard of that one. */
+/**
+ * A `blank` peer has an empty log. A `used` one has a log but has never heard from the asking
+ * member, and one that `knows` has.
+ */
 type Said = 'blank' | 'used' | 'knows'
 
 function answers(said: readonly Said[]): readonly PeerKnowledge[] {
@@ -24,14 +27,15 @@ function answers(said: readonly Said[]): readonly PeerKnowledge[] {
 }
 
 test.each<[number, readonly Said[], string]>([
-  // A new cluster: a majority makes it.
+  // A majority bootstraps a new cluster.
   [2, [], 'waits'],
   [2, ['blank'], 'takesPart'],
   [3, [], 'waits'],
   [3, ['blank'], 'takesPart'],
   [5, ['blank'], 'waits'],
   [5, ['blank', 'blank'], 'takesPart'],
-  // One that may exist: one of those asked was in each majority that this member can have been in.
+  // If the cluster may exist, the responses must overlap every majority that can have included this
+  // member.
   [2, ['used'], 'takesPart'],
   [3, ['used'], 'waits'],
   [3, ['used', 'blank'], 'waits'],
@@ -40,12 +44,15 @@ test.each<[number, readonly Said[], string]>([
   [5, ['used', 'blank'], 'waits'],
   [5, ['used', 'used', 'blank'], 'waits'],
   [5, ['used', 'used', 'used'], 'takesPart'],
-  // One that knows it is enough.
+  // One peer that knows the member is enough.
   [3, ['knows'], 'forgot'],
   [5, ['blank', 'blank', 'used', 'knows'], 'forgot'],
-])('of %i founders, told %j, a blank one %s', (count, said, expected) => {
-  expect(decideBootstrap(count, answers(said)).type).toBe(expected)
-})
+])(
+  'with %i initial members and the responses %j, the decision for a blank one is %s',
+  (count, said, expected) => {
+    expect(decideBootstrap(count, answers(said)).type).toBe(expected)
+  },
+)
 
 async function everyone(group: MemberGroup): Promise<void> {
   for (const { name, host } of group.running.values()) {
@@ -53,7 +60,7 @@ async function everyone(group: MemberGroup): Promise<void> {
   }
 }
 
-/** Resolves once the blank one has been answered, and has made of it what it makes. */
+/** Resolves once the blank member has received responses and acted on them. */
 async function isAnswered(group: MemberGroup, { host }: Running): Promise<void> {
   const before = group.answeredCount
   const isParked = (): boolean => host.status().state === 'parked'
@@ -71,7 +78,7 @@ test('a lost disk does not make a majority with a member that is behind (F60)', 
   await group.stop('b')
   await rm(group.dataDir('b'), { recursive: true })
 
-  // The blank one is there first: nobody can tell it anything.
+  // The blank member starts first, so no peer can warn it.
   const blank = await group.start('b')
   expect(blank.host.status().state).toBe('running')
   const behind = await group.start('c')
@@ -92,13 +99,13 @@ test('a lost disk does not make a majority with a member that is behind (F60)', 
   expect(read.kv?.value).toEqual(VALUE)
 })
 
-test('a founder that nobody has heard of waits for one that may have', async () => {
+test('an initial member that no running peer has heard from waits for a peer that may have', async () => {
   const group = await MemberGroup.create(['a', 'b', 'c'])
   await group.start('a')
   await group.start('b')
   await everyone(group)
   await group.stop('b')
-  // With `a` alone `c` could make a majority: it cannot know what it once made with `b`.
+  // `c` could form a majority with `a` alone, but it cannot know what it once committed with `b`.
   const late = await group.start('c')
   await isAnswered(group, late)
   expect(late.host.status()).toMatchObject({ term: 0, role: 'follower' })

@@ -1,6 +1,7 @@
-// Data directories written by earlier versions, kept as they were (docs/testing.md, F55): every version must open each format that
-// was ever released, find all of it, and go on from there. `UPDATE_GOLDEN=1` writes the directory of this version's format if
-// there is none yet; one that is there is never written again.
+// Data directories that earlier versions wrote, kept unchanged (docs/testing.md, F55). Every
+// version must open each format that was ever released, find all its data, and continue from there.
+// `UPDATE_GOLDEN=1` writes the directory of this version's format if there is none yet. An existing
+// one is never rewritten.
 
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -20,18 +21,18 @@ const FOUNDERS = [{ name: 'n1', peerUrls: ['http://n1'] }]
 
 interface Golden {
   readonly facts: Facts
-  /** Relative paths to contents in base64. */
+  /** Maps relative paths to contents in base64. */
   readonly files: Readonly<Record<string, string>>
 }
 
-/** What must be found in the directory. */
+/** The facts that must be found in the directory. */
 interface Facts {
   readonly applied: number
   readonly revision: number
   readonly hash: number
   readonly keyCount: number
   readonly snapshotIndex: number
-  /** Revision of the first value of `rewritten`, whose newest value is `last`. */
+  /** The revision of the first value of `rewritten`, whose newest value is `last`. */
   readonly firstRevision: number
   readonly members: readonly string[]
   readonly removed: readonly string[]
@@ -56,7 +57,10 @@ function factsOf(member: Member, firstRevision: number): Facts {
   }
 }
 
-/** Something of everything: keys rewritten and deleted, members added and removed, a snapshot, a log behind it. */
+/**
+ * Writes some of everything: rewritten and deleted keys, added and removed members, a snapshot, and
+ * a log after it.
+ */
 async function makeGolden(path: string): Promise<void> {
   const cluster = await LocalCluster.start({ count: 1, snapshotLogBytes: 64 * 1024 })
   const member = await cluster.leader()
@@ -116,7 +120,7 @@ test('there is a data directory of each format there has been (F55)', () => {
   )
 })
 
-test.each(directories)('$name is read whole (F55)', async ({ golden }) => {
+test.each(directories)('$name is read completely (F55)', async ({ golden }) => {
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-golden-'))
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   await unpack(golden, directory)
@@ -131,7 +135,7 @@ test.each(directories)('$name is read whole (F55)', async ({ golden }) => {
   expect(stored.hashAt(revision)).toBe(hash)
 })
 
-test.each(directories)('$name is where a member of this version goes on (F55)', async (kept) => {
+test.each(directories)('a member of this version continues from $name (F55)', async (kept) => {
   const { facts } = kept.golden
   const cluster = await LocalCluster.start({
     count: 1,

@@ -1,5 +1,5 @@
-// A snapshot file of the first format, byte for byte: every later version restores it, or users lose their backups. The file is
-// never written anew; a format that changes gets a file of its own beside it.
+// A snapshot file of the first format, byte for byte. Every later version must restore it, or users
+// lose their backups. The file is never rewritten, and a new format gets its own file beside it.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

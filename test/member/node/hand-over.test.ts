@@ -1,4 +1,5 @@
-// A leader that stops tries to hand leadership over, for so long and no longer; whoever asked for it waits for the one who takes it.
+// A stopping leader tries to transfer leadership until a timeout. The requester of a transfer waits
+// for the new leader.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -11,7 +12,10 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 const [TARGET, OTHER] = ['0000000000000002', '0000000000000003'] as [MemberId, MemberId]
 const ELECTION_MS = 1000
 
-/** Each attempt takes as long as it may and fails with `code`, until `succeedsAfter` of them. */
+/**
+ * Each attempt uses its whole timeout and fails with `code`, until `succeedsAfter` attempts have
+ * failed.
+ */
 async function leave(options: {
   code?: 'TIMEOUT' | 'NO_LEADER'
   succeedsAfter?: number
@@ -45,7 +49,7 @@ async function leave(options: {
   return { attempts, endedAtMs: ended.atMs! }
 }
 
-test('it tries again until its time is up, each time for as long as the core does', async () => {
+test('a stopping leader retries until its timeout, each time for as long as the core tries', async () => {
   const { attempts, endedAtMs } = await leave({})
   expect(attempts.slice(0, 2)).toEqual([2 * ELECTION_MS, 2 * ELECTION_MS])
   expect(attempts).toHaveLength(3)
@@ -53,18 +57,18 @@ test('it tries again until its time is up, each time for as long as the core doe
   expect(endedAtMs).toBeLessThanOrEqual(5100)
 })
 
-test('it ends as soon as somebody has taken over', async () => {
+test('the transfer ends as soon as another member has taken over', async () => {
   const { attempts, endedAtMs } = await leave({ succeedsAfter: 1 })
   expect(attempts).toHaveLength(2)
   expect(endedAtMs).toBeLessThan(2 * ELECTION_MS + 200)
 })
 
-test('it does not wait where there is nobody', async () => {
+test('a stopping leader does not wait if no voter can take over', async () => {
   expect((await leave({ hasOthers: false })).attempts).toEqual([])
   expect((await leave({ code: 'NO_LEADER' })).attempts).toHaveLength(1)
 })
 
-test('whoever waits for a target hears who took over, or that nobody did, and leaves no timer', async () => {
+test("a wait for a transfer's target reports who took over, or a timeout, and leaves no timer", async () => {
   const timers = new ManualTimers()
   const watch = new LeaderWatch(timers)
   const taken = watch.waitForLeader(TARGET, { timeoutMs: 100 })

@@ -1,5 +1,5 @@
-// What reads the whole key space for a client, its hash above all: made between other work, of one state, in time or not at all, and
-// never at the cost of the next.
+// Reading the whole key space for a client, above all for its hash. The work runs between other
+// work, covers one state, finishes in time or fails, and never blocks the next request.
 
 import { expect, test } from 'vitest'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
@@ -7,7 +7,7 @@ import { Store } from '../../../member/src/mvcc/store.ts'
 import { Exporter } from '../../../member/src/node/snapshots/exporter.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-/** More than is hashed at once. */
+/** This is more than is hashed in one step. */
 const KEYS = 7000
 
 function storeOf(value: string): Store {
@@ -18,7 +18,10 @@ function storeOf(value: string): Store {
   return store
 }
 
-/** Whose clock goes on whenever the state is looked at, so that the work pauses each time. */
+/**
+ * Returns an exporter whose clock advances whenever the state is read, so that the work pauses each
+ * time.
+ */
 function setUp() {
   const timers = new ManualTimers()
   const state = { store: storeOf('a') }
@@ -44,7 +47,7 @@ function setUp() {
   return { exporter, state, pauses }
 }
 
-test('it is that of a store that nobody hashes in parts, at any revision', async () => {
+test("a hash that is computed in steps equals the store's own hash, at any revision", async () => {
   const { exporter, state, pauses } = setUp()
   for (const revision of [0, 10, KEYS]) {
     const hash = await exporter.hash(revision, { timeoutMs: 60_000 })
@@ -54,7 +57,7 @@ test('it is that of a store that nobody hashes in parts, at any revision', async
   expect(await exporter.hash(KEYS + 2, { timeoutMs: 60_000 })).toMatchObject({ reason: 'future' })
 })
 
-test('when a snapshot takes the place of the store, it is of the new one', async () => {
+test('when a snapshot replaces the store, the hash is that of the new store', async () => {
   const { exporter, state, pauses } = setUp()
   const other = storeOf('b')
   pauses.act = () => {
@@ -63,7 +66,7 @@ test('when a snapshot takes the place of the store, it is of the new one', async
   expect(await exporter.hash(0, { timeoutMs: 60_000 })).toEqual(other.hash(0))
 })
 
-test('what takes too long is given up, and makes room for the next', async () => {
+test('a hash that takes too long is given up and frees its slot', async () => {
   const { exporter } = setUp()
   for (let i = 0; i < 5; i++) {
     await expect(exporter.hash(0, { timeoutMs: 600 })).rejects.toMatchObject({ code: 'TIMEOUT' })
@@ -75,7 +78,7 @@ test('what takes too long is given up, and makes room for the next', async () =>
   await expect(exporter.hash(0, { timeoutMs: 1 })).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
 })
 
-test('a snapshot that was handed out lets go of the state when it is released, once', () => {
+test('an export releases its capture once, however often it is released', () => {
   const { exporter, state } = setUp()
   const released: number[] = []
   const meta = { index: 1, term: 1 }
@@ -88,7 +91,7 @@ test('a snapshot that was handed out lets go of the state when it is released, o
   expect(released).toEqual([1])
 })
 
-test('a snapshot that is further on does not change which revision it is of', async () => {
+test('a snapshot that is further ahead does not change the revision that is hashed', async () => {
   const { exporter, state, pauses } = setUp()
   const { revision } = state.store
   const further = storeOf('a')

@@ -1,4 +1,5 @@
-// What front ends hold while members come and go in one process: each is let go of whole, and none is taken for another.
+// The host that front ends hold while members start and stop in one process. Each member is
+// released completely, and none is mistaken for another.
 
 import { expect, test } from 'vitest'
 import { MemberHost } from '../../../member/src/node/host.ts'
@@ -15,7 +16,7 @@ async function setUp() {
   return { cluster, member: member!, host: new MemberHost(options), timerCount: time.count }
 }
 
-test('a member serves once it takes part, and is ready once a read of it was answered', async () => {
+test('a member serves once it participates, and is ready once one of its reads has succeeded', async () => {
   const { cluster, member, host } = await setUp()
   expect(() => host.mustServe()).toThrow(NOT_READY)
   host.enter('readingLog')
@@ -29,7 +30,7 @@ test('a member serves once it takes part, and is ready once a read of it was ans
   expect([host.mustServe(), host.notReadyReason()]).toEqual([member, 'stopping'])
 })
 
-test('a member that is parked is let go of, its watchers are told, and the next one is no readier for it', async () => {
+test('a parked member is released, its watchers are notified, and the next member does not inherit its readiness', async () => {
   const { cluster, member, host, timerCount } = await setUp()
   host.attach(member)
   host.complete()
@@ -47,7 +48,7 @@ test('a member that is parked is let go of, its watchers are told, and the next 
   expect([heard, changes]).toEqual([['ended'], 1])
   expect([host.notReadyReason(), host.status().alarms]).toEqual(['parked', ['CORRUPT']])
   expect(() => host.keys.watch(EVERYTHING, listener)).toThrow(NOT_READY)
-  // Whatever it still does, nobody hears of it here.
+  // The host is not notified of anything that the old member still does.
   const write = put(cluster.hosts[0]!, 'a')
   await cluster.until('an answer', () => write.outcome === 'done')
   member.removedBy()

@@ -1,4 +1,4 @@
-// Leases run out under whoever leads, however it came by them: from its log at a start, or from a snapshot.
+// Leases expire under any leader, whether it got them from its log at startup or from a snapshot.
 
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
@@ -6,7 +6,7 @@ import { type Host, MemberCluster, put, watch } from '../../support/member-clust
 
 const LEASE = '00000000000000aa'
 const TTL_SECONDS = 2
-/** Beside its own time: an election timeout, and the looks at it. */
+/** The allowance on top of the TTL, for an election timeout and the periodic checks. */
 const LATE_MS = 3000
 
 async function grant(cluster: MemberCluster, host: Host): Promise<void> {
@@ -19,18 +19,18 @@ async function grant(cluster: MemberCluster, host: Host): Promise<void> {
   await cluster.until('the lease', () => granted.outcome === 'done')
 }
 
-/** Whether the lease that is there ends in time. */
+/** Returns true if the existing lease expires in time. */
 async function ends(cluster: MemberCluster, host: Host): Promise<boolean> {
   if (host.member!.stateMachine.leases.size !== 1) return false
   const ended = (): boolean => host.member!.stateMachine.leases.size === 0
   return cluster.until('the end of the lease', ended, TTL_SECONDS * 1000 + LATE_MS)
 }
 
-test('of a member that starts again', async () => {
+test('a lease expires under a leader that has restarted', async () => {
   const cluster = await MemberCluster.started({ count: 1, settings: { raisesNewCluster: true } })
   const [host] = cluster.hosts as [Host]
   await grant(cluster, host)
-  // What is written later says that the grant is committed: the state has it before the member starts.
+  // Later writes record that the grant is committed, so the state has it before the member starts.
   for (const key of ['a', 'b']) {
     const write = put(host, key)
     await cluster.until('an answer', () => write.outcome === 'done')
@@ -41,7 +41,7 @@ test('of a member that starts again', async () => {
   expect(await ends(cluster, host)).toBe(true)
 })
 
-test('of a member that has them from a snapshot', async () => {
+test('a lease expires under a leader that got it from a snapshot', async () => {
   const cluster = await MemberCluster.started({
     count: 3,
     settings: { raisesNewCluster: true, tailBytesMax: () => 1000 },
@@ -49,7 +49,7 @@ test('of a member that has them from a snapshot', async () => {
   const { leader } = cluster
   const [behind] = cluster.followers as [Host]
   cluster.kill(behind)
-  // Entries are forgotten in stretches of 128 KiB.
+  // Entries are dropped in steps of 128 KiB.
   const fill = async (): Promise<void> => {
     for (let i = 0; i < 3; i++) {
       const write = put(leader, 'k', 'x'.repeat(100_000))

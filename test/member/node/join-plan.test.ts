@@ -1,5 +1,5 @@
-// Joining an existing cluster by settings (-initial-cluster-state existing): what is started, and what is refused with which
-// of etcd's texts.
+// Joining an existing cluster through settings (-initial-cluster-state existing): which members
+// start, and which are refused with which of etcd's texts.
 
 import { describe, expect, test } from 'vitest'
 import { unnamedIdOf } from '../../../lib/contracts/identity.ts'
@@ -50,7 +50,7 @@ function refusal(plan: JoinPlan): string {
   return plan.type === 'refuse' ? `${plan.error.code}: ${plan.error.message}` : plan.type
 }
 
-test('a member that was added starts under its id, after a majority was asked', () => {
+test('a member that was added starts under its ID, after asking a majority', () => {
   const plan = join([cluster()])
   expect(plan).toMatchObject({
     type: 'start',
@@ -79,7 +79,7 @@ test('a member that replaces a lost disk under its name and address takes the in
   expect(plan).toMatchObject({ type: 'start', identity: { memberId: next.id, incarnation: 4 } })
 })
 
-test('of several answers the newest counts', () => {
+test('of several responses, the one with the newest epoch counts', () => {
   const old = cluster({ epoch: 3, members: FOUNDERS })
   expect(join([old, cluster(), old]).type).toBe('start')
   expect(refusal(join([old]))).toMatch(/^CONFIG_INVALID/)
@@ -117,7 +117,7 @@ describe('a member that was added without a name', () => {
   })
 })
 
-describe('is refused', () => {
+describe('a joining member is refused', () => {
   test.each<[string, JoinPlan, string]>([
     [
       'when no peer answers',

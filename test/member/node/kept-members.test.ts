@@ -1,5 +1,5 @@
-// What a disk knows of members and of its own past after a restart, a snapshot or a recovery: no id is used twice, and a used disk
-// is never taken for a blank one (F52, F60).
+// What a disk knows about members and its own past after a restart, a snapshot or a recovery. No ID
+// is used twice, and a used disk is never mistaken for a blank one (F52, F60).
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -46,7 +46,7 @@ async function used(hasSnapshot: boolean) {
 }
 
 test.each([false, true])(
-  'a restart knows who has left and who has moved (from a snapshot: %s)',
+  'a restarted member knows which members were removed or have moved (from a snapshot: %s)',
   async (hasSnapshot) => {
     const { cluster, host, before } = await used(hasSnapshot)
     const member = await cluster.start(host)
@@ -62,7 +62,7 @@ test.each([false, true])(
 )
 
 test.each([false, true])(
-  'a survivor knows who had left before, and is where the order says (from a snapshot: %s)',
+  "a survivor knows which members were removed before, and has the order's peer URL (from a snapshot: %s)",
   async (hasSnapshot) => {
     const { cluster, host, before } = await used(hasSnapshot)
     const { time } = cluster
@@ -97,7 +97,7 @@ test.each([false, true])(
   },
 )
 
-test('a founder with a restored snapshot counts as blank until it has a log of its own', async () => {
+test('an initial member with a restored snapshot counts as blank until it has a log of its own', async () => {
   const cluster = new MemberCluster({ count: 1 })
   const [host] = cluster.hosts as [Host]
   const { fs } = host

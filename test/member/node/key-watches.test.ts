@@ -1,5 +1,5 @@
-// Watches of the REST API on a real key space: every change behind a revision once and in order, however slowly it is read, and an
-// end that is said once.
+// The REST API's watches on a real key space. Every change after a revision is delivered once and
+// in order, however slow the reader is, and the end is reported once.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -30,7 +30,9 @@ function scene() {
     while (store.compactStep(1000));
     watching.applied()
   }
-  /** Notes `a=1@2`, `-a@3`, and how it ended; takes `batchesMax` batches at a time. */
+  /**
+   * Records `a=1@2`, `-a@3`, and how the watch ended. It accepts `batchesMax` batches at a time.
+   */
   const watch = (prefix: string, since?: number, batchesMax = Infinity) => {
     const heard: string[] = []
     const told = { batches: 0 }
@@ -53,7 +55,7 @@ function scene() {
   return { keys, watching, put, remove, compact, watch }
 }
 
-test('changes below the prefix are told from now on, or from behind a revision', async () => {
+test('changes under the prefix are delivered from now on, or from after a revision', async () => {
   const { put, remove, watch } = scene()
   put('a/1', 'old')
   put('a/2', 'old')
@@ -71,7 +73,7 @@ test('changes below the prefix are told from now on, or from behind a revision',
   expect(all.heard).toEqual(['a/1=old@2', 'a/2=old@3', 'a/1=new@4', 'b=x@5', '-a/2@6'])
 })
 
-test('a reader that goes on hears at once of what came meanwhile', async () => {
+test('a reader that resumes gets the missed changes at once', async () => {
   const { put, watch } = scene()
   const { heard, keyWatch } = watch('', undefined, 1)
   for (const key of ['a', 'b', 'c']) put(key)
@@ -82,7 +84,7 @@ test('a reader that goes on hears at once of what came meanwhile', async () => {
   expect(heard).toEqual(['a=x@2', 'b=x@3', 'c=x@4'])
 })
 
-test('a slow reader misses nothing and hears nothing twice', async () => {
+test('a slow reader misses no change and gets none twice', async () => {
   const { put, watch } = scene()
   const { heard, keyWatch } = watch('', undefined, 1)
   for (let i = 2; i < 40; i++) {
@@ -99,7 +101,7 @@ test('a slow reader misses nothing and hears nothing twice', async () => {
   expect(heard).toEqual(Array.from({ length: 38 }, (_, i) => `k${i + 2}=x@${i + 2}`))
 })
 
-test('what is compacted cannot be watched, and ends a watch that has not read it', async () => {
+test('a compacted revision cannot be watched, and ends a watch that has not read it', async () => {
   const { keys, put, compact, watch } = scene()
   const slow = watch('', undefined, 1)
   for (let i = 2; i <= 9; i++) put('k')
@@ -115,7 +117,7 @@ test('what is compacted cannot be watched, and ends a watch that has not read it
   expect([slow.heard.length, last.heard.at(-1)]).toEqual([2, 'ended'])
 })
 
-test('a watch that is closed hears nothing more, the others hear of the end of the member, once', async () => {
+test('a closed watch gets nothing more, and the others are notified once when the member stops', async () => {
   const { keys, watching, put, watch } = scene()
   const [closed, open] = [watch(''), watch('')]
   closed.keyWatch.close()

@@ -1,4 +1,5 @@
-// Lists of the REST API where values are large: each page is bounded, and the client can tell that there are more.
+// The REST API's lists with large values. Each page is bounded, and shows the client whether more
+// follow.
 
 import { expect, test } from 'vitest'
 import { Store } from '../../../member/src/mvcc/store.ts'
@@ -9,7 +10,7 @@ import { openAccess } from '../../support/open-access.ts'
 const VALUE = new Uint8Array(1_500_000)
 const NAMES = ['a', 'b', 'c', 'd', 'e']
 
-test('a page at a past revision tells whether keys are behind it', async () => {
+test('a page at a past revision shows whether more keys follow', async () => {
   const store = new Store()
   for (const name of NAMES) store.put({ key: Buffer.from(name), value: Buffer.from(name) })
   const requests = { confirm: () => Promise.resolve() }
@@ -23,7 +24,7 @@ test('a page at a past revision tells whether keys are behind it', async () => {
   }
 })
 
-test('a list of large values comes in pages, of which only the last has nothing behind it', async () => {
+test('a list of large values comes in pages, and only the last has no more keys after it', async () => {
   const store = new Store()
   for (const name of NAMES) store.put({ key: Buffer.from(name), value: VALUE })
   const requests = { confirm: () => Promise.resolve() }

@@ -1,4 +1,4 @@
-// Leases that have run out end: in portions, and however the leader's first attempts to revoke them fail.
+// Expired leases are revoked in batches, however the leader's first attempts fail.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
@@ -34,7 +34,10 @@ const LOOK_MS = 100
 
 type Answer = (outcome: ApplyOutcome) => void
 
-/** A leader that holds these leases. `propose` gets each revocation, and says whether the log takes it. */
+/**
+ * Returns a leader that holds these leases. `propose` gets each revocation, and returns true if the
+ * log accepts it.
+ */
 function leaderWith(held: Map<string, number>, propose: (id: string, answer: Answer) => boolean) {
   const timers = new ManualTimers()
   const limits = { proposalsMax: 10_000, proposalBytesMax: 1_000_000 }
@@ -108,7 +111,7 @@ test.each(['is not taken', 'gets no answer', 'is refused when applied'] as const
   },
 )
 
-test('leases that run out together end in batches of 500, with no pause in between', async () => {
+test('leases that expire together are revoked in batches of 500, with no pause in between', async () => {
   const ids = Array.from({ length: 1200 }, (_, at) => (at + 1).toString(16).padStart(16, '0'))
   const held = new Map(ids.map((id) => [id, 2]))
   const leader = leaderWith(held, (id, answer) => {

@@ -1,4 +1,5 @@
-// Questions about leases that a member carries to whoever leads: each ends once, whatever is lost on the way.
+// The lease requests that a member forwards to the leader. Each completes once, whichever messages
+// are lost.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -21,7 +22,7 @@ const [OWN, FIRST, SECOND] = [1, 2, 3].map((n) => `${n}`.padStart(16, '0')) as [
 ]
 const LEASE = '00000000000000aa'
 const ELECTION_MS = 1000
-/** Questions without an answer are looked at so often. */
+/** The interval at which requests without a response are checked. */
 const LOOK_MS = 100
 
 function scene() {
@@ -84,7 +85,7 @@ function scene() {
   return { timers, world, asked, leases, heard, enter, pass }
 }
 
-test('those of one turn go in one message, and each hears its own answer, once', async () => {
+test('the requests of one turn go in one message, and each gets its own response once', async () => {
   const { asked, leases, heard, enter, timers } = scene()
   const [one, other] = [enter(), enter(10_000, false)]
   await setImmediate()
@@ -101,16 +102,16 @@ test('those of one turn go in one message, and each hears its own answer, once',
   const gone = { number: other.number, remainingMs: 0, grantedSeconds: 0 }
   for (let i = 0; i < 2; i++) leases.onTold({ type: 'LeaseTold', answers: [gone, answer] })
   expect(heard).toEqual([undefined, { remainingMs: 900, grantedSeconds: 1 }])
-  // The next turn asks at once as well.
+  // The next turn also sends at once.
   leases.abandon(enter())
   await setImmediate()
   expect(asked).toHaveLength(2)
   timers.advance(LOOK_MS)
-  // With nothing to look after, nobody looks.
+  // Without leases or requests, no timer runs.
   expect(timers.count).toBe(0)
 })
 
-test('what gets no answer is asked again after an election timeout, and of a new leader at once, and ends at its deadline', async () => {
+test('a request without a response is resent after an election timeout, at once to a new leader, and fails at its deadline', async () => {
   const { world, asked, heard, enter, pass } = scene()
   enter(3 * ELECTION_MS)
   await pass(ELECTION_MS)
@@ -129,7 +130,7 @@ test('what gets no answer is asked again after an election timeout, and of a new
 test.each([
   ['there is no leader', { leader: undefined }],
   ['it cannot be reached', { isConnected: false }],
-])('while %s a question waits, and is asked soon after', async (_, trouble) => {
+])('while %s a request waits, and it is sent soon afterwards', async (_, trouble) => {
   const { world, asked, enter, pass } = scene()
   const before = { ...world }
   Object.assign(world, trouble)
@@ -143,7 +144,7 @@ test.each([
   expect(asked).toHaveLength(1)
 })
 
-test('a client that has gone hears nothing more, and is not asked for', async () => {
+test('an abandoned request gets no response and is not resent', async () => {
   const { asked, leases, heard, enter, pass, timers } = scene()
   const question = enter()
   await setImmediate()
@@ -154,7 +155,7 @@ test('a client that has gone hears nothing more, and is not asked for', async ()
   expect([heard, asked.length, timers.count]).toEqual([[], 1, 0])
 })
 
-test('closing ends every question, and those that come later', async () => {
+test('closing fails every waiting request, and all later ones', async () => {
   const { leases, heard, enter, timers } = scene()
   enter()
   await setImmediate()
@@ -165,7 +166,7 @@ test('closing ends every question, and those that come later', async () => {
   expect([heard, timers.count]).toEqual([Array(3).fill('SHUTTING_DOWN'), 0])
 })
 
-test('many questions go in messages of bounded size, at once, and no more than so many wait', async () => {
+test('many requests are sent at once in messages of bounded size, and only a bounded number may wait', async () => {
   const { world, asked, heard, enter, leases } = scene()
   const question = enter()
   for (let i = 1; i < 25_000; i++) leases.enter(question, 1000)
@@ -176,6 +177,6 @@ test('many questions go in messages of bounded size, at once, and no more than s
   expect(heard).toEqual([])
   enter()
   expect(heard).toEqual(['OVERLOADED'])
-  // Clients must be able to outlive an election.
+  // A lease must be able to outlast an election.
   expect(leases.ttlSecondsMin).toBe(2)
 })

@@ -1,4 +1,5 @@
-// Leases of a leader that cannot always confirm that it leads: none is forgotten, and none that has run out is renewed.
+// The leases of a leader that cannot always confirm its leadership. None is forgotten, and no
+// expired one is renewed.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -26,7 +27,7 @@ function scene() {
   const timers = new ManualTimers()
   const held = new Map([[LEASE, TTL_SECONDS]])
   const leadership = { term: 1 }
-  /** Of the newest entry that was applied here, unless it is of the present term. */
+  /** The term of the last applied entry, if it is not the current term. */
   const behind: { appliedTerm?: number } = {}
   const settings = nodeSettings({
     heartbeatMs: 100,
@@ -77,7 +78,7 @@ function scene() {
     settings,
   })
   leases.wake()
-  /** So much time passes, while a majority confirms that this member leads, or does not. */
+  /** Advances time while a majority does or does not confirm this member's leadership. */
   const pass = async (ms: number, isConfirmed: boolean): Promise<void> => {
     for (let passedMs = 0; passedMs < ms; passedMs += 100) {
       timers.advance(100)
@@ -93,7 +94,7 @@ function scene() {
   return { leases, held, leadership, behind, pass, settings }
 }
 
-/** Keeps what it was told. */
+/** Returns a request that records its outcome in `heard`. */
 function renewal(heard: unknown[], renews = true): WaitingLease {
   return {
     lease: LEASE,
@@ -106,7 +107,7 @@ function renewal(heard: unknown[], renews = true): WaitingLease {
   }
 }
 
-test('a lease that ran out while nobody confirmed the leader ends as soon as somebody does', async () => {
+test('a lease that expired while the leader was unconfirmed is revoked as soon as a majority confirms it', async () => {
   const { leases, held, pass, settings } = scene()
   await pass(TTL_SECONDS * SECOND_MS + 2 * SECOND_MS + settings.publishTimeoutMs, false)
   expect(held.size).toBe(1)
@@ -115,19 +116,19 @@ test('a lease that ran out while nobody confirmed the leader ends as soon as som
   leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping'))
 })
 
-test('who leads anew ends nothing that ran out before: somebody may have renewed it meanwhile', async () => {
+test('a re-elected leader does not revoke a lease that expired before, because it may have been renewed meanwhile', async () => {
   const { leases, held, leadership, pass } = scene()
   await pass((TTL_SECONDS + 2) * SECOND_MS, false)
   leadership.term = 3
   await pass(TTL_SECONDS * SECOND_MS, true)
   expect(held.size).toBe(1)
-  // Its time has begun anew, and passes.
+  // The TTL has restarted, and now runs out.
   await pass((TTL_SECONDS + 2) * SECOND_MS, true)
   expect(held.size).toBe(0)
   leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping'))
 })
 
-test('a lease that has run out is not renewed: its client hears that it has gone', async () => {
+test('an expired lease is not renewed, and its client learns that it is gone', async () => {
   const { leases, held, pass } = scene()
   const heard: unknown[] = []
   await pass(SECOND_MS, true)
@@ -142,7 +143,7 @@ test('a lease that has run out is not renewed: its client hears that it has gone
   leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping'))
 })
 
-test('who only asks how long a lease lasts does not renew it', async () => {
+test('a time-to-live request does not renew a lease', async () => {
   const { leases, held, pass } = scene()
   const heard: { readonly remainingMs: number }[] = []
   for (let i = 0; i < 2; i++) {
@@ -157,7 +158,7 @@ test('who only asks how long a lease lasts does not renew it', async () => {
   leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping'))
 })
 
-test('a lease that is granted under this leader ends in its time, also under an id of before', async () => {
+test('a lease that is granted under this leader expires on time, even under a reused ID', async () => {
   const { leases, held, pass } = scene()
   await pass(5 * SECOND_MS, true)
   expect(held.size).toBe(0)
@@ -170,7 +171,7 @@ test('a lease that is granted under this leader ends in its time, also under an 
   leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping'))
 })
 
-test('a leader that has not applied all of the terms before its own tells nothing and ends nothing', async () => {
+test('a leader that has not applied all entries of earlier terms neither responds nor revokes', async () => {
   const { leases, held, behind, leadership, pass } = scene()
   const heard: unknown[] = []
   leadership.term = 2

@@ -1,5 +1,5 @@
-// What a data directory keeps of disks, its own and those of others: it outlives the process, and nobody is told of a life that is
-// not on the disk.
+// The directory IDs and watermarks that a data directory keeps, for itself and its peers. They
+// outlive the process, and no peer is sent an ID that is not on the disk.
 
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
@@ -23,7 +23,7 @@ function open(fs: MemoryFileSystem, fresh = '0000000000000001'): Promise<Directo
   return DirectoryIds.open({ fs, directory: ROOT, fresh, log: createLogger({ level: 'silent' }) })
 }
 
-/** Of which only the identity matters here. */
+/** Returns a directory that only records whether its identity was written. */
 function directoryOf(isInitialized: boolean): {
   readonly directory: DataDirectory
   readonly written: string[]
@@ -33,7 +33,7 @@ function directoryOf(isInitialized: boolean): {
   return { directory: { isInitialized, initialize } as DataDirectory, written }
 }
 
-test('what was seen of the disks of others outlives the power, and never becomes less', async () => {
+test("the peers' watermarks survive a power loss and never decrease", async () => {
   const fs = await blankDisk()
   const lives = await open(fs)
   await lives.store()
@@ -48,11 +48,11 @@ test('what was seen of the disks of others outlives the power, and never becomes
   const again = await open(fs, '0000000000000003')
   expect([again.own, again.of(PEER)]).toEqual(['0000000000000001', '0000000000000002'])
   expect(again.watermarkOf(PEER)).toEqual({ term: 4, index: 40 })
-  // Whose disk it has not dealt with it says nothing about.
+  // No watermark is kept for a member that was never heard from.
   expect(again.watermarkOf(STRANGER)).toEqual({ term: 0, index: 0 })
 })
 
-test('what could not be stored is with what comes next', async () => {
+test('a change that could not be stored is included in the next write', async () => {
   const fs = await blankDisk()
   const lives = await open(fs)
   await lives.store()
@@ -67,7 +67,7 @@ test('what could not be stored is with what comes next', async () => {
   expect([again.of(PEER), again.watermarkOf(PEER).term]).toEqual(['0000000000000002', 1])
 })
 
-test('a blank directory without room for its life gets no identity', async () => {
+test('a blank directory without space for its ID gets no identity', async () => {
   const fs = await blankDisk()
   fs.capacityBytes = 0
   const { directory, written } = directoryOf(false)
@@ -77,7 +77,7 @@ test('a blank directory without room for its life gets no identity', async () =>
   expect(written).toEqual([])
 })
 
-test('a member of 0.1.0 starts on a full disk, and tells no life until it has stored one', async () => {
+test('a directory of version 0.1.0 starts on a full disk, and has no ID until it has stored one', async () => {
   const fs = await blankDisk()
   fs.capacityBytes = 0
   const { directory } = directoryOf(true)
@@ -90,7 +90,7 @@ test('a member of 0.1.0 starts on a full disk, and tells no life until it has st
   expect([next.own, (await open(fs)).own]).toEqual(['0000000000000003', '0000000000000003'])
 })
 
-test('a member that comes with another disk does not make the first one forgotten', async () => {
+test('a member that comes back with another disk does not overwrite its first directory ID', async () => {
   const lives = await open(await blankDisk())
   lives.recordPeer(PEER)
   lives.recordPeer(PEER, '0000000000000002')
@@ -98,14 +98,14 @@ test('a member that comes with another disk does not make the first one forgotte
   expect(lives.of(PEER)).toBe('0000000000000002')
 })
 
-test('a disk that fails is not taken for a full one', async () => {
+test('a failing disk is not mistaken for a full one', async () => {
   const fs = await blankDisk()
   const lives = await open(fs)
   fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
   await expect(lives.storeIfSpace()).rejects.toMatchObject({ code: 'DISK_FAILED' })
 })
 
-test('the disks of a thousand members are kept, and further ones push none of them out', async () => {
+test('the directory IDs of a thousand members are kept, and further ones evict none of them', async () => {
   const fs = await blankDisk()
   const lives = await open(fs)
   const ids = Array.from({ length: 3000 }, (_, i) => String(i + 1).padStart(16, '0') as MemberId)

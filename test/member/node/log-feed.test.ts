@@ -1,4 +1,4 @@
-// What whole members hand to an archiver, and what they hold for it.
+// The log that whole members serve to an archiver, and hold for it.
 
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
@@ -77,7 +77,7 @@ test('without an archiver nothing is held', async () => {
   expect(await read({ after: 999 })).toMatchObject({ isGone: false, previousChecksum: undefined })
 })
 
-test('a cluster below level 2 is told to finalize', async () => {
+test('a cluster below level 2 advises the client to finalize', async () => {
   const { read } = await started(1, { raisesNewCluster: false })
   await expect(read({})).rejects.toThrow('raftbase finalize')
 })

@@ -1,5 +1,5 @@
-// Whole members in one process, on the real disk, with the transport in memory: brought up by a Starter from a membership
-// document that the test changes, as an operator would.
+// Runs whole members in one process, on the real disk and with an in-memory transport. A Starter
+// starts each from a membership document that the test changes, as an operator would.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -48,12 +48,15 @@ export class MemberGroup {
     encoded: true,
   })
   readonly running = new Map<string, Running>()
-  /** What the members read; undefined: no file. */
+  /** The membership document that the members read. */
   document: Record<string, unknown>
-  /** What the peers of a blank member answer; undefined: those who run say what they know. */
+  /**
+   * The responses that a blank member gets. If this is undefined, the running peers respond with
+   * what they know.
+   */
   knownBy: readonly PeerKnowledge[] | undefined
 
-  /** Questions of blank members that somebody has answered. */
+  /** The number of responses that blank members have received. */
   answeredCount = 0
 
   static async create(names: readonly string[]): Promise<MemberGroup> {
@@ -79,7 +82,7 @@ export class MemberGroup {
     }
   }
 
-  /** From now on the members read this. */
+  /** Publishes a changed document under the next epoch. */
   publish(changed: object): void {
     const epoch = (this.document['epoch'] as number) + 1
     this.document = { ...this.document, epoch, ...changed }

@@ -1,5 +1,6 @@
-// What a leader answers to changes of membership: done, done already, or why not (F53). Whole members on a clock of the
-// test's; random changes under faults are the simulator's.
+// A leader's responses to membership changes: done, already done, or the reason for a refusal
+// (F53). These are whole members on a manual clock. The simulator covers random changes under
+// faults.
 
 import { expect, test } from 'vitest'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
@@ -40,7 +41,7 @@ function code(expected: string, details: object = {}): object {
   return expect.objectContaining({ code: expected, details: expect.objectContaining(details) })
 }
 
-test('a learner is added once, however often it is asked for', async () => {
+test('a learner is added once, however often that is requested', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const first = await ask(cluster, ADD)
   expect(first.confState.learners).toEqual([NEW_ID])
@@ -53,7 +54,7 @@ test('a learner is added once, however often it is asked for', async () => {
   }
 })
 
-test('a caller that means another membership is refused', async () => {
+test('a request for another membership epoch is rejected', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const { epoch } = await ask(cluster, ADD, { expectedEpoch: 0 })
   const remove = { type: 'remove', id: NEW_ID } as const
@@ -64,7 +65,7 @@ test('a caller that means another membership is refused', async () => {
   expect(result.confState.learners).toEqual([])
 })
 
-test('a learner that is behind is not promoted, and the figures say how far (F50)', async () => {
+test('a learner that is behind is not promoted, and the error says how far behind it is (F50)', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   await ask(cluster, ADD)
   const { lastIndex } = cluster.leader.member!.status()
@@ -77,7 +78,7 @@ test('a learner that is behind is not promoted, and the figures say how far (F50
   )
 })
 
-test('a learner that nobody has heard what it is of is not promoted: all must know once it has voted', async () => {
+test('a learner that has not published its attributes is not promoted, because all members must know that it may have voted', async () => {
   const cluster = new MemberCluster({ count: 4 })
   const learner = cluster.hosts.at(-1)!
   const founders = cluster.hosts.slice(0, -1).map(({ name }) => {
@@ -106,7 +107,7 @@ test('a learner that nobody has heard what it is of is not promoted: all must kn
   expect((await ask(cluster, promote)).confState.voters).toContain(id)
 })
 
-test('a member is not added again under other peer URLs: both are named', async () => {
+test('a member is not added again under other peer URLs, and the error names both', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const done = await ask(cluster, ADD)
   const peerUrls = ['http://elsewhere:2380']
@@ -118,11 +119,11 @@ test('a member is not added again under other peer URLs: both are named', async 
       instead: `update its peer URLs: raftbase member update ${NEW_ID} --peer-urls ${peerUrls[0]}`,
     }),
   )
-  // As it was added it is there, whatever the epoch: an answer may have been lost.
+  // Repeating the original request succeeds in any epoch, because a response may have been lost.
   expect(await ask(cluster, ADD)).toEqual(done)
 })
 
-test('nobody is added at the address of another member, only the next life of the same name', async () => {
+test("only the next incarnation of the same name can be added at another member's address", async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const [one] = cluster.hosts
   const peerUrls = [`http://${one!.name}:2380`]
@@ -135,7 +136,7 @@ test('nobody is added at the address of another member, only the next life of th
   await ask(cluster, { ...ADD, name: one!.name, peerUrls })
 })
 
-test('a removed id is not used again, and removing it again is done already (F52)', async () => {
+test('a removed ID is not reused, and removing it again succeeds (F52)', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   await ask(cluster, ADD)
   const removed = await ask(cluster, { type: 'remove', id: NEW_ID })
@@ -143,7 +144,7 @@ test('a removed id is not used again, and removing it again is done already (F52
   await expect(ask(cluster, ADD)).rejects.toEqual(code('MEMBER_REMOVED', { member: NEW_ID }))
 })
 
-test('a change that would leave no majority that answers is refused (F53)', async () => {
+test('a change that would leave no responsive majority is rejected (F53)', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const [dead, alive] = cluster.followers
   cluster.kill(dead!)
@@ -160,7 +161,7 @@ test('a change that would leave no majority that answers is refused (F53)', asyn
   expect(result.confState.voters).toHaveLength(2)
 })
 
-test('the leader of two hands over before it is removed', async () => {
+test('the leader of two voters must transfer leadership before it is removed', async () => {
   const cluster = await MemberCluster.started({ count: 2 })
   await expect(ask(cluster, { type: 'remove', id: cluster.leader.id })).rejects.toEqual(
     code('MEMBERSHIP_UNSAFE', {
@@ -176,7 +177,7 @@ function add(number: number): MembershipChange {
   return { type: 'addLearner', id, name, peerUrls: [`http://${name}:2380`] }
 }
 
-test('leadership is not offered to a voter that does not answer, and no write waits for it', async () => {
+test('leadership is not offered to an unresponsive voter, and no write waits for it', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const [dead] = cluster.followers
   cluster.kill(dead!)
@@ -207,7 +208,7 @@ test('the last voter is not removed', async () => {
   )
 })
 
-test('a member is reached elsewhere from an epoch on, and no publishing takes that back', async () => {
+test('an update of peer URLs starts a new epoch, and publishing does not undo it', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const moved = cluster.followers[0]!
   const peerUrls = ['http://elsewhere:2380']
@@ -221,7 +222,7 @@ test('a member is reached elsewhere from an epoch on, and no publishing takes th
   expect(first.epoch).toBeGreaterThan(0)
   expect(first.confState.voters).toHaveLength(3)
   expect(await ask(cluster, update, { expectedEpoch: 0 })).toEqual(first)
-  // Another leader is what wakes the publisher.
+  // A change of the leader wakes the publisher.
   const before = cluster.leader
   void before.member!.transferLeader(undefined, { timeoutMs: 2000 })
   await cluster.until('another leader', () => {
@@ -236,7 +237,7 @@ test('a member is reached elsewhere from an epoch on, and no publishing takes th
   }
 })
 
-test('what a leader that was cut off believes to be so is not answered as done', async () => {
+test('an isolated leader does not report success from its stale state', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const old = cluster.leader
   const { name } = cluster.followers[0]!
@@ -245,7 +246,8 @@ test('what a leader that was cut off believes to be so is not answered as done',
     return old.member!.stateMachine.members.get(id)?.version === '0.0.0'
   })
   cluster.network.isolate(old.id)
-  // Its peer URLs are what it has published: by the old leader's memory the change has been made already.
+  // These are the URLs that the member has published, so in the old leader's state the change is
+  // already made.
   const back: MembershipChange = { type: 'update', id, peerUrls: [`http://${name}:2380`] }
   const asked = old.member!.membership.change(back, { timeoutMs: 800 })
   const answer = asked.then(
@@ -261,12 +263,13 @@ test.each([
   { type: 'promote', ids: [NEW_ID] },
   { type: 'update', id: NEW_ID, peerUrls: ['http://moved:2380'] },
 ] as const)(
-  'a leader that was cut off says nothing for certain of whom it has not heard of: $type',
+  'an isolated leader gives no definite result for a member that it does not know: $type',
   async (change) => {
     const cluster = await MemberCluster.started({ count: 3 })
     const old = cluster.leader
     cluster.network.isolate(old.id)
-    // As if somebody had just been added through the next leader: this one would call a removal done, and the others wrong.
+    // The member may just have been added through the next leader. This one would then wrongly
+    // report a removal as done, and the other changes as invalid.
     const answer = old.member!.membership.change(change, { timeoutMs: 800 }).then(
       () => 'done',
       (error: unknown) => error,
@@ -278,7 +281,7 @@ test.each([
   },
 )
 
-test('an address of another member, or a member that there is not, is no update', async () => {
+test("an update is rejected for another member's address, or for a member that does not exist", async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const [one, other] = cluster.hosts
   const taken = { type: 'update', id: one!.id, peerUrls: [`http://${other!.name}:2380`] } as const
@@ -303,7 +306,7 @@ test('a state that has reached its quota does not keep the membership from chang
   expect(result.confState.voters).toHaveLength(2)
 })
 
-test('only the leader is asked', async () => {
+test('only the leader accepts a change', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const follower = cluster.followers[0]!
   await expect(follower.member!.membership.change(ADD, { timeoutMs: 1000 })).rejects.toEqual(
@@ -311,7 +314,7 @@ test('only the leader is asked', async () => {
   )
 })
 
-test('a change whose leader was cut off fails for certain, and is not made later', async () => {
+test('a change whose leader was isolated fails definitely, and is not made later', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const old = cluster.leader
   cluster.network.isolate(old.id)
@@ -334,7 +337,7 @@ test('a change whose leader was cut off fails for certain, and is not made later
     expect(host.member!.stateMachine.members.has(NEW_ID)).toBe(false)
 })
 
-test('without a majority a change is refused for that, and not for another leader that nobody can be asked for', async () => {
+test('without a majority a change fails with NO_LEADER, and not with a referral to another leader', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const { leader } = cluster
   cluster.network.lose(() => true)
@@ -351,7 +354,7 @@ test('without a majority a change is refused for that, and not for another leade
   )
 })
 
-test('a learner that answers is not promoted while it lacks more than a thousand entries (F50)', async () => {
+test('a responsive learner is not promoted while it lacks more than a thousand entries (F50)', async () => {
   const cluster = new MemberCluster({ count: 2 })
   const [founder, { id, name }] = [cluster.hosts[0]!, cluster.hosts[1]!]
   const founders = [{ name: founder.name, peerUrls: [`http://${founder.name}:2380`] }]

@@ -1,4 +1,5 @@
-// What a leader looks at before it proposes a change of the membership, one thing wrong at a time (F50, F53).
+// The checks that a leader makes before it proposes a membership change, with one thing wrong at a
+// time (F50, F53).
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -180,7 +181,7 @@ test.each<readonly [string, MembershipChange, (scene: Scene) => void, string]>([
   expect(asked.outcome === 'done' ? made.world.proposed : asked.outcome).toBe(expected)
 })
 
-test('a caller whose right has gone while the leader caught up changes nothing', async () => {
+test('a caller that lost its permission while the leader caught up changes nothing', async () => {
   const { membership, world } = scene()
   let isAllowed = true
   world.onConfirm = () => void (isAllowed = false)
@@ -197,7 +198,7 @@ test('a caller whose right has gone while the leader caught up changes nothing',
   expect([asked.outcome, world.proposed]).toEqual(['PERMISSION_DENIED', ''])
 })
 
-test('all who wait for a joint change are told the epoch after its second half, or after a second the one before', async () => {
+test('all callers of a joint change get the epoch after its second half, or the earlier epoch after a second', async () => {
   const made = scene()
   const { membership, world, state, timers } = made
   world.onPropose = () => inJoint(made)

@@ -1,4 +1,5 @@
-// The membership file as it comes and goes: what was wrong is not said any more once it is right.
+// The membership file as it changes, disappears and returns. A problem is no longer reported once
+// it is fixed.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -48,7 +49,7 @@ test.each([
   source.stop()
 })
 
-/** A file whose every read ends when the test says what it says. */
+/** Returns a file whose reads finish only when the test supplies their text. */
 function slowFile() {
   const timers = new ManualTimers()
   const reads: ((text: string) => Promise<void>)[] = []
@@ -69,14 +70,14 @@ function slowFile() {
   return { timers, reads, source, changes: () => changes }
 }
 
-test('whoever waits for a change hears of the next one, and not of a file that is as it was', async () => {
+test('a waiter is notified of the next change, and not of an unchanged file', async () => {
   const { timers, reads, source, changes } = slowFile()
   const started = source.start()
   await reads[0]!(SOUND)
   await started
   let heard = 0
   void source.changed().then(() => heard++)
-  // A volume that hangs holds one read.
+  // A hung volume blocks only one read.
   timers.advance(10_000)
   expect(reads).toHaveLength(2)
   await reads[1]!(SOUND)
@@ -84,7 +85,7 @@ test('whoever waits for a change hears of the next one, and not of a file that i
   timers.advance(1000)
   await reads[2]!(JSON.stringify({ ...DOCUMENT, epoch: 4 }))
   expect([heard, changes(), source.status.epoch]).toEqual([1, 2, 4])
-  // An older one is no news.
+  // A document with an older epoch is not adopted.
   void source.changed().then(() => heard++)
   timers.advance(1000)
   await reads[3]!(SOUND)
