@@ -1,5 +1,5 @@
-// One simulated TCP connection: a pipe in each direction, two ends that close each by itself, and the ways in which a
-// connection breaks.
+// One simulated TCP connection. It has a pipe in each direction and two ends that close
+// independently, and can break in several ways.
 
 import type { Prng } from '../../lib/prng.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'
@@ -12,7 +12,7 @@ export interface ConnectionOptions {
   readonly world: World
   readonly prng: Prng
   readonly wire: WireProfile
-  /** Hosts. */
+  /** The hosts of the dialler and the acceptor. */
   readonly from: string
   readonly to: string
 }
@@ -26,7 +26,9 @@ export class Connection {
   #dialler: SimSocket | undefined
   #acceptor: SimSocket | undefined
   #isForgotten = false
-  /** Something went wrong with it, or with a process at one of its ends: it may be slow, or end. */
+  /**
+   * True if a fault has hit the connection or one of its processes, so that it may be slow or end.
+   */
   isDisturbed = false
 
   constructor(options: ConnectionOptions) {
@@ -41,7 +43,7 @@ export class Connection {
     return this.#options.to
   }
 
-  /** From the dialler to the acceptor. */
+  /** The pipe from the dialler to the acceptor. */
   get there(): Pipe {
     return this.#there!
   }
@@ -54,7 +56,7 @@ export class Connection {
     return this.#dialler!
   }
 
-  /** It was accepted to carry messages. */
+  /** True if the connection was accepted to carry messages. */
   get isLink(): boolean {
     return this.#acceptor!.greeting.startsWith('HTTP/1.1 101')
   }
@@ -86,7 +88,7 @@ export class Connection {
     })
   }
 
-  /** The process of this side has closed it, or is gone. */
+  /** Closes one side, because its process has closed it or has ended. */
   close(side: Side): void {
     if (this.#closed.has(side)) return
     this.#closed.add(side)
@@ -96,7 +98,7 @@ export class Connection {
     this.#pipeOf(side === 'dialler' ? 'acceptor' : 'dialler').abandon()
   }
 
-  /** Nothing passes in these directions until it is called again. */
+  /** Blocks the given directions until the next call. */
   hold({ there, back }: { there: boolean; back: boolean }): void {
     for (const [pipe, isCut] of [
       [this.there, there],
@@ -108,14 +110,14 @@ export class Connection {
     }
   }
 
-  /** Both sides are told that it is gone. */
+  /** Resets the connection, which both sides notice. */
   reset(): void {
     this.isDisturbed = true
     this.there.reset()
     this.back.reset()
   }
 
-  /** Nothing passes any more, and nobody is told: as when a firewall forgets it. */
+  /** Drops all traffic without notifying either side, as when a firewall forgets the connection. */
   forget(): void {
     this.isDisturbed = true
     this.#isForgotten = true
@@ -123,19 +125,19 @@ export class Connection {
     this.back.cut()
   }
 
-  /** The side that reads what `by` writes hears that nothing follows; `by` does not know. */
+  /** Delivers an end of stream to the peer of `by`, without `by` knowing. */
   endHalf(by: Side): void {
     this.isDisturbed = true
     this.#pipeOf(by).end()
   }
 
-  /** One bit of what the dialler sends next changes on the way. */
+  /** Flips one bit in the next bytes that the dialler sends. */
   damage(): void {
     this.isDisturbed = true
     this.there.damage(DAMAGED_WITHIN_BYTES)
   }
 
-  /** Where this side writes. */
+  /** Returns the pipe to which this side writes. */
   #pipeOf(side: Side): Pipe {
     return side === 'dialler' ? this.there : this.back
   }

@@ -1,6 +1,7 @@
-// Checks what the transport promises of messages: what arrives was sent to this member and is unchanged, in the order sent, at
-// most once, with nothing lost in the middle of a connection, and as soon as the wire can carry it. Watches the bounds of
-// send queues, and that what has left gives its room back.
+// Checks the transport's guarantees for messages. A message that arrives was sent to this member
+// and is unchanged. Messages arrive in order, at most once, without losses in the middle of a
+// connection, and as soon as the link can carry them. It also checks the limits of the send queues,
+// and that sent messages free their capacity.
 
 import { FRAME_HEADER_BYTES } from '../../member/src/transport/frame.ts'
 import type { TransportLimits } from '../../member/src/transport/options.ts'
@@ -10,7 +11,7 @@ import type { Connection } from './connection.ts'
 import { type AnyMessage, encodedOf, type Stamp, stampOf } from './messages.ts'
 import type { WireProfile } from './pipe.ts'
 
-/** One message that the transport took to send to one member. */
+/** One message that the transport accepted for one member. */
 interface Sent {
   readonly stamp: Stamp
   readonly encoded: Uint8Array
@@ -18,38 +19,38 @@ interface Sent {
   readonly dueMs: number
 }
 
-/** What went into one connection. */
+/** The messages that were sent on one connection. */
 interface LinkRecord {
   readonly connection: Connection
-  /** Bytes that the system had taken before the first message. */
+  /** The bytes that the kernel had accepted before the first message. */
   readonly firstByte: number
   bytes: number
-  /** Those of `waiting`. */
+  /** The size of the messages in `waiting`. */
   travellingBytes: number
-  /** Sent and not arrived, oldest first. */
+  /** The messages in flight, oldest first. */
   readonly waiting: Sent[]
 }
 
 export interface SendReport {
   readonly message: AnyMessage
   readonly to: string
-  /** The connection on which messages to this member leave now. */
+  /** The connection that currently carries messages to this member. */
   readonly link: Connection | undefined
-  /** Undefined: it was taken. */
+  /** This is undefined if the message was accepted. */
   readonly dropped: DropReason | undefined
   readonly isFirstOfTurn: boolean
 }
 
-/** Of a message on an undisturbed wire, for what the two processes do beside. */
+/** The time that the two processes may add to a message on an undisturbed link. */
 const SLACK_MS = 5
 
 export class Deliveries {
   readonly #limits: TransportLimits
   readonly #wire: WireProfile
   readonly #now: () => number
-  /** By the sending life and the receiver. */
+  /** The records by sending process and receiver. */
   readonly #links = new Map<string, LinkRecord>()
-  /** The newest life of each sender that each member has heard. */
+  /** The newest process of each sender from which each member has received a message. */
   readonly #newestLife = new Map<string, number>()
   queuedCount = 0
   arrivedCount = 0
@@ -79,7 +80,7 @@ export class Deliveries {
     const { sendQueueBytes } = this.#limits
     const record = this.#recordOf(link, `${stamp.life} ${to}`)
     const leftBytes = link.there.takenBytes - record.firstByte
-    // Pings leave with the messages.
+    // Pings share the connection with the messages.
     record.bytes = Math.max(record.bytes, leftBytes) + frameBytes
     const waitingBytes = record.bytes - leftBytes
     if (waitingBytes > sendQueueBytes) {
@@ -114,7 +115,7 @@ export class Deliveries {
     this.arrivedCount++
   }
 
-  /** Messages that are on their way on connections that still are. */
+  /** Returns the number of messages in flight on open connections. */
   waitingCount(isOpen: (connection: Connection) => boolean): number {
     let count = 0
     for (const { connection, waiting } of this.#links.values()) {
@@ -123,7 +124,9 @@ export class Deliveries {
     return count
   }
 
-  /** What was sent on a connection before this one will not arrive any more. */
+  /**
+   * Returns the connection's record. Messages of an earlier connection must not arrive any more.
+   */
   #recordOf(connection: Connection, key: string): LinkRecord {
     const known = this.#links.get(key)
     if (known?.connection === connection) return known
@@ -133,7 +136,10 @@ export class Deliveries {
     return record
   }
 
-  /** How long the wire needs at most for so many bytes: one buffer after the other, three fourths full. */
+  /**
+   * Returns the longest time that the link needs for these bytes, if it sends one buffer at a time,
+   * three quarters full.
+   */
   #travelMs(bytes: number): number {
     const { bufferBytes, bytesPerMs, delayMaxMs } = this.#wire
     const buffers = Math.ceil(bytes / (0.75 * bufferBytes)) + 1

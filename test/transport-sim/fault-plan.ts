@@ -1,8 +1,8 @@
-// What goes wrong between the members of a run, and when: drawn before it begins.
+// The faults of a run and their times, drawn before the run begins.
 
 import type { Prng } from '../../lib/prng.ts'
 
-/** Members by their place. */
+/** Members are given by their index. */
 export type Action =
   | { readonly type: 'cut'; readonly a: number; readonly b: number; readonly ms: number }
   | { readonly type: 'cutOneWay'; readonly a: number; readonly b: number; readonly ms: number }
@@ -43,7 +43,7 @@ export function drawFaults(
   prng: Prng,
   { members, chaosMs }: { members: number; chaosMs: number },
 ): readonly Fault[] {
-  // Each run leaves some kinds out, and gets further with the others.
+  // Each run omits some kinds, and so explores the others more deeply.
   const kinds = KINDS.filter(() => prng.next(3) !== 0)
   if (kinds.length === 0) return []
   const count = prng.next(chaosMs / 300)

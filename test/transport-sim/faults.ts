@@ -1,5 +1,5 @@
-// Makes the faults of a run's plan happen, each at its time. After `heal` the wires are whole and every member runs;
-// connections that broke without a word stay broken.
+// Injects the faults of a run's plan at their times. After `heal`, no link is cut and every member
+// runs, but connections that broke silently stay broken.
 
 import type { World } from '../../member/src/simulator/environment/world.ts'
 import type { Connection } from './connection.ts'
@@ -11,7 +11,7 @@ export class FaultInjector {
   readonly #world: World
   readonly #network: SimNetwork
   readonly #members: readonly SimMember[]
-  /** Undo what lasts; those of which the time has come have no effect any more. */
+  /** The functions that end the active faults. Each has no effect once it has run. */
   readonly #undo = new Set<() => void>()
 
   constructor(options: { world: World; network: SimNetwork; members: readonly SimMember[] }) {
@@ -80,7 +80,7 @@ export class FaultInjector {
     this.#network.cut(a.host, b.host)
   }
 
-  /** The others learn where it is now. */
+  /** Starts the member, and gives the others its current address. */
   #start(member: SimMember): void {
     member.start()
     for (const other of this.#members) other.setPeers()
@@ -117,7 +117,8 @@ function breakConnection(connection: Connection, how: Break): void {
       connection.endHalf('acceptor')
       return
     case 'damage':
-      // Whoever takes a snapshot checks its bytes; the transport promises them for messages.
+      // The transport detects damage only in messages. A snapshot's receiver checks its bytes
+      // itself.
       if (connection.isLink) connection.damage()
       return
   }

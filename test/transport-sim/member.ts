@@ -1,5 +1,6 @@
-// One member of a run: a host name, and one life after the other of a real PeerTransport on simulated time and wires. It sends
-// numbered messages and snapshots, and hands what arrives to the checkers.
+// One member of a run: a host on which successive processes run a real PeerTransport on simulated
+// time and links. It sends numbered messages and snapshots, and passes what arrives to the
+// checkers.
 
 import { SeededPrng } from '../../lib/prng.ts'
 import type { PeerMessage } from '../../member/src/raft/message.ts'
@@ -26,7 +27,7 @@ export interface RunParts {
   readonly plan: TransportPlan
   readonly deliveries: Deliveries
   readonly streams: Streams
-  /** Names its lives: no two members share one. */
+  /** Returns a number for a new process, which is unique across all members. */
   readonly nextLife: () => number
   readonly tell: (line: string) => void
 }
@@ -50,7 +51,7 @@ export class SimMember {
   readonly host: string
   readonly id: MemberId
   #others: readonly SimMember[] = []
-  /** Those that this member does not count among its peers for a while. */
+  /** The members that this one temporarily does not count as peers. */
   readonly #forgotten = new Set<SimMember>()
   #life: Life | undefined
   #port = 2380
@@ -73,7 +74,7 @@ export class SimMember {
     return this.#life !== undefined && !this.#life.isStopping
   }
 
-  /** Whether it counts this one as connected. */
+  /** True if this member considers the other one connected. */
   sees(other: SimMember): boolean {
     return this.#life?.transport.peerStatus(other.id).connected === true
   }
@@ -82,7 +83,7 @@ export class SimMember {
     this.#others = members.filter((member) => member !== this)
   }
 
-  /** A life that takes its time to stop is killed first. */
+  /** Starts a process. One that is still stopping is killed first. */
   start(): void {
     if (this.isRunning) return
     this.kill()
@@ -98,7 +99,7 @@ export class SimMember {
     this.setPeers()
   }
 
-  /** Tells the transport who the others are, and where. */
+  /** Gives the transport the current peers and their addresses. */
   setPeers(): void {
     const peers = this.#others.filter((member) => !this.#forgotten.has(member))
     this.#life?.transport.setPeers(
@@ -108,7 +109,7 @@ export class SimMember {
 
   forget(other: SimMember): void {
     this.#disturb(other)
-    // Nobody is told of a peer that is none any more.
+    // The transport reports nothing about a member that is no longer a peer.
     this.#life?.up.delete(other.id)
     this.#forgotten.add(other)
     this.setPeers()
@@ -125,7 +126,7 @@ export class SimMember {
     this.#life = undefined
   }
 
-  /** Its next life is reached elsewhere. */
+  /** Makes the next process listen at another port. */
   move(): void {
     this.#port++
   }
@@ -136,12 +137,12 @@ export class SimMember {
   }
 
   resume(): void {
-    // Those that were made meanwhile too.
+    // This also covers the connections that were made during the pause.
     this.#disturb()
     this.#life?.process.resume()
   }
 
-  /** Ends this life as a member that is told to end does; checks that nothing of it is left. */
+  /** Stops the process gracefully, and checks that it leaves nothing behind. */
   async stop(graceMs: number): Promise<void> {
     const life = this.#life
     if (life === undefined || life.isStopping) return
@@ -154,7 +155,7 @@ export class SimMember {
     if (tookMs > graceMs + STOP_SLACK_MS && life.process.pauseCount === 0) {
       this.#fail('stop', `took ${tookMs} ms of ${graceMs}`)
     }
-    // What was told to end it in the same turn has its turn.
+    // Cleanup that the stop triggered in the same turn gets time to run.
     await life.process.sleep(1)
     const sockets = network.socketCountOf(life.process)
     const { count } = life.timers
@@ -166,7 +167,7 @@ export class SimMember {
     if (this.#life === life) this.#life = undefined
   }
 
-  /** Sends some messages in one turn, of any kind and to anybody. */
+  /** Sends `count` messages in one turn, of random kinds and to random peers. */
   chat(count: number): void {
     for (let i = 0; i < count; i++) {
       const to = this.#others[this.#prng.next(this.#others.length)]!
@@ -175,7 +176,7 @@ export class SimMember {
     }
   }
 
-  /** Returns whether the transport took it. */
+  /** Sends one message. Returns true if the transport accepted it. */
   say({ kind, to, bytes }: { kind: Kind; to: SimMember; bytes: number }): boolean {
     const life = this.#life
     if (life === undefined || life.isStopping || life.process.isPaused) return false
@@ -196,7 +197,10 @@ export class SimMember {
     return this.#sendAll(life, messages, receivers)
   }
 
-  /** In one call, as a leader does; what became of each shows before the transport takes the next. */
+  /**
+   * Sends the messages in one call, as a leader does. Each outcome is recorded before the transport
+   * takes the next message.
+   */
   #sendAll(life: Life, messages: readonly PeerMessage[], to: readonly SimMember[]): boolean {
     let wereTaken = true
     const record = (i: number): void => {
@@ -213,7 +217,7 @@ export class SimMember {
     return wereTaken
   }
 
-  /** Sends a snapshot; returns whether the other one has it. */
+  /** Sends a snapshot. Resolves with true if the receiver has it. */
   async sendSnapshot(to: SimMember, isCalm: boolean): Promise<boolean> {
     const life = this.#life
     if (life === undefined || life.isStopping) return false
@@ -241,7 +245,7 @@ export class SimMember {
     }
   }
 
-  /** What became of the message that the transport was given last. */
+  /** Records the outcome of the message that the transport was given last. */
   #record(to: SimMember, message: PeerMessage | NodeMessage): boolean {
     const { network, deliveries, world } = this.#parts
     const isFirstOfTurn = this.#lastTurnMs !== world.nowMs
@@ -325,7 +329,10 @@ export class SimMember {
     }
   }
 
-  /** What happens to its connections now is no fault of the transport. */
+  /**
+   * Marks the member's connections as disturbed, so that their failures are not blamed on the
+   * transport.
+   */
   #disturb(other?: SimMember): void {
     for (const connection of this.#parts.network.connections) {
       const ends = [connection.from, connection.to]
@@ -343,7 +350,7 @@ export type Kind = 'heartbeat' | 'append' | 'broadcast' | 'forward'
 
 const KINDS: readonly Kind[] = ['heartbeat', 'heartbeat', 'append', 'broadcast', 'forward']
 
-/** Beyond the grace: cut sockets still have to close. */
+/** After the grace period, destroyed sockets still need this long to close. */
 const STOP_SLACK_MS = 1
 
 function describe(fields: object): string {

@@ -1,5 +1,5 @@
-// Messages that can be told apart: each carries the life of its sender and its number in that life, in every kind and size
-// that members send.
+// Identifiable messages of every kind and size that members send. Each carries the number of its
+// sending process and a sequence number within that process.
 
 import type { Prng } from '../../lib/prng.ts'
 import type { PeerMessage } from '../../member/src/raft/message.ts'
@@ -8,17 +8,17 @@ import type { NodeMessage } from '../../member/src/transport/transport.ts'
 import { encodeNodeMessage } from '../../member/src/wire/node-codec.ts'
 import { encodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 
-/** Which message it is. */
+/** The identity of a message. */
 export interface Stamp {
-  /** Of the sending process; no two members share one. */
+  /** The number of the sending process, which is unique across all members. */
   readonly life: number
-  /** Grows with each message of that life. */
+  /** This increases with each message of that process. */
   readonly number: number
 }
 
 export type AnyMessage = PeerMessage | NodeMessage
 
-/** Bytes of a frame beside the data of its entry or request, at most. */
+/** The most bytes that a frame has in addition to the data of its entry or request. */
 const OVERHEAD_BYTES = 100
 
 export function heartbeatOf(stamp: Stamp, ids: { from: MemberId; to: MemberId }): PeerMessage {
@@ -35,7 +35,7 @@ export function heartbeatOf(stamp: Stamp, ids: { from: MemberId; to: MemberId })
   }
 }
 
-/** The same entries for each of `to`, as a leader sends them. */
+/** Returns a MsgApp with the same entries for each of `to`, as a leader sends them. */
 export function appendsOf(
   stamp: Stamp,
   { from, to, bytes }: { from: MemberId; to: readonly MemberId[]; bytes: number },
@@ -62,7 +62,7 @@ export function forwardOf(stamp: Stamp, bytes: number): NodeMessage {
   return { type: 'Forward', term: stamp.life, origin, requests }
 }
 
-/** Which message this claims to be; undefined for a kind that is not sent here. */
+/** Returns the identity that a message claims, or undefined for a kind that is not sent here. */
 export function stampOf(message: AnyMessage): Stamp | undefined {
   switch (message.type) {
     case 'MsgHeartbeat':
@@ -84,7 +84,7 @@ function isOfNode(message: AnyMessage): message is NodeMessage {
   return !message.type.startsWith('Msg')
 }
 
-/** Mostly small ones, and now and then one that fills a frame. */
+/** Draws a message size. Most are small, and some fill a frame. */
 export function drawBytes(prng: Prng, frameBytesMax: number): number {
   const largest = frameBytesMax - OVERHEAD_BYTES
   const kind = prng.next(20)
@@ -92,7 +92,7 @@ export function drawBytes(prng: Prng, frameBytesMax: number): number {
   return kind < 5 ? prng.next(largest) : prng.next(Math.min(largest, 300))
 }
 
-/** A part of the same noise for each, beginning elsewhere. */
+/** Returns a slice of shared noise, at an offset that depends on the stamp. */
 function dataOf({ life, number }: Stamp, bytes: number): Uint8Array {
   const from = (life * 31 + number * 7) % NOISE_STARTS
   return NOISE.subarray(from, from + bytes)

@@ -1,5 +1,5 @@
-// The simulated network between the members: who listens where, the connections there are, and what goes wrong with them.
-// Each life of a member gets a PeerNetwork of its own; HTTP on top of it is that of Node.js.
+// The simulated network between the members: listeners, connections and their faults. Each process
+// gets its own PeerNetwork. The HTTP on top of it is that of Node.js.
 
 import type { Prng } from '../../lib/prng.ts'
 import type { PeerNetwork, PeerPort, Server, Socket } from '../../member/src/transport/socket.ts'
@@ -13,11 +13,11 @@ export interface NetworkOptions {
   readonly world: World
   readonly prng: Prng
   readonly wire: WireProfile
-  /** One side of a connection was closed by its process, or with it. */
+  /** This is called when a process closes one side of a connection, or ends. */
   readonly onClosed: (connection: Connection, by: Side) => void
 }
 
-/** The first packet of a connection that is lost is sent again after so long, then after twice as long, and so on. */
+/** A lost connection attempt is retried after this time, which doubles with each retry. */
 const CONNECT_AGAIN_MS = 1000
 
 interface Listening {
@@ -37,23 +37,23 @@ interface Attempt {
 
 export class SimNetwork {
   readonly #options: NetworkOptions
-  /** By `host:port`. */
+  /** The listeners by `host:port`. */
   readonly #listening = new Map<string, Listening>()
   readonly #connections = new Set<Connection>()
   readonly #sockets = new WeakMap<SimProcess, Set<SimSocket>>()
-  /** `from to`: nothing passes in this direction. */
+  /** The directions that are cut, each as `from to`. */
   readonly #cuts = new Set<string>()
 
   constructor(options: NetworkOptions) {
     this.#options = options
   }
 
-  /** Those that are open on at least one side. */
+  /** The connections that are open on at least one side. */
   get connections(): readonly Connection[] {
     return [...this.#connections]
   }
 
-  /** What one life of the member at `host` reaches the others through. */
+  /** Returns the network through which one process at `host` reaches the others. */
   networkOf(host: string, process: SimProcess): PeerNetwork {
     return {
       createListener: ({ http }) => this.#listenable({ server: http, host, process }),
@@ -61,7 +61,7 @@ export class SimNetwork {
     }
   }
 
-  /** From now on nothing passes from `from` to `to`; what is on its way waits. */
+  /** Blocks all traffic from `from` to `to`. Bytes in flight wait until the cut heals. */
   cut(from: string, to: string): void {
     this.#cuts.add(`${from} ${to}`)
     this.#applyCuts()
@@ -76,7 +76,10 @@ export class SimNetwork {
     return this.#cuts.has(`${from} ${to}`)
   }
 
-  /** The connection on which messages from `from` to `to` leave; undefined while there is none. */
+  /**
+   * Returns the connection that carries messages from `from` to `to`, or undefined if there is
+   * none.
+   */
   linkOf(from: string, to: string): Connection | undefined {
     return this.connections.find(
       (connection) =>
@@ -87,12 +90,12 @@ export class SimNetwork {
     )
   }
 
-  /** Sockets that this process has and has not closed. */
+  /** Returns the number of sockets that this process has open. */
   socketCountOf(process: SimProcess): number {
     return this.#sockets.get(process)?.size ?? 0
   }
 
-  /** Somebody connects so many times and says nothing. */
+  /** Opens `count` connections that never send anything. */
   callSilently(from: string, url: string, count: number): void {
     const process = new SimProcess({ world: this.#options.world, clockRate: 1, turnMs: 0 })
     for (let i = 0; i < count; i++) {
@@ -116,7 +119,7 @@ export class SimNetwork {
     }
   }
 
-  /** `server` listens in the simulation instead of on this machine. */
+  /** Makes `server` listen in the simulation instead of on a real port. */
   #listenable(options: { server: Server; host: string; process: SimProcess }): PeerPort {
     const { server, host, process } = options
     const { world } = this.#options

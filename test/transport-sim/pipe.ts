@@ -1,6 +1,6 @@
-// One direction of a simulated TCP connection: bytes come out as they went in, in pieces of other sizes, after a delay, at
-// the speed of the wire, and no more of them wait than the buffers of two systems hold. A wire that is cut keeps what it has
-// until it is whole again.
+// One direction of a simulated TCP connection. Bytes arrive in order, in pieces of different sizes,
+// after a delay and at the speed of the link. No more bytes are in flight than the two kernels'
+// buffers hold. A cut link keeps its bytes until it heals.
 
 import { Buffer } from 'node:buffer'
 import type { Prng } from '../../lib/prng.ts'
@@ -10,19 +10,21 @@ export interface WireProfile {
   readonly delayMinMs: number
   readonly delayMaxMs: number
   readonly bytesPerMs: number
-  /** Bytes that the systems hold between a write and the read of it. */
+  /** The bytes that the kernels buffer between a write and its read. */
   readonly bufferBytes: number
-  /** Bytes that wait in a socket before it says that it has enough. */
+  /** The socket's high-water mark, beyond which it signals backpressure. */
   readonly writableBytes: number
-  /** Largest part of a write that travels in one piece, and arrives alone or with others. */
+  /**
+   * The largest piece of a write that travels as a unit. It may arrive together with other pieces.
+   */
   readonly pieceBytesMax: number
 }
 
-/** Who reads. */
+/** The reading end of a pipe. */
 export interface Reader {
   /** Runs `take` when the process has time for it. */
   schedule(delayMs: number, take: () => void): void
-  /** Returns whether it wants more at once. */
+  /** Returns true if the reader wants more immediately. */
   onBytes(bytes: Buffer): boolean
   onEnd(): void
   onReset(): void
@@ -38,33 +40,33 @@ export interface PipeOptions {
   readonly prng: Prng
   readonly wire: WireProfile
   readonly reader: Reader
-  /** Bytes arrive that nobody will read. */
+  /** This is called when bytes arrive that will never be read. */
   readonly onUnread: () => void
 }
 
 export class Pipe {
   readonly #options: PipeOptions
-  /** Written and not yet taken by the system. */
+  /** The chunks that were written but that the kernel has not accepted yet. */
   #written: Uint8Array[] = []
   #onTaken: (() => void) | undefined
   #pieces: Piece[] = []
   #heldBytes = 0
   #lastAtMs = 0
   #isCut = false
-  /** The reader has asked for bytes and did not get any since. */
+  /** True while the reader wants more bytes. */
   #isWanted = true
   #isReading = false
   #isAbandoned = false
   #isEnded = false
   #damageAt: number | undefined
-  /** Bytes that the system took over from the writer so far. */
+  /** The bytes that the kernel has accepted from the writer so far. */
   takenBytes = 0
 
   constructor(options: PipeOptions) {
     this.#options = options
   }
 
-  /** Bytes on their way, those that wait for the reader included. */
+  /** The bytes in flight, including those that wait for the reader. */
   get heldBytes(): number {
     return this.#heldBytes
   }
@@ -73,7 +75,10 @@ export class Pipe {
     return this.#isEnded
   }
 
-  /** `onTaken` follows once the system has all of it; true: it has already, and no call follows. */
+  /**
+   * Returns true if the kernel accepts everything at once. Otherwise it calls `onTaken` once it
+   * has.
+   */
   write(chunks: readonly Uint8Array[], onTaken: () => void): boolean {
     if (this.#isAbandoned || this.#isEnded) {
       for (const { length } of chunks) this.takenBytes += length
@@ -87,12 +92,12 @@ export class Pipe {
     return false
   }
 
-  /** No byte follows; what the system has still arrives. */
+  /** Ends the stream. Bytes that the kernel has accepted still arrive. */
   end(): void {
     this.#finish('end')
   }
 
-  /** The connection is gone: what is on its way is lost, and the reader is told. */
+  /** Resets the connection. Bytes in flight are lost, and the reader is notified. */
   reset(): void {
     this.#pieces = []
     this.#heldBytes = 0
@@ -108,12 +113,12 @@ export class Pipe {
     this.#read()
   }
 
-  /** Changes one bit of a byte among the next `within` ones that are taken. */
+  /** Flips one bit among the next `within` bytes that the kernel accepts. */
   damage(within: number): void {
     this.#damageAt = this.takenBytes + this.#options.prng.next(within)
   }
 
-  /** The reader has closed its end. */
+  /** Handles a reader that has closed its end. */
   abandon(): void {
     if (this.#isAbandoned) return
     this.#isAbandoned = true
@@ -124,7 +129,7 @@ export class Pipe {
     this.#onTaken = undefined
   }
 
-  /** The reader wants bytes. */
+  /** Signals that the reader wants bytes. */
   want(): void {
     this.#isWanted = true
     this.#read()
@@ -148,11 +153,11 @@ export class Pipe {
     while (this.#written.length > 0) {
       const chunk = this.#written[0]!
       const room = wire.bufferBytes - this.#heldBytes
-      // As TCP does: a little room is not filled byte by byte.
+      // Like TCP, the pipe does not fill a little free space byte by byte.
       if (room < Math.min(chunk.length, wire.bufferBytes / 4)) return
       const pieceBytes = prng.next(4) === 0 ? prng.next(TINY_BYTES) : prng.next(wire.pieceBytesMax)
       const length = Math.min(chunk.length, room, 1 + pieceBytes)
-      // The system copies: whoever writes to the chunk too early would be seen.
+      // The kernel copies the bytes now, so a caller that reuses the chunk too early is detected.
       const bytes = Buffer.from(chunk.subarray(0, length))
       if (length === chunk.length) this.#written.shift()
       else this.#written[0] = chunk.subarray(length)

@@ -1,5 +1,5 @@
-// What one run is made of, all of it drawn from its seed before it begins: the wires, the bounds of the transport, drawn so
-// small that each is met many times, how much is sent, and what goes wrong when.
+// The plan of one run, drawn entirely from its seed before the run begins: the links, the traffic,
+// the faults with their times, and transport limits so small that each is reached many times.
 
 import { SeededPrng, type Prng } from '../../lib/prng.ts'
 import type { TransportLimits } from '../../member/src/transport/options.ts'
@@ -13,15 +13,15 @@ export interface TransportPlan {
   readonly limits: TransportLimits
   readonly traffic: TrafficProfile
   readonly chaosMs: number
-  /** By time. */
+  /** The faults, sorted by time. */
   readonly faults: readonly Fault[]
 }
 
 export interface TrafficProfile {
-  /** Between two turns in which a member sends, at most. */
+  /** The longest pause between two turns in which a member sends. */
   readonly pauseMs: number
   readonly messagesPerTurnMax: number
-  /** Between two snapshots of a member, at most. */
+  /** The longest pause between two snapshots of a member. */
   readonly snapshotPauseMs: number
 }
 
@@ -49,7 +49,7 @@ export function planOf(seed: number): TransportPlan {
   }
 }
 
-/** Writes that the largest frame takes, at most: each costs time. */
+/** The most writes that the largest frame may take, because each costs time. */
 const FRAME_WRITES_MAX = 40
 
 function drawLimits(
@@ -80,8 +80,8 @@ function drawLimits(
 }
 
 /**
- * What the transport cannot see into, the buffers of the systems and a write that has begun, is through within a fraction of
- * the keep-alive; a frame may take far longer.
+ * The data that the transport cannot observe, in kernel buffers and in a write that has begun,
+ * passes within a fraction of the keep-alive interval. A whole frame may take far longer.
  */
 function drawWire(prng: Prng, keepAliveMs: number): WireProfile {
   const delayMinMs = pick(prng, [0.05, 0.5, 2])

@@ -1,5 +1,6 @@
-// One run: members send each other messages and snapshots while things go wrong, then everything heals and every pair must find
-// each other again and pass its bounds many times over, then all stop and leave nothing behind.
+// One run of the transport simulator. Members exchange messages and snapshots under faults. Then
+// everything heals, and every pair must reconnect and send many times its limits. Finally all
+// members stop, and must leave nothing behind.
 
 import { SeededPrng } from '../../lib/prng.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
@@ -16,10 +17,10 @@ import { Streams } from './streams.ts'
 export interface RunResult {
   readonly seed: number
   readonly virtualMs: number
-  /** Undefined: nothing was wrong. */
+  /** This is undefined if the run passed. */
   readonly failure: RunFailure | undefined
   readonly counts: RunCounts
-  /** What happened, line by line; the last ones only. */
+  /** The last lines of the run's trace. */
   readonly trace: readonly string[]
 }
 
@@ -34,7 +35,7 @@ export interface RunCounts {
   readonly events: number
 }
 
-/** Sum of what was sent on a link in the calm part, in send queues that it would have filled. */
+/** After the faults, each link carries this many times the size of its send queue. */
 const QUEUES_FILLED = 4
 const TRACE_LINES_MAX = 200
 
@@ -128,7 +129,7 @@ class Run {
     if (this.#world.failure !== undefined) throw this.#world.failure
   }
 
-  /** Sends now and then, until all is calm. */
+  /** Makes the member send at random intervals until the faults end. */
   #chatter(member: SimMember): void {
     const { pauseMs, messagesPerTurnMax } = this.#plan.traffic
     const run = (): void => {
@@ -161,7 +162,7 @@ class Run {
     )
   }
 
-  /** Whatever happened, every two members find each other again in time. */
+  /** Checks that every pair of members reconnects in time, whatever happened before. */
   async #meet(): Promise<void> {
     const apart = (): string[] =>
       this.#pairs.filter(([a, b]) => !a.sees(b)).map(([a, b]) => `${a.host} ${b.host}`)
@@ -172,7 +173,9 @@ class Run {
     }
   }
 
-  /** A dead connection is found silent, a dial that hangs ends, the back-off passes, a new dial is answered. */
+  /**
+   * Returns the time to detect a dead connection, time out a hanging dial, back off and dial again.
+   */
   #reunionMs(): number {
     const { limits, wire } = this.#plan
     const { keepAliveMs, keepAliveTimeoutMs, handshakeTimeoutMs, redialMaxMs } = limits
@@ -180,7 +183,10 @@ class Run {
     return 2 * silentMs + 2 * handshakeTimeoutMs + 2 * redialMaxMs + 20 * wire.delayMaxMs + 100
   }
 
-  /** Each member sends each other one so much that every bound is passed many times; all that was taken arrives. */
+  /**
+   * Makes each member send every other one many times its limits. Every accepted message must
+   * arrive.
+   */
   async #fillQueues(): Promise<void> {
     const { maxFrameBytes, sendQueueBytes } = this.#plan.limits
     const goal = QUEUES_FILLED * sendQueueBytes
@@ -207,7 +213,7 @@ class Run {
     return this.#deliveries.waitingCount((connection) => connection.isOpen('dialler'))
   }
 
-  /** Until full queues have emptied. */
+  /** Returns the time in which full queues drain. */
   #emptyMs(): number {
     const { limits, wire } = this.#plan
     const buffers = limits.sendQueueBytes / (0.75 * wire.bufferBytes) + 2
@@ -240,7 +246,7 @@ class Run {
     if (left > 0) throw new CheckFailure('stop', `${left} members do not stop`)
   }
 
-  /** A connection that nothing happened to is kept. */
+  /** Fails the run if the transport closes an undisturbed link. */
   #onClosed(connection: Connection, by: Side): void {
     const { from, to, isDisturbed } = connection
     const isAnswered = connection.isLink

@@ -1,5 +1,6 @@
-// A simulated socket: to HTTP and to the transport it is one of node:net, with its buffers, its half-closed states and its
-// errors. Its process may pause or die: then nothing happens in it, while the system goes on without it.
+// A simulated socket. To HTTP and the transport it behaves like one from node:net, with its
+// buffers, half-closed states and errors. While its process is paused or dead, the socket does
+// nothing, but the simulated kernel continues.
 
 import type { Buffer } from 'node:buffer'
 import { Duplex } from 'node:stream'
@@ -10,11 +11,11 @@ export interface SocketOptions {
   readonly world: World
   readonly process: Owner
   readonly remoteAddress: string
-  /** Bytes that wait in it before it says that it has enough. */
+  /** The high-water mark, beyond which the socket signals backpressure. */
   readonly writableBytes: number
-  /** Whether it stays open for writing after the other side has ended. */
+  /** True if the socket stays writable after the other side has ended. */
   readonly allowHalfOpen: boolean
-  /** The system learns that the process has closed it. */
+  /** Notifies the simulated kernel that the process has closed the socket. */
   readonly onClose: () => void
 }
 
@@ -25,11 +26,11 @@ export class SimSocket extends Duplex {
   #out: Pipe | undefined
   #in: Pipe | undefined
   #onConnected: (() => void) | undefined
-  /** Bytes of writes that the system took over whole, and of the one that it is taking. */
+  /** The bytes of the writes that the kernel has fully accepted, and of the write in progress. */
   #takenBytes = 0
   #takingBytes = 0
   connecting = true
-  /** The beginning of the first write: what it asks for, or answers. */
+  /** The beginning of the first write, which is the HTTP request or response. */
   greeting = ''
   readonly reader: Reader
 
@@ -50,7 +51,7 @@ export class SimSocket extends Duplex {
     }
   }
 
-  /** The connection is made: what was written meanwhile leaves. */
+  /** Completes the connection, and sends what was written meanwhile. */
   connected(pipes: { readonly out: Pipe; readonly in: Pipe }): void {
     this.#out = pipes.out
     this.#in = pipes.in
@@ -60,7 +61,7 @@ export class SimSocket extends Duplex {
     pipes.in.want()
   }
 
-  /** As the system reports a failure. */
+  /** Destroys the socket with a system error. */
   fail(code: string): void {
     this.destroy(Object.assign(new Error(`simulated ${code}`), { code }))
   }
@@ -69,7 +70,7 @@ export class SimSocket extends Duplex {
     return this.#options.remoteAddress
   }
 
-  /** As node:net counts: a write counts whole from the moment it was made. */
+  /** As in node:net, a write counts in full from the moment it is made. */
   get bytesWritten(): number {
     return this.#takenBytes + this.writableLength
   }

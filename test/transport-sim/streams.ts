@@ -1,5 +1,6 @@
-// Snapshots that can be told apart, and what the transport promises of them: a member gets one whole or is told that it is not,
-// and who hears that it was taken can rely on it. Sources fail and are given up; receivers refuse and are slow.
+// Identifiable snapshots, and a check of the transport's guarantees for them. A receiver gets
+// either the whole snapshot or an error, and a sender can rely on a report of success. Sources may
+// fail or be aborted, and receivers may refuse or be slow.
 
 import type { Prng } from '../../lib/prng.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
@@ -9,17 +10,17 @@ export interface StreamPlan {
   readonly id: number
   readonly bytes: number
   readonly pieceBytesMax: number
-  /** Pause between two pieces at the source, and at the receiver. */
+  /** The pause between two pieces at the source, and at the receiver. */
   readonly sourceMs: number
   readonly receiverMs: number
-  /** What goes wrong with it, after `atByte`. */
+  /** The fault that hits the stream after `atByte`. */
   readonly trouble: 'none' | 'sourceFails' | 'givenUp' | 'refused'
   readonly atByte: number
 }
 
 type Sleep = (ms: number) => Promise<void>
 
-/** In so many a stream comes out of its source, more or less; after so many its receiver is slow no more. */
+/** A source produces roughly this many pieces. A slow receiver pauses only for this many. */
 const PIECES = 50
 /** A stream begins with its number. */
 const ID_BYTES = 4
@@ -27,12 +28,12 @@ const ID_BYTES = 4
 export class Streams {
   readonly #plans = new Map<number, StreamPlan>()
   readonly #taken = new Set<number>()
-  /** Who sends each that has not ended. */
+  /** The sender of each stream that has not ended. */
   readonly #running = new Map<number, Owner>()
   startedCount = 0
   takenCount = 0
 
-  /** Those of which the sender lives, and does not know yet how they ended. */
+  /** Returns the number of streams whose sender is alive and does not know the outcome yet. */
   runningCount(sender?: Owner): number {
     const senders = [...this.#running.values()].filter(({ isAlive }) => isAlive)
     return senders.filter((one) => sender === undefined || one === sender).length
@@ -52,7 +53,7 @@ export class Streams {
     }
   }
 
-  /** Sends one; returns whether it was taken. */
+  /** Sends a snapshot. Resolves with true if it was accepted. */
   async send(options: {
     readonly plan: StreamPlan
     readonly sender: Owner
@@ -67,7 +68,7 @@ export class Streams {
     try {
       await upload(source({ ...options, giveUp }), giveUp.signal)
     } catch {
-      // Whoever sends it may always be told that it failed: it is sent again.
+      // A failure is always a valid outcome for the sender, which would send the snapshot again.
       return false
     } finally {
       this.#running.delete(plan.id)
@@ -79,7 +80,10 @@ export class Streams {
     return true
   }
 
-  /** Reads one as a member does; rejects when it does not want it, or does not get it whole. */
+  /**
+   * Reads a snapshot as a member does. Rejects if it refuses the snapshot or does not get all of
+   * it.
+   */
   async take(chunks: AsyncIterable<Uint8Array>, sleep: Sleep): Promise<void> {
     let plan: StreamPlan | undefined
     let head = Buffer.alloc(0)
@@ -121,7 +125,7 @@ async function* source(options: {
     at += length
     if (sourceMs > 0) await sleep(sourceMs)
   }
-  // Perhaps after the last byte: the receiver must not take that for the end.
+  // This may happen after the last byte, and the receiver must not mistake it for the end.
   if (trouble === 'sourceFails') throw new Error('the disk fails')
 }
 

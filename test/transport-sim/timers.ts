@@ -1,4 +1,4 @@
-// The timers of one life of a member, counted: after a stop none of them may be left.
+// The timers of one process. They are counted, because none may be left after a stop.
 
 import type { TimerHandle, Timers } from '../../lib/clock.ts'
 import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
@@ -14,7 +14,7 @@ export class CountedTimers implements Timers {
     this.#process = process
   }
 
-  /** Timers that are set. */
+  /** The number of pending timers. */
   get count(): number {
     return this.#open.size
   }

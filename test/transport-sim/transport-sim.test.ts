@@ -1,5 +1,6 @@
-// The code between members in every test run: a fixed set of seeds, each with bounds so small that all are met many times.
-// RAFTBASE_TRANSPORT_SEEDS=4 runs one seed instead, RAFTBASE_TRANSPORT_SEEDS=1-500 many.
+// The transport simulator's part of every test run: a fixed set of seeds, each with limits so small
+// that all are reached many times. RAFTBASE_TRANSPORT_SEEDS=4 runs one seed instead, and
+// RAFTBASE_TRANSPORT_SEEDS=1-500 runs a range.
 
 import { expect, test } from 'vitest'
 import { type RunResult, runSeed } from './run.ts'
@@ -29,7 +30,7 @@ test('members reach each other again after any fault, and each message arrives o
 }, async () => {
   for (const seed of SEEDS) {
     const { counts } = await mustHold(seed)
-    // Queues were full, and snapshots were taken and given up.
+    // Queues were full, and some snapshots succeeded while others were aborted.
     expect(counts.refused).toBeGreaterThan(0)
     expect(counts.snapshotsTaken).toBeGreaterThan(0)
     expect(counts.snapshotsTaken).toBeLessThan(counts.snapshots)

@@ -41,7 +41,7 @@ export const atTime = (timeMs: number): RestorePoint => ({ kind: 'time', timeMs 
 export class LogOnlyCluster implements ArchiveSource {
   state = blankState()
   clockOffsetMs = 0
-  /** The entries up to this index are no longer handed out. */
+  /** The entries up to this index are no longer served. */
   dropped = 0
   readonly #entries: Entry[] = []
   readonly #world: World
@@ -111,7 +111,7 @@ export class ArchiveRig {
   readonly store = new MemoryArchive()
   /** The hash of the state right after each revision that `write` made. */
   readonly hashes = new Map<number, string>()
-  /** What the archiver has logged as an error, and what restores have warned of. */
+  /** The errors that the archiver has logged, and the warnings of restores. */
   readonly complaints: string[] = []
   cluster = new LogOnlyCluster(this.world)
   process!: SimProcess
@@ -196,7 +196,10 @@ export class ArchiveRig {
   }
 }
 
-/** It knows one more feature level than this version, so that it can play a newer cluster. */
+/**
+ * Returns a state that knows one more feature level than this version, so that it can play a newer
+ * cluster.
+ */
 function blankState(): StateMachine {
   const founders = initialMembershipOf('rig', [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
   return new StateMachine({ ...founders, knownLevel: FEATURE_LEVEL + 1 })

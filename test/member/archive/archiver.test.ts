@@ -1,5 +1,5 @@
-// What the archiver does where the simulator's random runs do not reach: other histories behind
-// the same endpoints, damage in the storage, and keys.
+// Archiver behavior that the simulator's random runs do not reach: other histories behind the same
+// endpoints, damage in the storage, and keys.
 
 import { expect, test } from 'vitest'
 import { archiveKey } from '../../../member/src/archive/keys.ts'

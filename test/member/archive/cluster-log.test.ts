@@ -1,5 +1,6 @@
-// How the archiver chooses among members that answer, refuse, hang or belong to another cluster.
-// The members are servers of the test, and the archiver's clock moves only when the test says so.
+// Tests how the archiver chooses among members that respond, refuse, hang or belong to another
+// cluster. The members are fake servers, and the archiver's clock moves only when the test advances
+// it.
 
 import type { ServerResponse } from 'node:http'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -13,7 +14,7 @@ import { damaged, sample, serve } from '../backup/support.ts'
 const PATIENCE = { timeout: 20_000, interval: 2 }
 const OTHER_LINEAGE = 'b'.repeat(16)
 
-/** The revision in its pages tells which member has answered. Member 0 leads. */
+/** Starts a fake member. The revision in its pages identifies it, and member 0 is the leader. */
 async function fakeMember(revision: number) {
   const member = {
     lineage: 'a'.repeat(16),
@@ -76,7 +77,7 @@ test.each<[string, (response: ServerResponse, body: Buffer) => unknown]>([
   expect(await answering()).toBe(2)
 })
 
-test('a silent member is passed over, and telling it holds up nothing', async () => {
+test('a silent member is skipped, and sending it keepAfter blocks nothing', async () => {
   const { members, timers, read, answering } = await following()
   members[1].send = () => timers.advance(750)
   expect(await answering()).toBe(2)

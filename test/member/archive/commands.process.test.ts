@@ -26,7 +26,7 @@ function urlOf({ clientPort }: MemberProcess): string {
   return `http://127.0.0.1:${clientPort}`
 }
 
-/** Returns the answer with its revision, but without the ids of member and cluster. */
+/** Returns the response with its revision, but without the ids of member and cluster. */
 async function ask(member: MemberProcess, path: string, body: object = {}) {
   const headers = { authorization: await new UserAdmin(urlOf(member)).tokenOf(ROOT_LOGIN) }
   type Answer = { header?: { revision: string } }
@@ -38,7 +38,7 @@ async function put(member: MemberProcess, key: string, lease = 0): Promise<numbe
   return (await ask(member, 'kv/put', { key: btoa(key), value: btoa(key), lease })).revision
 }
 
-/** Gives the program's state machine so many commands, and returns its count. */
+/** Sends this many commands to the program's state machine, and returns its count. */
 async function count(member: MemberProcess, commands: number): Promise<number> {
   using client = connect({ endpoints: urlOf(member), ...ROOT_LOGIN })
   using machine = await client.machine(COUNTER)
@@ -140,7 +140,7 @@ test('a cluster comes back as it was before a mistake, and archives to its own t
   expect(stdout).toMatch(new RegExp(`^TIMELINE.*\n${next.timeline} .* restorable\n$`))
 })
 
-/** Both timelines have `revision`. This damages the given one behind it. */
+/** Both timelines have `revision`. This damages a later file of the given timeline. */
 async function expectRefusals(
   archive: TestArchive,
   { timeline, revision }: { readonly timeline: string; readonly revision: number },

@@ -1,4 +1,5 @@
-// The archive of an idle cluster: what it costs, what it can restore, and that it counts as in use.
+// The archive of an idle cluster: its cost, the points that it can restore, and whether it counts
+// as in use.
 
 import { expect, test, vi } from 'vitest'
 import { type LogFile, timelineOf } from '../../../member/src/archive/catalog.ts'

@@ -55,7 +55,7 @@ test.for<[string, (file: ArchiveFile) => boolean, number, number]>([
   ['an emptied log file', ({ revision }) => revision === 4, 0, 3],
   ['a truncated log file', ({ revision }) => revision === 4, -1, 3],
   ['a truncated base', isBase, -1, 1],
-])('%s is a loss until it is whole again', async ([, isLost, end, from]) => {
+])('%s is a loss until it is intact again', async ([, isLost, end, from]) => {
   const rig = await ArchiveRig.started()
   await rig.write(5)
   const [name, bytes] = lose(rig, isLost)[0]!
@@ -102,7 +102,7 @@ test('an emptied file stays although a merged file replaces it', async () => {
   expect(rig.complaints).toEqual([])
 })
 
-test.for([0, 60])('a whole file that is listed with %i bytes is read once', async (sizeBytes) => {
+test.for([0, 60])('an intact file that is listed with %i bytes is read once', async (sizeBytes) => {
   const rig = await ArchiveRig.started()
   await rig.write(5)
   const [name, list] = [rig.logOf(4), rig.store.list.bind(rig.store)]
@@ -115,7 +115,7 @@ test.for([0, 60])('a whole file that is listed with %i bytes is read once', asyn
   expect(rig.bases).toHaveLength(1)
 })
 
-test('a lost end is named while the cluster is away, and is not restored as the latest', async () => {
+test('a lost end of the log is reported while the cluster is unreachable, and the latest point is refused', async () => {
   const rig = await ArchiveRig.started()
   await rig.write(3)
   rig.cluster.readLog = () =>
@@ -149,7 +149,7 @@ test('a second loss keeps the beginning of the first, and retention ends both', 
   expect([rig.archiver.report().gapCount, rig.timeline.lossRecords]).toEqual([0, []])
 })
 
-test('a loss is reported while the storage is full, and recorded once it has room', async () => {
+test('a loss is reported while the storage is full, and recorded once it has free space', async () => {
   const rig = await ArchiveRig.started()
   await rig.write(2)
   const write = rig.store.write.bind(rig.store)
@@ -171,7 +171,7 @@ test('the originals of a merged file stay if that file is lost', async () => {
   expect(await rig.hashAt(atRevision(3))).toBe(rig.hashes.get(3))
 })
 
-test('a storage that says that every file exists has stored none', async () => {
+test('a storage that wrongly claims that every file exists is reported as failing', async () => {
   const rig = new ArchiveRig({})
   rig.store.write = (name) => Promise.reject(exists(name))
   await rig.start()

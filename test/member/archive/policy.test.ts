@@ -1,4 +1,5 @@
-// When the archiver takes bases, and what retention keeps, with wrong clocks and damaged files.
+// Tests when the archiver takes bases and which files retention keeps, also with wrong clocks and
+// damaged files.
 
 import { expect, test } from 'vitest'
 import { ArchiveRig, atRevision, atTime } from './archive-rig.ts'
@@ -6,7 +7,7 @@ import { ArchiveRig, atRevision, atTime } from './archive-rig.ts'
 const POLICY = { retentionMs: 10_000, baseIntervalMs: 4000 }
 const YEAR_MS = 365 * 86_400_000
 
-test('the oldest retained moment can always be restored, and older files go', async () => {
+test('the oldest retained moment can always be restored, and older files are removed', async () => {
   const rig = await ArchiveRig.started(POLICY)
   await rig.write(10)
   for (let revision = 2; revision < 14; revision++) {
@@ -54,7 +55,7 @@ test('the files before a damaged base stay until a later base replaces it', asyn
   await rig.verify()
 })
 
-test('a wrong time in one file of an idle cluster does not make bases due for ever', async () => {
+test('a wrong time in one file of an idle cluster does not make bases due forever', async () => {
   const rig = await ArchiveRig.started({ idleMs: 1500 })
   rig.cluster.clockOffsetMs = YEAR_MS
   await rig.world.run(10_000, () => rig.timeline.files.at(-1)!.timeMs >= rig.cluster.timeMs - 1)

@@ -95,7 +95,7 @@ test('verify notices a base that the log does not lead to', async () => {
   await expect(rig.verify()).rejects.toThrow('the log leads to the hash')
 })
 
-test('a restore goes on when the files that it has listed are merged and removed', async () => {
+test('a restore continues when the files that it has listed are merged and removed', async () => {
   const rig = await ArchiveRig.started({ mergedFiles: 12 })
   await rig.write(4)
   const [small, list] = [rig.logOf(3), rig.store.list.bind(rig.store)]

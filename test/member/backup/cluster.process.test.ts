@@ -26,7 +26,7 @@ async function put(api: string, key: string): Promise<void> {
   await eventually('a put', async () => (await isPut()) || undefined, PATIENCE)
 }
 
-test('a follower gives what was acknowledged, and a new cluster begins with it and its users', async () => {
+test('a backup from a follower has every acknowledged write, and a new cluster starts with its data and users', async () => {
   const old = await clusterOf(2)
   old.startAll()
   const leader = await old.agreedLeader(PATIENCE)
@@ -40,7 +40,7 @@ test('a follower gives what was acknowledged, and a new cluster begins with it a
   const take = (...flags: readonly string[]) =>
     backup('take', file, ...TAKE, `--endpoints=${leader.api},${follower.api}`, ...flags)
   expect(await take('--user=root:wrong')).toMatchObject(refused('CLUSTER_DENIED', 'password'))
-  // On a busy machine the follower may answer too late once, or the leader may change.
+  // On a busy machine the follower may respond too late once, or the leader may change.
   const taken = await vi.waitFor(async () => {
     await backup('delete', file, `--id=${ID}`)
     const outcome = await take(`--user=root:${ROOT_LOGIN.password}`, `--verify-dir=${folder}`)
@@ -69,7 +69,7 @@ test('a follower gives what was acknowledged, and a new cluster begins with it a
   expect(await (await ask('/v1/status')).json()).toMatchObject({ clusterId: restored['clusterId'] })
 })
 
-test('a member with TLS gives a backup to a certificate that it trusts', async () => {
+test('a member with TLS serves a backup to a client whose certificate it trusts', async () => {
   const { cluster, api } = await startMember(certificateFlags)
   const at = (name: string): string => join(cluster.directory, name)
   writeFileSync(at('client.crt'), client.certificate)

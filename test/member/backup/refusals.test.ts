@@ -1,5 +1,5 @@
-// Backups that meet a refusal: a checksum that differs, and S3 servers that lack or refuse something.
-// The S3 server is a stand-in on loopback that only notes what it is asked.
+// Backups that are refused: a checksum differs, or the S3 server lacks or refuses a feature. The S3
+// server is a stand-in on loopback that only records its requests.
 
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ import {
   temporaryFolder,
 } from './support.ts'
 
-test('a deletion heeds the checksum that is given beside that of the mark, and leaves the mark of another id', async () => {
+test("a deletion checks the given checksum as well as the mark's, and leaves the mark of another id", async () => {
   const [snapshot, folder] = [await sample(5), temporaryFolder()]
   const file = join(folder, 'b')
   await backup('take', file, `--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`)
@@ -37,7 +37,10 @@ const KEY = `${ID}.snap`
 const upload = (name: string): string =>
   `<Upload><Key>${name}</Key><UploadId>${name}</UploadId></Upload>`
 
-/** `statuses` has the answer to a step where that is not 200. No key exists unless HEAD is named there. */
+/**
+ * `statuses` has the status of each step that does not return 200. No key exists unless it lists
+ * HEAD.
+ */
 async function bucket(statuses: Readonly<Record<string, number>>, settings = {}) {
   const steps: string[] = []
   let uploadCount = 0
@@ -91,7 +94,7 @@ test.each([
   [{ encryption: 'auto' }, ['POST uploads', 'POST uploads', 'DELETE 1', 'PUT 2', 'POST 2']],
   [{ encryption: 'aws:kms', kmsKeyId: 'mine' }, ['POST uploads mine', 'PUT 1', 'POST 1']],
 ])(
-  'with %j one upload is completed as it was asked for, and none is left',
+  'with %j one upload is completed as requested, and none is left unfinished',
   async (settings, steps) => {
     const { write, changes } = await bucket({}, settings)
     await write()
@@ -99,7 +102,7 @@ test.each([
   },
 )
 
-test('an object is deleted without the condition where the server has none, and only its own uploads go', async () => {
+test('an object is deleted unconditionally if the server has no conditions, and only its own uploads are aborted', async () => {
   const { store, changes } = await bucket({ 'DELETE tag': 501 })
   await store.remove({ mark: undefined, sizeBytes: 1, encryption: 'none', etag: 'tag' })
   for (const id of [OTHER_ID, ID]) await store.removeLeftovers(id)

@@ -1,4 +1,4 @@
-// Tests which directory a restore chooses, what it finds there, and what it leaves behind.
+// Tests which directory a restore chooses, and the directory's contents before and after.
 
 import {
   existsSync,

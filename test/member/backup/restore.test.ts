@@ -1,4 +1,5 @@
-// `raftbase backup restore` and `verify`: what they refuse before anything is made, URLs, and when a restore does nothing.
+// Tests `raftbase backup restore` and `verify`: refusals before anything is created, URLs, and
+// restores that are skipped.
 
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -51,14 +52,14 @@ test.each<[string, (bytes: Buffer) => Buffer | string, string, string]>([
   ['that is compressed', (bytes) => gzipSync(bytes), 'BACKUP_DAMAGED', 'gunzip'],
   ['that is a page', () => '<html>Please sign in</html>', 'BACKUP_DAMAGED', 'Please sign in'],
   ['of a newer version', newer, 'BACKUP_TOO_NEW', 'newer version'],
-])('a file %s is refused before anything is made', async (_, change, code, detail) => {
+])('a file %s is refused before anything is created', async (_, change, code, detail) => {
   const file = written('b.snap', change(snapshot.bytes))
   expect(await backup('verify', file)).toMatchObject(refused(code, detail))
   expect(await restore(file)).toMatchObject(refused(code, detail))
   expect(existsSync(data)).toBe(false)
 })
 
-test('the checksum is that of the file or the one at its end, and no other', async () => {
+test('only the checksum of the file or the digest at its end is accepted', async () => {
   const file = written('b.snap', snapshot.bytes)
   const digest = snapshot.bytes.subarray(-32).toString('hex')
   for (const sum of [`sha256:${snapshot.sha256.toUpperCase()}`, digest]) {
@@ -83,7 +84,7 @@ test('a missing file, a folder and a directory in use are each named', async () 
   expect(readdirSync(data)).toEqual(['precious'])
 })
 
-test('a URL is followed, trusted by its authority, and never shown with its secrets', async () => {
+test('a URL is followed through redirects, verified with its CA, and never displayed with its secrets', async () => {
   const ca = authority()
   const authorizations: unknown[] = []
   const store = await serve((asked, answer) => {
@@ -122,7 +123,7 @@ test.each([
   ['503', 'STORAGE_FAILED', 1],
   ['302', 'CONFIG_INVALID', 3],
   ['cut', 'STORAGE_UNREACHABLE', 1],
-])('a URL that answers %s is %s', async (path, code, exitCode) => {
+])('a URL that responds with %s fails with %s', async (path, code, exitCode) => {
   const url = await serve((_, answer) => {
     if (path === 'cut') answer.write(snapshot.bytes.subarray(0, 99), () => answer.destroy())
     else answer.writeHead(Number(path), { location: path }).end()
@@ -131,7 +132,7 @@ test.each([
   expect(existsSync(data)).toBe(false)
 })
 
-test('with --if-blank a member is restored once, and needs the backup no more', async () => {
+test('with --if-blank a member is restored once, and then no longer needs the backup', async () => {
   const file = written('b.snap', snapshot.bytes)
   const { clusterId, result } = await restore(file, '--if-blank')
   expect([result, clusterId]).toEqual(['restored', expect.stringMatching(/^[0-9a-f]{16}$/)])
@@ -142,7 +143,7 @@ test('with --if-blank a member is restored once, and needs the backup no more', 
   expect(other).toMatchObject(refused('DATA_DIR_UNUSABLE'))
 })
 
-test('a failure fits into a termination message, whatever a server said', () => {
+test("a failure fits into a termination message, whatever the server's message was", () => {
   const failure = new BackupFailure('STORAGE_FAILED', '"\\\n\0€'.repeat(5000), { cure: 'look' })
   const text = JSON.stringify(describeFailure(failure))
   expect(Buffer.byteLength(text)).toBeLessThan(1400)
@@ -150,7 +151,7 @@ test('a failure fits into a termination message, whatever a server said', () => 
 })
 
 test.each([undefined, '', 'null', '{"result":"taken"}', '{"result":"toString"}', '{"code":"X"}'])(
-  '%j is no message of a backup command',
+  '%j is not a message of a backup command',
   (text) => expect(parseBackupMessage(text)).toBeUndefined(),
 )
 

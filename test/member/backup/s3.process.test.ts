@@ -1,5 +1,6 @@
-// Backups in a real S3 server. A proxy before it plays what that server cannot: broken connections, lost answers, encryption.
-// Keys and endpoint are always given, and the library's look-up at a cloud's metadata address is switched off.
+// Backups in a real S3 server. A proxy in front of it simulates what that server cannot: broken
+// connections, lost responses and encryption. Keys and endpoint are always given, and the library's
+// lookup at a cloud's metadata address is switched off.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -58,7 +59,7 @@ const ENVIRONMENT = {
 let server: S3Server
 let s3: S3
 let small: Sample
-/** Three parts. */
+/** This snapshot takes three parts. */
 let large: Sample
 let key: string
 let location: string
@@ -73,7 +74,10 @@ async function take(snapshot: Sample, ...flags: readonly string[]) {
   return run('take', `--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`, ...flags)
 }
 
-/** The checksum of the object under this test's key, and how many unfinished uploads that key has. */
+/**
+ * Returns the checksum of the object under this test's key, and the key's number of unfinished
+ * uploads.
+ */
 async function inBucket(client = s3): Promise<{ sha256: string | undefined; uploads: number }> {
   const { Uploads = [] } = await client.listMultipartUploads({ Bucket: S3_BUCKET, Prefix: key })
   const { Contents = [] } = await client.listObjectsV2({ Bucket: S3_BUCKET, Prefix: key })
@@ -97,12 +101,12 @@ interface Passing {
   readonly step: 'create' | 'part' | 'complete' | 'get' | 'other'
   readonly asked: IncomingMessage
   readonly answer: ServerResponse
-  /** Sends the request on; `change` may replace the body of the answer, or lose the answer. */
+  /** Forwards the request. `change` may replace the body of the response, or drop the response. */
   pass(change?: (body: Buffer) => Buffer | undefined): void
   refuse(status: number, code: string): void
 }
 
-/** Returns the flag that leads through it. */
+/** Starts a proxy, and returns the flag that routes requests through it. */
 async function proxy(handle: (passing: Passing) => unknown): Promise<string> {
   const url = await serve((asked, answer) => {
     const { method, headers } = asked
@@ -135,7 +139,7 @@ function stepOf({ method, url = '' }: IncomingMessage): Passing['step'] {
   return url.includes('x-id=GetObject') ? 'get' : 'other'
 }
 
-/** The image's entry, stopped by `signal` in the middle of an upload. */
+/** Runs the image's entry point, and stops it with `signal` in the middle of an upload. */
 async function stopUpload(signal: NodeJS.Signals) {
   const folder = temporaryFolder()
   const log = join(folder, 'termination-log')
@@ -188,7 +192,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
   })
   afterEach(() => void vi.unstubAllEnvs())
 
-  test('goes up in parts, is verified, restored and deleted', async () => {
+  test('is uploaded in parts, verified, restored and deleted', async () => {
     const [scratch, data] = [temporaryFolder(), temporaryFolder()]
     const { sha256, revision } = large
     const facts = { location, sha256, revision, sizeBytes: large.bytes.length, keyCount: 34 }
@@ -235,7 +239,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await inBucket()).toEqual(NOTHING)
   })
 
-  test('is not taken for absent where the bucket is missing, or the server is no S3', async () => {
+  test('is not reported as absent if the bucket is missing or the server is not S3', async () => {
     const other = await serve((_, answer) => answer.writeHead(404).end('nothing here'))
     const asked = await run('delete', `--id=${ID}`, `--s3-endpoint=${other}`)
     expect(asked).toMatchObject({ exitCode: 1, code: 'STORAGE_FAILED' })
@@ -244,7 +248,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await run('delete', `--id=${ID}`)).toMatchObject(refused('BUCKET_NOT_FOUND'))
   })
 
-  test('goes to a server with a private authority only when that is given', async () => {
+  test('is sent to a server with a private CA only if that CA is given', async () => {
     const ca = authority()
     const secure = await startS3Server({ tls: leaf(ca) })
     onTestFinished(() => secure.stop())
@@ -259,7 +263,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
   })
 
   test.skipIf(!canMountSmallDisks())(
-    'says that the bucket is full, and leaves nothing',
+    'reports a full bucket, and leaves nothing behind',
     async () => {
       const full = await startS3Server({ sizeBytes: 10 * MIB })
       onTestFinished(() => full.stop())
@@ -281,7 +285,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await inBucket()).toEqual({ sha256: small.sha256, uploads: 0 })
   })
 
-  test('does not replace an object that comes at the last moment', async () => {
+  test('does not replace an object that appears at the last moment', async () => {
     const flag = await proxy(async (passing) => {
       if (passing.step === 'complete') await put('theirs')
       passing.pass()
@@ -290,7 +294,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await inBucket()).toEqual({ sha256: sha256Of(Buffer.from('theirs')), uploads: 0 })
   })
 
-  test('does not delete other bytes under its mark, nor an object that comes at the last moment', async () => {
+  test('does not delete other bytes under its mark, nor an object that appears at the last moment', async () => {
     await take(small)
     const deleted = await run('delete', `--id=${ID}`, `--sha256=${large.sha256}`)
     expect(deleted).toMatchObject(refused('BACKUP_FOREIGN', small.sha256))
@@ -315,7 +319,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await inBucket()).toEqual(NOTHING)
   })
 
-  test('is reported by a second run with the same id, and after a lost answer', async () => {
+  test('is reported by a second run with the same id, and after a lost response', async () => {
     let count = 0
     const flag = await proxy((passing) => {
       const isLost = passing.step === 'complete' && count++ === 0
@@ -326,7 +330,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await take(large)).toMatchObject({ result: 'taken', reused: true, sha256, revision })
   })
 
-  test('outlasts a part that breaks once, and leaves nothing when one always breaks', async () => {
+  test('survives a part that fails once, and leaves nothing if a part always fails', async () => {
     let breaksLeft = Infinity
     const flag = await proxy((passing) => {
       const { asked, answer } = passing
@@ -341,7 +345,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await inBucket()).toEqual({ sha256: large.sha256, uploads: 0 })
   })
 
-  test('of a member that ends too early is never taken for whole', async () => {
+  test("is never accepted if the member's snapshot is truncated", async () => {
     const seen: unknown[] = []
     const member = await memberWith(large, {
       send: async (to) => {
@@ -354,7 +358,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(seen).toEqual([NOTHING, NOTHING])
   })
 
-  test('that comes back damaged fails its verification, and the failure says what is stored', async () => {
+  test('fails verification if it is read back damaged, and the failure reports what is stored', async () => {
     const flag = await proxy((passing) => {
       passing.pass((body) => (body.equals(small.bytes) ? damaged(body) : body))
     })
@@ -428,21 +432,21 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     },
   )
 
-  test('is not stored in the clear by a server that ignores the encryption it is asked for', async () => {
+  test('is not stored in the clear by a server that ignores the requested encryption', async () => {
     expect(await take(small, '--s3-encryption=AES256')).toMatchObject(
       refused('ENCRYPTION_UNAVAILABLE'),
     )
     expect(await inBucket()).toEqual(NOTHING)
   })
 
-  test('shows its progress, and on SIGTERM aborts its upload and says so', async () => {
+  test('reports its progress, and on SIGTERM aborts its upload and reports the interruption', async () => {
     const { exitCode, waited, message } = await stopUpload('SIGTERM')
     expect(waited, 'it waits for the part in flight').toBe(true)
     expect([exitCode, JSON.parse(message)]).toMatchObject([1, { code: 'INTERRUPTED' }])
     expect(await inBucket()).toEqual(NOTHING)
   })
 
-  test('that is killed leaves no object, and only its own id clears the upload away', async () => {
+  test('leaves no object when it is killed, and only its own id removes the upload', async () => {
     await stopUpload('SIGKILL')
     expect(await run('delete', `--id=${OTHER_ID}`)).toMatchObject({ result: 'absent' })
     expect(await inBucket()).toEqual({ sha256: undefined, uploads: 1 })

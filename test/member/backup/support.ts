@@ -1,5 +1,6 @@
-// What the tests of `raftbase backup` share: backups of known states, members that hand them out or fail to, and the command
-// with its one line of JSON. Every server is on loopback.
+// Shared support for the tests of `raftbase backup`: backups of known states, fake members that
+// serve them or fail to, and a runner that parses the command's line of JSON. Every server is on
+// loopback.
 
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -23,7 +24,10 @@ export interface Sample {
   readonly revision: number
 }
 
-/** A snapshot file with so many keys. Their values differ, so that parts in the wrong order would show. */
+/**
+ * Builds a snapshot file with this many keys. Their values differ, so that reordered parts would be
+ * noticed.
+ */
 export async function sample(keyCount: number, valueBytes = 16): Promise<Sample> {
   const value = (): string => randomBytes(valueBytes / 2).toString('hex')
   const state = stateOf(Array.from({ length: keyCount }, (_, n) => [`key${n}`, value()] as const))
@@ -47,7 +51,7 @@ export function temporaryFolder(): string {
   return folder
 }
 
-/** Returns its URL. It closes when the test ends. */
+/** Starts a server and returns its URL. The server closes when the test ends. */
 export async function serve(
   listener: RequestListener,
   tls?: { readonly certificate: string; readonly key: string },
@@ -65,15 +69,15 @@ export async function serve(
 interface MemberOptions {
   readonly name?: string
   readonly role?: string
-  /** In its status. Its snapshot is always of SOURCE_CLUSTER. */
+  /** The cluster ID in the member's status. Its snapshot always belongs to SOURCE_CLUSTER. */
   readonly clusterId?: string
-  /** What it says that a follower advertises. */
+  /** The API URLs that the member reports for a follower. */
   readonly apiUrls?: readonly string[]
-  /** Sends the body in place of the member. */
+  /** Overrides how the member sends the snapshot's body. */
   readonly send?: (response: ServerResponse) => unknown
 }
 
-/** The REST API of a member that has this snapshot. */
+/** Serves the REST API of a member that has this snapshot, and returns its URL. */
 export function memberWith(snapshot: Sample, options: MemberOptions = {}): Promise<string> {
   const { name = 'n1', role = 'follower', send = (to) => to.end(snapshot.bytes) } = options
   const { clusterId = SOURCE_CLUSTER, apiUrls = [] } = options
@@ -102,12 +106,12 @@ export function outcomeOf({ code, stdout, stderr }: Result): Outcome {
   return { ...message, exitCode: code, log: stderr }
 }
 
-/** `raftbase backup …` in this process. */
+/** Runs `raftbase backup …` in this process. */
 export async function backup(...argv: readonly string[]): Promise<Outcome> {
   return outcomeOf(await command('backup', ...argv))
 }
 
-/** What a failure looks like that another try will not cure. */
+/** Returns a matcher for a failure that is not retryable. */
 export function refused(code: string, detail = ''): object {
   return { exitCode: 3, code, retryable: false, detail: expect.stringContaining(detail) as unknown }
 }

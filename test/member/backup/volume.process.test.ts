@@ -56,7 +56,7 @@ test('a backup is a private file with a mark, which a second run reports and del
   expect(beside()).toEqual([])
 })
 
-test('a file of somebody else is neither replaced nor deleted', async () => {
+test('a foreign file is neither replaced nor deleted', async () => {
   writeFileSync(file, snapshot.bytes)
   expect(await take()).toMatchObject(refused('BACKUP_EXISTS'))
   const deleted = await backup('delete', file, `--id=${ID}`, `--sha256=${snapshot.sha256}`)
@@ -64,7 +64,7 @@ test('a file of somebody else is neither replaced nor deleted', async () => {
   expect(beside()).toEqual(['b.snap'])
 })
 
-test('a file that comes during the transfer stays, and gets no mark', async () => {
+test('a file that appears during the transfer is kept, and gets no mark', async () => {
   const member = await memberWith(snapshot, {
     send: (to) => {
       writeFileSync(file, 'theirs')
@@ -76,7 +76,7 @@ test('a file that comes during the transfer stays, and gets no mark', async () =
   expect([beside(), readFileSync(file, 'utf8')]).toEqual([['b.snap'], 'theirs'])
 })
 
-test('a mark holds for one id and for the bytes that it was made with', async () => {
+test('a mark is valid only for its own id and the bytes that it was made for', async () => {
   await take()
   expect(await backup('delete', file, `--id=${OTHER_ID}`)).toMatchObject(
     refused('BACKUP_FOREIGN', ID),
@@ -89,7 +89,7 @@ test('a mark holds for one id and for the bytes that it was made with', async ()
   expect(beside()).toEqual(['b.snap', 'b.snap.mark'])
 })
 
-test('what a killed run left is cleared away by its own id only', async () => {
+test('the leftovers of a killed run are removed only by a run with the same id', async () => {
   await take()
   rmSync(file)
   const [own, other] = [ID, OTHER_ID].map((id) => `b.snap.${id}.0123456789abcdef.part`)
@@ -98,7 +98,7 @@ test('what a killed run left is cleared away by its own id only', async () => {
   expect(beside()).toEqual(['b.snap', other, 'b.snap.mark'])
 })
 
-test('followers are asked first, and the next member when one breaks off or sends damage', async () => {
+test('followers are tried first, and the next member if one breaks off or sends damaged data', async () => {
   const { bytes } = snapshot
   const members = await Promise.all([
     memberWith(snapshot, { name: 'leader', role: 'leader' }),
@@ -111,7 +111,7 @@ test('followers are asked first, and the next member when one breaks off or send
   expect(beside()).toEqual(['b.snap', 'b.snap.mark'])
 })
 
-test('an address that a member advertises is never asked, and endpoints are of one cluster', async () => {
+test('advertised addresses are never contacted, and endpoints must belong to one cluster', async () => {
   let count = 0
   const stranger = await serve((_, answer) => answer.end(String(++count)))
   const leader = await memberWith(snapshot, { name: 'leader', role: 'leader', apiUrls: [stranger] })
@@ -123,7 +123,7 @@ test('an address that a member advertises is never asked, and endpoints are of o
   expect([await from(leader), count]).toMatchObject([{ member: 'leader' }, 0])
 })
 
-test('a backup is not reported while its name cannot be flushed', async () => {
+test('a backup is not reported as taken while its name cannot be fsynced', async () => {
   const failure = Object.assign(new Error('i/o error'), { code: 'EIO', syscall: 'fsync' })
   const flush = vi.spyOn(DiskFileSystem.prototype, 'fsyncDirectory')
   onTestFinished(() => flush.mockRestore())
@@ -134,14 +134,14 @@ test('a backup is not reported while its name cannot be flushed', async () => {
   expect(await take()).toMatchObject({ result: 'taken', reused: true })
 })
 
-test('without a member that answers, nothing is made and another try may help', async () => {
+test('if no member responds, nothing is created and the failure is retryable', async () => {
   const url = await serve((_, answer) => answer.destroy())
   const outcome = await backup('take', file, `--id=${ID}`, `--endpoints=${url}`, '--timeout=100ms')
   expect(outcome).toMatchObject({ exitCode: 1, code: 'CLUSTER_UNREACHABLE', retryable: true })
   expect([outcome['detail'], beside()]).toEqual([expect.stringContaining(url), []])
 })
 
-test('a backup that restores to another revision than the member told fails its verification', async () => {
+test('a backup fails verification if it restores to another revision than the member reported', async () => {
   const member = await memberWith({ ...snapshot, revision: 99 })
   const flags = [`--endpoints=${member}`, `--verify-dir=${temporaryFolder()}`]
   expect(await backup('take', file, `--id=${ID}`, ...flags)).toMatchObject(
@@ -149,7 +149,7 @@ test('a backup that restores to another revision than the member told fails its 
   )
 })
 
-test.skipIf(!canMountSmallDisks())('a full volume is named as such', async () => {
+test.skipIf(!canMountSmallDisks())('a full volume is reported as full', async () => {
   const [program, ...args] = withSmallDisk(dirname(file), 65_536)
   const flags = [`--id=${ID}`, `--endpoints=${await memberWith(snapshot)}`]
   const result = await run(program!, [

@@ -1,4 +1,5 @@
-// The command between clusters of three: it goes on when the member that it talks to dies, on either side.
+// Runs the command between clusters of three. It continues when the member that it uses dies, on
+// either side.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { EtcdClient } from '../../etcd-api/support/etcd-client.ts'
@@ -15,7 +16,10 @@ import {
   TEST_MS,
 } from './support.ts'
 
-/** Its `url` names all members. `restart` kills the first for good; `client` talks to the last. */
+/**
+ * The result's `url` names all members. `restart` kills the first permanently, and `client` uses
+ * the last.
+ */
 async function serve(cluster: EtcdCluster | ProcessCluster): Promise<Server> {
   onTestFinished(() => cluster.destroy())
   cluster.startAll()
@@ -31,7 +35,7 @@ async function serve(cluster: EtcdCluster | ProcessCluster): Promise<Server> {
 }
 
 test(
-  'three members move to three members, although one of each dies for good on the way',
+  'a cluster of three migrates to another, although one member of each dies during the copy',
   async () => {
     const source = await serve(await (OTHER === 'etcd' ? EtcdCluster : ProcessCluster).create(3))
     const target = await serve(await ProcessCluster.create(3))

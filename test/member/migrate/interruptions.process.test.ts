@@ -1,5 +1,5 @@
-// A migration in this process, disturbed at chosen moments: broken off at each step, robbed of answers, raced by another one, and
-// met by writers that did not stop.
+// Runs a migration in this process and disturbs it at chosen moments: it is interrupted at each
+// step, loses responses, races with another run, and meets writers that did not stop.
 
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -50,7 +50,7 @@ function run(
   return migrate({ from: from!, to: to!, ...usual, ...options })
 }
 
-/** Does `act` the first time that a step is reported. */
+/** Calls `act` the first time that the step is reported. */
 function at(type: Progress['type'], act: () => void): Pick<MigrationOptions, 'report'> {
   let isDone = false
   return {
@@ -68,7 +68,7 @@ async function breakOffAt(type: Progress['type'], source: Server, target: Server
   await expect(run(source, target, options)).rejects.toThrow('broken off')
 }
 
-/** The migration stands still until the server has answered. */
+/** Posts synchronously, so that the migration stalls until the server has responded. */
 function postNow({ url }: Server, path: string, body: object): void {
   const script =
     'if (!(await fetch(process.argv[1], { method: "POST", body: process.argv[2] })).ok) process.exit(1)'
@@ -93,7 +93,10 @@ async function seeded(from: Kind, to: Kind): Promise<readonly [Server, Server]> 
   return [source, target]
 }
 
-/** Cuts the connection in place of every second answer to a transaction that moves or removes the place. */
+/**
+ * Cuts the connection instead of every second response to a transaction that updates or removes the
+ * checkpoint.
+ */
 async function losingAnswers({ url }: Server) {
   const lost = { count: 0, url: '' }
   let writeCount = 0
@@ -106,7 +109,7 @@ async function losingAnswers({ url }: Server) {
     })
     server.on('data', (chunk: Buffer) => {
       if (!isDoomed) client.write(chunk)
-      // Shorter ones are settings, pings and updates of the window.
+      // Shorter chunks are settings, pings and window updates.
       else if (chunk.length > 40 && !client.destroyed) {
         lost.count++
         client.destroy()
@@ -126,7 +129,7 @@ async function losingAnswers({ url }: Server) {
 }
 
 test(
-  'a copy that is broken off at each step and loses answers writes each key once',
+  'a copy that is interrupted at each step and loses responses writes each key once',
   async () => {
     const [source, target] = await seeded(OTHER, 'raftbase')
     await breakOffAt('copying', source, target)
@@ -141,14 +144,14 @@ test(
     await expectSwitched(source, target)
     const rewritten = (await keysOf(target)).filter(({ version }) => version > 1)
     expect(rewritten.map(({ key }) => text(key))).toEqual(['leased'])
-    // As after a kill between the last write and the last word.
+    // This is the situation after a kill between the last write and the report of success.
     expect(await run(source, target)).toEqual(switched)
   },
   TEST_MS,
 )
 
 test(
-  'a compaction in the middle of the first copy loses no change of the keys before or behind',
+  'a compaction during the first copy loses no change, whether or not its key was already copied',
   async () => {
     const [source, target] = await seeded(OTHER, 'raftbase')
     await breakOffAt('copying', source, target)
@@ -163,7 +166,7 @@ test(
 )
 
 test(
-  'of three copies at once the last one switches, and the others say that it took over',
+  'of three concurrent copies the last one switches, and the others report that it took over',
   async () => {
     const [source, target] = await seeded('raftbase', OTHER)
     const begun = Promise.withResolvers<void>()
@@ -184,7 +187,7 @@ test(
 )
 
 test(
-  'a write during the switch stops it; the next one brings back what has run out in the target',
+  'a write during the switch stops it, and the next switch restores keys that expired in the target',
   async () => {
     const [source, target] = await seeded('raftbase', OTHER)
     const late = run(
@@ -213,7 +216,7 @@ test(
 )
 
 test(
-  'what others write to the target stops the switch, and is undone only with --overwrite',
+  "another client's write to the target stops the switch, and is undone only with --overwrite",
   async () => {
     const [source, target] = await seeded(OTHER, 'raftbase')
     const refusal = /the key "key\/00007" of the target differs from the source.*--overwrite/
@@ -235,7 +238,7 @@ test(
 )
 
 test(
-  'a revision that is larger than a message and than a transaction arrives whole',
+  'a revision that is larger than a message and than a transaction arrives completely',
   async () => {
     const [source, target] = await seeded(OTHER, 'raftbase')
     const value = new Uint8Array(1024 * 1024)
@@ -250,7 +253,7 @@ test(
 )
 
 test(
-  'a write to the target behind the comparison stops the switch too',
+  'a write to the target after the comparison stops the switch too',
   async () => {
     const [source, target] = await seeded('raftbase', OTHER)
     const late = at('leasing', () => putNow(target, 'key/00007'))

@@ -1,4 +1,4 @@
-// The leases of the target while a switch lasts.
+// The leases of the target during a switch.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { KeptLeases } from '../../../member/src/migrate/leases.ts'
@@ -7,7 +7,7 @@ import { eventually } from '../../support/eventually.ts'
 import { PATIENTLY, startServer, TEST_MS } from './support.ts'
 
 test(
-  'a switch renews its leases, and notices one that is gone or has another time',
+  'a switch renews its leases, and notices one that is gone or has another TTL',
   async () => {
     const { url, client } = await startServer('raftbase')
     const side = new Side({

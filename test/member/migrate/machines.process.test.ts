@@ -13,7 +13,7 @@ const LIST = {
 }
 
 test(
-  'a machine has the same state in the target, and goes on there',
+  'a machine has the same state in the target, and continues there',
   async () => {
     const [source, target] = await startBoth('raftbase', 'raftbase')
     using before = connect({ endpoints: source.url })

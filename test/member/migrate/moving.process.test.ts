@@ -1,5 +1,5 @@
-// The command moves a cluster that is being written to, while it and both sides are killed: raftbase to raftbase everywhere, and from
-// an etcd and back where one is found.
+// The command migrates a cluster under writes, while the command and both sides are killed. It
+// always runs from raftbase to raftbase, and also from etcd and back if etcd is installed.
 
 import { expect, test } from 'vitest'
 import { text } from '../../etcd-api/support/etcd-client.ts'
@@ -21,7 +21,10 @@ import {
 } from './support.ts'
 
 const SWITCH = ['--switch', '--quiet-period=100ms']
-/** In the order in which they ask for the lock, which is not the order of their keys. */
+/**
+ * The leases in the order in which they request the lock, which differs from the order of their
+ * keys.
+ */
 const CONTENDERS = [0x7fff_ffff_ffff_ffffn, 0x1an, 0x2bn]
 
 async function seed(server: Server): Promise<void> {
@@ -38,7 +41,7 @@ async function seed(server: Server): Promise<void> {
   await client.grant({ ID: 5n, TTL: 3600n })
 }
 
-/** Until a write made now has arrived. */
+/** Writes to the source, and waits until the write has arrived in the target. */
 async function arrives(source: Server, target: Server, value: string): Promise<void> {
   await source.client.put({ key: 'sign', value })
   const isThere = async () =>

@@ -1,4 +1,5 @@
-// The parts of a migration, each after its first failure: the watch, the leased keys, a side that was away, a copy that starts over.
+// Tests how the parts of a migration recover from a failure: the watch, the leased keys, a side
+// that was unreachable, and a copy that starts over.
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
@@ -47,7 +48,7 @@ function scene() {
 }
 
 describe('the watch of the source', () => {
-  test('goes on behind the last whole revision, each time that it ends or is cancelled', () => {
+  test('resumes after the last complete revision whenever it ends or is cancelled', () => {
     const { watches, tell, take } = scene()
     tell([5, 6, 7], { fragment: true })
     watches[0]!.listener.ended(NO_LEADER)
@@ -60,7 +61,7 @@ describe('the watch of the source', () => {
     expect([take(), watches.map(({ from }) => from)]).toEqual([['8/8'], [5n, 6n, 7n]])
   })
 
-  test('is held up while much waits, and goes on each time that this is taken', () => {
+  test('pauses while its queue is full, and resumes whenever the queue is taken', () => {
     const { watches, tell, take } = scene()
     const flows: boolean[] = []
     for (let revision = 6; revision < 10; revision++) {
@@ -72,7 +73,7 @@ describe('the watch of the source', () => {
   })
 })
 
-test('keys whose lease has ended are deleted, and the others of a lock come back oldest first', () => {
+test("keys whose lease has ended are deleted, and a lock's other keys are recreated oldest first", () => {
   const keys = new LeasedKeys()
   const all = { 'a/1': 30, 'a/2': 10, 'a/3': 20, 'b/1': 5, plain1: 1, plain2: 1 }
   for (const [key, createRevision] of Object.entries(all)) {
@@ -85,7 +86,7 @@ test('keys whose lease has ended are deleted, and the others of a lock come back
   expect(shown).toEqual(['plain1:1 plain2:-', 'a/1:- a/2:- a/3:- b/1:-', 'a/3:3 b/1:1', 'a/1:1'])
 })
 
-test('after a failure no more requests begin, and those under way are waited for', async () => {
+test('after a failure no more requests start, and those in flight are awaited', async () => {
   let [begunCount, endedCount] = [0, 0]
   const work = async (item: number): Promise<void> => {
     begunCount++
@@ -97,7 +98,7 @@ test('after a failure no more requests begin, and those under way are waited for
   expect([begunCount, endedCount]).toEqual([64, 63])
 })
 
-/** A member in memory behind a port. */
+/** Serves an in-memory member on a port. */
 async function side(name: 'source' | 'target', report: (type: string) => void = () => undefined) {
   const member = new ApplyingMember()
   const server = createServer({ noDelay: true }, (socket) => member.server.serve(socket, () => {}))
@@ -118,7 +119,7 @@ async function side(name: 'source' | 'target', report: (type: string) => void = 
   return [made, member] as const
 }
 
-test('each time that a side is away is told, and its return', async () => {
+test('each outage of a side is reported, and so is its return', async () => {
   const told: string[] = []
   const [source, member] = await side('source', (type) => {
     told.push(type)
@@ -135,7 +136,7 @@ test('each time that a side is away is told, and its return', async () => {
 const keysOf = ({ store }: ApplyingMember): unknown[] =>
   ['a', 'b', 'c'].map((key) => store.get(Buffer.from(key))).map((kv) => kv && text(kv.value))
 
-test('a copy that runs is equal to its source again after each change, and after each start over', async () => {
+test('a running copy equals its source again after each change, and after it starts over', async () => {
   const [[source, from], [targetSide, to]] = [await side('source'), await side('target')]
   const owner = { source: 'c1', run: 'one' }
   const target = new Target({ side: targetSide, owner, canRaise: true, report() {} })
@@ -148,7 +149,7 @@ test('a copy that runs is equal to its source again after each change, and after
     from.put('c', `${round}`)
     await copy.catchUp()
     expect(keysOf(to)).toEqual(keysOf(from))
-    // The watch hears these, and must not bring them back behind the comparison.
+    // The watch receives these writes, and must not replay them after the comparison.
     for (const value of ['old', 'new']) from.put('a', value)
     await copy.startOver()
     await copy.catchUp()

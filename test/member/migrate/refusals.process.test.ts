@@ -1,4 +1,5 @@
-// What `raftbase migrate` refuses, in which words, and that the target stays as it was.
+// Tests the refusals of `raftbase migrate`, their messages, and that they leave the target
+// unchanged.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -66,7 +67,7 @@ test.each([
 })
 
 test(
-  'a source or target that does not fit is refused before anything changes',
+  'an unsuitable source or target is refused before anything changes',
   async () => {
     const [source, target] = await startBoth('raftbase', 'raftbase')
     const other = await startServer('raftbase')
@@ -101,7 +102,7 @@ test(
 )
 
 test(
-  'a key that the target cannot take is named, with the flag that helps',
+  'a key that is too large for the target is named, with the flag that helps',
   async () => {
     const [source, target] = await startBoth('raftbase', 'raftbase', ['--max-request-bytes=100000'])
     await source.client.put({ key: 'large', value: new Uint8Array(200_000) })
@@ -174,7 +175,10 @@ test.for(['from', 'to'])(
   },
 )
 
-/** Users root and guest, each with its name as password; only root has a role. Resolves with what turns it off. */
+/**
+ * Enables authentication with the users root and guest, whose passwords are their names. Only root
+ * has a role. Resolves with a function that disables it again.
+ */
 async function turnAuthOn({ url }: Server): Promise<() => Promise<void>> {
   const post = async (path: string, body: object, headers = {}): Promise<{ token?: string }> => {
     const response = await fetch(`${url}/v3/auth/${path}`, {
@@ -196,7 +200,7 @@ async function turnAuthOn({ url }: Server): Promise<() => Promise<void>> {
 }
 
 test(
-  'with authentication on, both sides are entered as root',
+  'with authentication on, the command logs in to both sides as root',
   async () => {
     const flags = ['--bcrypt-cost=4']
     const [source, target] = await Promise.all([

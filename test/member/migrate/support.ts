@@ -1,4 +1,5 @@
-// Lone servers of both kinds to migrate between, the command as a process, and what must hold after a switch.
+// Support for migration tests: single servers of both kinds, the command as a process, and the
+// assertions for a finished switch.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +14,7 @@ import { LAUNCHER } from '../cli/support.ts'
 
 export type Kind = 'raftbase' | 'etcd'
 
-/** The side that is an etcd where one is found. */
+/** The kind of the other side, which is etcd if that is installed. */
 export const OTHER: Kind = ETCD === undefined ? 'raftbase' : 'etcd'
 export const PATIENTLY = { timeoutMs: 60_000, everyMs: 20 }
 export const TEST_MS = 180_000
@@ -21,13 +22,13 @@ export const ALL = { key: ZERO, rangeEnd: ZERO }
 
 export interface Server {
   readonly url: string
-  /** Connected anew after a restart. */
+  /** The client reconnects after a restart. */
   readonly client: EtcdClient
-  /** Kills it and starts it again. */
+  /** Kills the server and starts it again. */
   restart(): Promise<void>
 }
 
-/** Gone when the test has ended. */
+/** Starts a server that is destroyed when the test ends. */
 export async function startServer(kind: Kind, flags: readonly string[] = []): Promise<Server> {
   const all = ['--election-timeout=500', ...flags]
   const cluster = await (kind === 'etcd' ? EtcdCluster : ProcessCluster).create(1, all)
@@ -83,7 +84,8 @@ export function keepWriting(server: Server): () => Promise<void> {
         put({ key: keyOf(n % 2500), value: `${n}` }),
         remove({ key: keyOf((n + 259) % 2500) }),
       ]
-      // The server may be killed on the way. Whatever became of a write, the target has to show the same.
+      // The server may be killed meanwhile. Whether or not a write is applied, the target must
+      // match.
       await server.client.txn({ success }).catch(() => undefined)
       await new Promise((resolve) => setTimeout(resolve, 10))
     }
@@ -104,7 +106,7 @@ export async function keysOf({ client }: Server): Promise<readonly KeyValue[]> {
   return (await client.range(ALL)).kvs
 }
 
-/** `raftbase migrate` as a process, killed when the test ends. */
+/** Starts `raftbase migrate` as a process, which is killed when the test ends. */
 export function startMigrate(
   source: Pick<Server, 'url'>,
   target: Pick<Server, 'url'>,
@@ -138,7 +140,10 @@ function shown({ key, value, lease }: KeyValue): string {
   return `${Buffer.from(key).toString('latin1')} ${lease} ${Buffer.from(value).toString('base64')}`
 }
 
-/** The same keys, values and leases and nothing else; no revision of the source means anything in the target. */
+/**
+ * Asserts that the target has exactly the source's keys, values and leases, and that none of the
+ * source's revisions is valid in it.
+ */
 export async function expectSwitched(source: Server, target: Server): Promise<void> {
   const [before, after] = [await keysOf(source), await keysOf(target)]
   expect(after.map(shown)).toEqual(before.map(shown))

@@ -45,7 +45,7 @@ test('100,000 deleted keys are back within five seconds', { timeout: TEST_MS }, 
   expectAtMostNightly('milliseconds for the undo', tookMs, 5000)
 })
 
-test('a signal stops it with an exact count, and a failover does not', {
+test('a signal stops an undo with an exact count, and a failover does not stop it', {
   timeout: TEST_MS,
 }, async () => {
   const { cluster, count, begin } = await loseKeys()

@@ -32,7 +32,9 @@ function exceptions({ plan, failure }: Outcome): Record<string, string> {
   return Object.fromEntries(others.map(({ key, status }) => [key, status]))
 }
 
-/** Forwards to the member, and cuts the connection instead of answering a request with `mark`. */
+/**
+ * Forwards to the member, but cuts the connection instead of responding to a request with `mark`.
+ */
 async function losingOneAnswer(mark: string): Promise<string> {
   let cutCount = 0
   const server = createServer((near) => {
@@ -60,7 +62,7 @@ async function losingOneAnswer(mark: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-test('it shows the difference, writes only when confirmed, and can be taken back', async () => {
+test('an undo shows the difference, writes only when confirmed, and can be reversed', async () => {
   const odd = ['a/\u001b[2J\n', Buffer.from('a/\xff', 'latin1')]
   for (const key of ['a/same', 'a/changed', ...odd]) await put(key, 'old')
   const [to, before] = [await revisionOf(site.client), await site.values('a/')]
@@ -161,7 +163,7 @@ test('the keys of state machines are never changed', async () => {
   expect(await site.values('m')).toEqual({ 'achine/bank/v2/counter': 'new' })
 })
 
-test('a key that fits no transaction is reported, and a plan has a bound', async () => {
+test('a key that fits no transaction is reported, and the size of a plan is limited', async () => {
   const long = `e/${'k'.repeat(3000)}`
   await put(long, 'old')
   const to = await site.lose('e/', 2)
@@ -169,7 +171,7 @@ test('a key that fits no transaction is reported, and a plan has a bound', async
   expect(exceptions(await site.undo('e/', to))).toEqual({ [long]: 'tooLarge' })
 })
 
-test('a batch whose answer is lost is written once, and is no conflict', async () => {
+test('a batch whose response is lost is written once, and is not a conflict', async () => {
   const to = await site.lose('f/', 2, { value: 'f/value' })
   const access = { ...site.access, clientUrls: [await losingOneAnswer('f/')] }
   const outcome = await site.undo('f/', to, { access })

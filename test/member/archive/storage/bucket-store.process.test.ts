@@ -34,7 +34,7 @@ const ENCRYPTION = 'x-amz-server-side-encryption'
 let server: S3Server
 let prefixCount = 0
 let nowMs = 0
-/** The store's deadlines pass only when a test says so. */
+/** The store's deadlines expire only when a test triggers them. */
 const deadlines = new Map<() => void, number>()
 
 async function open({
@@ -54,7 +54,7 @@ async function open({
   return { ...(await openArchive(location, ...access, ...flags)), setSecret }
 }
 
-/** Requests go on to the real server unless `intercept` returns true. */
+/** Starts a proxy that forwards requests to the real server unless `intercept` returns true. */
 async function proxy(intercept?: (asked: IncomingMessage, answer: ServerResponse) => boolean) {
   const requests: IncomingMessage[] = []
   const endpoint = await serve((asked, answer) => {
@@ -108,35 +108,30 @@ describe.skipIf(!hasS3Server('an archive in S3'))('in a bucket', () => {
     expect(deadlines.size).toBe(0)
   })
 
-  test.each(['write', 'read', 'body'])(
-    'a %s that hangs is given up within seconds',
-    async (step) => {
-      let hangs = false
-      const { endpoint, requests } = await proxy((_, answer) => {
-        if (hangs && step === 'body') answer.writeHead(200, { 'content-length': 5 }).write('s')
-        return hangs
-      })
-      const { store } = await open({ endpoint })
-      await store.write('t/a', SMALL)
-      hangs = true
-      requests.length = 0
-      const reading = store.read('t/a')[Symbol.asyncIterator]()
-      if (step === 'body') await reading.next()
-      const code = failureCode(step === 'write' ? store.write('t/b', SMALL) : reading.next())
-      await expect
-        .poll(() => [requests.length, deadlines.size], { timeout: 25_000 })
-        .toEqual([1, 1])
-      const { socket } = requests[0]!
-      for (const [expire, delayMs] of deadlines) if (delayMs <= 10_000) expire()
-      expect(await code).toBe('STORAGE_UNREACHABLE')
-      await expect.poll(() => socket.destroyed, { timeout: 25_000 }).toBe(true)
-      hangs = false
-      expect(await store.write('t/b', SMALL)).toBe(5)
-    },
-  )
+  test.each(['write', 'read', 'body'])('a %s that hangs times out within seconds', async (step) => {
+    let hangs = false
+    const { endpoint, requests } = await proxy((_, answer) => {
+      if (hangs && step === 'body') answer.writeHead(200, { 'content-length': 5 }).write('s')
+      return hangs
+    })
+    const { store } = await open({ endpoint })
+    await store.write('t/a', SMALL)
+    hangs = true
+    requests.length = 0
+    const reading = store.read('t/a')[Symbol.asyncIterator]()
+    if (step === 'body') await reading.next()
+    const code = failureCode(step === 'write' ? store.write('t/b', SMALL) : reading.next())
+    await expect.poll(() => [requests.length, deadlines.size], { timeout: 25_000 }).toEqual([1, 1])
+    const { socket } = requests[0]!
+    for (const [expire, delayMs] of deadlines) if (delayMs <= 10_000) expire()
+    expect(await code).toBe('STORAGE_UNREACHABLE')
+    await expect.poll(() => socket.destroyed, { timeout: 25_000 }).toBe(true)
+    hangs = false
+    expect(await store.write('t/b', SMALL)).toBe(5)
+  })
 
   test.each([200, 501])(
-    'nothing is replaced where a condition is answered with %i',
+    'nothing is replaced if the server responds to a condition with %i',
     async (status) => {
       const { endpoint } = await proxy(
         ({ method, headers }, answer) =>
@@ -269,7 +264,7 @@ describe.skipIf(!hasS3Server('an archive in S3'))('in a bucket', () => {
     expect(await uploads()).toMatchObject([{ Key: 'left/t-10/a' }])
   })
 
-  test('an absent bucket is not taken for an empty archive', async () => {
+  test('a missing bucket is not mistaken for an empty archive', async () => {
     const { store } = await open({ location: 's3://absent' })
     const calls = [
       store.list(''),
@@ -280,15 +275,18 @@ describe.skipIf(!hasS3Server('an archive in S3'))('in a bucket', () => {
     expect(await Promise.all(calls.map(failureCode))).toEqual(calls.map(() => 'BUCKET_NOT_FOUND'))
   })
 
-  test.skipIf(!canMountSmallDisks())('a full bucket is reported until there is room', async () => {
-    const full = await startS3Server({ sizeBytes: 64 * 1024 })
-    onTestFinished(() => full.stop())
-    const { store } = await open(full)
-    const chunks = [Buffer.alloc(40 * 1024)]
-    await store.write('t/a', SMALL)
-    await store.write('t/b', chunks)
-    expect(await failureCode(store.write('t/c', chunks))).toBe('STORAGE_FULL')
-    await store.remove(['t/b'])
-    expect(await store.write('t/c', chunks)).toBe(40 * 1024)
-  })
+  test.skipIf(!canMountSmallDisks())(
+    'a full bucket is reported until there is free space',
+    async () => {
+      const full = await startS3Server({ sizeBytes: 64 * 1024 })
+      onTestFinished(() => full.stop())
+      const { store } = await open(full)
+      const chunks = [Buffer.alloc(40 * 1024)]
+      await store.write('t/a', SMALL)
+      await store.write('t/b', chunks)
+      expect(await failureCode(store.write('t/c', chunks))).toBe('STORAGE_FULL')
+      await store.remove(['t/b'])
+      expect(await store.write('t/c', chunks)).toBe(40 * 1024)
+    },
+  )
 })

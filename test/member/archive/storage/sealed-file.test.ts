@@ -43,13 +43,16 @@ describe.each([
     expect(await buffer(unseal(inReusedBuffer(golden, 1), options))).toEqual(CONTENT)
   })
 
-  test.each([0, 1, MIB, MIB + 1])('stores %i incompressible bytes as they are', async (size) => {
-    const content = randomBytes(size)
-    const file = await buffer(seal(inReusedBuffer(content, 9999), { name, keys }))
-    expect(file.length).toBe(56 + size + (size > MIB ? 50 : 25))
-    const read = await buffer(unseal(inReusedBuffer(file, 9999), { name, keys: ALL_KEYS }))
-    expect(read.equals(content)).toBe(true)
-  })
+  test.each([0, 1, MIB, MIB + 1])(
+    'stores %i incompressible bytes without compression',
+    async (size) => {
+      const content = randomBytes(size)
+      const file = await buffer(seal(inReusedBuffer(content, 9999), { name, keys }))
+      expect(file.length).toBe(56 + size + (size > MIB ? 50 : 25))
+      const read = await buffer(unseal(inReusedBuffer(file, 9999), { name, keys: ALL_KEYS }))
+      expect(read.equals(content)).toBe(true)
+    },
+  )
 
   test('is refused if any bit is flipped, or if it is cut anywhere or extended', async () => {
     const files = [Buffer.concat([golden, Buffer.of(0)]) as Uint8Array]
