@@ -1,4 +1,4 @@
-// What a member logs after its event loop has stood still.
+// What a member logs after its event loop has stalled.
 
 import { expect, test, vi } from 'vitest'
 import { stallCheck } from '../../../member/src/boot/stall-log.ts'

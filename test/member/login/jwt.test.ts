@@ -33,7 +33,7 @@ for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, nam
 
 const CALLER = { user: 'äpp', revision: 7, isPinned: true }
 
-/** Throws what a user is told. */
+/** Throws the error text that a user would see. */
 function open(setting: string, nowMs = 0): Jwt {
   const sources = { environment: {}, readFile: () => '', workingDirectory: folder }
   const loaded = loadMemberConfig({ ...sources, argv: [`-auth-token=${setting}`] })
@@ -71,7 +71,7 @@ test.each([
   expect(await crypto.subtle.verify(algorithm, key, signature, Buffer.from(text))).toBe(true)
 })
 
-test('a token is valid from its beginning until it expires, if its claims are whole', async () => {
+test('a token is valid from its beginning until it expires, if its claims are well-formed', async () => {
   const setting = 'jwt,priv-key=secret,sign-method=HS256,ttl=1m'
   const token = (await open(setting).sign(CALLER))!
   expect(await open(setting, 59_999).verify(token)).toEqual({ caller: CALLER, expiresMs: 60_000 })

@@ -1,4 +1,5 @@
-// bcrypt in its thread: what matches, who goes first, and the bounds of line and time (X11).
+// bcrypt in its thread: which passwords match, which job goes first, and the bounds on the queue
+// and on time (X11).
 
 import { expect, onTestFinished, test } from 'vitest'
 import {
@@ -9,7 +10,7 @@ import {
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const TIMEOUT_MS = 2 * THREAD_TIMEOUT_MS
-/** Takes days. */
+/** A check against this hash takes days. */
 const ENDLESS = Buffer.from(`$2a$31$${'.'.repeat(53)}`)
 
 function scene() {
@@ -23,7 +24,7 @@ function codeOf(work: Promise<unknown>): Promise<unknown> {
   return work.catch((error: { code: string }) => error.code)
 }
 
-test('a password matches its own hash only, and nothing matches what is no hash', async () => {
+test('a password matches only its own hash, and never an invalid hash', async () => {
   const { passwords } = scene()
   const hash = await passwords.hash('pä\0ss', TIMEOUT_MS)
   expect(Buffer.from(hash).toString()).toMatch(/^\$2b\$04\$.{53}$/)
@@ -38,7 +39,7 @@ test('a password matches its own hash only, and nothing matches what is no hash'
   expect(matches).toEqual(checks.map((_, i) => i === 0))
 })
 
-test('behind a check without end the line is bounded, a known password passes, and a new hash goes first', async () => {
+test('behind an endless check the queue is bounded, a cached password passes, and a new hash goes first', async () => {
   const { timers, passwords } = scene()
   const hash = await passwords.hash('right', TIMEOUT_MS)
   await passwords.matches('right', hash, TIMEOUT_MS)
@@ -56,7 +57,7 @@ test('behind a check without end the line is bounded, a known password passes, a
   expect(order.slice(-3)).toEqual(['TIMEOUT', 'hashed', false])
 })
 
-test('the thread ends when there is no work and comes back with some; a stop ends all waiting', async () => {
+test('the thread ends when idle and restarts for new work, and closing rejects all waiting jobs', async () => {
   const { timers, passwords } = scene()
   const hash = await passwords.hash('right', TIMEOUT_MS)
   timers.advance(THREAD_TIMEOUT_MS)

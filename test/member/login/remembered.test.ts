@@ -1,4 +1,4 @@
-// What is remembered of passwords and tokens to save work: it never outlives what it was true for.
+// The caches of passwords and tokens never return a result that is no longer true.
 
 import { createSecretKey } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
@@ -28,7 +28,7 @@ test('a password that was right for one hash is not right for the next', async (
   expect(answers).toEqual([true, false, false, true])
 })
 
-test('a check that was too late is made again, and its answer goes to nobody else', async () => {
+test('a check that timed out is repeated, and its result goes to no other caller', async () => {
   const { timers, passwords } = scene()
   const hash = await passwords.hash('right', TIMEOUT_MS)
   const late = passwords.matches('right', hash, 1)

@@ -1,5 +1,5 @@
-// Members that are removed and members that join, whole, in one process: what they do, what the others know, and what lies
-// on their disks afterwards.
+// Whole members are removed and join, in one process. The tests check what they do, what their
+// peers know, and what is on their disks afterwards.
 
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -27,7 +27,7 @@ function statusWhen(running: Running, what: string, holds: (status: NodeStatus) 
 }
 
 test.each(['follower', 'leader'])(
-  'a removed %s buries its data and parks (F51, F52)',
+  'a removed %s marks its data directory as removed and parks (F51, F52)',
   async (role) => {
     const group = await threeMembers()
     const leader = await group.leader()
@@ -49,7 +49,7 @@ test.each(['follower', 'leader'])(
     const tombstone = await readFile(join(group.dataDir(gone.name), 'removed.json'), 'utf8')
     expect(JSON.parse(tombstone)).toEqual({ memberId: idOf(gone.name), removed: true })
 
-    // The others go on, and know it for ever.
+    // The others continue, and remember the removal permanently.
     await group.stop(gone.name)
     const next = await group.leader()
     await next.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
@@ -58,7 +58,7 @@ test.each(['follower', 'leader'])(
     expect([...next.host.member!.stateMachine.removed]).toEqual([idOf(gone.name)])
     expect(next.host.member!.hasTakenPart(idOf(gone.name))).toBe(true)
 
-    // It never starts from this directory again, whatever the file says.
+    // The member never starts from this directory again, whatever the file says.
     const again = await group.start(gone.name)
     expect(again.host.status()).toMatchObject({
       state: 'parked',
@@ -68,7 +68,7 @@ test.each(['follower', 'leader'])(
   },
 )
 
-test('members stay away as soon as the file says that their cluster is being recovered, and come back after it', async () => {
+test('members park as soon as the file says that their cluster is being recovered, and come back afterwards', async () => {
   const group = await threeMembers()
   const leader = await group.leader()
   await leader.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
@@ -93,14 +93,14 @@ test('members stay away as soon as the file says that their cluster is being rec
     .get({ key, consistency: 'linearizable' }, { timeoutMs: 5000 })
   expect(Buffer.from(kv!.value).toString()).toBe('v')
   for (const { failures } of group.running.values()) expect(failures).toEqual([])
-  // And again, in the same processes.
+  // The same processes park a second time.
   group.publish({ phase: 'Recovering' })
   for (const member of group.running.values()) {
     await statusWhen(member, 'parked again', ({ state }) => state === 'parked')
   }
 })
 
-test('a member that was removed while it was away learns it from its own log, if not sooner', async () => {
+test('a member that was removed while it was down learns that from its own log at the latest', async () => {
   const group = await threeMembers()
   const leader = await group.leader()
   const away = [...group.running.values()].find((one) => one !== leader)!
@@ -108,14 +108,14 @@ test('a member that was removed while it was away learns it from its own log, if
   await statusWhen(leader, 'without it', ({ members }) => members.length === 2)
   await statusWhen(away, 'parked', ({ state }) => state === 'parked')
   await group.stop(away.name)
-  // As if it had been killed between its last entry and the tombstone.
+  // Simulate a kill between the member's last entry and the tombstone.
   await rm(join(group.dataDir(away.name), 'removed.json'))
   const back = await group.start(away.name)
   await statusWhen(back, 'parked again', ({ state }) => state === 'parked')
   expect(back.host.status().dataDirectory.state).toBe('Tombstoned')
 })
 
-test('a promoted learner that lost its disk waits, although the file is behind and says learner', async () => {
+test('a promoted learner that lost its disk parks, although a stale file lists it as a learner', async () => {
   const group = await threeMembers()
   const members = [...NAMES, 'd'].map((name, ordinal) =>
     entryOf(name, { ordinal, state: name === 'd' ? 'Learner' : 'Voter' }),
@@ -133,7 +133,7 @@ test('a promoted learner that lost its disk waits, although the file is behind a
   expect(back.host.status().dataDirectory.state).toBe('AwaitingReplacement')
 })
 
-test('a blank learner joins, is told everything, and can be promoted', async () => {
+test('a blank learner joins, catches up, and can be promoted', async () => {
   const group = await threeMembers()
   const leader = await group.leader()
   for (let i = 0; i < 20; i++) {
@@ -142,7 +142,7 @@ test('a blank learner joins, is told everything, and can be promoted', async () 
       .put({ key: new TextEncoder().encode(`k${i}`), value }, { timeoutMs: 5000 })
   }
   const lost = [...group.running.values()].find((one) => one !== leader)!.name
-  // Its disk is gone: remove it, and add it again under the next incarnation.
+  // The member's disk is lost, so remove it and add it again under the next incarnation.
   await group.stop(lost)
   await rm(group.dataDir(lost), { recursive: true })
   await group.change([{ type: 'remove', memberId: idOf(lost) }])
@@ -178,7 +178,7 @@ test('a blank learner joins, is told everything, and can be promoted', async () 
   })
   expect(progress).toMatchObject({ active: true, connected: true })
 
-  // It is the same member after a restart, before anybody has made it a voter.
+  // The learner keeps its identity across a restart before it is promoted.
   await group.stop(lost)
   const restarted = await group.start(lost)
   await statusWhen(restarted, 'a learner again', ({ role }) => role === 'learner')
@@ -191,7 +191,7 @@ test('a blank learner joins, is told everything, and can be promoted', async () 
   ])
 })
 
-test('a blank member that a peer knows waits, and one that nobody knows starts', async () => {
+test('a blank member parks if a peer knows it, and starts if none does', async () => {
   const group = await MemberGroup.create(['a'])
   group.publish({ members: [entryOf('a')] })
   const solo = await group.start('a')

@@ -1,11 +1,12 @@
-// The search for a member's data next to a blank directory ends, however much else is there.
+// The search for a member's data next to a blank directory is bounded, however many entries there
+// are.
 
 import { expect, test } from 'vitest'
 import { refuseMisplaced } from '../../../member/src/node/start/misplaced.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
-test('of its entries a hundred are looked into', async () => {
+test('the search inspects a hundred entries of the directory', async () => {
   const fs = new MemoryFileSystem()
   await fs.makeDirectory('/home')
   for (let i = 0; i < 300; i++) await (await fs.open(`/home/d${i}`, 'create')).close()

@@ -1,4 +1,4 @@
-// A member that joins goes through the cluster's past. Clients get nothing of that time from it (X1, X11).
+// A joining member replays the cluster's past, and serves clients nothing from that time (X1, X11).
 
 import { expect, test } from 'vitest'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
@@ -23,7 +23,10 @@ async function outcomeOf<T>(cluster: MemberCluster, request: Promise<T>): Promis
   return request
 }
 
-/** A founder with a key and with authentication on, and a member that waits to be added. */
+/**
+ * Returns an initial member with a key and with authentication on, and a member that waits to be
+ * added.
+ */
 async function scene() {
   const cluster = new MemberCluster({ count: 2, settings: { raisesNewCluster: true } })
   const [first, second] = cluster.hosts as [Host, Host]
@@ -50,7 +53,7 @@ async function scene() {
   return { cluster, newcomer, logIn, add }
 }
 
-test('a member that joins serves clients only from the entry on that added it', async () => {
+test('a joining member serves clients only once it has applied the entry that added it', async () => {
   const { cluster, newcomer, add } = await scene()
   const { time } = cluster
   const options = { name: 'n2', version: '1', electionMs: 1000, clock: time, timers: time }
@@ -63,7 +66,7 @@ test('a member that joins serves clients only from the entry on that added it', 
   expect([served.access.isEnabled, served.status().keyCount]).toEqual([true, 1])
 })
 
-test('a member that joins takes no token from before it was added', async () => {
+test('a joining member accepts no token from before it was added', async () => {
   const { cluster, newcomer, logIn, add } = await scene()
   const before = await logIn()
   await add()

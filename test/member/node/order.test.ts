@@ -1,5 +1,6 @@
-// The order of effects of whole members on a simulated disk and network: nothing leaves before what it promises is durable,
-// and nothing that does not depend on the disk waits for it (docs/architecture.md, promise 1).
+// The order of effects of whole members on a simulated disk and network. No message leaves before
+// what it promises is durable, and nothing waits for the disk that does not depend on it
+// (docs/architecture.md, guarantee 1).
 
 import { describe, expect, test } from 'vitest'
 import type { MsgAppResp, MsgVoteResp, PeerMessage } from '../../../member/src/raft/message.ts'
@@ -36,7 +37,7 @@ function hold(host: Host, kind: OperationKind): { readonly count: number; releas
   }
 }
 
-/** Every message of the core that was sent from now on. */
+/** Records every Raft message that is sent from now on. */
 function tap(cluster: MemberCluster): { readonly from: MemberId; readonly message: PeerMessage }[] {
   const sent: { from: MemberId; message: PeerMessage }[] = []
   cluster.network.lose((message, from) => {
@@ -61,7 +62,7 @@ function votesOf(sent: ReturnType<typeof tap>, host: Host): MsgVoteResp[] {
 }
 
 describe('a write', () => {
-  test('is answered when a majority has flushed it and not before, the own flush counting like any other', async () => {
+  test("is acknowledged when a majority has fsynced it and not before, with the leader's fsync counting like any other", async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [first, second] = cluster.followers as [Host, Host]
@@ -70,7 +71,7 @@ describe('a write', () => {
     )
     const write = put(leader, 'a', '1')
     await cluster.pass(ELECTION_MS / 2)
-    // Sent to both beside the own flush, stored by nobody.
+    // The entry was sent to both followers during the leader's fsync, and no member has stored it.
     expect([...gates.values()].map((gate) => gate.count)).toEqual([1, 1, 1])
     expect(write.outcome).toBe('pending')
     gates.get(first)!.release()
@@ -82,7 +83,7 @@ describe('a write', () => {
     gates.get(second)!.release()
   })
 
-  test('does not wait for a slow disk of the leader when the others have it (F33)', async () => {
+  test("does not wait for the leader's slow disk once the followers have stored it (F33)", async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const gate = hold(leader, 'writeAndFlush')
@@ -93,7 +94,7 @@ describe('a write', () => {
     gate.release()
   })
 
-  test('is still there when both who flushed it are all that is left of power', async () => {
+  test('survives a power loss of all members when only the two followers have fsynced it', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     hold(leader, 'writeAndFlush')
@@ -112,8 +113,8 @@ describe('a write', () => {
   })
 })
 
-describe('what depends on the disk waits for it', () => {
-  test("a follower's acknowledgement leaves after its flush", async () => {
+describe('only what depends on the disk waits for it', () => {
+  test("a follower's acknowledgement is sent after its fsync", async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [slow] = cluster.followers as [Host]
@@ -130,7 +131,7 @@ describe('what depends on the disk waits for it', () => {
     )
   })
 
-  test('a vote leaves after its flush, and so does the question for one (F19)', async () => {
+  test('a vote is sent after its fsync, and so is a vote request (F19)', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const { term } = leader.member!.status()
@@ -143,14 +144,14 @@ describe('what depends on the disk waits for it', () => {
     )
     await cluster.pass(ELECTION_MS)
     for (const voter of voters) expect(votesOf(sent, voter)).toEqual([])
-    // Nor does a candidate ask before its own vote is durable.
+    // A candidate requests no votes before its own vote is durable.
     expect(sent.filter(({ message }) => message.type === 'MsgVote')).toEqual([])
     for (const gate of gates) gate.release()
     await cluster.agreedLeader()
     expect(voters.some((host) => host.member!.status().role === 'leader')).toBe(true)
   })
 
-  test('heartbeats and reads do not: a cluster whose disks all hang keeps its leader and answers reads (F33)', async () => {
+  test('a cluster whose disks all hang keeps its leader and serves reads (F33)', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const { term } = leader.member!.status()
@@ -163,7 +164,7 @@ describe('what depends on the disk waits for it', () => {
       expect([write.outcome, reading.outcome]).toEqual(['pending', 'done'])
     }
     expect(leader.member!.status()).toMatchObject({ role: 'leader', term })
-    // Nobody's disk does better: leadership is not offered around meanwhile.
+    // No member has a better disk, so the leader attempts no transfer.
     expect(sent.filter(({ message }) => message.type === 'MsgTimeoutNow')).toEqual([])
     expect(leader.member!.driver.raft.status().transferTarget).toBe(undefined)
     for (const gate of gates) gate.release()
@@ -171,7 +172,7 @@ describe('what depends on the disk waits for it', () => {
     expect(write.outcome).toBe('done')
   })
 
-  test('a leader whose disk alone hangs hands leadership over once that lasts (F33)', async () => {
+  test('a leader transfers leadership if its disk alone keeps hanging (F33)', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [follower] = cluster.followers as [Host]
@@ -194,7 +195,7 @@ describe('what depends on the disk waits for it', () => {
 })
 
 describe('a disk that fails', () => {
-  test('ends the member at once, and nothing of that batch is acknowledged or sent as stored (F26)', async () => {
+  test('stops the member at once, and nothing of that batch is acknowledged or reported as stored (F26)', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [failing, other] = cluster.followers as [Host, Host]
@@ -212,7 +213,7 @@ describe('a disk that fails', () => {
     expect(await valueAt(other, 'a')).toBe('1')
   })
 
-  test('of a leader: the request it could not store is done by the next or unknown, never refused and then done', async () => {
+  test('on a leader leaves its request applied by the next leader or unknown, and never rejected but then applied', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     leader.fs.fault = ({ kind }) =>
@@ -223,7 +224,7 @@ describe('a disk that fails', () => {
     cluster.kill(leader)
     const successor = await cluster.agreedLeader()
     expect(['pending', 'done', 'OUTCOME_UNKNOWN']).toContain(write.outcome)
-    // The followers have it: it was sent beside the flush.
+    // The followers have the entry, because it was sent during the fsync.
     expect(await valueAt(successor, 'a')).toBe('1')
   })
 })

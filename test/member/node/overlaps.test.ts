@@ -1,4 +1,4 @@
-// Work of a member that overlaps with other work of its kind, or is more than one turn can do.
+// Work of a member that overlaps with other work of its kind, or takes more than one turn.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -23,7 +23,7 @@ const [SELF, PEER] = ['1', '2'].map((digit) => digit.repeat(16)) as [MemberId, M
 const CALL = { timeoutMs: 5000 }
 const log = createLogger({ level: 'silent' })
 
-test('of carried requests that come again with new ones, only the new ones are proposed or refused (promise 4)', () => {
+test('of forwarded requests that are resent with new ones, only the new ones are proposed or refused (guarantee 4)', () => {
   const world = { disk: 'yes', term: 1 }
   const events: string[] = []
   const carrier = new RequestForwarder({
@@ -67,7 +67,7 @@ test('of carried requests that come again with new ones, only the new ones are p
   ])
 })
 
-test('what is seen of a disk while that is being stored is stored next, and nothing in a directory that is not used yet', async () => {
+test('a watermark that rises during a write is stored next, and nothing is stored in an unused directory', async () => {
   const fs = new MemoryFileSystem()
   await fs.makeDirectory('/data')
   const open = (): Promise<DirectoryIds> =>
@@ -89,7 +89,7 @@ test('what is seen of a disk while that is being stored is stored next, and noth
   expect((await open()).watermarkOf(PEER)).toEqual({ term: 1, index: 3 })
 })
 
-test("an own snapshot that is finished after a leader's later one does not take its place", async () => {
+test("a local snapshot that finishes after a leader's newer one does not replace it", async () => {
   const [fs, timers, clusterId] = [new MemoryFileSystem(), new ManualTimers(), 'c'.repeat(16)]
   const [own, later] = [2, 9].map((index) => {
     const machine = new StateMachine(initialMembershipOf('t', [{ name: 'a', peerUrls: [] }]))
@@ -134,7 +134,7 @@ function keysOf(store: Store): Keys {
   )
 }
 
-test('a long past is told to its end though nothing else happens, also to a second watcher', async () => {
+test('a long history is delivered to its end even if nothing else happens, also to a second watcher', async () => {
   const store = new Store()
   for (let i = 0; i < 1800; i++) store.put({ key: Buffer.from('k'), value: Buffer.from('v') })
   const keys = keysOf(store)
@@ -147,7 +147,7 @@ test('a long past is told to its end though nothing else happens, also to a seco
   }
 })
 
-test('a value that is larger than a page of a list is a page of its own', async () => {
+test("a value that is larger than a list's page gets a page of its own", async () => {
   const store = new Store()
   for (const key of ['a', 'b'])
     store.put({ key: Buffer.from(key), value: Buffer.alloc(key === 'a' ? 4_200_000 : 1) })
@@ -158,7 +158,7 @@ test('a value that is larger than a page of a list is a page of its own', async 
   expect([kvs.length, more]).toEqual([1, true])
 })
 
-test('what a compaction leaves behind is removed to its end though nothing else happens', async () => {
+test('all records that a compaction made obsolete are removed, even if nothing else happens', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   const member = cluster.leader.member!
   const writes = Array.from({ length: 3000 }, () => put(cluster.leader, 'k'))
@@ -168,7 +168,7 @@ test('what a compaction leaves behind is removed to its end though nothing else 
   expect(member.stateMachine.maintain(1)).toBe(false)
 })
 
-test('after a hand-over that got lost writes go on, and the next one is made', async () => {
+test('after a lost leadership transfer, writes continue and the next transfer succeeds', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   const { leader } = cluster
   const [target, other] = cluster.followers as [Host, Host]
@@ -186,7 +186,7 @@ test('after a hand-over that got lost writes go on, and the next one is made', a
   expect([await transfer(target.id), cluster.leader.name]).toEqual(['done', target.name])
 })
 
-test('the message of a snapshot whose bytes are not there changes nothing', async () => {
+test('a snapshot message without its bytes changes nothing', async () => {
   const cluster = await MemberCluster.started({ count: 2 })
   const [follower] = cluster.followers as [Host]
   const { term, driver, stateMachine } = follower.member!

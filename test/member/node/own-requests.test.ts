@@ -1,5 +1,6 @@
-// Requests of this process on their way to whoever leads: what is not taken now waits in its place, what never will be fails, and
-// nothing that may have happened is called undone (promise 4).
+// The requests of this process on their way to the leader. A request that is refused temporarily
+// keeps its place, one that is refused permanently fails, and none that may have been applied is
+// reported as not applied (guarantee 4).
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -64,7 +65,7 @@ function scene() {
   return { world, proposed, carried, proposals, carrier, outcomes, add }
 }
 
-test('what waits is proposed in its order, in batches, once', () => {
+test('queued requests are proposed once, in order and in batches', () => {
   const { proposed, carrier, add } = scene()
   for (let i = 0; i < 5; i++) add()
   carrier.propose(SELF)
@@ -102,14 +103,14 @@ test.each([
   ['OVERLOADED', { result: { accepted: false, reason: 'overloaded' } }],
   ['NO_SPACE', { disk: 'no' }],
 ])(
-  'what a leader cannot take fails with %s, unless it may be in a log already',
+  'a request that a leader cannot accept fails with %s, unless it may already be in a log',
   async (code, trouble) => {
     const { world, carried, proposals, carrier, outcomes, add } = scene()
     add()
     world.leader = OTHER
     carrier.propose(OTHER)
     expect(carried).toEqual([[1]])
-    // The connection is made anew, and this member leads by now.
+    // The connection is reopened, and this member leads by now.
     world.leader = SELF
     proposals.sendAgain(1)
     add()
@@ -128,7 +129,7 @@ test('a request is not forwarded to a leader that the core has just given up', (
   expect([carried, proposals.hasUnsent]).toEqual([[], true])
 })
 
-test('what cannot be sent to the leader waits, and goes to it later', () => {
+test('requests that cannot be sent to the leader wait and are sent later', () => {
   const { world, carried, proposals, carrier, add } = scene()
   for (let i = 0; i < 3; i++) add()
   world.leader = OTHER
@@ -146,7 +147,7 @@ test.each([
   ['transferring', 'pending'],
   ['notLeader', 'pending'],
 ] as const)(
-  'a leader that refuses as %s makes it %s; what is for an earlier process makes nothing',
+  'a refusal as %s leaves the request %s, and a refusal for an earlier process is ignored',
   async (reason, expected) => {
     const { world, proposals, carrier, outcomes, add } = scene()
     add()

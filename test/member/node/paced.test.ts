@@ -1,10 +1,10 @@
-// Large work in pieces leaves room for the rest of the event loop.
+// Paced work leaves time for the rest of the event loop.
 
 import { expect, test } from 'vitest'
 import { paced } from '../../../member/src/node/paced.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-/** Ten pieces, each of which takes as long as `pieceMs`; the log says when other work had its turn. */
+/** Returns ten pieces that each take `pieceMs`. The log records when other work had its turn. */
 function working(pieceMs: number) {
   const time = new ManualTimers()
   const log: string[] = []
@@ -30,7 +30,7 @@ test.each([
   [0.1, '0 1 2 3 4 5 6 7 8 9'],
   [1, '0 1 turn 2 3 turn 4 5 turn 6 7 turn 8 9 turn'],
   [30, '0 turn 1 turn 2 turn 3 turn 4 turn 5 turn 6 turn 7 turn 8 turn 9 turn'],
-])('pieces of %d ms: other work has its turn every 2 ms', async (pieceMs, expected) => {
+])('with pieces of %d ms, other work gets a turn every 2 ms', async (pieceMs, expected) => {
   const { pieces, log, time, timers } = working(pieceMs)
   const { signal } = new AbortController()
   const seen: number[] = []
@@ -39,7 +39,7 @@ test.each([
   expect(log.join(' ')).toBe(expected)
 })
 
-test('as long as requests wait they have as much time as the pieces', async () => {
+test('while requests wait, they get as much time as the pieces', async () => {
   const { pieces, log, time } = working(1)
   const timers = {
     every: time.every.bind(time),
@@ -67,7 +67,7 @@ test('work that has fallen behind takes longer turns until it has caught up', as
   expect(log.join(' ')).toBe('0 1 2 3 turn 4 5 6 turn 7 turn 8 turn 9 turn')
 })
 
-test('work that nobody wants any more ends at the next piece, with the reason', async () => {
+test("aborted work ends at the next piece, with the signal's reason", async () => {
   const { pieces, log, time, timers } = working(1)
   const stop = new AbortController()
   const run = async (): Promise<void> => {

@@ -1,5 +1,5 @@
-// Entries as bytes against a plain list of them: any order of appending, cutting and forgetting; and the memory they pass
-// through stays the same however many there are.
+// Compares packed entries with a plain list, for any order of appending, truncating and dropping.
+// Their memory stays bounded however many entries pass through it.
 
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
@@ -34,7 +34,7 @@ function change(index: number, term: number): Entry {
   }
 }
 
-test.each([1, 2, 3, 4])('what is kept is what a list of entries keeps (seed %i)', (seed) => {
+test.each([1, 2, 3, 4])('packed entries keep the same entries as a list (seed %i)', (seed) => {
   const prng = new SeededPrng(seed)
   const packed = new PackedEntries({ index: 10, term: 1 })
   let start = 10
@@ -58,7 +58,7 @@ test.each([1, 2, 3, 4])('what is kept is what a list of entries keeps (seed %i)'
       const index = start + list.length + 1
       const next = kind === 2 ? change(index, term) : entry(index, term, SIZES[prng.next(6)]!)
       list.push(next)
-      // The memory is the caller's again.
+      // The caller may reuse the entry's memory.
       const lent = structuredClone(next)
       packed.push(lent)
       lent.data.fill(255)
@@ -93,8 +93,8 @@ test('any number of entries passes through a few blocks of memory', () => {
 const PACKED_ENTRIES = new URL('../../../member/src/node/start/packed-entries.ts', import.meta.url)
   .href
 
-test('entries that are forgotten hold on to no memory, before their rows are reclaimed too', () => {
-  // Two entries share a block here, and the rows of a thousand are not worth a reclaim yet.
+test('dropped entries hold no memory, even before their rows are reclaimed', () => {
+  // Two entries share a block here, and a thousand rows are too few to be reclaimed.
   const program = `
     const { PackedEntries } = await import('${PACKED_ENTRIES}')
     const packed = new PackedEntries({ index: 0, term: 0 })

@@ -1,5 +1,5 @@
-// A member under a membership file that is parked, comes back and is taken out again: whatever happened before, it takes part
-// when it may, and only then (F25, F52, F60).
+// A member under a membership file parks, starts and parks again. Whatever happened before, it
+// participates exactly when it may (F25, F52, F60).
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -35,7 +35,7 @@ function worldOf() {
   return {
     shown: '',
     answers: [] as readonly PeerKnowledge[],
-    /** What each member that was opened can tell its starter. */
+    /** The callbacks through which each opened member reports to its starter. */
     opened: [] as OpenMemberOptions[],
     running: 0,
     failures: [] as string[],
@@ -44,7 +44,7 @@ function worldOf() {
   }
 }
 
-/** Of a member only what its starter sees. */
+/** Opens a stub with only the parts of a member that its starter uses. */
 async function openMember(world: ReturnType<typeof worldOf>, options: OpenMemberOptions) {
   const { directory } = options
   try {
@@ -116,7 +116,7 @@ function scene(changed: object = {}, survivor?: object) {
     onFailure: (error) => world.failures.push((error as RaftbaseError).code),
     graceMs: 0,
   })
-  /** Lets seconds pass, and tells how the member is shown and how many run. */
+  /** Lets seconds pass, and returns the reported state and the number of running members. */
   const after = async (seconds: number): Promise<string> => {
     for (let i = 0; i <= seconds; i++) {
       if (i > 0) timers.advance(1000)
@@ -131,7 +131,7 @@ function scene(changed: object = {}, survivor?: object) {
   return { starter, world, timers, after, publish }
 }
 
-test('a blank member asks again and again until a majority of its own cluster has answered', async () => {
+test('a blank member keeps asking until a majority of its own cluster has responded', async () => {
   const { starter, world, after, timers } = scene({ formed: true })
   await starter.start()
   world.answers = [answerOf('b'), answerOf('c', { clusterId: OTHER_CLUSTER })]
@@ -142,7 +142,7 @@ test('a blank member asks again and again until a majority of its own cluster ha
   expect([await after(0), timers.count]).toEqual(['stopped 0', 0])
 })
 
-test('one that a peer has known does not start by itself when that peer is away', async () => {
+test('a member that a peer knew does not start by itself when that peer is down', async () => {
   const { starter, world, after } = scene({ formed: true })
   await starter.start()
   world.answers = [answerOf('b', { takenPart: true })]
@@ -151,7 +151,7 @@ test('one that a peer has known does not start by itself when that peer is away'
   expect(await after(10)).toBe('AwaitingReplacement 0')
 })
 
-test('a file that changes while the member is being opened is followed all the same', async () => {
+test('a file that changes while the member is being opened still takes effect', async () => {
   for (const phase of ['Bootstrapping', 'Recovering']) {
     const { starter, world, after, publish } = scene({ phase })
     const opening = Promise.withResolvers<void>()
@@ -165,7 +165,7 @@ test('a file that changes while the member is being opened is followed all the s
   }
 })
 
-test('a member that runs stays whatever the file says of it, and goes when its cluster has a successor', async () => {
+test('a running member ignores its own entry in the file, and parks when its cluster has a successor', async () => {
   const { starter, world, publish } = scene()
   await starter.start()
   const replaced = MEMBERS.map((member) => ({ ...member, incarnation: 2 }))
@@ -208,7 +208,7 @@ test('a disk that fails ends the process, also in a later attempt', async () => 
 })
 
 test.each(['runs', 'opens its listeners'])(
-  'one that is known from another disk while it %s is parked, and tries again with the next file',
+  'a member that turns out to be known from another disk while it %s parks, and retries with the next file',
   async (moment) => {
     const { starter, world, after, publish } = scene()
     const forget = (): void => world.opened[0]!.onDiskLost('b')
@@ -221,7 +221,7 @@ test.each(['runs', 'opens its listeners'])(
   },
 )
 
-test('a removed member stays away, and a stop waits until it has let go of its directory', async () => {
+test('a removed member stays parked, and a stop waits until a member has released its directory', async () => {
   const { starter, world, after, publish } = scene()
   await starter.start()
   world.opened[0]!.onRemoved()
@@ -234,7 +234,7 @@ test('a removed member stays away, and a stop waits until it has let go of its d
   expect(leaving.world.running).toBe(0)
 })
 
-test('a fenced member without room tries again by itself, and one with damage can start once that is mended', async () => {
+test('a fenced member without space retries by itself, and one with damage can start after the repair', async () => {
   let code: ErrorCode | undefined = 'NO_SPACE'
   const logEnd = { term: 1, committed: 1, lastIndex: 1, lastLogTerm: 1 }
   const readLogEnd = () =>

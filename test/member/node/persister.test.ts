@@ -1,5 +1,5 @@
-// The queue to the log: whatever the disk does meanwhile, the log ends up as if every Ready had been stored by itself, in order,
-// and nothing is reported before it is stored.
+// The queue of Readies for the WAL. Whatever the disk does, the log ends up as if every Ready had
+// been stored by itself, in order, and nothing is reported before it is stored.
 
 import { describe, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -20,7 +20,7 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 class SlowLog implements LogWriter {
   readonly model = new LogModel()
   readonly saves: LogBatch[] = []
-  /** Indexes of the snapshots whose files have their names. */
+  /** The indexes of the snapshots whose files have their final names. */
   readonly files = new Set<number>()
   isFull = false
   isBroken = false
@@ -31,7 +31,7 @@ class SlowLog implements LogWriter {
     await new Promise<void>((resolve) => this.#waiting.push(resolve))
     if (this.isBroken) throw new RaftbaseError('DISK_FAILED', 'broken')
     if (this.isFull) throw new RaftbaseError('NO_SPACE', 'no space')
-    // As the real one: entries follow what is there.
+    // As in the real WAL, entries must not leave a gap.
     const next = (batch.snapshot?.index ?? this.model.lastIndex) + 1
     const first = batch.entries[0]
     if (first !== undefined && first.index > next) throw new Error(`gap: ${first.index} > ${next}`)
@@ -45,7 +45,7 @@ class SlowLog implements LogWriter {
     return this.#waiting.length > 0
   }
 
-  /** Ends the save under way. */
+  /** Finishes the save that is in progress. */
   finish(): void {
     this.#waiting.shift()?.()
   }
@@ -94,15 +94,15 @@ function setUp() {
   return { wal, timers, persister, persisted, left, space, failures }
 }
 
-/** Everything that needs no further event happens. */
+/** Runs everything that needs no further event. */
 async function settle(): Promise<void> {
   await new Promise((resolve) => {
     setImmediate(resolve)
   })
 }
 
-describe('the queue to the log', () => {
-  test('shares one save among what became ready during the last', async () => {
+describe('the persister', () => {
+  test('shares one save among the Readies that arrived during the previous one', async () => {
     const { wal, persister, persisted, left } = setUp()
     persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
     persister.enqueue(ready(2, { entries: [entry(2, 1)] }))
@@ -147,13 +147,13 @@ describe('the queue to the log', () => {
     expect(wal.model.entries).toHaveLength(600)
   })
 
-  test('reports at once what stores nothing while nothing is under way', () => {
+  test('reports a Ready that stores nothing at once if no save is in progress', () => {
     const { persister, persisted } = setUp()
     persister.enqueue(ready(1))
     expect(persisted).toEqual([1])
   })
 
-  test('keeps what comes behind a snapshot waiting for its file, and stores it behind the snapshot', async () => {
+  test('holds the Readies after a snapshot until its file is named, and stores them after the snapshot', async () => {
     const { wal, persister, persisted } = setUp()
     const file = Promise.withResolvers<void>()
     persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
@@ -175,7 +175,7 @@ describe('the queue to the log', () => {
     expect(wal.saves.at(-1)).toMatchObject({ snapshot: { index: 9 }, entries: [{ index: 10 }] })
   })
 
-  test('ends when what must be done before fails', async () => {
+  test('fails when the step before a Ready fails', async () => {
     const { persister, failures } = setUp()
     persister.enqueue(ready(1, { snapshot: snapshotAt(9, 2) }), () =>
       Promise.reject(new Error('no')),
@@ -184,7 +184,7 @@ describe('the queue to the log', () => {
     expect(failures).toHaveLength(1)
   })
 
-  test('tries a full disk again and again, says so once, and is not taken for a hung one', async () => {
+  test('keeps retrying a full disk, reports it once, and does not count it as hung', async () => {
     const { wal, timers, persister, persisted, space, failures } = setUp()
     wal.isFull = true
     persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
@@ -223,7 +223,7 @@ describe('the queue to the log', () => {
     }
     expect(persisted.at(-1)).toBe(20_000)
     expect(wal.saves.at(-1)!.hardState).toEqual(hardState(1, 20_000))
-    // The newest messages; dropping old ones is what a network may do as well.
+    // The newest messages are kept. A network may drop the old ones just as well.
     expect(left.length).toBeLessThanOrEqual(1 + 4096 + 256)
     expect(left.at(-1)).toBe(20_000)
   })
@@ -240,11 +240,11 @@ describe('the queue to the log', () => {
   })
 })
 
-describe('what is not stored is never reported', () => {
+describe('a Ready that is not stored is never reported', () => {
   test.each([
     ['the disk has failed', { isBroken: true }],
     ['a write without space was left half done', { isFull: true, isFailed: true }],
-  ])('once %s: neither that nor anything behind it', async (_, trouble) => {
+  ])('once %s, neither that Ready nor any later one is reported', async (_, trouble) => {
     const { wal, timers, persister, persisted, left, failures } = setUp()
     Object.assign(wal, trouble)
     persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
@@ -260,7 +260,7 @@ describe('what is not stored is never reported', () => {
     await persister.stop()
   })
 
-  test('nor a snapshot before its file has a name, however much waits behind it', async () => {
+  test('a snapshot is not reported before its file is named, however many Readies wait behind it', async () => {
     const { wal, persister, persisted } = setUp()
     persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
     const file = Promise.withResolvers<void>()
@@ -284,7 +284,7 @@ describe('what is not stored is never reported', () => {
   })
 })
 
-test('a disk that has answered is no slow one, and of too many messages the newest are kept', async () => {
+test('a disk that has responded does not count as slow, and of too many messages the newest are kept', async () => {
   const { wal, timers, persister, left } = setUp()
   persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
   persister.enqueue(ready(2, { entries: [entry(2, 1)] }))
@@ -301,7 +301,7 @@ test('a disk that has answered is no slow one, and of too many messages the newe
   expect(left).toEqual([1, ...Array.from({ length: 4096 }, (_, i) => 5002 - 4095 + i)])
 })
 
-test('a stop while a full disk is waited for leaves no timer', async () => {
+test('a stop during the wait for a full disk leaves no timer', async () => {
   const { wal, timers, persister } = setUp()
   wal.isFull = true
   persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
@@ -317,9 +317,9 @@ function batch(index: number, sync: boolean): LogBatch {
   return { snapshot: undefined, entries: [entry(index, 1)], hardState: undefined, sync }
 }
 
-test('batches that become one are flushed if one of them has to be, and stay as they are themselves', () => {
+test('a merged batch is fsynced if one of its parts must be, and the parts are not modified', () => {
   const commit = { ...batch(1, false), entries: [], hardState: hardState(1, 1) }
-  // The core goes on using the lists of entries that it has handed out.
+  // The core keeps using the lists of entries that it has handed out.
   const parts = [batch(1, true), batch(2, false), commit]
   const merged = merge(parts)!
   expect([merged.sync, merged.entries.length, merged.hardState]).toEqual([true, 2, hardState(1, 1)])
@@ -352,7 +352,7 @@ test.each(Array.from({ length: 30 }, (_, seed) => seed))(
       wal.finish()
       timers.advance(250)
       await settle()
-      // What is reported is what the log holds, neither more nor less.
+      // The reported Ready matches the log's contents exactly.
       const reported = persisted.at(-1) ?? 0
       expect(wal.model.describe()).toBe(states[reported])
     }
@@ -369,7 +369,9 @@ test.each(Array.from({ length: 30 }, (_, seed) => seed))(
   },
 )
 
-/** Entries that follow or replace, a snapshot behind the end, a hard state, or nothing. */
+/**
+ * Returns entries that append or overwrite, a snapshot beyond the end, a hard state, or nothing.
+ */
 function randomParts(
   prng: SeededPrng,
   model: LogModel,

@@ -1,4 +1,4 @@
-// What becomes of a request between its arrival and its answer (docs/decisions/consensus.md#0009).
+// The life cycle of a proposal from its arrival to its outcome (docs/decisions/consensus.md#0009).
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -50,7 +50,7 @@ function send(proposals: Proposals<string>, term: number): number[] {
   return taken.map((proposal) => proposal.sequence)
 }
 
-test('a request is answered when its entry is applied, once', async () => {
+test('a request completes once, when its entry is applied', async () => {
   const { proposals } = table()
   const { outcome, done } = add(proposals)
   expect(send(proposals, 1)).toEqual([1])
@@ -61,7 +61,7 @@ test('a request is answered when its entry is applied, once', async () => {
   expect(proposals.count).toBe(0)
 })
 
-test('a request nobody took ends as certainly not done, a sent one as unknown (promise 4)', async () => {
+test('an unsent request times out as definitely not applied, and a sent one as unknown (guarantee 4)', async () => {
   const { proposals, clock } = table()
   const sent = add(proposals, { timeoutMs: 100 })
   send(proposals, 1)
@@ -76,7 +76,7 @@ test('a request nobody took ends as certainly not done, a sent one as unknown (p
   expect(waiting.outcome.value).toBe('TIMEOUT')
 })
 
-test('what was sent in a term is not sent in another before a later term has been applied (promise 4)', () => {
+test('a request that was sent in one term is not sent in another until a later term has been applied (guarantee 4)', () => {
   const { proposals } = table()
   void add(proposals)
   expect(send(proposals, 1)).toEqual([1])
@@ -88,7 +88,7 @@ test('what was sent in a term is not sent in another before a later term has bee
   expect(send(proposals, 2)).toEqual([1])
 })
 
-test('what was refused in a term is still unknown at its deadline while that term may commit it', async () => {
+test('a refused request is still unknown at its deadline while that term may commit it', async () => {
   const { proposals, clock } = table()
   const { outcome, done } = add(proposals, { timeoutMs: 10 })
   send(proposals, 1)
@@ -99,7 +99,7 @@ test('what was refused in a term is still unknown at its deadline while that ter
   expect(outcome.value).toBe('OUTCOME_UNKNOWN')
 })
 
-test('a request that a leader does not take now waits for the next tick', () => {
+test('a request that a leader refuses temporarily waits for the next tick', () => {
   const { proposals } = table()
   void add(proposals)
   send(proposals, 1)
@@ -109,7 +109,7 @@ test('a request that a leader does not take now waits for the next tick', () => 
   expect(send(proposals, 1)).toEqual([1])
 })
 
-test('a request that a leader will never take fails at once', async () => {
+test('a request that a leader refuses permanently fails at once', async () => {
   const { proposals } = table()
   const { outcome, done } = add(proposals)
   send(proposals, 1)
@@ -128,7 +128,7 @@ test('a refusal of an earlier term changes nothing', () => {
   expect(proposals.hasUnsent).toBe(false)
 })
 
-test('a new connection to the same leader carries the requests of its term again', () => {
+test('a new connection to the same leader resends the requests of its term', () => {
   const { proposals } = table()
   void add(proposals)
   void add(proposals)
@@ -139,7 +139,7 @@ test('a new connection to the same leader carries the requests of its term again
   expect(proposals.hasUnsent).toBe(false)
 })
 
-test('the table refuses what exceeds its bounds with a definite error (promise 8)', async () => {
+test('the table rejects requests beyond its bounds with a definite error (guarantee 8)', async () => {
   const { proposals } = table({ proposalsMax: 2, proposalBytesMax: 10 })
   void add(proposals, { bytes: 6 })
   const large = add(proposals, { bytes: 5 })
@@ -151,7 +151,7 @@ test('the table refuses what exceeds its bounds with a definite error (promise 8
   expect(third.outcome.value).toBe('OVERLOADED')
 })
 
-test('the room of what was answered is there again, however often (promise 8)', async () => {
+test('a completed request frees its capacity every time (guarantee 8)', async () => {
   const { proposals } = table({ proposalsMax: 1, proposalBytesMax: 10 })
   for (let sequence = 1; sequence <= 20; sequence++) {
     const { outcome, done } = add(proposals, { bytes: 10 })
@@ -162,11 +162,11 @@ test('the room of what was answered is there again, however often (promise 8)', 
   }
 })
 
-test('an installed snapshot makes the outcome of what was sent before it unknown', async () => {
+test('an installed snapshot makes the outcome of the requests that were sent before it unknown', async () => {
   const { proposals } = table()
   const old = add(proposals)
   send(proposals, 1)
-  // The snapshot may end in the midst of its term.
+  // The snapshot may end in the middle of its term.
   const last = add(proposals)
   send(proposals, 2)
   const later = add(proposals)
@@ -180,7 +180,7 @@ test('an installed snapshot makes the outcome of what was sent before it unknown
   ])
 })
 
-test('a client that leaves takes its unsent request along, not its sent one', async () => {
+test("an abort drops a client's unsent request, but not its sent one", async () => {
   const { proposals } = table()
   const gone = new AbortController()
   const sent = add(proposals, { signal: gone.signal })
@@ -205,7 +205,7 @@ test('batches respect their byte bound and keep the order of arrival', () => {
   expect(proposals.takeUnsent(1, 8).map((p) => p.sequence)).toEqual([3])
 })
 
-test('closing answers everything: unsent as not done, sent as unknown', async () => {
+test('closing fails unsent requests as not applied, and sent ones as unknown', async () => {
   const { proposals } = table()
   const sent = add(proposals)
   send(proposals, 1)
@@ -220,7 +220,7 @@ test('closing answers everything: unsent as not done, sent as unknown', async ()
   ])
 })
 
-test('what may be proposed only once is handed over at once and never again, and fails when another term begins', async () => {
+test('a once-only request is proposed at once and never again, and fails when another term begins', async () => {
   const { proposals, clock } = table({ proposalsMax: 100, proposalBytesMax: 10 })
   const once = (accepted: boolean, timeoutMs = 1000) =>
     proposals.addOnce({ timeoutMs, read: (result) => result }, () =>
@@ -243,28 +243,28 @@ test('what may be proposed only once is handed over at once and never again, and
   await expect(once(true).answer).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
 })
 
-test('what waits for another term keeps its place in front of what came later', () => {
+test('a request that waits for another term keeps its place in front of later ones', () => {
   const { proposals } = table()
   void add(proposals)
   send(proposals, 1)
   proposals.refused(1, [1], undefined)
   proposals.retryRefused()
   for (let i = 0; i < 3; i++) void add(proposals, { bytes: 4 })
-  // The first is not to be had in this term, and only one of the others fits.
+  // The first cannot be sent in this term, and only one of the others fits.
   expect(proposals.takeUnsent(2, 4).map(({ sequence }) => sequence)).toEqual([2])
   proposals.termApplied(2)
   expect(send(proposals, 2)).toEqual([1, 3, 4])
 })
 
-test('a request is in line once, whatever gives it back, and not at all once it is answered', async () => {
+test('a request is queued only once, whatever puts it back, and not at all once it has completed', async () => {
   const { proposals } = table()
   void add(proposals)
   const second = add(proposals)
   send(proposals, 1)
-  // A connection that closes again at once.
+  // The connection is reopened twice in a row.
   for (let i = 0; i < 2; i++) proposals.sendAgain(1)
   expect(send(proposals, 1)).toEqual([1, 2])
-  // Refused, and then the connection is made anew, and then the term ends.
+  // The requests are refused, then the connection is reopened, and then the term ends.
   proposals.refused(1, [1, 2], undefined)
   proposals.refused(1, [1, 2], undefined)
   proposals.sendAgain(1)
@@ -279,7 +279,7 @@ test('a request is in line once, whatever gives it back, and not at all once it 
   expect(proposals.hasUnsent).toBe(false)
 })
 
-test('whatever became of a request, nobody holds on to it (promise 8)', async () => {
+test('the table keeps no reference to a request, whatever its outcome (guarantee 8)', async () => {
   const { proposals, clock } = table()
   const refs: WeakRef<object>[] = []
   const enter = (): number => {
@@ -293,7 +293,7 @@ test('whatever became of a request, nobody holds on to it (promise 8)', async ()
   const applied = enter()
   send(proposals, 1)
   proposals.applied(applied, 'done')
-  // Refused for now, and answered before it is sent again.
+  // This request is refused temporarily, and completes before it is resent.
   const refused = enter()
   send(proposals, 1)
   proposals.refused(1, [refused], undefined)

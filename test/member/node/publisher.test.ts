@@ -1,4 +1,4 @@
-// A member tells the cluster what it is until the cluster has it recorded, and then no more.
+// A member publishes its attributes until the cluster has recorded them, and then stops.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -32,7 +32,7 @@ function scene(recorded: MemberRecord | undefined) {
       attempts.push({
         request,
         async end(taken = false) {
-          // As the state machine: none means as they are.
+          // As in the state machine, an empty list keeps the recorded URLs.
           const known = cluster.recorded?.peerUrls ?? []
           const peerUrls = request.peerUrls.length === 0 ? known : request.peerUrls
           if (taken) cluster.recorded = { ...request, peerUrls }
@@ -49,7 +49,7 @@ function scene(recorded: MemberRecord | undefined) {
   return { timers, cluster, attempts, publisher }
 }
 
-test('it tries once at a time, again after a while, and no more once it is recorded', async () => {
+test('the publisher makes one attempt at a time, retries after a while, and stops once it is recorded', async () => {
   const { timers, attempts, publisher } = scene({ ...OWN, version: '' })
   publisher.wake()
   publisher.wake()
@@ -73,7 +73,7 @@ test.each([
   ['version', { version: '0' }],
   ['feature level', { level: 0 }],
 ])(
-  'an entry that puts something else in place of its %s is answered at once',
+  "an entry that changes the member's recorded %s causes it to publish at once",
   async (_, changes) => {
     const { cluster, attempts, publisher } = scene(OWN)
     publisher.applied()
@@ -87,7 +87,7 @@ test.each([
   },
 )
 
-test('where its peers reach it, it says once: what the cluster changes later stays so', async () => {
+test('peer URLs are published only once, so a later change by the cluster stays', async () => {
   const { cluster, attempts, publisher } = scene({ ...OWN, peerUrls: ['http://old:2380'] })
   publisher.wake()
   expect(attempts[0]!.request.peerUrls).toEqual(OWN.peerUrls)
@@ -102,7 +102,7 @@ test('where its peers reach it, it says once: what the cluster changes later sta
   expect(cluster.recorded.peerUrls).toEqual(moved)
 })
 
-test('a stop ends its attempts, also when one is under way', async () => {
+test("a stop ends the publisher's attempts, even if one is in progress", async () => {
   const { timers, attempts, publisher } = scene(undefined)
   publisher.wake()
   publisher.stop()

@@ -1,4 +1,4 @@
-// Readiness rests on a linearizable read that was answered lately: an old answer makes nobody ready.
+// Readiness requires a recent successful linearizable read. An old one is not enough.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -27,7 +27,7 @@ function scene() {
   return { timers, asked, told, readiness }
 }
 
-test('an answer counts from when it was asked for, and makes ready for so long', async () => {
+test('a successful read counts from its start, and keeps the member ready for a limited time', async () => {
   const { timers, asked, told, readiness } = scene()
   readiness.start()
   timers.advance(PERIOD_MS / 2)
@@ -35,7 +35,7 @@ test('an answer counts from when it was asked for, and makes ready for so long',
   asked[0]!.answer()
   await setImmediate()
   expect([readiness.isFresh, told]).toEqual([true, [true]])
-  // Nobody answers any more. One question waits at a time.
+  // No further read succeeds. Only one is in progress at a time.
   timers.advance(FRESH_MS - PERIOD_MS / 2)
   expect([readiness.isFresh, asked.length]).toEqual([true, 2])
   timers.advance(1)
@@ -45,7 +45,7 @@ test('an answer counts from when it was asked for, and makes ready for so long',
   expect(asked[1]!.timeoutMs).toBe(FRESH_MS)
 })
 
-test('a failed question makes nobody ready, and the next one is asked', async () => {
+test('a failed read does not make the member ready, and another read follows', async () => {
   const { timers, asked, told, readiness } = scene()
   readiness.start()
   asked[0]!.fail(new Error('no leader'))
@@ -57,12 +57,12 @@ test('a failed question makes nobody ready, and the next one is asked', async ()
   await setImmediate()
   readiness.wake()
   expect(told).toEqual([true])
-  // What else decides may have changed: whoever watches looks again now and then.
+  // Other conditions may have changed, so listeners are notified periodically.
   timers.advance(2 * PERIOD_MS)
   expect([told, asked.length]).toEqual([[true, true, true], 3])
 })
 
-test('what was confirmed before a stop says nothing about the member that starts next', async () => {
+test('a confirmation from before a stop does not count for the next member', async () => {
   const { timers, asked, readiness } = scene()
   readiness.start()
   asked[0]!.answer()

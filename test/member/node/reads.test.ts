@@ -1,4 +1,5 @@
-// Reads that wait for a leader to confirm its leadership: asked in rounds, again when refused or late, each ended once.
+// Reads wait for a leader to confirm its leadership. They are sent in rounds, retried when refused
+// or late, and each completes once.
 
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -35,7 +36,7 @@ test('reads of one turn share a round and are released once its index is applied
   expect([first.outcome, second.outcome, reads.count]).toEqual(['done', 'done', 0])
 })
 
-test('a refused round is not asked again before a tick has passed', () => {
+test('a refused round is not retried before a tick has passed', () => {
   const { reads } = setUp()
   wait(reads)
   reads.refused(reads.startRound()!)
@@ -54,7 +55,7 @@ test('a refused read still ends at its deadline', async () => {
   expect([read.outcome, reads.count]).toEqual(['TIMEOUT', 0])
 })
 
-test('the answer to a round that was asked again meanwhile is not taken', async () => {
+test('the response to a round that has been retried meanwhile is ignored', async () => {
   const { reads } = setUp()
   const read = wait(reads)
   const late = reads.startRound()!
@@ -69,7 +70,7 @@ test('the answer to a round that was asked again meanwhile is not taken', async 
   expect(read.outcome).toBe('done')
 })
 
-test('more reads than the bound are refused at once; closing ends all that wait (promise 8)', async () => {
+test('reads beyond the bound are rejected at once, and closing fails all waiting reads (guarantee 8)', async () => {
   const { reads } = setUp(2)
   const waiting = [wait(reads), wait(reads)]
   const third = wait(reads)
@@ -87,7 +88,7 @@ test.each([
   ['was asked', (reads: Reads) => void reads.startRound()],
   ['waits for the state', (reads: Reads) => reads.confirmed(reads.startRound()!, 9, 1)],
 ])(
-  'a read that %s ends at its deadline and not before, and is not answered again',
+  'a read that %s fails at its deadline and not before, and completes only once',
   async (_, bring) => {
     const { reads } = setUp(1)
     const read = wait(reads, 100)
@@ -100,7 +101,7 @@ test.each([
     reads.applied(9)
     reads.sweep(1000)
     reads.retryRefused()
-    // Its place is free, and nothing of it is asked again.
+    // The read's slot is free, and it is not retried.
     expect([reads.count, reads.hasUnsent]).toEqual([0, false])
     const next = wait(reads)
     reads.confirmed(reads.startRound()!, 9, 9)
@@ -109,7 +110,7 @@ test.each([
   },
 )
 
-test('what was refused is asked again together with what has come since, once', async () => {
+test('refused reads are retried once, together with those that have arrived since', async () => {
   const { reads } = setUp()
   const first = wait(reads)
   reads.refused(reads.startRound()!)
@@ -135,7 +136,7 @@ test('closing ends reads wherever they wait', async () => {
   expect([reads.count, reads.hasUnsent]).toEqual([0, false])
 })
 
-test('whatever became of a read, nobody holds on to it (promise 8)', async () => {
+test('the table keeps no reference to a read, whatever its outcome (guarantee 8)', async () => {
   const { reads } = setUp()
   const refs: WeakRef<object>[] = []
   const enter = (): void => {
@@ -145,13 +146,13 @@ test('whatever became of a read, nobody holds on to it (promise 8)', async () =>
   }
   enter()
   reads.confirmed(reads.startRound()!, 1, 1)
-  // Refused, asked again, and confirmed before the state is there.
+  // This read is refused, retried, and confirmed before its index is applied.
   enter()
   reads.refused(reads.startRound()!)
   reads.retryRefused()
   reads.confirmed(reads.startRound()!, 5, 1)
   reads.applied(5)
-  // Late, and over before it is asked again.
+  // This read is late, and expires before it is retried.
   enter()
   reads.startRound()
   reads.sweep(1000)

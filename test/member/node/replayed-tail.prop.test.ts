@@ -1,5 +1,6 @@
-// What a start makes of a log, against a plain list of its entries: whatever was written, replaced and committed in it, the core
-// begins with the log as it ends, the state with everything committed and nothing else, and memory with a bounded part of it.
+// Compares the replay of a log with a plain list of its entries. Whatever was written, overwritten
+// and committed, the core begins with the log's final contents, the state has exactly the committed
+// entries, and memory holds a bounded part of the log.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -10,12 +11,12 @@ import type { Entry } from '../../../member/src/raft/types.ts'
 import { hardState, LogModel, MEMBER, snapshotAt } from '../../support/log-harness.ts'
 
 const TAIL_BYTES = 20_000
-/** What an entry counts beside its data. */
+/** The bytes that an entry counts in addition to its data. */
 const OVERHEAD_BYTES = 200
 
 function put(index: number, term: number, bytes: number): Entry {
   const key = Buffer.from(`k${index % 5}`)
-  // The value tells which entry it was, of those that ever had this index.
+  // The value distinguishes the entries that ever had this index.
   const value = Buffer.alloc(bytes, `${index}/${term} `)
   const request = { type: 'put', key, value } as const
   const data = encodeRequest({ origin: MEMBER, sequence: index, request })
@@ -41,10 +42,10 @@ function stateOf(entries: readonly Entry[]): StateMachine {
 }
 
 test.each(Array.from({ length: 8 }, (_, seed) => seed))(
-  'a log of random writes, seed %i',
+  'the replay of a log of random writes matches the model, seed %i',
   (seed) => {
     const prng = new SeededPrng(seed)
-    // Every other one begins behind a snapshot.
+    // Every second log begins after a snapshot.
     const before = seed % 2 === 0 ? [] : [put(1, 1, 9), put(2, 1, 9), put(3, 1, 9)]
     const stateMachine = stateOf(before)
     const after = before.length === 0 ? undefined : snapshotAt(before.length, 1)
@@ -58,7 +59,7 @@ test.each(Array.from({ length: 8 }, (_, seed) => seed))(
     let term = 1
     let commit = before.length
     for (let i = 0; i < 150; i++) {
-      // Only what nobody knows to be committed is ever replaced.
+      // Only entries that are not known to be committed are ever overwritten.
       const back = prng.next(4) === 0 ? prng.next(model.lastIndex - commit + 1) : 0
       if (back > 0) term++
       const first = model.lastIndex + 1 - back
@@ -69,7 +70,7 @@ test.each(Array.from({ length: 8 }, (_, seed) => seed))(
       if (prng.next(2) === 0) commit += prng.next(last - commit + 1)
       const batch = { snapshot: undefined, entries, hardState: hardState(term, commit) }
       model.apply(batch)
-      // The memory of what is read is used again.
+      // The reader reuses the memory of the entries.
       const copies = entries.map((entry) => ({ ...entry, data: entry.data.slice() }))
       Array.from(tail.add({ ...batch, entries: copies }))
       for (const { data } of copies) data.fill(0)
@@ -84,7 +85,7 @@ test.each(Array.from({ length: 8 }, (_, seed) => seed))(
     expect(initial.logStart.term).toBe(
       [...before, ...model.entries][initial.logStart.index - 1]?.term ?? 0,
     )
-    // What is applied is kept as far as it fits, the rest in any case.
+    // Applied entries are kept as far as they fit, and the others always.
     const isWithAnyApplied = kept.some(({ index }) => index <= commit)
     expect(isWithAnyApplied && sizeOf(kept) > TAIL_BYTES).toBe(false)
     expect(tail.appliedBytes).toBe(

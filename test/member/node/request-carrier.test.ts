@@ -1,4 +1,5 @@
-// Requests that other members carry to a leader: one that was refused for good is never applied (promise 4).
+// The requests that other members forward to a leader. One that was refused permanently is never
+// applied (guarantee 4).
 
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
@@ -17,7 +18,7 @@ const FORWARD: Forward = {
   requests: [{ sequence: 7, data: new Uint8Array(1) }],
 }
 
-/** A leader whose log and disk take what `state` says. */
+/** Returns a leader whose log and disk accept requests according to `state`. */
 function scene() {
   const state = { hasRoom: true, hasSpace: true, isTransferring: false, proposedCount: 0 }
   const answers: NodeMessage[] = []
@@ -65,7 +66,7 @@ test('forwarded requests count as contact with a follower only in the term of th
 test.each([
   ['overloaded', { hasRoom: false }],
   ['noSpace', { hasSpace: false }],
-])('what was refused as %s is not taken from a copy that comes later', (reason, lack) => {
+])('a request that was refused as %s is not proposed from a later copy', (reason, lack) => {
   const { state, answers, carrier } = scene()
   Object.assign(state, lack)
   carrier.onForward(PEER, FORWARD)
@@ -77,7 +78,7 @@ test.each([
   expect(state.proposedCount).toBe(1)
 })
 
-test('what came during a hand-over that failed is taken when it comes again', () => {
+test('a request that arrived during a failed leadership transfer is proposed when it is resent', () => {
   const { state, answers, carrier } = scene()
   state.isTransferring = true
   carrier.onForward(PEER, FORWARD)

@@ -1,4 +1,4 @@
-// Which requests are too large for a cluster, and what is said of them.
+// Which requests are too large for a cluster, and the errors for them.
 
 import { expect, test } from 'vitest'
 import type { MemberRecord } from '../../../member/src/apply/request.ts'
@@ -18,7 +18,7 @@ function clusterOf(level: number, ...versions: readonly string[]) {
   return { level, members: new Map(records.map((record) => [record.id, record])) }
 }
 
-test('the setting is the limit, with what the encoding adds', () => {
+test('the limit is the setting plus the overhead of the encoding', () => {
   const cluster = clusterOf(2, '0.3.0', '')
   expect(whyTooLarge(REQUEST_BYTES_MAX + 1024, SETTINGS, cluster)).toBeUndefined()
   expect(whyTooLarge(REQUEST_BYTES_MAX + 1025, SETTINGS, cluster)).toMatchObject({
@@ -27,7 +27,7 @@ test('the setting is the limit, with what the encoding adds', () => {
   })
 })
 
-test('a member of version 0.1 keeps out what it could not be sent, and is named', () => {
+test('a member of version 0.1 blocks requests that it could not receive, and is named in the error', () => {
   const cluster = clusterOf(0, '0.2.0', '0.1.0')
   expect(whyTooLarge(OLD_BYTES_MAX - 4096, SETTINGS, cluster)).toBeUndefined()
   expect(whyTooLarge(OLD_BYTES_MAX - 4095, SETTINGS, cluster)).toMatchObject({

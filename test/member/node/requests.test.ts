@@ -1,5 +1,6 @@
-// What becomes of requests in a whole cluster: carried to the leader, answered once, applied at most once whatever is lost
-// or sent twice, and honest about what nobody can know (docs/architecture.md, promise 4, docs/decisions/consensus.md#0009).
+// Requests in a whole cluster are forwarded to the leader and complete once. They are applied at
+// most once whatever is lost or duplicated, and an unknown outcome is reported as such
+// (docs/architecture.md, guarantee 4; docs/decisions/consensus.md#0009).
 
 import { describe, expect, test } from 'vitest'
 import type { Forward } from '../../../member/src/transport/transport.ts'
@@ -34,7 +35,7 @@ function others(cluster: MemberCluster, host: Host): readonly Host[] {
 }
 
 describe('a request at a follower', () => {
-  test('is carried to the leader and answered by what the follower applies', async () => {
+  test('is forwarded to the leader and completes when the follower applies it', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const [follower] = cluster.followers as [Host]
     const write = put(follower, 'a', '1')
@@ -46,7 +47,7 @@ describe('a request at a follower', () => {
     expect(await valueAt(cluster.leader, 'a')).toBe('1')
   })
 
-  test('requests of one turn travel together', async () => {
+  test('travels together with the other requests of its turn', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const forwards: Forward[] = []
     cluster.network.lose((message) => {
@@ -72,11 +73,11 @@ describe('a request at a follower', () => {
     expect(await versionAt(follower, 'a')).toBe(1)
   })
 
-  test('that a leader took to its grave unsent is proposed anew, once', async () => {
+  test('is proposed again, once, if the leader died before replicating it', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [follower, other] = cluster.followers as [Host, Host]
-    // The leader has it and cannot tell anybody.
+    // The leader has the entry but cannot replicate it.
     for (const host of [follower, other]) cluster.network.cut(leader.id, host.id)
     const write = put(follower, 'a', '1')
     await cluster.pass(5)
@@ -95,14 +96,14 @@ describe('a request at a follower', () => {
 })
 
 describe('a request that is sent twice', () => {
-  test('is proposed once when the connection to the leader was made anew', async () => {
+  test('is proposed once when the connection to the leader was reopened', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [follower] = cluster.followers as [Host]
     let carried = 0
     cluster.network.lose((message) => {
       if (message.type === 'Forward') carried++
-      // Nothing is acknowledged meanwhile: the requests stay open.
+      // No entry is acknowledged meanwhile, so the requests stay pending.
       return message.type === 'MsgAppResp'
     })
     const writes = Array.from({ length: 10 }, (_, i) => put(follower, `k${i}`))
@@ -119,7 +120,7 @@ describe('a request that is sent twice', () => {
     }
   })
 
-  test('was lost with a connection that was back at once, and is answered all the same', async () => {
+  test('completes although its first copy was lost with a connection that reopened at once', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [follower] = cluster.followers as [Host]
@@ -147,7 +148,7 @@ describe('a request that is sent twice', () => {
     leader.member!.driver.onNodeMessage(follower.id, forward!)
     await cluster.pass(HEARTBEAT_MS)
     expect(await versionAt(leader, 'a')).toBe(1)
-    // Nor in a later term, at another leader.
+    // It changes nothing in a later term, at another leader, either.
     cluster.kill(leader)
     const successor = await cluster.agreedLeader()
     successor.member!.driver.onNodeMessage(follower.id, forward!)
@@ -155,7 +156,7 @@ describe('a request that is sent twice', () => {
     for (const host of cluster.running) expect(await versionAt(host, 'a')).toBe(1)
   })
 
-  test('under lost and doubled messages every request that is done was applied once, and none else twice', async () => {
+  test('is applied once if it succeeds and never twice, under lost and duplicated messages', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     let count = 0
     cluster.network.lose(() => ++count % 4 === 0)
@@ -192,7 +193,7 @@ describe('a request that is sent twice', () => {
 })
 
 describe('a request that cannot be done', () => {
-  test('at a leader cut off from everybody ends as unknown at its deadline, and no earlier', async () => {
+  test('at an isolated leader ends as unknown at its deadline, and no earlier', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     cluster.network.isolate(leader.id)
@@ -205,7 +206,7 @@ describe('a request that cannot be done', () => {
     expect(tookMs).toBeLessThanOrEqual(2000 + 250)
   })
 
-  test('without a leader ends as certainly not done, and really is not (promise 4)', async () => {
+  test('without a leader ends as definitely not applied, and never is (guarantee 4)', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [follower, other] = cluster.followers as [Host, Host]
@@ -219,7 +220,7 @@ describe('a request that cannot be done', () => {
     for (const host of [leader, follower, other]) expect(await versionAt(host, 'a')).toBe(0)
   })
 
-  test('because the member stops is answered at once: not sent as not done, sent as unknown', async () => {
+  test('because the member stops fails at once: as not applied if it is unsent, and as unknown if it was sent', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const { leader } = cluster
     const [follower] = cluster.followers as [Host]
@@ -255,11 +256,11 @@ describe('a linearizable read', () => {
     const stale = read(old, 'a', 'linearizable', 1000)
     await answered(cluster, stale, 1300)
     expect(stale.outcome).toBe('TIMEOUT')
-    // What was asked for explicitly is still answered.
+    // An explicitly serializable read is still served.
     expect(await valueAt(old, 'a')).toBe('old')
   })
 
-  test('at a follower sees every write that was answered before it, whoever answered', async () => {
+  test('at a follower sees every write that any member acknowledged before it', async () => {
     const cluster = await MemberCluster.started({ count: 3, delayMs: 7 })
     const [first, second] = cluster.followers as [Host, Host]
     for (let i = 0; i < 20; i++) {
@@ -276,7 +277,7 @@ describe('a linearizable read', () => {
     }
   })
 
-  test('is asked again when question or answer is lost', async () => {
+  test('is retried when its request or response is lost', async () => {
     const cluster = await MemberCluster.started({ count: 3 })
     const [follower] = cluster.followers as [Host]
     let lost = 0

@@ -1,5 +1,6 @@
-// Data directories made from a snapshot file: one new cluster whatever the members are called, nothing touched before all is
-// known to be good, and all or nothing at every crash (docs/testing.md, F25, F54).
+// Data directories that are restored from a snapshot file form one new cluster, whatever the
+// members are called. Nothing is written before all checks have passed, and a crash leaves all or
+// nothing (docs/testing.md, F25, F54).
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -52,7 +53,10 @@ function restore(fs: MemoryFileSystem, changed: Partial<RestoreOptions> = {}) {
   })
 }
 
-/** What a member that is started on the directory finds: `restored`, `blank`, or the code that keeps it from starting. */
+/**
+ * Returns what a member finds in the directory: `restored`, `blank`, or the code that keeps it from
+ * starting.
+ */
 async function found(fs: MemoryFileSystem, members = MEMBERS): Promise<string> {
   const identity = identityOf({ token: TOKEN, name: 'n1', members })
   try {
@@ -87,13 +91,13 @@ async function snapshotOf(cluster: MemberCluster, host = cluster.leader): Promis
 }
 
 describe('a cluster restored from a snapshot', () => {
-  test('has the state of the old one and is another cluster, all of its members the same one (F54)', async () => {
+  test('has the state of the old one and a new cluster ID that all its members share (F54)', async () => {
     const old = await MemberCluster.started({ count: 3 })
     for (let i = 0; i < 20; i++) {
       const write = put(old.leader, `k${i % 7}`, `v${i}`)
       await old.until('an answer', () => write.outcome !== 'pending')
     }
-    // From a follower, with everything that was acknowledged before.
+    // A follower's snapshot has every write that was acknowledged before.
     const file = await snapshotOf(old, old.followers[0])
     const source = await loadSnapshot(await diskWith(file), FILE)
     const before = old.leader.member!.status()
@@ -114,7 +118,7 @@ describe('a cluster restored from a snapshot', () => {
     await made.agreedLeader()
     const ids = new Set(made.hosts.map((host) => host.member!.identity.clusterId))
     expect(ids.size).toBe(1)
-    // The same token, names and URLs, and yet not the old cluster.
+    // Token, names and URLs are the same, and yet it is not the old cluster.
     expect(ids.has(before.clusterId)).toBe(false)
     for (const host of made.hosts) {
       expect(await valueAt(host, 'k6')).toBe('v13')
@@ -130,14 +134,14 @@ describe('a cluster restored from a snapshot', () => {
     await made.pass(3000)
     const hashes = made.hosts.map((host) => host.member!.stateMachine.hash())
     expect(new Set(hashes).size).toBe(1)
-    // And it restarts as any other.
+    // The cluster restarts like any other.
     for (const host of made.hosts) made.kill(host)
     await Promise.all(made.hosts.map((host) => made.start(host)))
     await made.agreedLeader()
     expect(await valueAt(made.leader, 'k6')).toBe('new')
   })
 
-  test('is another one for another file, another token, other members or another revision', async () => {
+  test('has another ID for another file, another token, other members or another revision', async () => {
     const other = await fileOf(stateOf([['k1', 'a']]))
     const variants = [
       await restore(await diskWith(SMALL)),
@@ -152,7 +156,7 @@ describe('a cluster restored from a snapshot', () => {
     expect(again.identity.clusterId).toBe(variants[0]!.identity.clusterId)
   })
 
-  test('goes on at a revision nobody has seen, when told to, and lets nobody read before it', async () => {
+  test('continues at a raised revision on request, and makes earlier revisions unreadable', async () => {
     const made = new MemberCluster({ count: 1 })
     const [host] = made.hosts
     await place(host!.fs, FILE, SMALL)
@@ -218,7 +222,7 @@ describe('a restore', () => {
     expect(picture(fs)).toEqual(before)
   })
 
-  test('refuses a disk without room for twice the snapshot, and gives back what it took of one that fills up', async () => {
+  test('refuses a disk without space for twice the snapshot, and frees what it wrote on one that fills up', async () => {
     const small = await diskWith(SMALL)
     const before = picture(small)
     const tooSmall = { freeBytes: () => Promise.resolve(2 * SMALL.length - 1) }
@@ -244,7 +248,7 @@ describe('a restore', () => {
     expect(fs.names('/data/snap')).toHaveLength(1)
   })
 
-  test('refuses a directory that somebody else has filled while the file was read', async () => {
+  test('refuses a directory that another process has filled while the file was read', async () => {
     const fs = await diskWith(SMALL)
     let before: Record<string, string> = {}
     const other = async (): Promise<undefined> => {
@@ -258,7 +262,7 @@ describe('a restore', () => {
     expect(picture(fs)).toEqual(before)
   })
 
-  test('whose snapshot is gone by the first start is damage, not an empty cluster', async () => {
+  test('whose snapshot is gone by the first start counts as damage, and not as an empty cluster', async () => {
     const made = new MemberCluster({ count: 1 })
     const [host] = made.hosts
     await place(host!.fs, FILE, SMALL)
@@ -268,7 +272,7 @@ describe('a restore', () => {
     expect(host!.fs.names('/data')).not.toContain('member.json')
   })
 
-  test('of a file that somebody made up, with checksums that fit, ends with a code or a cluster (X5, X6)', async () => {
+  test('of a forged file with valid checksums ends with an error code or a cluster (X5, X6)', async () => {
     const prng = new SeededPrng(54)
     const capture = SMALL_STATE.capture()
     const data = Buffer.concat([...capture.chunks()])
@@ -287,7 +291,7 @@ describe('a restore', () => {
     expect([...outcomes].toSorted()).toEqual(['SNAPSHOT_CORRUPT', 'SNAPSHOT_REFUSED', 'n1'])
   })
 
-  test('leaves the directory to one of two that come at the same time', async () => {
+  test('leaves the directory to exactly one of several concurrent restores', async () => {
     const fs = await diskWith(SMALL)
     const outcomes = await Promise.allSettled([restore(fs), restore(fs), restore(fs)])
     const done = outcomes.filter(({ status }) => status === 'fulfilled')
@@ -301,7 +305,7 @@ describe('a restore', () => {
     expect(await found(fs)).toBe('restored')
   })
 
-  test('is all or nothing at every operation it may be killed in, and the same again completes it (F54)', async () => {
+  test('is all or nothing when it is killed at any operation, and repeating it completes it (F54)', async () => {
     const alone = { members: MEMBERS.slice(0, 1) }
     const trial = await diskWith(SMALL)
     const first = trial.operationCount

@@ -1,4 +1,4 @@
-// Parts of a member that have failed once, or have been busy once: the second time goes as the first.
+// Parts of a member that have failed or been busy once behave the same way the second time.
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -84,7 +84,7 @@ describe('admission', () => {
     expect([admission.runningMax, world.reads]).toEqual([8, 2])
   })
 
-  test('treats a burst as a burst after a line that was refused, and after a quiet time', async () => {
+  test('treats a burst as a burst after a queue was rejected, and after a quiet period', async () => {
     const { world, admission, arrive, wait } = admitting()
     world.hasLeader = false
     arrive(16)
@@ -101,7 +101,7 @@ describe('admission', () => {
     }
   })
 
-  test('gives places back after an overload, while the load goes on', async () => {
+  test('raises the limit again after an overload, while the load continues', async () => {
     const { world, admission, arrive, wait } = admitting()
     world.readMs = 2000
     arrive(16)
@@ -115,7 +115,7 @@ describe('admission', () => {
   })
 })
 
-test('a disk that fills up a second time is told again, with its own time, and is not a hung one afterwards', async () => {
+test('a disk that fills up a second time is reported again, with its own duration, and does not count as hung afterwards', async () => {
   const timers = new ManualTimers()
   const [space, persisted]: [boolean[], number[]] = [[], []]
   let isFull = false
@@ -155,45 +155,48 @@ test.each([
   ['is made', undefined, [11, 61]],
   ['somebody else has outdone', 'REVISION_COMPACTED', [11, 61]],
   ['has an unknown outcome', 'OUTCOME_UNKNOWN', [11, 16, 66]],
-] as const)('after a compaction that %s, the next comes in its time', async (_, code, expected) => {
-  const timers = new ManualTimers()
-  const revisions: number[] = []
-  const store = { revision: 1, compactRevision: -1 }
-  const proposeHere = (data: Uint8Array): number =>
-    revisions.push((decodeRequest(data).request as { revision: number }).revision)
-  const addOnce = (_options: object, propose: (sequence: number) => number) => {
-    const fails = propose(1) === 1 && code !== undefined
-    return { answer: fails ? Promise.reject(failure(code)) : Promise.resolve() }
-  }
-  const compactor = new AutoCompactor({
-    settings: { autoCompaction: { mode: 'revision', retentionRevisions: 40 } },
-    origin: SELF,
-    driver: { raft: { role: 'leader' }, proposeHere },
-    proposals: { addOnce },
-    stateMachine: () => ({ store, auth: { isUsed: false } }),
-    clock: timers,
-    timers,
-    log,
-  } as never)
-  compactor.start()
-  // Ten revisions a minute.
-  await pass(
-    timers,
-    660_000,
-    1000,
-    () => (store.revision = 1 + Math.round(timers.monotonicMs() / 6000)),
-  )
-  expect(revisions).toEqual(expected)
-})
+] as const)(
+  'after a compaction that %s, the next one is on schedule',
+  async (_, code, expected) => {
+    const timers = new ManualTimers()
+    const revisions: number[] = []
+    const store = { revision: 1, compactRevision: -1 }
+    const proposeHere = (data: Uint8Array): number =>
+      revisions.push((decodeRequest(data).request as { revision: number }).revision)
+    const addOnce = (_options: object, propose: (sequence: number) => number) => {
+      const fails = propose(1) === 1 && code !== undefined
+      return { answer: fails ? Promise.reject(failure(code)) : Promise.resolve() }
+    }
+    const compactor = new AutoCompactor({
+      settings: { autoCompaction: { mode: 'revision', retentionRevisions: 40 } },
+      origin: SELF,
+      driver: { raft: { role: 'leader' }, proposeHere },
+      proposals: { addOnce },
+      stateMachine: () => ({ store, auth: { isUsed: false } }),
+      clock: timers,
+      timers,
+      log,
+    } as never)
+    compactor.start()
+    // The store gains ten revisions a minute.
+    await pass(
+      timers,
+      660_000,
+      1000,
+      () => (store.revision = 1 + Math.round(timers.monotonicMs() / 6000)),
+    )
+    expect(revisions).toEqual(expected)
+  },
+)
 
-test('what one peer has carried says nothing about another, however often that one starts again', () => {
+test("one peer's forwarded requests do not affect another's, however often that peer restarts", () => {
   const filter = new ForwardFilter()
   filter.accept(1, SELF, 'own', 7)
   for (const origin of ['a', 'b', 'c']) filter.accept(1, PEER, origin, 8)
   expect([7, 8].map((sequence) => filter.check(1, SELF, 'own', sequence))).toEqual(['seen', 'new'])
 })
 
-test('however requests end, their bytes are room again', () => {
+test("a request's bytes are freed however it ends", () => {
   const clock = new ManualTimers()
   const proposals = new Proposals<string>({
     clock,
@@ -222,7 +225,7 @@ test('however requests end, their bytes are room again', () => {
   expect(codes).toEqual(['TIMEOUT', 'TIMEOUT', 'NO_SPACE', 'OUTCOME_UNKNOWN', 'SHUTTING_DOWN'])
 })
 
-test('of rounds that overlap, each lets its reads through at its own index, in whatever order they are answered', () => {
+test('overlapping rounds each release their reads at their own index, in whatever order the responses arrive', () => {
   const reads = new Reads({ clock: new ManualTimers(), readsMax: 9, retryMs: 100, origin: SELF })
   const done: number[] = []
   const rounds = [5, 9, 7].map((index) => {
@@ -318,7 +321,7 @@ function leading(ttls: readonly number[], origin: string = SELF) {
 }
 
 describe('the leases of a leader', () => {
-  test('more than one portion ends, one that is not taken holds up no other, and none ends twice', async () => {
+  test('several batches expire, a refused revocation holds up no other, and no lease is revoked twice', async () => {
     const { held, world, wait } = leading(Array<number>(1100).fill(1))
     world.kept = idOf(1)
     await wait(5000)
@@ -328,7 +331,7 @@ describe('the leases of a leader', () => {
     expect([held.size, world.proposedCount]).toEqual([0, 1])
   })
 
-  test('nothing is proposed under the alarm CORRUPT, and what ran out ends after it', async () => {
+  test('no revocation is proposed under the alarm CORRUPT, and expired leases are revoked afterwards', async () => {
     const { held, world, wait } = leading([1])
     world.alarms = new Alarms([{ memberId: PEER, alarm: 'CORRUPT' }])
     await wait(5000)
@@ -338,7 +341,7 @@ describe('the leases of a leader', () => {
     expect(held.size).toBe(0)
   })
 
-  test('a peer is told of each lease in its message once the leader is confirmed, and the list follows renewals', async () => {
+  test('a peer gets a response for each lease once the leader is confirmed, and the list follows renewals', async () => {
     const { leases, sent, confirm, wait } = leading([10, 11])
     await wait(3500)
     const questions = [9, 1, 2].map((number) => ({
@@ -367,7 +370,7 @@ describe('the leases of a leader', () => {
     expect([...step.value]).toEqual(leases.list())
   })
 
-  test('who is deposed before it is confirmed tells nothing', async () => {
+  test('a leader that is deposed before it is confirmed does not respond', async () => {
     const { leases, world, sent, confirm, wait } = leading([10])
     await wait(500)
     leases.onAsk(PEER, {
@@ -379,7 +382,7 @@ describe('the leases of a leader', () => {
     expect(sent).toEqual([])
   })
 
-  test('an answer to an earlier process of a member is taken for none of its questions', () => {
+  test('a response to an earlier process of a member matches none of the current requests', () => {
     const heard: unknown[] = []
     const [before, after] = [SELF, PEER].map((origin) => {
       const { leases } = leading([], origin)

@@ -14,7 +14,7 @@ const LOGIN = {
 } as const
 const EMPTY_LOG = { index: 0, term: 0 }
 
-test('a token lasts from its last use, and needs its letters and its index', () => {
+test("a token's TTL counts from its last use, and both its letters and its index must match", () => {
   const clock = new ManualTimers()
   const tokens = new SimpleTokens(clock, EMPTY_LOG)
   tokens.add({ ...LOGIN, index: 7 })
@@ -39,7 +39,7 @@ test.each([
   expect(tokens.use(`${LETTERS}.${at.index}`) !== undefined).toBe(isKnown)
 })
 
-test('beyond the bound the token that was unused for longest is forgotten', () => {
+test('beyond the bound, the least recently used token is evicted', () => {
   const tokens = new SimpleTokens(new ManualTimers(), EMPTY_LOG)
   for (let index = 1; index <= TOKENS_MAX; index++) tokens.add({ ...LOGIN, index })
   tokens.use(`${LETTERS}.1`)

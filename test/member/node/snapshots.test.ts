@@ -1,4 +1,5 @@
-// Snapshots between whole members: installed in an order that no slow disk and no second sender upsets (docs/testing.md, F34, F39).
+// Snapshots between whole members are installed in an order that neither a slow disk nor a second
+// sender upsets (docs/testing.md, F34, F39).
 
 import { expect, test } from 'vitest'
 import { collectGarbage } from '../../support/garbage.ts'
@@ -13,7 +14,9 @@ import {
 
 const VALUE = 'x'.repeat(2000)
 
-/** A cluster whose leader has forgotten what the last host, which is down, needs. */
+/**
+ * Returns a cluster with one follower that is down and needs entries that the leader has dropped.
+ */
 async function withOneBehind(): Promise<{ cluster: MemberCluster; behind: Host }> {
   const cluster = await MemberCluster.started({
     count: 3,
@@ -21,7 +24,7 @@ async function withOneBehind(): Promise<{ cluster: MemberCluster; behind: Host }
   })
   const [behind] = cluster.followers as [Host]
   cluster.kill(behind)
-  // Entries are forgotten in stretches of 128 KiB.
+  // Entries are dropped in steps of 128 KiB.
   for (let i = 0; i < 150; i++) {
     const write = put(cluster.leader, `k${i}`, VALUE)
     await cluster.until('an answer', () => write.outcome !== 'pending')
@@ -31,7 +34,7 @@ async function withOneBehind(): Promise<{ cluster: MemberCluster; behind: Host }
   return { cluster, behind }
 }
 
-test('entries that arrive while a snapshot gets its name wait behind it (F34)', async () => {
+test("entries that arrive while a snapshot's file is renamed wait behind it (F34)", async () => {
   const { cluster, behind } = await withOneBehind()
   const gate = Promise.withResolvers<void>()
   behind.fs.delay = ({ kind, path }) =>
@@ -42,13 +45,13 @@ test('entries that arrive while a snapshot gets its name wait behind it (F34)', 
   await cluster.until('an answer', () => write.outcome !== 'pending')
   await cluster.pass(10 * HEARTBEAT_MS)
   expect(behind.failure).toBe(undefined)
-  // Nothing was promised on top of a snapshot that has no name yet.
+  // No entry was acknowledged on top of a snapshot that has no final name yet.
   const { progress } = cluster.leader.member!.driver.raft.status()
   expect(progress.find((peer) => peer.id === behind.id)!.match).toBeLessThan(10)
   gate.resolve()
   await cluster.until('the rest', () => behind.member!.status().keyCount === 151, ELECTION_MS)
   expect(await valueAt(behind, 'later')).toBe('1')
-  // And it is what a restart finds.
+  // A restart finds the snapshot.
   cluster.kill(behind)
   behind.fs.losePower('none')
   await cluster.start(behind)
@@ -64,7 +67,7 @@ test('a log of nothing but new keys and history is released as well, across rest
   for (let i = 0; i < 600; i++) {
     const write = put(host, `k${i}`, VALUE)
     await cluster.until('an answer', () => write.outcome !== 'pending')
-    // Never so long in one life that a snapshot would be due by what this life has applied.
+    // No process runs long enough for its own entries to make a snapshot due.
     if (i % 10 !== 9) continue
     cluster.kill(host)
     await cluster.start(host)
@@ -96,7 +99,7 @@ test('a snapshot that is being installed is not thrown away for the next one tha
   expect(behind.failure).toBe(undefined)
 })
 
-test('a transfer that fails again and again is told once, and its success again (F27)', async () => {
+test('a transfer that keeps failing is logged once, and so is its success (F27)', async () => {
   const { cluster, behind } = await withOneBehind()
   const { leader } = cluster
   behind.fs.fault = ({ kind, path, bytes }) =>
@@ -118,7 +121,7 @@ async function* chunksThatNeverEnd(): AsyncGenerator<Uint8Array> {
   yield new Uint8Array(0)
 }
 
-test('what a start keeps of the log in memory counts towards what may be kept', async () => {
+test("the tail that is kept at startup counts towards the tail's bound", async () => {
   const tailBytes = 300_000
   const cluster = await MemberCluster.started({
     count: 1,
@@ -140,12 +143,12 @@ test('what a start keeps of the log in memory counts towards what may be kept', 
   for (let i = 0; i < 200; i++) {
     const answer = put(host, `later${i}`, VALUE)
     await cluster.until('an answer', () => answer.outcome !== 'pending')
-    // Entries are forgotten in stretches of 128 KiB.
+    // Entries are dropped in steps of 128 KiB.
     expect(kept()).toBeLessThan(tailBytes + 2 * 128 * 1024)
   }
 })
 
-test('the state that a snapshot has replaced is let go of (promise 8)', async () => {
+test('the state that a snapshot has replaced is freed (guarantee 8)', async () => {
   const { cluster, behind } = await withOneBehind()
   await cluster.start(behind)
   const replaced = new WeakRef(behind.member!.stateMachine)

@@ -1,5 +1,6 @@
-// Snapshots that fail, overlap or come too early: nothing of them stays behind, in memory or on the disk, and the log is kept until
-// a durable one covers it. How whole members use them is in snapshots.test.ts.
+// Snapshots that fail, overlap or come too early leave nothing behind in memory or on the disk, and
+// the log is kept until a durable snapshot covers it. snapshotter-cluster.test.ts covers whole
+// members.
 
 import { setImmediate } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
@@ -98,17 +99,17 @@ function at(index: number): SnapshotMeta {
   return { index, term: 1, confState: CONF_STATE }
 }
 
-/** What the core asks for: the state that is sent may be newer. */
+/** Returns the core's request for a snapshot. The state that is sent may be newer. */
 function to(peer: MemberId): MsgSnap {
   return { type: 'MsgSnap', from: SELF, to: peer, term: 1, snapshot: at(1) }
 }
 
-/** Whatever needs no further event happens. */
+/** Runs everything that needs no further event. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 20; i++) await setImmediate()
 }
 
-/** What a leader streams when its state is at `index`. */
+/** Yields what a leader streams when its state is at `index`. */
 async function* streamAt(index: number): AsyncGenerator<Uint8Array> {
   const machine = new StateMachine({ members: [], confState: CONF_STATE })
   while (machine.appliedIndex < index) {
@@ -125,7 +126,7 @@ async function* brokenOff(): AsyncGenerator<Uint8Array> {
   }
 }
 
-test('one is due when the log has grown by its measure since the last, and releases the log it covers', async () => {
+test('a snapshot is due when the log has grown enough since the last one, and releases the log that it covers', async () => {
   const { snapshotter, released, put, names } = scene
   snapshotter.maybeSave(LOG_BYTES - 1)
   await settle()
@@ -141,7 +142,7 @@ test('one is due when the log has grown by its measure since the last, and relea
   expect(released).toEqual([1])
   snapshotter.maybeSave(2 * LOG_BYTES)
   await settle()
-  // The one before is of no more use.
+  // The previous snapshot has been removed.
   expect([released, names().length, scene.scene.pinned]).toEqual([[1, 2], 1, 0])
 })
 
@@ -156,7 +157,7 @@ test('a large state is written less often: half of it has to be new', async () =
   expect(released).toEqual([2])
 })
 
-test('no snapshot is written before the own log has what is in it', async () => {
+test('no snapshot is written before the local log has its entries', async () => {
   const { snapshotter, released, names } = scene
   const flushed = Promise.withResolvers<void>()
   scene.scene.persisted = flushed.promise
@@ -168,7 +169,7 @@ test('no snapshot is written before the own log has what is in it', async () => 
   expect(released).toEqual([1])
 })
 
-test('without space it is tried again after a while, and the log is kept until it is there', async () => {
+test('a save without space is retried after a while, and the log is kept until it succeeds', async () => {
   const { snapshotter, fs, timers, released, failures, names } = scene
   fs.capacityBytes = 0
   snapshotter.maybeSave(LOG_BYTES)
@@ -179,13 +180,13 @@ test('without space it is tried again after a while, and the log is kept until i
   snapshotter.maybeSave(LOG_BYTES)
   expect(snapshotter.isSaving).toBe(false)
   timers.advance(1)
-  // The log need not grow once more by as much.
+  // The log need not grow by as much again.
   snapshotter.maybeSave(LOG_BYTES)
   await settle()
   expect([released, failures]).toEqual([[1], []])
 })
 
-test('a disk that fails under one ends the member, and lets go of the state', async () => {
+test('a disk failure during a save stops the member and releases the capture', async () => {
   const { snapshotter, fs, released, failures } = scene
   fs.fault = ({ kind }) => (kind === 'rename' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
   snapshotter.maybeSave(LOG_BYTES)
@@ -194,12 +195,12 @@ test('a disk that fails under one ends the member, and lets go of the state', as
   expect([released, scene.scene.pinned]).toEqual([[], 0])
 })
 
-test('a transfer that fails is told, leaves nothing behind, and the next one may begin', async () => {
+test('a failed transfer is reported, leaves nothing behind, and lets the next one begin', async () => {
   const { snapshotter, told, sent } = scene
   const broken = Promise.withResolvers<void>()
   scene.scene.transfer = broken.promise
   snapshotter.send(to(PEER))
-  // One at a time for each peer.
+  // Each peer has one transfer at a time.
   snapshotter.send(to(PEER))
   snapshotter.send(to(OTHER))
   await settle()
@@ -215,7 +216,7 @@ test('a transfer that fails is told, leaves nothing behind, and the next one may
   expect([told, scene.scene.pinned]).toEqual([['message 2', 'peer true'], 0])
 })
 
-test('an arrival that breaks off makes room for the next, which takes the place of the one before', async () => {
+test('an interrupted incoming snapshot allows the next, and a later one replaces the staged one', async () => {
   const { snapshotter, names } = scene
   await expect(snapshotter.receive(PEER, brokenOff())).rejects.toThrow('connection closed')
   expect(names()).toEqual([])
@@ -228,7 +229,7 @@ test('an arrival that breaks off makes room for the next, which takes the place 
   await snapshotter.receive(OTHER, streamAt(7))
   expect([5, 7].map((index) => snapshotter.isStaged(at(index)))).toEqual([false, true])
   expect(names()).toHaveLength(1)
-  // Accepted, it is out of reach of the next.
+  // Once it is accepted, a later snapshot cannot replace it.
   snapshotter.accept(at(7))
   await snapshotter.receive(PEER, streamAt(9))
   await snapshotter.commitAccepted()
@@ -250,7 +251,7 @@ test('the log before an installed snapshot does not count toward the next one', 
   expect(snapshotter.isSaving).toBe(false)
 })
 
-test('a stop ends what is being written, and is over when that is', async () => {
+test('a stop aborts the save in progress and waits for it to end', async () => {
   const { snapshotter, fs, names, failures } = scene
   fs.delay = async ({ kind }) => {
     if (kind === 'unlink') await settle()
@@ -261,7 +262,7 @@ test('a stop ends what is being written, and is over when that is', async () => 
   expect([snapshotter.isSaving, names(), failures]).toEqual([false, [], []])
 })
 
-test('a stop waits for no flush, begins nothing more, and removes what was not put to use', async () => {
+test('a stop waits for no fsync, begins nothing more, and removes unused snapshots', async () => {
   const { snapshotter, failures, names, sent } = scene
   scene.scene.persisted = new Promise(() => undefined)
   snapshotter.maybeSave(LOG_BYTES)

@@ -1,5 +1,6 @@
-// A disk without space: nothing is acknowledged that is not stored, reads go on, and when there is space again everything
-// that waited is stored and writes are taken (docs/testing.md, F27). In small segments, so that the room made ahead is soon used.
+// On a full disk, nothing is acknowledged that is not stored, and reads continue. When there is
+// space again, the queued entries are stored and writes are accepted (docs/testing.md, F27).
+// Segments are small, so that the preallocated space is soon used up.
 
 import { describe, expect, test } from 'vitest'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
@@ -40,14 +41,14 @@ async function outcomeOf(cluster: MemberCluster, request: Watched): Promise<stri
   return request.outcome
 }
 
-describe('of a cluster of one', () => {
-  test('refuses writes as certainly not done, answers reads, and goes on when there is space again', async () => {
+describe('a cluster of one with a full disk', () => {
+  test('rejects writes as definitely not applied, serves reads, and continues when there is space again', async () => {
     const cluster = await MemberCluster.started({ count: 1, settings: SETTINGS })
     const [host] = cluster.hosts as [Host]
     const before = put(host, 'a', '1')
     expect(await outcomeOf(cluster, before)).toBe('done')
     fill(host)
-    // The one that met it is in the log of the core: nobody can know.
+    // The write that hit the full disk is in the core's log, so its outcome is unknown.
     expect((await firstRefused(cluster, host)).outcome).toBe('OUTCOME_UNKNOWN')
     expect(host.member!.status().alarms).toEqual(['NOSPACE'])
     const startMs = cluster.time.monotonicMs()
@@ -63,7 +64,7 @@ describe('of a cluster of one', () => {
     expect(await valueAt(host, 'b')).toBe(undefined)
   })
 
-  test('starts on a full disk and tells what was acknowledged before', async () => {
+  test('starts, and serves the writes that were acknowledged before', async () => {
     const cluster = await MemberCluster.started({ count: 1, settings: SETTINGS })
     const [host] = cluster.hosts as [Host]
     expect(await outcomeOf(cluster, put(host, 'a', '1'))).toBe('done')
@@ -80,7 +81,7 @@ describe('of a cluster of one', () => {
     expect(await outcomeOf(cluster, put(host, 'c', '1'))).toBe('done')
   })
 
-  test('stops in order while its disk is full', async () => {
+  test('shuts down cleanly', async () => {
     const cluster = await MemberCluster.started({ count: 1, settings: SETTINGS })
     const [host] = cluster.hosts as [Host]
     fill(host)
@@ -92,8 +93,8 @@ describe('of a cluster of one', () => {
   })
 })
 
-describe('of one among three', () => {
-  test('of a leader costs the leadership, and no write is refused for good', async () => {
+describe('one full disk among three', () => {
+  test('on a leader causes a leadership transfer, and no write is rejected permanently', async () => {
     const cluster = await MemberCluster.started({ count: 3, settings: SETTINGS })
     const { leader } = cluster
     const [follower] = cluster.followers as [Host]
@@ -103,7 +104,8 @@ describe('of one among three', () => {
     }
     expect(leader.failure).toBe(undefined)
     expect(leader.member!.status()).toMatchObject({ role: 'follower', alarms: ['NOSPACE'] })
-    // It cannot store the new term, so it says nothing in it: it is not ready, and what it knows may be old.
+    // The member cannot store the new term, so it sends nothing in it. It is not ready, and its
+    // state may be stale.
     expect(leader.member!.isReady()).toBe(false)
     expect(await outcomeOf(cluster, read(leader, 'k0', 'serializable'))).toBe('done')
     makeSpace(leader)
@@ -117,11 +119,11 @@ describe('of one among three', () => {
     expect(await outcomeOf(cluster, put(leader, 'through it', '1'))).toBe('done')
   })
 
-  test('of a leader does not keep the membership from changing: whoever takes over does it', async () => {
+  test('on a leader does not block membership changes, which the next leader makes', async () => {
     const cluster = await MemberCluster.started({ count: 3, settings: SETTINGS })
     const { leader: full } = cluster
     fill(full)
-    // Until it meets the want of space, it leads.
+    // The member leads until a write finds no space.
     for (let i = 0; i < 4; i++) {
       await outcomeOf(cluster, put(cluster.followers[0]!, `k${i}`, VALUE))
     }
@@ -135,7 +137,7 @@ describe('of one among three', () => {
     const add = { type: 'addLearner', id, name: 'n9', peerUrls: ['http://n9:2380'] } as const
     void membership.change(add, { timeoutMs: 5000 }).then((result) => (epoch = result.epoch))
     await cluster.until('the learner', () => epoch !== undefined)
-    // The full one itself can go: the two that stay both answer.
+    // The full member itself can be removed, because the other two both respond.
     let isGone = false
     const remove = { type: 'remove', id: full.id } as const
     void membership.change(remove, { timeoutMs: 5000 }).then(() => (isGone = true))
@@ -144,7 +146,7 @@ describe('of one among three', () => {
     expect(full.failure).toBe(undefined)
   })
 
-  test('of a follower disturbs nobody, and it holds no more than a window of entries meanwhile', async () => {
+  test('on a follower disturbs no other member, and the follower holds at most a window of entries meanwhile', async () => {
     const cluster = await MemberCluster.started({
       count: 3,
       settings: { ...SETTINGS, tailBytesMax: () => 256 * 1024 },
@@ -167,8 +169,8 @@ describe('of one among three', () => {
   })
 })
 
-describe('of all three', () => {
-  test('refuses writes, answers linearizable reads from the same leader, and takes writes again', async () => {
+describe('a cluster with three full disks', () => {
+  test('rejects writes, serves linearizable reads under the same leader, and accepts writes again later', async () => {
     const cluster = await MemberCluster.started({ count: 3, settings: SETTINGS })
     const { leader } = cluster
     const [follower] = cluster.followers as [Host]
@@ -196,7 +198,7 @@ describe('of all three', () => {
   })
 })
 
-test('a snapshot there is no space for is tried again, and the log keeps everything until then', async () => {
+test('a snapshot without space is retried, and the whole log is kept until then', async () => {
   const cluster = await MemberCluster.started({
     count: 1,
     settings: { ...SETTINGS, snapshotLogBytes: 20_000 },

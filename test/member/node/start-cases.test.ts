@@ -1,5 +1,5 @@
-// Starts in which two things meet: settings with what is on the disk, a member without a name with its cluster, a log with the
-// snapshot before it.
+// Starts in which two things interact: the settings and the disk, a member without a name and its
+// cluster, or a log and the snapshot before it.
 
 import { describe, expect, test } from 'vitest'
 import { clusterIdOf, DEFAULT_TOKEN, unnamedIdOf } from '../../../lib/contracts/identity.ts'
@@ -130,7 +130,7 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
   )
 })
 
-test('founders with several addresses are the same after a restart', () => {
+test('initial members with several addresses are the same after a restart', () => {
   const members = [at('a', 'a2'), at('b')]
   const recorded = membersOf(identityOf({ token: TOKEN, name: 'a', members }).initialCluster)
   expect(recorded.map(({ name, peerUrls }) => [name, new Set(peerUrls)])).toEqual(
@@ -157,7 +157,7 @@ describe('under a membership file', () => {
     members,
   } as const
 
-  test('a blank founder makes no empty cluster where one is to be restored', () => {
+  test('a blank initial member bootstraps no empty cluster where one is to be restored', () => {
     const document = { ...file, phase: 'Bootstrapping', restored: true } as const
     const plans = [{}, { restored: OWN }, { identity: OWN }].map((found) =>
       planStart(SETTINGS, { ...BLANK, ...found }, { document, problem: undefined }),
@@ -165,7 +165,7 @@ describe('under a membership file', () => {
     expect(plans.map(({ type }) => type)).toEqual(['park', 'start', 'start'])
   })
 
-  test('one that joined and has heard nothing yet finds its peers in the file after a restart', () => {
+  test('a joined member that has received nothing yet finds its peers in the file after a restart', () => {
     const document = { ...file, phase: 'Running' } as const
     expect(
       planStart(SETTINGS, { ...BLANK, identity: JOINED }, { document, problem: undefined }),
@@ -245,7 +245,7 @@ describe('a member that was added without a name', () => {
     ])
   })
 
-  test('is told the token, and nobody is once it has a name', () => {
+  test('is sent the token, which is no longer sent once it has a name', () => {
     const tokenBeside = (name: string) =>
       describeCluster(new StateMachine(initialMembershipOf(TOKEN, [at('a'), at(name)])), TOKEN)!
         .token
@@ -260,7 +260,7 @@ test.each([
   ['that of another member', METADATA_FILE, { name: 'b' }, false],
   ['that of another cluster', METADATA_FILE, { token: 'other' }, false],
 ])(
-  'whether a directory that is %s is taken for its data, by a restore and from next to it',
+  'a restore and the search for misplaced data agree on a directory that is %s',
   async (_, file, other, isOwn) => {
     const fs = new MemoryFileSystem()
     for (const path of ['/top', '/top/data', '/top/data/below']) await fs.makeDirectory(path)
@@ -270,7 +270,7 @@ test.each([
       identityOf({ token: TOKEN, name: 'a', members: FOUNDERS, ...other }),
       file,
     )
-    // The disk in memory lists files only.
+    // The in-memory disk lists only files.
     const filesIn = fs.readDirectory.bind(fs)
     fs.readDirectory = async (path) => [
       ...(await filesIn(path)),
@@ -298,7 +298,7 @@ test.each([
   ['an earlier term', 2, { term: 3, vote: undefined }],
   ['its term', 3, { term: 3, vote: OWN.memberId }],
   ['a later term', 4, { term: 4, vote: OWN.memberId }],
-])('behind a snapshot, a vote of %s is kept for that term alone (§5.2)', (_, term, expected) => {
+])('after a snapshot, a vote of %s is kept for that term alone (§5.2)', (_, term, expected) => {
   const stateMachine = new StateMachine(initialMembershipOf(TOKEN, FOUNDERS))
   stateMachine.applyNormal(1, 3, new Uint8Array(0))
   const after = { index: 1, term: 3, confState: stateMachine.confState }

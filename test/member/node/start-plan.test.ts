@@ -1,4 +1,4 @@
-// What a member does at its start, case by case: directory, settings and membership file on one side, the plan on the other.
+// The start plan for each combination of data directory, settings and membership file.
 
 import { describe, expect, test } from 'vitest'
 import { unreachable } from '../../../lib/assert.ts'
@@ -124,7 +124,7 @@ describe('without a membership file', () => {
       {},
       'refuse MEMBER_REMOVED',
     ],
-  ])('%s', (_what, directory, settings, expected) => {
+  ])('a member plans its start for %s', (_what, directory, settings, expected) => {
     expect(said(planStart(configured(settings), directory, undefined))).toBe(expected)
   })
 
@@ -144,12 +144,12 @@ describe('without a membership file', () => {
       },
       '-initial-cluster-state existing',
     ],
-  ])('a refusal says what to type: %j', (settings, cure) => {
+  ])('a refusal names the remedy: %j', (settings, cure) => {
     const plan = planStart(configured(settings), used, undefined)
     expect(plan.type === 'refuse' && plan.error.message).toContain(cure)
   })
 
-  test('a log begins with the members recorded beside it, whatever the settings say today', () => {
+  test('a log begins with the members recorded beside it, whatever the current settings say', () => {
     const settings = configured({
       initialClusterState: 'existing',
       initialCluster: FOUNDERS.slice(0, 1),
@@ -226,11 +226,11 @@ describe('with a membership file', () => {
       file({ members: [entry('a', { peerUrl: 'http://x:2380' })] }),
       'park Fresh -',
     ],
-  ])('%s', (_what, directory, document, expected) => {
+  ])('a member plans its start for: %s', (_what, directory, document, expected) => {
     expect(said(underFile(directory, document))).toBe(expected)
   })
 
-  test('a learner joins under its incarnation, with the members of today as its peers', () => {
+  test('a learner joins under its incarnation, with the current members as its peers', () => {
     const learner = entry('a', { state: 'Learner', incarnation: 2 })
     const other = entry('d', { incarnation: 4, state: 'Learner' })
     const plan = underFile(found(), running([learner, entry('b'), other]))
@@ -246,7 +246,7 @@ describe('with a membership file', () => {
     })
   })
 
-  test('a founder makes the cluster under the same id as the others', () => {
+  test('an initial member bootstraps the cluster under the same ID as the others', () => {
     const { clusterId: _, ...withoutId } = file()
     const plan = underFile(found(), withoutId)
     expect(plan).toMatchObject({ identity: identity(), members: FOUNDERS })
@@ -257,13 +257,13 @@ describe('a directory into which a snapshot was restored', () => {
   const restored = identity({ clusterId: 'feedfeedfeedfeed' })
   const directory = found({ restored })
 
-  test('makes the new cluster, having asked whether it did so before', () => {
+  test('bootstraps the new cluster, after asking its peers whether it did so before', () => {
     const plan = planStart(configured(), directory, undefined)
     expect(plan).toMatchObject({ type: 'start', identity: restored, asks: 'whoeverAnswers' })
     expect(plan).toMatchObject({ voters: FOUNDERS, members: FOUNDERS })
   })
 
-  test('is of one member and cluster like any other', () => {
+  test('belongs to one member and cluster, like any other directory', () => {
     const plan = planStart(configured({ token: 'other' }), directory, undefined)
     expect(plan).toMatchObject({ type: 'refuse', error: { code: 'DATA_DIR_FOREIGN' } })
   })
@@ -298,7 +298,7 @@ describe('a directory into which a snapshot was restored', () => {
     expect(plan.type === 'refuse' && plan.error.message).toContain(cure)
   })
 
-  test('means nothing any more once the member has a log', () => {
+  test('is treated as an ordinary one once the member has a log', () => {
     const later = found({ identity: restored })
     expect(planStart(configured(), later, undefined)).toMatchObject({ asks: 'nobody' })
   })
@@ -327,7 +327,7 @@ describe('a directory into which a snapshot was restored', () => {
     ],
     ['waits for a recovery', file({ phase: 'Recovering', clusterId: 'feedfeedfeedfeed' }), 'Fresh'],
     ['is not listed', file({ clusterId: 'feedfeedfeedfeed', members: [entry('b')] }), 'Fresh'],
-  ])('with a membership file: %s', (_, document, expected) => {
+  ])('under a membership file %s', (_, document, expected) => {
     const plan = planStart(configured(), directory, { document, problem: undefined })
     expect(plan.type === 'park' ? plan.directory.state : plan.type).toBe(expected)
     const asks = document.formed === true ? 'aMajority' : 'whoeverAnswers'

@@ -1,4 +1,5 @@
-// A start that ends without a member leaves the data directory to the next one: a program that a member runs in goes on.
+// A start that ends without a member releases the data directory for the next one, because a
+// program that embeds a member keeps running.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -72,7 +73,7 @@ async function setUp(options: {
     onFailure: (error) => failures.push(error as RaftbaseError),
     graceMs: 0,
   })
-  /** Whether nobody holds the lock of the directory any more. */
+  /** Returns true if the directory's lock is free. */
   const isFree = async (): Promise<boolean> => {
     const lock = await fs.lock(DIRECTORY).catch(() => undefined)
     await lock?.release()
@@ -109,7 +110,7 @@ test.each<
     },
     'DISK_FAILED',
   ],
-])('a member that finds %s gives the directory back', async (_, options, prepare, code) => {
+])('a member that finds %s releases the directory', async (_, options, prepare, code) => {
   const { fs, starter, isFree } = await setUp(options)
   await prepare(fs)
   await expect(starter.start()).rejects.toMatchObject({ code })
@@ -117,7 +118,7 @@ test.each<
   expect(await isFree()).toBe(true)
 })
 
-test('a member that is stopped while it starts, or once it has, gives the directory back', async () => {
+test('a member that is stopped during or after its start releases the directory', async () => {
   const running = await setUp({})
   await running.starter.start()
   expect(await running.isFree()).toBe(false)
@@ -134,7 +135,7 @@ test('a member that is stopped while it starts, or once it has, gives the direct
   expect([await isFree(), timers.count]).toEqual([true, 0])
 })
 
-test('a voter that answers a blank member at two URLs counts once', async () => {
+test('a voter that responds to a blank member at two URLs counts once', async () => {
   const members = ['a', 'b', 'c', 'd'].map((name) => ({
     id: of(name).memberId,
     name,

@@ -1,4 +1,4 @@
-// What a member says about itself while not everything is as it should be: each figure is its own, and tells one thing.
+// A member's status while something is wrong. Each field has its own value and reports one thing.
 
 import { expect, test } from 'vitest'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
@@ -7,7 +7,7 @@ import { whyNotReady } from '../../../member/src/node/status.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { ELECTION_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 
-test('a leader tells what its disk lacks, which peer is silent, and how much there is of its keys', async () => {
+test('a leader reports what its disk lacks, which peer is silent, and how many keys it has', async () => {
   const cluster = await MemberCluster.started({ count: 3, settings: { quotaBytes: 1_000_000 } })
   const { leader } = cluster
   const [follower, lost] = cluster.followers as [Host, Host]
@@ -35,7 +35,7 @@ test('a leader tells what its disk lacks, which peer is silent, and how much the
     committed: lastIndex,
     applied: lastIndex,
     persistedIndex: lastIndex - 1,
-    // A store begins at 1.
+    // A store begins at revision 1.
     revision: 5,
     compactRevision: 0,
     keyCount: 3,
@@ -62,7 +62,7 @@ test.each([
   ['that has nothing of this term yet', { appliedTerm: 2 }, 'catchingUp'],
   ['without a leader', { leader: undefined }, 'noLeader'],
   ['without a vote', { voters: [LEADER] }, 'learner'],
-])('whether a member %s is ready', (_, changes, expected) => {
+])('the readiness check assesses a member %s', (_, changes, expected) => {
   const { voters, appliedTerm, ...raft } = {
     voters: [SELF, LEADER],
     appliedTerm: 3,
@@ -88,12 +88,13 @@ test.each([
     const { tickMs, raft } = settings
     expect(raft.heartbeatTicks * tickMs).toBeCloseTo(heartbeatMs)
     expect(raft.electionTicks * tickMs).toBeCloseTo(electionMs)
-    // Whoever loses its leader waits at most half as long again.
+    // A follower that loses its leader waits at most half an election timeout longer.
     expect(raft.electionJitterTicks * tickMs).toBeLessThanOrEqual(electionMs / 2 + tickMs)
-    // A slow disk costs the leadership sooner than the process, and a lost question is asked again before its time is over.
+    // A slow disk causes a leadership transfer before it ends the process, and a lost read is
+    // retried within an election timeout.
     expect(settings.fsyncSlowMs).toBeLessThan(settings.fsyncHungMs)
     expect(settings.readRetryMs).toBeLessThan(electionMs)
-    // What may change while a member runs is as it is now.
+    // The dynamic settings follow their current values.
     Object.assign(user, { requestBytesMax: 10, snapshotLogBytes: 20, quotaBytes: 30 })
     const { requestBytesMax, snapshotLogBytes, quotaBytes } = settings
     expect([requestBytesMax, snapshotLogBytes, quotaBytes]).toEqual([10, 20, 30])

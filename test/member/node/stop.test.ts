@@ -1,4 +1,5 @@
-// A member that has stopped is over: every request is answered, and no timer, lock or message of it is left, whatever it was doing.
+// A stopped member has completed every request and left no timer, lock or message behind, whatever
+// it was doing.
 
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
@@ -16,7 +17,7 @@ import {
 const LEASE = '00000000000000aa'
 const CALL = { timeoutMs: 60_000 }
 
-/** Everything that a client may wait for, at a member whose peers say nothing any more. */
+/** Starts every kind of request that a client may wait for, at a member whose peers are silent. */
 function askEverything(host: Host, peer: Host): readonly Watched[] {
   const member = host.member!
   const question = new Promise((resolve, reject) => {
@@ -34,33 +35,36 @@ function askEverything(host: Host, peer: Host): readonly Watched[] {
   ]
 }
 
-test.each(['leader', 'follower'] as const)('a %s that stops in the midst of work', async (role) => {
-  const autoCompaction = { mode: 'periodic', retentionMs: 1000 } as const
-  const cluster = await MemberCluster.started({
-    count: 3,
-    settings: { raisesNewCluster: true, autoCompaction, snapshotLogBytes: 1000 },
-  })
-  await cluster.pass(ELECTION_MS / 4)
-  const host = role === 'leader' ? cluster.leader : cluster.followers[0]!
-  const others = cluster.hosts.filter((other) => other !== host)
-  for (const other of others) {
-    cluster.network.isolate(other.id)
-    const stopped = watch(other.member!.stop(0))
+test.each(['leader', 'follower'] as const)(
+  'a %s that stops with work in progress fails every request and leaves nothing behind',
+  async (role) => {
+    const autoCompaction = { mode: 'periodic', retentionMs: 1000 } as const
+    const cluster = await MemberCluster.started({
+      count: 3,
+      settings: { raisesNewCluster: true, autoCompaction, snapshotLogBytes: 1000 },
+    })
+    await cluster.pass(ELECTION_MS / 4)
+    const host = role === 'leader' ? cluster.leader : cluster.followers[0]!
+    const others = cluster.hosts.filter((other) => other !== host)
+    for (const other of others) {
+      cluster.network.isolate(other.id)
+      const stopped = watch(other.member!.stop(0))
+      await cluster.until('the stop', () => stopped.outcome === 'done', 100)
+    }
+    const waiting = askEverything(host, others[0]!)
+    await cluster.pass(10)
+    const stopped = watch(host.member!.stop(0))
     await cluster.until('the stop', () => stopped.outcome === 'done', 100)
-  }
-  const waiting = askEverything(host, others[0]!)
-  await cluster.pass(10)
-  const stopped = watch(host.member!.stop(0))
-  await cluster.until('the stop', () => stopped.outcome === 'done', 100)
-  // What was sent may have happened, and everything else has not.
-  const outcomes = new Set(waiting.map(({ outcome }) => outcome))
-  expect(outcomes.has('pending')).toBe(false)
-  expect(outcomes.has('done')).toBe(false)
-  await cluster.pass(10)
-  expect(cluster.time.count).toBe(0)
-  for (const { fs, failure } of cluster.hosts) {
-    const lock = await fs.lock('/data')
-    await lock.release()
-    expect(failure).toBe(undefined)
-  }
-})
+    // Sent requests have an unknown outcome, and all others were not applied.
+    const outcomes = new Set(waiting.map(({ outcome }) => outcome))
+    expect(outcomes.has('pending')).toBe(false)
+    expect(outcomes.has('done')).toBe(false)
+    await cluster.pass(10)
+    expect(cluster.time.count).toBe(0)
+    for (const { fs, failure } of cluster.hosts) {
+      const lock = await fs.lock('/data')
+      await lock.release()
+      expect(failure).toBe(undefined)
+    }
+  },
+)

@@ -1,5 +1,6 @@
-// A member whose membership file says Recovering, on the disk that knows what is flushed: what it tells, which orders it
-// refuses, and that the survivor has its old data or the whole new cluster wherever it is interrupted.
+// A member whose membership file says Recovering, on a disk that tracks fsyncs. The tests check
+// what it reports, which orders it refuses, and that an interrupted survivor has either its old
+// data or the whole new cluster.
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -51,7 +52,10 @@ function put(index: number, term: number, key: string): Entry {
   return { index, term, type: 'normal', data, change: undefined }
 }
 
-/** Of b: five entries, the last two not known to be committed, and one that a later leader has overwritten. */
+/**
+ * Returns the disk of b. It has five entries, the last two not known to be committed, and one that
+ * a later leader has overwritten.
+ */
 async function usedDisk({ hasSnapshot = true, isEmpty = false } = {}): Promise<MemoryFileSystem> {
   const fs = new MemoryFileSystem()
   await fs.makeDirectory(DIRECTORY)
@@ -81,7 +85,10 @@ function membersOf(incarnation: number) {
   })
 }
 
-/** Starts b with this document, which must park it, and stops it again. Returns what it said. `later` is what the file says once b begins to write its new state. */
+/**
+ * Starts b with this document, which must park it, stops it again, and returns its status. `later`
+ * is the file's content once b begins to write its new state.
+ */
 async function parkWith(fs: MemoryFileSystem, changed: object, later?: object) {
   const { clusterId, initialCluster } = OLD
   const fence = { phase: 'Recovering', epoch: 1, clusterId, members: membersOf(1) }
@@ -141,7 +148,7 @@ async function parkWith(fs: MemoryFileSystem, changed: object, later?: object) {
   }
 }
 
-/** What a member that starts from the disk has. */
+/** Returns the state of a member that starts from the disk. */
 async function stateOn(fs: MemoryFileSystem) {
   const locked = await LockedDirectory.open(fs, DIRECTORY)
   const identity = locked.found.identity!
@@ -182,7 +189,7 @@ const RECOVERED = {
 }
 
 describe.each([true, false])('with a snapshot: %s', (hasSnapshot) => {
-  test('a fenced member tells where its log ends', async () => {
+  test('a fenced member reports where its log ends', async () => {
     const { dataDirectory } = await parkWith(await usedDisk({ hasSnapshot }), {})
     expect(dataDirectory).toMatchObject({ state: 'Valid', logEnd: LOG_END })
   })
@@ -236,7 +243,7 @@ test.each<readonly [string, object]>([
   await expect.poll(() => stateOn(fs)).toEqual(before)
 })
 
-test("somebody else's files in the data directory stay", async () => {
+test('unrelated files in the data directory stay', async () => {
   const fs = await usedDisk()
   const folders = ['recovery', 'recovering.staged'].map((name) => `${DIRECTORY}/${name}`)
   for (const folder of folders) {
@@ -265,7 +272,7 @@ test.each<readonly [string, object]>([
   expect(await stateOn(fs)).toEqual(RECOVERED)
 })
 
-test('a damaged snapshot is found before anybody chooses its member', async () => {
+test('a damaged snapshot is found before its member can be chosen as the survivor', async () => {
   const fs = await usedDisk()
   const file = `${DIRECTORY}/snap/${fs.names(`${DIRECTORY}/snap`)[0]}`
   fs.damage(file, fs.contents(file).length - 80, 1)
@@ -274,7 +281,7 @@ test('a damaged snapshot is found before anybody chooses its member', async () =
   expect(dataDirectory.logEnd).toBeUndefined()
 })
 
-test('a survivor without room says so, keeps its data, and goes on when there is room', async () => {
+test('a survivor without space reports that, keeps its data, and continues when there is space', async () => {
   const fs = await usedDisk()
   fs.fault = ({ kind, path }) =>
     kind === 'write' && path.includes('/recovering.staged/')
@@ -289,7 +296,9 @@ test('a survivor without room says so, keeps its data, and goes on when there is
   expect(await stateOn(fs)).toEqual(RECOVERED)
 })
 
-/** Carries the order out until the `nth` change of the disk meets the fault. Returns whether it did. */
+/**
+ * Carries out the order until the `nth` change to the disk hits the fault. Returns true if it did.
+ */
 async function interrupt(fs: MemoryFileSystem, nth: number, fault: Fault): Promise<boolean> {
   let changes = 0
   fs.fault = (operation) => (isChange(operation) && ++changes === nth ? fault : undefined)
@@ -313,7 +322,7 @@ test.each<readonly [string, Fault]>([
     for (const survival of ['all', 'none', new SeededPrng(nth)] as const) {
       const after = fs.clone()
       after.losePower(survival)
-      // The order is gone: only the disk says what was decided.
+      // The order is gone, so only the disk records the decision.
       const { clusterId, dataDirectory } = await parkWith(after, {})
       outcomes.add(clusterId)
       const logEnd = clusterId === OLD.clusterId ? LOG_END : undefined
@@ -326,7 +335,7 @@ test.each<readonly [string, Fault]>([
   expect([...outcomes]).toEqual([OLD.clusterId, NEW_ID])
 })
 
-test('a loss of power while the next process takes up what a killed one left loses nothing', async () => {
+test("a power loss while the next process resumes a killed one's recovery loses nothing", async () => {
   const used = await usedDisk()
   const crash = { type: 'crash' } as const
   const prng = new SeededPrng(7)

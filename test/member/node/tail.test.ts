@@ -1,4 +1,5 @@
-// The tail of the log in memory: what every member has is forgotten, and what one lacks stays on all the others.
+// The log's tail in memory. Entries that every member has are dropped, and those that one member
+// lacks stay on all the others.
 
 import { expect, test } from 'vitest'
 import { HEARTBEAT_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
@@ -19,7 +20,7 @@ function kept(host: Host): number {
   return lastIndex - firstIndex + 1
 }
 
-test('what every member has is forgotten, but for a spare tail', async () => {
+test('entries that every member has are dropped, except for a spare tail', async () => {
   const cluster = await MemberCluster.started({ count: 3 })
   await write(cluster, 40)
   for (const host of cluster.running) {
@@ -41,14 +42,14 @@ test('a follower keeps what another one lacks, and as the next leader sends no s
   await cluster.until('the follower', () => away.member!.status().applied > applied)
   expect(away.member!.snapshotIndex).toBe(0)
 
-  // The member that led is away now, and what it has is not known to the new leader.
+  // The old leader is down now, and the new leader does not know how much it has.
   await cluster.pass(3 * HEARTBEAT_MS)
   expect(kept(next)).toBeGreaterThanOrEqual(40)
   await cluster.start(leader)
   await cluster.until('short tails', () => cluster.running.every((host) => kept(host) <= 10))
 })
 
-test('a member that is alone keeps no more', async () => {
+test('a sole member keeps only the spare tail', async () => {
   const cluster = await MemberCluster.started({ count: 1 })
   await write(cluster, 40)
   await write(cluster, 1)

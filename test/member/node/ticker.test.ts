@@ -1,4 +1,5 @@
-// Ticks of the core follow the time that has passed, however irregularly anybody looks (docs/testing.md, F6, F7).
+// The core's ticks follow the elapsed time, however irregularly the ticker is polled
+// (docs/testing.md, F6, F7).
 
 import { expect, test } from 'vitest'
 import { Ticker } from '../../../member/src/node/loop/ticker.ts'
@@ -9,7 +10,7 @@ const TICK_MS = 10
 function scene() {
   const clock = new ManualTimers()
   const ticker = new Ticker({ clock, tickMs: TICK_MS, followerTicksMax: 5 })
-  /** So much time passes before the next look. */
+  /** Advances the clock, and returns the ticks that are due. */
   const after = (ms: number, leads = false): number => {
     clock.advance(ms)
     return ticker.due(leads)
@@ -17,7 +18,7 @@ function scene() {
   return { clock, ticker, after }
 }
 
-test('no part of a tick is lost between two looks', () => {
+test('no fraction of a tick is lost between two polls', () => {
   const { after } = scene()
   expect([9, 1, 0, 15, 4, 1, 19, 1].map((ms) => after(ms))).toEqual([0, 1, 0, 1, 0, 1, 1, 1])
 })
@@ -27,7 +28,7 @@ test('after a pause a leader sees all the time that has passed, and a follower t
   expect([after(1000, true), after(1000), after(TICK_MS)]).toEqual([100, 5, 1])
 })
 
-test('what is held back comes at the release, once, and no more of it than was said', () => {
+test('held ticks are due once at the release, up to the given limit', () => {
   const { ticker, after } = scene()
   ticker.hold(20)
   expect([after(150), after(1000)]).toEqual([0, 0])
@@ -35,7 +36,7 @@ test('what is held back comes at the release, once, and no more of it than was s
   expect([after(TICK_MS), after(TICK_MS)]).toEqual([21, 1])
 })
 
-test('it ticks until it is stopped, and tells how long ago it should have', () => {
+test('the ticker runs until it is stopped, and reports the age of its last tick', () => {
   const { clock, ticker } = scene()
   clock.advance(500)
   let count = 0
