@@ -6,12 +6,12 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
   {
     name: 'asked-once',
     what: 'a founder that lost its disk is told so at its start or never (F60)',
-    file: 'member/src/node/start/founder-gate.ts',
+    file: 'member/src/node/start/bootstrap-gate.ts',
     from: 'return askFounder !== undefined && !directory.isInitialized',
     to: 'return askFounder === undefined && !directory.isInitialized',
     also: [
       {
-        file: 'member/src/node/start/contacts.ts',
+        file: 'member/src/node/start/lost-disk-detector.ts',
         from: 'if (evidence !== undefined && !this.#stands(evidence, name)) return false',
         to: 'if (evidence === undefined || evidence.term >= 0) return true',
       },
@@ -22,7 +22,7 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
   {
     name: 'old-copy-taken',
     what: 'a member on an old copy of its disk goes on, though a peer has seen it acknowledge more (F29)',
-    file: 'member/src/node/start/contacts.ts',
+    file: 'member/src/node/start/lost-disk-detector.ts',
     from: 'if (raft.holds(evidence)) return true',
     to: 'if (raft.holds(evidence) || index >= 0) return true',
     caughtBy: ['forgotten disk'],

@@ -259,7 +259,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'nobody-asked',
     what: 'a founder with a blank disk takes part without asking the others (promise 6)',
-    file: `${NODE}/start/founder-gate.ts`,
+    file: `${NODE}/start/bootstrap-gate.ts`,
     from: 'return askFounder !== undefined && !directory.isInitialized',
     to: 'return askFounder === undefined && !directory.isInitialized',
     caughtBy: ['one cluster'],

@@ -51,7 +51,7 @@ const LIMITS: readonly (readonly [
   ['node/cluster/compaction-schedule.ts', 'RECORDS_MAX', [2, 5]],
   ['node/loop/applier.ts', 'CATCH_UP_BYTES_MAX', [1000, 20_000]],
   ['node/loop/applier.ts', 'SPARE_TAIL_BYTES', [0, 2000]],
-  ['node/requests/request-carrier.ts', 'FORWARD_BACKLOG_BYTES', [1, 2000]],
+  ['node/requests/request-forwarder.ts', 'FORWARD_BACKLOG_BYTES', [1, 2000]],
   // Deletes and their events then take many turns, with reads, snapshots and crashes in between.
   ['node/loop/applier.ts', 'SLICE_PAUSES', [1, 3]],
   ['mvcc/watchers.ts', 'REVISION_KEYS_MAX', [1, 3]],

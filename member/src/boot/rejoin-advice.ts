@@ -6,7 +6,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { MemberConfig } from '../config/config.ts'
 import type { ClusterAnswer, PeerNetwork } from '../transport/peer-transport.ts'
 import type { DataLayout } from './data-layout.ts'
-import { askForCluster } from './questions.ts'
+import { askForCluster } from './peer-queries.ts'
 
 interface AdviceOptions {
   readonly config: MemberConfig

@@ -8,7 +8,7 @@ import type { PeerAddress, Transport } from '../transport/transport.ts'
 import type { FileSystem } from '../wal/file-system.ts'
 import type { LoginOptions } from './auth-node.ts'
 import type { DataDirectory } from './start/data-directory.ts'
-import type { InitialPeer, PeerKnowledge } from './start/founding.ts'
+import type { InitialPeer, PeerKnowledge } from './start/bootstrap-decision.ts'
 import type { DiskCapacity, NodeObserver } from './types.ts'
 import type { NodeSettings } from './settings.ts'
 

@@ -13,8 +13,8 @@ import { AutoCompactor } from './cluster/auto-compactor.ts'
 import { ClusterChanges } from './cluster/cluster-changes.ts'
 import type { Driver } from './loop/driver.ts'
 import { Exporter } from './snapshots/exporter.ts'
-import type { Contacts } from './start/contacts.ts'
-import type { FounderGate } from './start/founder-gate.ts'
+import type { Contacts } from './start/lost-disk-detector.ts'
+import type { FounderGate } from './start/bootstrap-gate.ts'
 import type { FirstLevel } from './cluster/first-level.ts'
 import { LogFeed } from './feed/log-feed.ts'
 import type { LogPage, LogRequest } from './log-page.ts'
@@ -35,7 +35,7 @@ import type {
   PutResult,
   SnapshotExport,
 } from './types.ts'
-import { handOver } from './cluster/hand-over.ts'
+import { handOver } from './cluster/shutdown-transfer.ts'
 import type { MemberOptions } from './member-options.ts'
 import {
   commonLevel,

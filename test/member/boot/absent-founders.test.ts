@@ -1,7 +1,7 @@
 // When the log warns of a founder that has never joined.
 
 import { expect, test, vi } from 'vitest'
-import { absentInitialMemberCheck } from '../../../member/src/boot/absent-founders.ts'
+import { absentInitialMemberCheck } from '../../../member/src/boot/absent-initial-members.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 
 test.each([

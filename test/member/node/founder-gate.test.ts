@@ -4,8 +4,11 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { FounderGate } from '../../../member/src/node/start/founder-gate.ts'
-import type { InitialPeer, PeerKnowledge } from '../../../member/src/node/start/founding.ts'
+import { FounderGate } from '../../../member/src/node/start/bootstrap-gate.ts'
+import type {
+  InitialPeer,
+  PeerKnowledge,
+} from '../../../member/src/node/start/bootstrap-decision.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
 import type { MemberOptions } from '../../../member/src/node/member-options.ts'
 import { Ticker } from '../../../member/src/node/loop/ticker.ts'

@@ -3,7 +3,10 @@
 
 import { rm } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { decideBootstrap, type PeerKnowledge } from '../../../member/src/node/start/founding.ts'
+import {
+  decideBootstrap,
+  type PeerKnowledge,
+} from '../../../member/src/node/start/bootstrap-decision.ts'
 import { eventually } from '../../support/eventually.ts'
 import { idOf, MemberGroup, type Running } from './member-group.ts'
 

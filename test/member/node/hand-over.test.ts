@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { handOver } from '../../../member/src/node/cluster/hand-over.ts'
+import { handOver } from '../../../member/src/node/cluster/shutdown-transfer.ts'
 import { LeaderWatch } from '../../../member/src/node/cluster/leader-watch.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
 import { Proposals } from '../../../member/src/node/requests/proposals.ts'
-import { RequestForwarder } from '../../../member/src/node/requests/request-carrier.ts'
+import { RequestForwarder } from '../../../member/src/node/requests/request-forwarder.ts'
 import type { RawNode } from '../../../member/src/raft/raw-node.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type { Forward, NodeMessage } from '../../../member/src/transport/transport.ts'

@@ -11,7 +11,7 @@ import {
   type FoundCluster,
   planJoin,
 } from '../../../member/src/node/start/join-plan.ts'
-import { refuseMisplaced } from '../../../member/src/node/start/misplaced.ts'
+import { refuseMisplaced } from '../../../member/src/node/start/misplaced-data.ts'
 import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
 import { ReplayedTail } from '../../../member/src/node/start/replayed-tail.ts'
 import {

@@ -3,7 +3,10 @@
 
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
 import { printError } from '../../../../lib/process/terminal.ts'
-import { ABSENT_INITIAL_MEMBER_RISK, isAbsentInitialMember } from '../../boot/absent-founders.ts'
+import {
+  ABSENT_INITIAL_MEMBER_RISK,
+  isAbsentInitialMember,
+} from '../../boot/absent-initial-members.ts'
 import type { Node, Status } from '../../rest/contract.ts'
 import { CommandError, runClientCommand } from '../client/command.ts'
 import type { ClusterClient } from '../../rest-client/cluster-client.ts'

@@ -4,7 +4,7 @@
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { TraceEvent } from '../../raft/trace.ts'
-import { olderThanAcknowledged } from '../start/forgotten.ts'
+import { olderThanAcknowledged } from '../start/lost-disk-errors.ts'
 
 /**
  * Throws WAL_CORRUPT for the one event after which a member must stop (docs/architecture.md,

@@ -19,7 +19,7 @@ import {
 } from '../../wal/metadata.ts'
 import { Wal } from '../../wal/wal.ts'
 import type { Identity } from '../identity.ts'
-import { foreignDirectory } from './foreign.ts'
+import { foreignDirectory } from './foreign-directory.ts'
 import type { FoundDirectory } from './start-plan.ts'
 
 export interface DataDirectory {

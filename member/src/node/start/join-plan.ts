@@ -8,7 +8,7 @@ import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/cont
 import { type StateMachine, whyNameTooLong } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
-import { awaitingReplacement } from './forgotten.ts'
+import { awaitingReplacement } from './lost-disk-errors.ts'
 import type { ConfiguredStart, StartPlan } from './start-plan.ts'
 
 /** A cluster's membership, as one of its members reports it. */

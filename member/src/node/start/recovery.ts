@@ -19,7 +19,7 @@ import { Wal } from '../../wal/wal.ts'
 import { Yielder } from '../yielder.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { memberIdOf } from '../identity.ts'
-import { DirectoryIds } from './lives.ts'
+import { DirectoryIds } from './directory-ids.ts'
 import { ReplayedTail } from './replayed-tail.ts'
 import type { NodeSettings } from '../settings.ts'
 

@@ -23,8 +23,8 @@ import {
   isOwnData,
   RESTORED_ALONE,
   foreignOwnerKind,
-} from './foreign.ts'
-import { awaitingReplacement } from './forgotten.ts'
+} from './foreign-directory.ts'
+import { awaitingReplacement } from './lost-disk-errors.ts'
 import { isOrderDone } from './recovery-order.ts'
 import { type Identity, identityOf, memberIdOf } from '../identity.ts'
 import type { DataDirectoryStatus } from '../types.ts'

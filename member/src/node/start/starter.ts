@@ -10,14 +10,14 @@ import type { MembershipDocument } from '../../../../lib/contracts/membership-fi
 import type { FileSystem } from '../../wal/file-system.ts'
 import { type DataDirectory, LockedDirectory } from './data-directory.ts'
 import { stayFenced } from './fenced.ts'
-import { type InitialPeer, type PeerKnowledge, initialPeersOf } from './founding.ts'
+import { type InitialPeer, type PeerKnowledge, initialPeersOf } from './bootstrap-decision.ts'
 import type { MemberHost } from '../host.ts'
 import { type FoundCluster, planJoin } from './join-plan.ts'
 import type { Identity } from '../identity.ts'
 import type { Member } from '../member.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 import type { MembershipSource } from './membership-source.ts'
-import { awaitingReplacement, type LostDiskKind } from './forgotten.ts'
+import { awaitingReplacement, type LostDiskKind } from './lost-disk-errors.ts'
 import {
   type ConfiguredStart,
   FENCED,

@@ -15,7 +15,7 @@ import type { MemberOptions } from '../member-options.ts'
 import type { Requests } from '../requests/requests.ts'
 import { HashJob } from './hash-job.ts'
 import { hashState } from './state-hash.ts'
-import { roundResultFor } from './verdict.ts'
+import { roundResultFor } from './round-result.ts'
 
 const TICK_MS = 1000
 /** A round ends without the missing hashes when no member has reported for this many ticks. */

@@ -19,7 +19,7 @@ import {
   type PeerKnowledge,
   initialPeersOf,
   type BootstrapDecision,
-} from './founding.ts'
+} from './bootstrap-decision.ts'
 import type { MemberOptions } from '../member-options.ts'
 import type { Ticker } from '../loop/ticker.ts'
 

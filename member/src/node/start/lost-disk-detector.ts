@@ -11,8 +11,8 @@ import type { RawNode, Seen } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { Evidence, PeerIdentity, Transport } from '../../transport/transport.ts'
 import type { DataDirectory } from './data-directory.ts'
-import { olderThanAcknowledged } from './forgotten.ts'
-import { type DirectoryIds, maxWatermark } from './lives.ts'
+import { olderThanAcknowledged } from './lost-disk-errors.ts'
+import { type DirectoryIds, maxWatermark } from './directory-ids.ts'
 
 /**
  * The interval at which the peers' watermarks are saved. A crash may lose this much of their
