@@ -1,6 +1,6 @@
-// PURE: numbers, sizes and times as people read them.
+// Formats numbers, sizes and times for display.
 
-/** In place of a figure that is not known. */
+/** The placeholder for an unknown figure. */
 export const UNKNOWN = '–'
 
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
@@ -9,7 +9,7 @@ export function formatCount(count: number): string {
   return count.toLocaleString('en-US', { maximumFractionDigits: count < 10 ? 1 : 0 })
 }
 
-/** `1 key`, `2 keys`. */
+/** Returns a count with its noun, such as `1 key` or `2 keys`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`
 }
@@ -27,7 +27,7 @@ export function formatDuration(ms: number): string {
   return `${Math.round(ms / 86_400_000)} days`
 }
 
-/** In the reader's time zone; with the day unless it is that of `nowMs`. */
+/** Formats a time in the user's time zone, with the date unless it is that of `nowMs`. */
 export function formatTime(atMs: number, nowMs: number): string {
   const at = new Date(atMs)
   const time = at.toLocaleTimeString('en-GB')
@@ -35,12 +35,12 @@ export function formatTime(atMs: number, nowMs: number): string {
   return `${at.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })} ${time}`
 }
 
-/** `n1, n2 and n3`. */
+/** Joins names as in `n1, n2 and n3`. */
 export function listed(names: readonly string[]): string {
   return new Intl.ListFormat('en-GB').format(names)
 }
 
-/** The member writes its errors as fragments in lower case. */
+/** Turns a member's error message, which is a lower-case fragment, into a sentence. */
 export function sentence(fragment: string): string {
   return `${fragment.charAt(0).toUpperCase()}${fragment.slice(1)}${fragment.endsWith('.') ? '' : '.'}`
 }

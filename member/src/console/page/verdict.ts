@@ -1,4 +1,4 @@
-// Words the cluster's health, and what to do about it, for the top of the page. It is pure.
+// Describes the cluster's health, and any remedy, for the top of the page.
 
 import type { ConsoleState, Figures, MemberState } from '../state.ts'
 import { counted, listed, sentence } from './format.ts'
@@ -12,12 +12,12 @@ export interface HealthSummary {
   readonly detail: string
 }
 
-/** A member that lags by more is behind; the operator and a promotion draw the same line. */
+/** A member that lags by more is behind. The operator and promotions use the same threshold. */
 export const LAG_MAX = 1000
-/** Of a disk or a quota. */
+/** A disk or a quota counts as nearly full from this share on. */
 export const NEARLY_FULL = 0.9
 
-/** By the reason that /readyz gives. */
+/** The descriptions, by the reason that /readyz reports. */
 const NOT_TAKING_PART: ReadonlyMap<string | undefined, string> = new Map([
   ['starting', 'is starting'],
   ['recovering', 'is reading its log'],
@@ -156,7 +156,7 @@ function namesOf(members: readonly MemberState[]): string {
   return listed(members.map(({ name, id }) => name || id))
 }
 
-/** `n1 is`, `n1 and n2 are`. */
+/** Returns the names with their verb, as in `n1 is` or `n1 and n2 are`. */
 function are(members: readonly MemberState[]): string {
   return `${namesOf(members)} ${members.length === 1 ? 'is' : 'are'}`
 }
