@@ -36,7 +36,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: 'revoke-of-the-deposed',
     what: 'a leader that was deposed has its successor revoke what ran out here',
     file: LEASES,
-    from: 'await confirmed\n      if (this.#current() === lessor) ended',
+    from: 'await confirmed\n      if (this.#currentLessor() === lessor) ended',
     to: 'void confirmed.catch(() => undefined)\n      ended',
     also: [
       {

@@ -7,12 +7,12 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
     name: 'asked-once',
     what: 'a founder that lost its disk is told so at its start or never (F60)',
     file: 'member/src/node/start/bootstrap-gate.ts',
-    from: 'return askFounder !== undefined && !directory.isInitialized',
-    to: 'return askFounder === undefined && !directory.isInitialized',
+    from: 'return askInitialPeer !== undefined && !directory.isInitialized',
+    to: 'return askInitialPeer === undefined && !directory.isInitialized',
     also: [
       {
         file: 'member/src/node/start/lost-disk-detector.ts',
-        from: 'if (evidence !== undefined && !this.#stands(evidence, name)) return false',
+        from: 'if (evidence !== undefined && !this.#matchesEvidence(evidence, name)) return false',
         to: 'if (evidence === undefined || evidence.term >= 0) return true',
       },
     ],

@@ -35,7 +35,7 @@ import type { Watching } from './requests/watching.ts'
 export type {
   ChangeRefusal,
   ClusterRequest,
-  EtcdMemberView as ShownMember,
+  EtcdMemberView,
 } from './cluster/change-rules.ts'
 export type { SizedExport } from './snapshots/exporter.ts'
 

@@ -104,8 +104,6 @@ type DriverDependencies =
   | 'heartbeatMs'
   | 'batchBytesMax'
   | 'unappliedBytesMax'
-  | 'flushSlowMs'
-  | 'flushHungMs'
   | 'fsyncSlowMs'
   | 'fsyncHungMs'
   | 'restore'

@@ -161,7 +161,7 @@ test('a permitted caller is admitted without a read, and any caller is once catc
 
 test.each([
   ['that is wrong costs one hash', 'app', [], 'UNAUTHENTICATED', 1],
-  ['of nobody costs as much', 'nobody', [], 'UNAUTHENTICATED', 1],
+  ['of an unknown user costs as much', 'nobody', [], 'UNAUTHENTICATED', 1],
   ['that was just set elsewhere is checked again', 'app', [NEW_PASSWORD], 'done', 2],
 ])('a password %s', async (_, name, changes, outcome, hashes) => {
   const { access, world, confirm } = scene()

@@ -222,7 +222,7 @@ describe('the member that received the request', () => {
   })
 
   test.each([
-    ['a removal is judged anew', REMOVE, 'unhealthy'],
+    ['a removal is validated again', REMOVE, 'unhealthy'],
     ['a promotion may have been undone', PROMOTE, 'OUTCOME_UNKNOWN'],
     ['an update may have been undone', UPDATE, 'OUTCOME_UNKNOWN'],
   ])('without a response and in a later epoch, %s', async (_, request, outcome) => {

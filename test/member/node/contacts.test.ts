@@ -90,7 +90,7 @@ test('a peer of version 0.1.0 is known by its disk as soon as it sends a directo
 
 test.each([
   ['this disk, and no more than it holds', { life: OWN, term: 3, index: 2 }, true, [], []],
-  ['a disk without a life', { term: 3, index: 1 }, true, [], []],
+  ['a disk without a directory ID', { term: 3, index: 1 }, true, [], []],
   ['another disk', { life: OTHER, term: 1, index: 0 }, false, ['b'], []],
   ['more entries than there are', { life: OWN, term: 3, index: 3 }, false, [], ['WAL_CORRUPT']],
   [

@@ -25,13 +25,13 @@ test('a long queue is applied to its end, slice by slice, even if nothing else h
 })
 
 test('an fsync that does not return stops the member, but a slow one does not', async () => {
-  const flushHungMs = 500
-  const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs: flushHungMs } })
+  const fsyncHungMs = 500
+  const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs } })
   const [host] = cluster.hosts as [Host]
   const isHung: unknown = expect.objectContaining({ code: 'DISK_FAILED' })
   for (const [heldMs, failure] of [
-    [flushHungMs - 50, undefined],
-    [flushHungMs + 50, isHung],
+    [fsyncHungMs - 50, undefined],
+    [fsyncHungMs + 50, isHung],
   ] as const) {
     const gate = Promise.withResolvers<void>()
     host.fs.delay = ({ kind }) => (kind === 'writeAndFlush' ? gate.promise : Promise.resolve())
@@ -44,8 +44,8 @@ test('an fsync that does not return stops the member, but a slow one does not', 
 })
 
 test('a pause of the process during an fsync does not count as a hung disk', async () => {
-  const flushHungMs = 500
-  const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs: flushHungMs } })
+  const fsyncHungMs = 500
+  const cluster = await MemberCluster.started({ count: 1, settings: { fsyncHungMs } })
   const [host] = cluster.hosts as [Host]
   const gate = Promise.withResolvers<void>()
   host.fs.delay = ({ kind }) => (kind === 'writeAndFlush' ? gate.promise : Promise.resolve())
@@ -53,10 +53,10 @@ test('a pause of the process during an fsync does not count as a hung disk', asy
   await cluster.pass(20)
   const { time } = cluster
   const monotonicMs = time.monotonicMs.bind(time)
-  time.monotonicMs = () => monotonicMs() + 100 * flushHungMs
+  time.monotonicMs = () => monotonicMs() + 100 * fsyncHungMs
   await cluster.pass(100)
   expect(host.failure).toBeUndefined()
-  await cluster.pass(flushHungMs)
+  await cluster.pass(fsyncHungMs)
   expect(host.failure).toMatchObject({ code: 'DISK_FAILED' })
 })
 

@@ -92,8 +92,8 @@ test('a stop ends the attempts to raise the level', async () => {
 })
 
 test.each([
-  ['that older members have taken part in', { isNew: false }],
-  ['that is there already', { level: 1 }],
+  ['that older members have participated in', { isNew: false }],
+  ['that has the level already', { level: 1 }],
 ])('a cluster %s waits for nothing, and is left as it is', (_, changes) => {
   const { state, raises, first, wait, calls } = scene(changes)
   state.commonLevel = 1

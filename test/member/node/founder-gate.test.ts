@@ -46,7 +46,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
         send: (messages: readonly PeerMessage[]) =>
           void events.push(`greets ${messages.map(({ to }) => nameOf(to)).join()}`),
       },
-      askFounder: (founder: InitialPeer) =>
+      askInitialPeer: (founder: InitialPeer) =>
         new Promise<PeerKnowledge | undefined>((resolve) => {
           const answer = async (changes?: Partial<PeerKnowledge>): Promise<void> => {
             const { clusterId } = IDENTITY
@@ -57,7 +57,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
           }
           asked.push({ founder, answer })
         }),
-      onForgotten: (knownBy: string) => void events.push(`known by ${knownBy}`),
+      onDiskLost: (knownBy: string) => void events.push(`known by ${knownBy}`),
     } as unknown as MemberOptions,
     core: {
       onMessage: ({ from, type }: PeerMessage) => void events.push(`${type} of ${nameOf(from)}`),

@@ -120,7 +120,7 @@ describe('a member that was added without a name', () => {
 describe('a joining member is refused', () => {
   test.each<[string, JoinPlan, string]>([
     [
-      'when no peer answers',
+      'when no peer responds',
       join([]),
       'PEER_UNREACHABLE: cannot fetch cluster info from peer urls: could not retrieve cluster information from ' +
         'the given URLs; start n1 or n2 or n3, or correct -initial-cluster',

@@ -93,7 +93,7 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
   }
 }
 
-test.each(['is not taken', 'gets no answer', 'is refused when applied'] as const)(
+test.each(['is not taken', 'gets no response', 'is refused when applied'] as const)(
   'a revocation that %s is proposed again until the lease is gone',
   async (failure) => {
     const held = new Map([[LEASE, 2]])
@@ -133,7 +133,7 @@ test('a lease outlives an entry that takes longer to apply than its TTL, if a re
   await leader.look()
   const answers: unknown[] = []
   const note = (answer: unknown): void => void answers.push(answer)
-  const waiting = { number: 0, deadlineMs: 0, askedAtMs: undefined, told: note, failed: note }
+  const waiting = { number: 0, deadlineMs: 0, sentAtMs: undefined, told: note, failed: note }
   leader.leases.enter({ lease: LEASE, renews: true, ...waiting }, 7000)
   for (let ms = 0; ms < 4500; ms += LOOK_MS) await leader.look(LOOK_MS, 0)
   for (let ms = 0; ms < 1200; ms += LOOK_MS) await leader.look()

@@ -100,7 +100,7 @@ test('the requests of one turn go in one message, and each gets its own response
   ])
   const answer = { number: one.number, remainingMs: 900, grantedSeconds: 1 }
   const gone = { number: other.number, remainingMs: 0, grantedSeconds: 0 }
-  for (let i = 0; i < 2; i++) leases.onTold({ type: 'LeaseTold', answers: [gone, answer] })
+  for (let i = 0; i < 2; i++) leases.onResponse({ type: 'LeaseTold', answers: [gone, answer] })
   expect(heard).toEqual([undefined, { remainingMs: 900, grantedSeconds: 1 }])
   // The next turn also sends at once.
   leases.abandon(enter())
@@ -129,7 +129,7 @@ test('a request without a response is resent after an election timeout, at once 
 
 test.each([
   ['there is no leader', { leader: undefined }],
-  ['it cannot be reached', { isConnected: false }],
+  ['the leader cannot be reached', { isConnected: false }],
 ])('while %s a request waits, and it is sent soon afterwards', async (_, trouble) => {
   const { world, asked, enter, pass } = scene()
   const before = { ...world }
@@ -150,7 +150,7 @@ test('an abandoned request gets no response and is not resent', async () => {
   await setImmediate()
   leases.abandon(question)
   const { number } = question
-  leases.onTold({ type: 'LeaseTold', answers: [{ number, remainingMs: 9, grantedSeconds: 1 }] })
+  leases.onResponse({ type: 'LeaseTold', answers: [{ number, remainingMs: 9, grantedSeconds: 1 }] })
   await pass(3 * ELECTION_MS)
   expect([heard, asked.length, timers.count]).toEqual([[], 1, 0])
 })

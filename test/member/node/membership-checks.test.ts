@@ -80,22 +80,32 @@ test.each<readonly [string, MembershipChange, (scene: Scene) => void, string]>([
     'addVoter d,addVoter e',
   ],
   [
-    'neither is while the second is behind',
+    'neither learner is promoted while the second is behind',
     BOTH,
     ({ set }) => set(E, { match: 3999 }),
     'NOT_READY',
   ],
-  ['nor while it is silent', BOTH, ({ set }) => set(E, SILENT), 'NOT_READY'],
-  ['nor while it gets a snapshot', BOTH, ({ set }) => set(E, { state: 'snapshot' }), 'NOT_READY'],
   [
-    'of two of which one votes the other is promoted',
+    'neither is promoted while the second is silent',
+    BOTH,
+    ({ set }) => set(E, SILENT),
+    'NOT_READY',
+  ],
+  [
+    'neither is promoted while the second gets a snapshot',
+    BOTH,
+    ({ set }) => set(E, { state: 'snapshot' }),
+    'NOT_READY',
+  ],
+  [
+    'of a voter and a learner, only the learner is promoted',
     { type: 'promote', ids: [B, E] },
     () => undefined,
     'addVoter e',
   ],
   ['a learner replaces a dead voter', REPLACE, ({ set }) => set(C, SILENT), 'addVoter d,remove c'],
   [
-    'a learner that is behind replaces nobody',
+    'a learner that is behind replaces no voter',
     REPLACE,
     ({ set }) => set(D, { match: 0 }),
     'NOT_READY',
@@ -123,8 +133,13 @@ test.each<readonly [string, MembershipChange, (scene: Scene) => void, string]>([
     'addVoter b,remove c',
   ],
   ['a replacement that is in force is done already', REPLACE, inJoint, ''],
-  ['so is the removal of the one on its way out', { type: 'remove', id: C }, inJoint, ''],
-  ['that of one who stays has to wait', { type: 'remove', id: B }, inJoint, 'MEMBERSHIP_CONFLICT'],
+  ['the removal of an outgoing voter is done already', { type: 'remove', id: C }, inJoint, ''],
+  [
+    'the removal of a remaining voter has to wait',
+    { type: 'remove', id: B },
+    inJoint,
+    'MEMBERSHIP_CONFLICT',
+  ],
   [
     'a leader that leaves does not count for the rest',
     { type: 'remove', id: A },
@@ -144,13 +159,13 @@ test.each<readonly [string, MembershipChange, (scene: Scene) => void, string]>([
     'addVoter b',
   ],
   [
-    'one address of another among its own is too many',
+    'an update must not include the address of another member',
     { type: 'update', id: B, peerUrls: ['http://x', 'http://c'] },
     () => undefined,
     'INVALID_ARGUMENT',
   ],
   [
-    'two without a name share no address',
+    'two members without a name share no address',
     { type: 'addLearner', id: idOf('f'), name: '', peerUrls: ['http://d'] },
     ({ state }) => {
       state.members.get(D)!.name = ''
@@ -166,7 +181,7 @@ test.each<readonly [string, MembershipChange, (scene: Scene) => void, string]>([
     'addLearner f',
   ],
   [
-    'a leader that is deposed while it catches up calls nothing done',
+    'a leader that is deposed while it catches up reports no success',
     { type: 'update', id: B, peerUrls: ['http://b'] },
     ({ world, driver }) => {
       world.onConfirm = () => void (driver.leader = B)

@@ -85,7 +85,7 @@ test('requests are not forwarded while the connection to the leader has a backlo
 })
 
 test.each([
-  ['the core hands leadership over', { result: { accepted: false, reason: 'transferring' } }],
+  ['the core transfers leadership', { result: { accepted: false, reason: 'transferring' } }],
   ['the disk may be full for a moment only', { disk: 'later' }],
 ])('while %s, requests keep their places', (_, trouble) => {
   const { world, proposed, carrier, outcomes, add } = scene()

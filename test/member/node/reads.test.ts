@@ -84,8 +84,8 @@ test('reads beyond the bound are rejected at once, and closing fails all waiting
 })
 
 test.each([
-  ['waits to be asked', () => undefined],
-  ['was asked', (reads: Reads) => void reads.startRound()],
+  ['waits to be sent', () => undefined],
+  ['was sent', (reads: Reads) => void reads.startRound()],
   ['waits for the state', (reads: Reads) => reads.confirmed(reads.startRound()!, 9, 1)],
 ])(
   'a read that %s fails at its deadline and not before, and completes only once',

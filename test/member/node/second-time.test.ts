@@ -153,7 +153,7 @@ test('a disk that fills up a second time is reported again, with its own duratio
 
 test.each([
   ['is made', undefined, [11, 61]],
-  ['somebody else has outdone', 'REVISION_COMPACTED', [11, 61]],
+  ['a later one has overtaken', 'REVISION_COMPACTED', [11, 61]],
   ['has an unknown outcome', 'OUTCOME_UNKNOWN', [11, 16, 66]],
 ] as const)(
   'after a compaction that %s, the next one is on schedule',
@@ -349,7 +349,7 @@ describe('the leases of a leader', () => {
       lease: idOf(number),
       renews: number !== 2,
     }))
-    leases.onAsk(PEER, { type: 'LeaseAsk', questions })
+    leases.onRequest(PEER, { type: 'LeaseAsk', questions })
     expect([sent, leases.list()]).toEqual([[], [idOf(1), idOf(2)]])
     confirm()
     const answers = [
@@ -373,7 +373,7 @@ describe('the leases of a leader', () => {
   test('a leader that is deposed before it is confirmed does not respond', async () => {
     const { leases, world, sent, confirm, wait } = leading([10])
     await wait(500)
-    leases.onAsk(PEER, {
+    leases.onRequest(PEER, {
       type: 'LeaseAsk',
       questions: [{ number: 1, lease: idOf(1), renews: true }],
     })
@@ -391,14 +391,14 @@ describe('the leases of a leader', () => {
         renews: true,
         number: 0,
         deadlineMs: 0,
-        askedAtMs: undefined,
+        sentAtMs: undefined,
         told: () => heard.push(origin),
         failed: () => undefined,
       }
       leases.enter(question, 1000)
       return { leases, question }
     })
-    after!.leases.onTold({
+    after!.leases.onResponse({
       type: 'LeaseTold',
       answers: [{ number: before!.question.number, remainingMs: 0, grantedSeconds: 0 }],
     })

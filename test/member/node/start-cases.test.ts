@@ -62,7 +62,12 @@ const JOINED = { ...OWN, initialCluster: '' }
 const JOINED_UNNAMED = { ...JOINED, memberId: unnamed('voter', 1) }
 
 test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, string]>([
-  ['that trusts its data goes by it', TRUSTING, { identity: OWN }, 'a of cases asks nobody'],
+  [
+    'that trusts its data ignores its settings',
+    TRUSTING,
+    { identity: OWN },
+    'a of cases asks nobody',
+  ],
   [
     'that trusts a restored snapshot asks all the same',
     TRUSTING,
@@ -82,13 +87,13 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'MEMBER_REMOVED',
   ],
   [
-    'that trusts a blank directory is as it is told',
+    'that trusts a blank directory follows its settings',
     TRUSTING,
     {},
     'x of other asks whoeverAnswers',
   ],
   [
-    'that was restored with other founders is refused',
+    'that was restored with other initial members is refused',
     { initialCluster: [at('a')] },
     { restored: OWN },
     'DATA_DIR_FOREIGN',
@@ -107,13 +112,13 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'DATA_DIR_FOREIGN',
   ],
   [
-    'that has joined without one does not',
+    'that has joined without a name needs no token',
     { token: DEFAULT_TOKEN },
     { identity: JOINED_UNNAMED },
     'a of cases asks nobody',
   ],
   [
-    'that has joined without one takes no other',
+    'that has joined without a name accepts no other token',
     { token: 'other' },
     { identity: JOINED_UNNAMED },
     'DATA_DIR_FOREIGN',

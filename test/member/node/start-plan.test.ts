@@ -84,7 +84,7 @@ describe('without a membership file', () => {
   test.each<[string, FoundDirectory, Partial<ConfiguredStart>, string]>([
     ['a blank directory', found(), {}, 'start asking whoeverAnswers'],
     [
-      'a blank one of an existing cluster',
+      'a blank directory in an existing cluster',
       found(),
       { initialClusterState: 'existing' },
       'join by b c',
@@ -93,7 +93,7 @@ describe('without a membership file', () => {
     ['data of another name', used, { name: 'b' }, 'refuse DATA_DIR_FOREIGN'],
     ['data of another token', used, { token: 'u' }, 'refuse DATA_DIR_FOREIGN'],
     [
-      'data of other founders',
+      'data of other initial members',
       used,
       {
         initialCluster: FOUNDERS.map(({ name }) => ({ name, peerUrls: [`http://other-${name}`] })),
@@ -304,9 +304,9 @@ describe('a directory into which a snapshot was restored', () => {
   })
 
   test.each([
-    ['makes the cluster', file({ clusterId: 'feedfeedfeedfeed' }), 'start'],
+    ['bootstraps the cluster', file({ clusterId: 'feedfeedfeedfeed' }), 'start'],
     [
-      'makes it only if a majority does not know it, once it has formed',
+      'joins a formed cluster only if a majority does not know it',
       file({ clusterId: 'feedfeedfeedfeed', formed: true }),
       'start',
     ],

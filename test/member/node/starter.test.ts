@@ -92,11 +92,16 @@ const KNOWS: PeerKnowledge = {
 test.each<
   readonly [string, Parameters<typeof setUp>[0], (fs: MemoryFileSystem) => unknown, string]
 >([
-  ['the data of another', {}, (fs) => writeMetadata(fs, DIRECTORY, of('b')), 'DATA_DIR_FOREIGN'],
+  [
+    'the data of another member',
+    {},
+    (fs) => writeMetadata(fs, DIRECTORY, of('b')),
+    'DATA_DIR_FOREIGN',
+  ],
   ['an identity without a log', {}, (fs) => writeMetadata(fs, DIRECTORY, of('a')), 'WAL_CORRUPT'],
   ['a lost disk', { answers: [KNOWS] }, () => undefined, 'AWAITING_REPLACEMENT'],
   [
-    'nobody who could let it join',
+    'no peer to join through',
     { configured: { initialClusterState: 'existing' } },
     () => undefined,
     'PEER_UNREACHABLE',

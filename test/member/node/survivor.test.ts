@@ -234,7 +234,7 @@ test.each<readonly [string, object, string]>([
 })
 
 test.each<readonly [string, object]>([
-  ['taken back', { phase: 'Running' }],
+  ['withdrawn', { phase: 'Running' }],
   ['given to another member', { recovery: { ...ORDER, requestId: 'r2', survivor: 'a' } }],
 ])('an order that is %s while it is prepared changes nothing', async (_, later) => {
   const fs = await usedDisk()

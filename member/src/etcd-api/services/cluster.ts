@@ -7,7 +7,7 @@ import type {
   ChangeRefusal,
   ClusterRequest,
   ServingMember,
-  ShownMember,
+  EtcdMemberView,
 } from '../../node/facade.ts'
 import * as wire from '../../wire/cluster.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
@@ -165,7 +165,7 @@ function readPeerUrls(texts: readonly string[]): readonly string[] | undefined {
 }
 
 /** Clients assume that a member without a name has never started, and send it no requests. */
-function toMember(member: ShownMember): wire.Member {
+function toMember(member: EtcdMemberView): wire.Member {
   return {
     ID: idNumber(member.id),
     name: member.hasStarted ? member.name : '',

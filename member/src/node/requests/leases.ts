@@ -220,13 +220,13 @@ export class Leases {
   }
 
   /** Handles a peer's lease requests. This member may or may not be the leader. */
-  onAsk(from: MemberId, { questions }: LeaseAsk): void {
+  onRequest(from: MemberId, { questions }: LeaseAsk): void {
     this.#respond(questions, (answers) => {
       this.#options.transport.sendToNode(from, { type: 'LeaseTold', answers })
     })
   }
 
-  onTold({ answers }: LeaseTold): void {
+  onResponse({ answers }: LeaseTold): void {
     for (const { number, remainingMs, grantedSeconds } of answers) {
       const request = this.#waiting.get(number)
       if (request === undefined) continue
@@ -261,7 +261,7 @@ export class Leases {
     while (this.#unsent.length > 0) {
       const questions = this.#unsent.slice(0, MESSAGE_REQUESTS_MAX)
       if (leader === id)
-        this.#respond(questions, (answers) => this.onTold({ type: 'LeaseTold', answers }))
+        this.#respond(questions, (answers) => this.onResponse({ type: 'LeaseTold', answers }))
       else if (
         !transport.sendToNode(leader, { type: 'LeaseAsk', questions: questions.map(toWireRequest) })
       )
