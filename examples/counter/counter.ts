@@ -1,4 +1,5 @@
-// A counter with a state machine of its own: `node counter.ts 5` adds five and prints the sum. The data stays in ./data.
+// A counter with its own state machine. `node counter.ts 5` adds five and prints the sum. The data
+// stays in ./data.
 
 import { startMember } from 'raftbase'
 

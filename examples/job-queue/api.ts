@@ -1,4 +1,4 @@
-// The HTTP API. Every instance answers every request, and reads see all acknowledged writes.
+// The HTTP API. Every instance serves every request, and reads see all acknowledged writes.
 
 import Fastify, { type FastifyInstance } from 'fastify'
 import { RaftbaseError } from 'raftbase'
@@ -25,7 +25,7 @@ export function createApi(queue: Queue): FastifyInstance {
     throw error
   })
 
-  // The client chooses the id, so it can safely repeat a request whose answer was lost.
+  // The client chooses the id, so it can safely repeat a request whose response was lost.
   api.put<Route>('/jobs/:id(.+)', { schema: { body: JOB_OPTIONS } }, async ({ params, body }) => {
     const job = await queue.propose({ type: 'add', id: params.id, options: body })
     return job ?? refuse(429, 'the queue is full: try again later, or delete dead jobs')

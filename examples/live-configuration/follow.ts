@@ -1,5 +1,5 @@
-// Follows the configuration of a running cluster (`npx raftbase dev` is one) and prints it whenever it changes. Change it with
-// `npx raftbase put config/limit 42`.
+// Follows the configuration in a running cluster, such as `npx raftbase dev`, and prints it
+// whenever it changes. Change it with `npx raftbase put config/limit 42`.
 
 import { connect } from 'raftbase'
 

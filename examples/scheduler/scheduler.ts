@@ -1,5 +1,5 @@
-// Runs a job every second on one of three instances. Start it three times, with n1, n2 and n3; end the one that works, and another
-// goes on.
+// Runs a job every second on one of three instances. Start it three times, with n1, n2 and n3. If
+// you stop the instance that runs the job, another one takes over.
 
 import { startMember, type Tick } from 'raftbase'
 

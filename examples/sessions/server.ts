@@ -1,5 +1,5 @@
-// A web service whose sessions every instance knows, and forgets half an hour after they were last used. It speaks to a cluster that
-// runs already: `npx raftbase dev` is one.
+// A web service whose sessions are shared by all instances, and expire half an hour after their
+// last use. It connects to a running cluster, such as `npx raftbase dev`.
 
 import { randomUUID } from 'node:crypto'
 import Fastify from 'fastify'
