@@ -32,13 +32,13 @@ export interface Ledger {
   /** These accounts hold responses or are waiting to. */
   readonly active: Set<Account>
   /** This includes the memory that is reserved for responses. */
-  answerBytes: number
+  responseBytes: number
   unreadBytes: number
   /** The size of the largest response that is still unread. */
   largestBytes: number
   waitingCount: number
   readonly pollCount: number
-  readonly hasRoom: boolean
+  readonly hasCapacity: boolean
   /** True if even small responses have to wait. */
   readonly isOverdrawn: boolean
   wrote(bytes: number): void
@@ -64,7 +64,7 @@ export class Account {
   callBytes = 0
   /** The memory of calls that were admitted although the budget was full. */
   overdraftBytes = 0
-  answerBytes = 0
+  responseBytes = 0
   unreadBytes = 0
   stalledPolls = 0
   #reservedBytes = 0
@@ -155,14 +155,14 @@ export class Account {
 
   /** The connection that has held the most for the longest time is closed first. */
   get slowness(): number {
-    return this.answerBytes * (1 + this.stalledPolls)
+    return this.responseBytes * (1 + this.stalledPolls)
   }
 
   /** The lowest rank resumes first. It falls with time, so that a large response gets its turn. */
   get rank(): number {
     const { bytes, sincePoll } = this.waiters.values().next().value!
     const waitedPolls = this.#ledger.pollCount - Math.max(sincePoll, this.#resumedPoll)
-    return (this.answerBytes + bytes) / (1 + waitedPolls)
+    return (this.responseBytes + bytes) / (1 + waitedPolls)
   }
 
   measure(): void {
@@ -172,7 +172,7 @@ export class Account {
     }
     this.#update(bytes)
     if (bytes === 0) this.stalledPolls = 0
-    if (this.answerBytes > 0 || this.waiters.size > 0) return
+    if (this.responseBytes > 0 || this.waiters.size > 0) return
     this.#largestBytes = 0
     this.#isActive = false
     this.#ledger.active.delete(this)
@@ -205,8 +205,8 @@ export class Account {
   }
 
   #fits(bytes: number): boolean {
-    if (this.#ledger.hasRoom) return true
-    return bytes <= SMALL_RESPONSE_BYTES && this.answerBytes < SMALL_BACKLOG_BYTES
+    if (this.#ledger.hasCapacity) return true
+    return bytes <= SMALL_RESPONSE_BYTES && this.responseBytes < SMALL_BACKLOG_BYTES
   }
 
   #track(stream: Backlog): number {
@@ -219,12 +219,12 @@ export class Account {
     if (this.#isClosed) return
     const ledger = this.#ledger
     // The unread pieces of a response lie within its reservation.
-    const answerBytes = Math.max(unreadBytes, this.#reservedBytes) + this.#grantedBytes
+    const responseBytes = Math.max(unreadBytes, this.#reservedBytes) + this.#grantedBytes
     ledger.unreadBytes += unreadBytes - this.unreadBytes
-    ledger.answerBytes += answerBytes - this.answerBytes
-    ledger.largestBytes = Math.max(ledger.largestBytes, Math.min(this.#largestBytes, answerBytes))
+    ledger.responseBytes += responseBytes - this.responseBytes
+    ledger.largestBytes = Math.max(ledger.largestBytes, Math.min(this.#largestBytes, responseBytes))
     this.unreadBytes = unreadBytes
-    this.answerBytes = answerBytes
+    this.responseBytes = responseBytes
     if (!this.#isActive) ledger.active.add(this)
     this.#isActive = true
   }

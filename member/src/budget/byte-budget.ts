@@ -54,7 +54,7 @@ export class ByteBudget implements Ledger {
   requestBytes = 0
   watcherBytes = 0
   callBytes = 0
-  answerBytes = 0
+  responseBytes = 0
   unreadBytes = 0
   largestBytes = 0
   waitingCount = 0
@@ -100,11 +100,11 @@ export class ByteBudget implements Ledger {
       this.#requestShares.add(share.user, bytes)
     }
     if (now <= before) return true
-    const hasRoom = now <= SMALL_REQUEST_BYTES || this.#hasCapacityFor(this.requestBytes - now)
+    const hasCapacity = now <= SMALL_REQUEST_BYTES || this.#hasCapacityFor(this.requestBytes - now)
     // A user's only request passes, however large it is.
     const isOnly =
       share === undefined || this.#requestShares.heldBy(share.user) <= share.requestBytes
-    if (hasRoom && (isOnly || !this.isOverShare(share.user))) return true
+    if (hasCapacity && (isOnly || !this.isOverShare(share.user))) return true
     this.refusedCount++
     return false
   }
@@ -203,8 +203,8 @@ export class ByteBudget implements Ledger {
 
   // Ledger
 
-  get hasRoom(): boolean {
-    return this.#hasCapacityFor(this.answerBytes)
+  get hasCapacity(): boolean {
+    return this.#hasCapacityFor(this.responseBytes)
   }
 
   get isOverdrawn(): boolean {
@@ -246,12 +246,12 @@ export class ByteBudget implements Ledger {
   }
 
   get #isContended(): boolean {
-    if (this.hasRoom) return false
-    return this.waitingCount > 0 || this.answerBytes - this.largestBytes >= this.limitBytes / 4
+    if (this.hasCapacity) return false
+    return this.waitingCount > 0 || this.responseBytes - this.largestBytes >= this.limitBytes / 4
   }
 
   get #usedBytes(): number {
-    return this.callBytes + this.requestBytes + this.watcherBytes + this.answerBytes
+    return this.callBytes + this.requestBytes + this.watcherBytes + this.responseBytes
   }
 
   #hasCapacityFor(kindBytes: number): boolean {
@@ -268,9 +268,9 @@ export class ByteBudget implements Ledger {
     this.pollCount++
     this.measure()
     for (const account of this.active) account.poll()
-    const largest = this.#slowestFirst().toSorted((a, b) => b.answerBytes - a.answerBytes)
+    const largest = this.#slowestFirst().toSorted((a, b) => b.responseBytes - a.responseBytes)
     this.#disconnectStalled(largest)
-    const isStarved = () => this.waitingCount > 0 && !this.hasRoom
+    const isStarved = () => this.waitingCount > 0 && !this.hasCapacity
     this.#starvedPolls = isStarved() ? this.#starvedPolls + 1 : 0
     if (this.#starvedPolls >= STARVED_POLLS) {
       // A connection can look busy while some of its calls are never read.
@@ -285,10 +285,10 @@ export class ByteBudget implements Ledger {
   /** Stalled connections may keep an eighth of the budget: closing a slow download frees little. */
   #disconnectStalled(largestFirst: readonly Account[]): void {
     const stalled = largestFirst.filter(({ stalledPolls }) => stalledPolls >= STALLED_POLLS)
-    let bytes = stalled.reduce((sum, { answerBytes }) => sum + answerBytes, 0)
+    let bytes = stalled.reduce((sum, { responseBytes }) => sum + responseBytes, 0)
     for (const account of stalled) {
       if (!this.#isContended || bytes <= this.limitBytes / 8) return
-      bytes -= account.answerBytes
+      bytes -= account.responseBytes
       account.disconnect('stalled')
     }
   }

@@ -14,7 +14,7 @@ export function registerBudgetMetrics(registry: Registry, budget: ByteBudget): v
   gauge('watcher', 'Memory of watchers.', () => budget.watcherBytes)
   gauge('answer', 'Memory of responses that clients have not read yet.', () => {
     budget.measure()
-    return budget.answerBytes
+    return budget.responseBytes
   })
   counter(
     'refused_requests',

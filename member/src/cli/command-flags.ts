@@ -119,7 +119,7 @@ export class CommandFlags {
   }
 
   /** Returns the same flags without the problems so far, for reading their files again. */
-  afresh(): CommandFlags {
+  withoutProblems(): CommandFlags {
     const [command, values, switches] = [this.#command, this.#values, this.#switches]
     return new CommandFlags({ command, values, switches, words: this.words, problems: [] })
   }

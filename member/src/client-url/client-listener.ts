@@ -17,7 +17,7 @@ import { parseTarget } from '../../../lib/net/request-target.ts'
 import type { Account } from '../budget/account.ts'
 import { chargeResponse } from '../budget/responses.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
-import type { AnswerPlainly, PlainHeaders, PlainRequest } from '../grpc/connection.ts'
+import type { ServePlain, PlainHeaders, PlainRequest } from '../grpc/connection.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import type { Service } from '../listener/listener.ts'
 import { serveEndpoint, type EndpointOptions } from './endpoints.ts'
@@ -99,12 +99,12 @@ export function createClientServer(given: ClientServerOptions): Service {
       if (isSecure(socket)) socket.disableRenegotiation()
       const commonName = verifiedCommonName(socket)
       const account = grpc.budget.accountOf(socket)
-      const answerPlainly: AnswerPlainly = (stream, headers) => {
+      const servePlain: ServePlain = (stream, headers) => {
         resetIfLate(stream, requestTimeoutMs)
         if (isSecure(socket)) void respondHttp2(stream, { headers, account, commonName }, options)
         else refuseHttp2(stream, headers)
       }
-      grpc.serve(socket, answerPlainly)
+      grpc.serve(socket, servePlain)
     },
     handshakeTimeoutMs: requestTimeoutMs,
   }

@@ -52,7 +52,7 @@ export interface LongRequest<Request> {
   /** Runs `work` as a costly read. Rejects if the read is refused or the call is over. */
   inSlices<Result>(work: Slices<Result>): Promise<Result>
   /** Starts a response and writes its header. */
-  begun(revision: number): Writer
+  newResponse(revision: number): Writer
   /** Writes the header as the first field of a nested message. */
   writeHeader(w: Writer, revision: number): void
   /**
@@ -61,7 +61,7 @@ export interface LongRequest<Request> {
    */
   send(message: Writer): Promise<void>
   /** Like `send`, but `encode` runs only once the memory budget admits about `bytes`. */
-  sendWithRoom(bytes: number, encode: () => Writer): Promise<void>
+  sendWithinBudget(bytes: number, encode: () => Writer): Promise<void>
   /**
    * Reserves `bytes` of the memory budget until the call ends, or throws. `pinnedBytes` is the size
    * of the store's rows that the call holds on to. A call does this once, and then uses `send`.
@@ -165,14 +165,14 @@ class LongCall<Request> implements CallHandler, LongLivedCall {
         mustHave: (need) => this.#throwIfRefused(permissions.refusalOf(need)),
         inSlices: (work) =>
           this.#services.costlyReads.resultOf(work, this.#aborter.signal, share?.user),
-        begun: (revision) => {
+        newResponse: (revision) => {
           const w = newMessage()
           header.write(w, revision)
           return w
         },
         writeHeader: (w, revision) => header.write(w, revision),
         send: (message) => this.#send(message),
-        sendWithRoom: (bytes, encode) => this.#sendWithinBudget(bytes, encode),
+        sendWithinBudget: (bytes, encode) => this.#sendWithinBudget(bytes, encode),
         mustReserve: (sizes) => this.#mustReserve(sizes, member),
       })
       this.#end(OK, last?.finish())

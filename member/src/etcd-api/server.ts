@@ -9,7 +9,7 @@ import type { PingTimes } from '../config/grpc-config.ts'
 import { STREAMS_DEFAULT } from '../config/limits.ts'
 import type { ServingMember } from '../node/facade.ts'
 import type {
-  AnswerPlainly,
+  ServePlain,
   Call,
   CallHandler,
   CallMeter,
@@ -53,7 +53,7 @@ const NO_PINGS: PingTimes = { intervalMs: 0, timeoutMs: 0, spacingMs: 0 }
 const LIMITS = {
   headerBytesMax: 32 * 1024,
   /** This amounts to two hours. */
-  idleLooksMax: 720,
+  idleChecksMax: 720,
 }
 
 interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
@@ -120,8 +120,8 @@ export class GrpcServer {
       }),
       timers.every(CHECK_INTERVAL_MS, () => {
         for (const [connection, pings] of this.#connections) {
-          connection.look()
-          pings.look()
+          connection.check()
+          pings.check()
         }
       }),
       ...(tickMs === 0 ? [] : [timers.every(tickMs, () => this.#pingSilent(tickMs))]),
@@ -129,13 +129,13 @@ export class GrpcServer {
   }
 
   /** Serves an HTTP/2 connection. Requests that are not gRPC go to `servePlain`. */
-  serve(socket: Duplex & ByteCounts, answerPlainly: AnswerPlainly): void {
+  serve(socket: Duplex & ByteCounts, servePlain: ServePlain): void {
     const pings = new Pings(socket, this.#options.pings ?? NO_PINGS)
     const common = {
       limits: this.#limits,
       log: this.#options.log,
       meters: this.#options.meters,
-      answerPlainly,
+      servePlain,
       accept: (call: Call) => this.#accept(call),
       onPing: () => pings.pinged(this.#options.clock.monotonicMs()),
       onClose: (closed: NodeConnection | OwnConnection) => {

@@ -53,8 +53,8 @@ export class WatchResponses {
    * Returns the size of the previous values, or 0 while the budget admits responses of any size.
    */
   previousBytes({ records, rows }: Told): number {
-    const { hasRoom, waitingCount } = this.#services.budget
-    if (hasRoom && waitingCount === 0) return 0
+    const { hasCapacity, waitingCount } = this.#services.budget
+    if (hasCapacity && waitingCount === 0) return 0
     const { watching } = this.#member
     let bytes = 0
     for (const row of rows) {
@@ -69,12 +69,12 @@ export class WatchResponses {
     options: {
       bytes: number
       revision: number
-      audience: Recipient
+      recipient: Recipient
       admit: (bytes: number) => boolean
     },
   ): Slices<boolean> {
     const { records, rows } = batch
-    const { revision, audience: recipient, admit } = options
+    const { revision, recipient, admit } = options
     const shared = this.#services.lastEvents.find(batch, recipient)
     if (shared !== undefined) return admit(shared.messages.reduce(addLength, 0))
     const budget = new SliceBudget(SLICE_KEYS)

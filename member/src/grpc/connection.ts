@@ -83,7 +83,7 @@ export type PlainHeaders = IncomingHttpHeaders & {
 }
 
 /** Serves a request that is not gRPC. It must not throw. */
-export type AnswerPlainly = (stream: PlainRequest, headers: PlainHeaders) => void
+export type ServePlain = (stream: PlainRequest, headers: PlainHeaders) => void
 
 /** Counts the calls of one method. */
 export interface CallMeter {
@@ -105,5 +105,5 @@ export interface ConnectionLimits {
   readonly callsMax: number
   readonly headerBytesMax: number
   /** A connection is closed after this many consecutive checks that find no call and no ping. */
-  readonly idleLooksMax: number
+  readonly idleChecksMax: number
 }

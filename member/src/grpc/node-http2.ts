@@ -17,7 +17,7 @@ import { FloodGuard } from '../http2/flood-guard.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
   Accept,
-  AnswerPlainly,
+  ServePlain,
   Call,
   CallHandler,
   CallMeter,
@@ -32,7 +32,7 @@ interface Http2Options {
   readonly accept: Accept
   /** The meters, by the path of the method. */
   readonly meters?: ReadonlyMap<string, CallMeter> | undefined
-  readonly answerPlainly: AnswerPlainly
+  readonly servePlain: ServePlain
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error' | 'debug'>
   /** Runs for each ping from the client. Returns true if the client has sent too many. */
@@ -161,11 +161,11 @@ export class NodeConnection {
    * connection that has long been idle. Node.js' own session timeout is not used, because it keeps
    * a closed session in memory until it fires.
    */
-  look(): void {
-    this.#guard.look()
+  check(): void {
+    this.#guard.check()
     for (const call of this.#calls) call.endIfLate()
     this.#idleChecks = this.#isBusy ? 0 : this.#idleChecks + 1
-    if (this.#idleChecks > this.#options.limits.idleLooksMax) this.#session.close()
+    if (this.#idleChecks > this.#options.limits.idleChecksMax) this.#session.close()
     if (!this.#session.destroyed) this.#checkHeaders()
     else if (++this.#lateChecks > 1) this.cut()
   }
@@ -240,7 +240,7 @@ export class NodeConnection {
     if (!isGrpc) {
       this.#plainCount++
       stream.once('close', () => this.#plainCount--)
-      this.#options.answerPlainly(stream, headers)
+      this.#options.servePlain(stream, headers)
       return
     }
     const served = stream as ServedStream

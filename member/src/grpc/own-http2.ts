@@ -17,7 +17,7 @@ import { headersOf, PlainStream } from '../http2/plain-stream.ts'
 import type { Http2Stream, StreamUser } from '../http2/stream.ts'
 import type {
   Accept,
-  AnswerPlainly,
+  ServePlain,
   Call,
   CallHandler,
   CallMeter,
@@ -32,7 +32,7 @@ interface OwnOptions {
   readonly accept: Accept
   /** The meters, by the path of the method. */
   readonly meters?: ReadonlyMap<string, CallMeter> | undefined
-  readonly answerPlainly: AnswerPlainly
+  readonly servePlain: ServePlain
   readonly limits: ConnectionLimits
   readonly log: Pick<Logger, 'error'>
   /** Runs for each ping from the client. Returns true if the client has sent too many. */
@@ -69,7 +69,7 @@ export class OwnConnection {
   readonly account: Account
   readonly log: OwnOptions['log']
   readonly meters: OwnOptions['meters']
-  readonly #answerPlainly: AnswerPlainly
+  readonly #servePlain: ServePlain
   readonly commonName: string | undefined
   #hasIndexedHeaders = false
   /** The last trailers-only response. Under overload, most responses are the same refusal. */
@@ -83,7 +83,7 @@ export class OwnConnection {
     const { accept, limits, log, meters, onPing, onClose } = options
     this.#socket = socket
     this.#accept = accept
-    this.#answerPlainly = options.answerPlainly
+    this.#servePlain = options.servePlain
     this.commonName = verifiedCommonName(socket)
     this.meters = meters
     this.log = log
@@ -131,11 +131,11 @@ export class OwnConnection {
    * Ends the calls whose message was already incomplete at the previous check, and closes a
    * connection that has long been idle.
    */
-  look(): void {
-    this.#connection.look()
+  check(): void {
+    this.#connection.check()
     for (const user of this.#connection.users()) if (user instanceof OwnCall) user.endIfLate()
     this.#idleChecks = this.#connection.isBusy ? 0 : this.#idleChecks + 1
-    if (this.#idleChecks > this.limits.idleLooksMax) this.#connection.close()
+    if (this.#idleChecks > this.limits.idleChecksMax) this.#connection.close()
   }
 
   /**
@@ -191,7 +191,7 @@ export class OwnConnection {
     const bytes = PLAIN_BYTES + fieldsBytes(fields)
     if (budget.maybeAddCall(bytes, this.account)) {
       plain.once('close', () => budget.removeCall(bytes, this.account))
-      this.#answerPlainly(plain, headers)
+      this.#servePlain(plain, headers)
     } else plain.refuse()
     return plain.user
   }

@@ -59,7 +59,7 @@ export class Pings {
   }
 
   /** Restarts the count that detects a flood. */
-  look(): void {
+  check(): void {
     this.#floodCount = 0
   }
 

@@ -146,8 +146,8 @@ export class ServerConnection {
    * Call this periodically. It restarts the flood counts. A client has until the second check to
    * complete a header block, or to read the last frames of a closing connection.
    */
-  look(): void {
-    this.#guard.look()
+  check(): void {
+    this.#guard.check()
     this.#writer.shrink()
     if (this.#isOver && ++this.#lateChecks > 1) this.#socket.destroy()
     const isInHeaders = this.#headers !== undefined || this.#frames.isInHeaders
@@ -441,7 +441,7 @@ export class ServerConnection {
 
   /** Limits the memory held by a client that requests acknowledgements and does not read them. */
   #checkUnreadAcks(): void {
-    if (this.#writer.waitingBytes > BOUNDS.unansweredBytes && !this.#writer.isFlowing) {
+    if (this.#writer.waitingBytes > BOUNDS.unacknowledgedBytes && !this.#writer.isFlowing) {
       throw new Failure(ENHANCE_YOUR_CALM, NOT_READ)
     }
   }

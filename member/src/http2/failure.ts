@@ -14,7 +14,7 @@ export interface Http2Limits {
 /** These limits are the same for every connection. */
 export const BOUNDS = {
   /** The most that a socket may buffer when its client sends a PING or SETTINGS to acknowledge. */
-  unansweredBytes: 1024 * 1024,
+  unacknowledgedBytes: 1024 * 1024,
   /**
    * The most that a socket may ever buffer. Only headers can reach this, since they have no flow
    * control.

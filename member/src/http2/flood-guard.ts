@@ -32,7 +32,7 @@ export class FloodGuard {
   #settings = 0
   #repliesLeft = REPLIES_MIN
 
-  look(): void {
+  check(): void {
     this.#resets = 0
     this.#cancels = 0
     this.#openPeak = 0

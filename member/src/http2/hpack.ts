@@ -55,7 +55,7 @@ export class HeaderReader {
 
   /**
    * Returns undefined if the fields exceed `listBytesMax`, but still updates the table. Throws
-   * HpackError.
+   * Unpackable.
    */
   read(block: Uint8Array, listBytesMax: number): readonly Field[] | undefined {
     if (this.#last !== undefined && isSame(this.#last.block, block)) return this.#last.fields

@@ -23,7 +23,7 @@ export async function readWithinBudget<Result>(
   const maybeReserve = (bytes: number): boolean => {
     // Pipelined responses must not fill the budget, which the response before them may still need.
     const isEarly = response.socket === null && bytes > SMALL_RESPONSE_BYTES
-    if (isEarly && budget.answerBytes + bytes > budget.limitBytes / 8) return false
+    if (isEarly && budget.responseBytes + bytes > budget.limitBytes / 8) return false
     if (scope.isAborted || !account.admit(bytes)) return false
     ledger.reserve(scope, bytes)
     return true

@@ -71,7 +71,7 @@ test('room that a resumed waiter does not use is taken back', () => {
   const { timers, budget, connect } = scene()
   connect().account.wait({}, MIB, () => {})
   timers.advance(2 * POLL_MS)
-  expect([budget.answerBytes, timers.count]).toEqual([0, 0])
+  expect([budget.responseBytes, timers.count]).toEqual([0, 0])
 })
 
 test('the rows of a long answer count while its client stalls after a compaction', () => {
@@ -84,7 +84,7 @@ test('the rows of a long answer count while its client stalls after a compaction
   const charged = steps.map((step) => {
     step()
     timers.advance(1000)
-    return budget.answerBytes / MIB
+    return budget.responseBytes / MIB
   })
   expect(charged).toEqual([0, 0, 1, 0, 1, 0])
 })

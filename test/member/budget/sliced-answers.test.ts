@@ -25,10 +25,10 @@ test('a stream is given one slice at a time, in order, and the rest is charged',
   writer.write('late')
   budget.measure()
   expect(stream.writableLength).toBeLessThanOrEqual(SLICE_BYTES)
-  expect(budget.answerBytes).toBeGreaterThan(long.length)
+  expect(budget.responseBytes).toBeGreaterThan(long.length)
   expect(await text(stream)).toBe(`${long}bc`)
   budget.measure()
-  expect(budget.answerBytes).toBe(0)
+  expect(budget.responseBytes).toBe(0)
 })
 
 test('an entry is cut neither within a character nor within base64', () => {

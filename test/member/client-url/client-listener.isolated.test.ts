@@ -9,12 +9,7 @@ import type { Duplex } from 'node:stream'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
 import { Pages } from '../../../member/src/client-url/pages.ts'
-import type {
-  Accept,
-  AnswerPlainly,
-  Call,
-  CallHandler,
-} from '../../../member/src/grpc/connection.ts'
+import type { Accept, ServePlain, Call, CallHandler } from '../../../member/src/grpc/connection.ts'
 import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
 import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
@@ -274,19 +269,19 @@ async function overHttp2(
   requestTimeoutMs = 10_000,
   changed = {},
 ) {
-  const serveHttp2 = (socket: Duplex, answerPlainly: AnswerPlainly): void => {
+  const serveHttp2 = (socket: Duplex, servePlain: ServePlain): void => {
     const limits = {
       messageBytesMax: 1000,
       budget: new ByteBudget(),
       isAuthEnabled: false,
       callsMax: 4,
       headerBytesMax: 8192,
-      idleLooksMax: 2,
+      idleChecksMax: 2,
     }
     const log = { error() {}, debug() {} }
     // The answers are those behind a TLS handshake.
     Object.assign(socket, { encrypted: true })
-    void new Connection(socket, { accept, answerPlainly, limits, log, onClose() {} })
+    void new Connection(socket, { accept, servePlain, limits, log, onClose() {} })
   }
   const grpc = {
     serve: serveHttp2,

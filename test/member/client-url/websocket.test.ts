@@ -130,7 +130,7 @@ test('an unread answer counts against the budget, and arrives as one message', a
     encodeWatchResponse(newWatchResponse({ cancelReason })),
   ])
   expect([...calls][0]!.send(message)).toBe(false)
-  expect(budget.answerBytes).toBeGreaterThan(300_000)
+  expect(budget.responseBytes).toBeGreaterThan(300_000)
   expect(String((await once(socket, 'message'))[0])).toBe(
     `{"result":{"cancel_reason":"${cancelReason}"}}`,
   )

@@ -266,7 +266,7 @@ test('a client that has spoken has its whole interval and its whole timeout agai
 test('pings count as a flood only between two looks', () => {
   const pings = new Pings({}, { intervalMs: 0, timeoutMs: 0, spacingMs: 0 })
   const isSentAway = [600, 600, 1001].map((count) => {
-    pings.look()
+    pings.check()
     return Array.from({ length: count }, () => pings.pinged(0)).includes(true)
   })
   expect(isSentAway).toEqual([false, false, true])

@@ -37,7 +37,7 @@ const limits = {
   callsMax: 4,
   headerBytesMax: 8192,
   gzip: new GzipScheduler(systemTimers),
-  idleLooksMax: 2,
+  idleChecksMax: 2,
 }
 
 const UNUSED = { log: { error() {}, debug() {} } }
@@ -47,7 +47,7 @@ function settled(session: ClientHttp2Session): Promise<void> {
   return new Promise((resolve) => void session.ping(() => resolve()))
 }
 
-type Connection = Pick<NodeConnection, 'look' | 'close'>
+type Connection = Pick<NodeConnection, 'check' | 'close'>
 type Options = Omit<ConstructorParameters<typeof NodeConnection>[1], 'log' | 'onClose'> & {
   readonly onClose: () => void
 }
@@ -90,7 +90,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
         connect(socket, {
           accept: accept ?? endless,
           limits: { ...limits, ...changed },
-          answerPlainly: (stream) => stream.respond({ ':status': 415 }, { endStream: true }),
+          servePlain: (stream) => stream.respond({ ':status': 415 }, { endStream: true }),
           onClose: () => void ends++,
         }),
       )
@@ -100,7 +100,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     const client = new GrpcClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
     onTestFinished(() => client.close())
     await once(client.session, 'remoteSettings')
-    return { client, messages, look: () => connections[0]!.look(), ends: () => ends }
+    return { client, messages, look: () => connections[0]!.check(), ends: () => ends }
   }
 
   test.each([
@@ -207,7 +207,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
 
   test('a connection without calls is closed after its last look', async () => {
     const { client, look } = await serve()
-    for (let looks = 0; looks < limits.idleLooksMax; looks++) look()
+    for (let looks = 0; looks < limits.idleChecksMax; looks++) look()
     await new Promise((resolve) => void setTimeout(resolve, 50))
     expect(client.session.closed).toBe(false)
     look()
@@ -235,12 +235,12 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
       expect((await once(plain, 'response'))[0]).toMatchObject({ ':status': 415 })
       plain.close()
       for (let i = 0; i < 60; i++) await settled(client.session)
-      for (let looks = 0; looks < limits.idleLooksMax; looks++) look()
+      for (let looks = 0; looks < limits.idleChecksMax; looks++) look()
     }
     await settled(client.session)
     expect(client.session.closed).toBe(false)
     // Nothing of its calls is left that would hold it.
-    for (let looks = 0; looks <= limits.idleLooksMax; looks++) look()
+    for (let looks = 0; looks <= limits.idleChecksMax; looks++) look()
     await once(client.session, 'close')
     await expect.poll(ends, PATIENT).toBe(1)
   })
@@ -335,7 +335,7 @@ test('fields of an answer that its client did not wait for are no fields that it
     ...UNUSED,
     limits,
     onClose() {},
-    answerPlainly() {},
+    servePlain() {},
     accept: (call) => ({
       needsMessage: false,
       message: () => void Promise.resolve().then(() => call.end(OK)),

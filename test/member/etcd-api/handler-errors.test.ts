@@ -15,7 +15,7 @@ const limits = {
   budget: new ByteBudget(),
   callsMax: 4,
   headerBytesMax: 8192,
-  idleLooksMax: 2,
+  idleChecksMax: 2,
 }
 
 interface Options {
@@ -25,9 +25,9 @@ interface Options {
 
 const KINDS: Readonly<Record<string, (socket: Socket, options: Options) => unknown>> = {
   'Node.js': (socket, options) =>
-    new NodeConnection(socket, { limits, answerPlainly() {}, onClose() {}, ...options }),
+    new NodeConnection(socket, { limits, servePlain() {}, onClose() {}, ...options }),
   raftbase: (socket, options) =>
-    new OwnConnection(socket, { limits, answerPlainly() {}, onClose() {}, ...options }),
+    new OwnConnection(socket, { limits, servePlain() {}, onClose() {}, ...options }),
 }
 
 const CASES = Object.keys(KINDS).flatMap((kind) =>

@@ -24,7 +24,7 @@ test('progress is told once the watcher has heard everything before it', async (
   const store = new Store()
   for (let i = 0; i < 3; i++) store.put({ key: KEY, value: KEY })
   const { services } = loneMember(store)
-  const tellPeriodically = (): void => {
+  const notifyProgress = (): void => {
     for (const lasting of services.longLived) lasting.notifyProgress()
   }
   const answers: WatchResponse[] = []
@@ -39,15 +39,15 @@ test('progress is told once the watcher has heard everything before it', async (
   handler.message(encodeWatchRequest({ requestUnion: { type: 'createRequest', value } }))
   expect(answers.splice(0)).toMatchObject([{ created: true }])
   // Its history is still to come.
-  tellPeriodically()
+  notifyProgress()
   handler.message(PROGRESS)
   expect(answers).toEqual([])
   await expect.poll(() => answers.flatMap(({ events }) => events)).toHaveLength(3)
   answers.length = 0
   // It has just heard how far it is.
-  tellPeriodically()
+  notifyProgress()
   expect(answers).toEqual([])
-  tellPeriodically()
+  notifyProgress()
   expect(answers).toMatchObject([{ header: { revision: store.revision }, events: [] }])
   handler.closed()
 })

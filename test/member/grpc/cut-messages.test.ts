@@ -30,12 +30,12 @@ test.each([
     ready() {},
     closed() {},
   })
-  const bounds = { messageBytesMax: 100, callsMax: 20, headerBytesMax: 8192, idleLooksMax: 2 }
+  const bounds = { messageBytesMax: 100, callsMax: 20, headerBytesMax: 8192, idleChecksMax: 2 }
   const connection = new Connection(client.server, {
     accept,
     limits: { ...bounds, budget: new ByteBudget() },
     log: { error() {}, debug() {} },
-    answerPlainly() {},
+    servePlain() {},
     onClose() {},
   })
   await client.say(PREFACE)

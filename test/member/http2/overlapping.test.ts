@@ -99,6 +99,6 @@ test('a stream gives its place back however it ends, and a look forgives earlier
     const settings = Array.from({ length: 40 }, () => setting(STREAM_WINDOW, 100))
     await client.say(Buffer.concat([...settings, ...(end(id) ?? []), open((id += 4))]))
     expect(opened.at(-1)!.stream.id).toBe(id)
-    connection.look()
+    connection.check()
   }
 })

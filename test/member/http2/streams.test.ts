@@ -256,7 +256,7 @@ describe('over a long life', () => {
       const resets = Array.from({ length: 400 }, cancelled).flat()
       const nothings = Array.from({ length: 400 }, () => priority)
       expect(endings(await client.say(Buffer.concat([...resets, ...nothings])))).toEqual([])
-      connection.look()
+      connection.check()
     }
     // Data says something as well.
     await client.say(open((id += 2)))
@@ -328,10 +328,10 @@ describe('over a long life', () => {
       expect(client.server.writableEnded).toBe(true)
       expect(client.server.writableLength).toBeLessThan(2_000_000)
       // It has a moment to take the last of them.
-      connection.look()
+      connection.check()
       await setImmediate()
       expect([client.server.destroyed, ends()]).toEqual([false, 0])
-      connection.look()
+      connection.check()
       await setImmediate()
       expect([client.server.destroyed, ends()]).toEqual([true, 1])
     },

@@ -64,7 +64,7 @@ export function readClientFlags(flags: CommandFlags): ClientFlags {
     output: readOutput(flags),
     tls: readClientTls(flags),
     login: readClientLogin(flags),
-    rereadCredentials: () => rereadCredentials(flags.afresh()),
+    rereadCredentials: () => rereadCredentials(flags.withoutProblems()),
   }
 }
 

@@ -12,7 +12,7 @@ const HOSTS = ['localhost', '127.0.0.1', '::1']
 
 /** The absolute paths of the files. */
 export interface DevCertificates {
-  readonly authority: string
+  readonly caFile: string
   readonly member: { readonly certificate: string; readonly key: string }
   readonly client: { readonly certificate: string; readonly key: string }
 }
@@ -20,7 +20,7 @@ export interface DevCertificates {
 export function certificatePaths(dataDir: string): DevCertificates {
   const path = (name: string): string => join(dataDir, 'certificates', name)
   return {
-    authority: path('ca.crt'),
+    caFile: path('ca.crt'),
     member: { certificate: path('member.crt'), key: path('member.key') },
     client: { certificate: path('client.crt'), key: path('client.key') },
   }
@@ -30,19 +30,19 @@ export function certificatePaths(dataDir: string): DevCertificates {
 export function makeCertificates(dataDir: string): void {
   const nowMs = systemClock.wallMs()
   const validity = { notBeforeMs: nowMs - 3_600_000, notAfterMs: nowMs + VALIDITY_MS }
-  const authority = createCa({ commonName: 'raftbase dev', ...validity })
+  const ca = createCa({ commonName: 'raftbase dev', ...validity })
   const member = issueCertificate(
     { commonName: 'member', usages: ['server', 'client'], hosts: HOSTS, ...validity },
-    authority,
+    ca,
   )
   const client = issueCertificate(
     { commonName: 'client', usages: ['client'], hosts: [], ...validity },
-    authority,
+    ca,
   )
   const paths = certificatePaths(dataDir)
   mkdirSync(join(dataDir, 'certificates'), { recursive: true, mode: 0o700 })
   for (const [path, text] of [
-    [paths.authority, authority.certificate],
+    [paths.caFile, ca.certificate],
     [paths.member.certificate, member.certificate],
     [paths.member.key, member.key],
     [paths.client.certificate, client.certificate],
@@ -54,13 +54,13 @@ export function makeCertificates(dataDir: string): void {
 
 /** Returns the TLS flags that every member gets. */
 export function certificateFlags(dataDir: string): Readonly<Record<string, string>> {
-  const { authority, member } = certificatePaths(dataDir)
+  const { caFile, member } = certificatePaths(dataDir)
   return {
     'cert-file': member.certificate,
     'key-file': member.key,
-    'trusted-ca-file': authority,
+    'trusted-ca-file': caFile,
     'peer-cert-file': member.certificate,
     'peer-key-file': member.key,
-    'peer-trusted-ca-file': authority,
+    'peer-trusted-ca-file': caFile,
   }
 }

@@ -239,15 +239,13 @@ class DevCluster {
   }
 }
 
-function clientTls({ authority, client }: DevCertificates): ClientTls {
-  const [ca, cert, key] = [authority, client.certificate, client.key].map((path) =>
-    readFileSync(path),
-  )
+function clientTls({ caFile, client }: DevCertificates): ClientTls {
+  const [ca, cert, key] = [caFile, client.certificate, client.key].map((path) => readFileSync(path))
   return { ca, cert, key }
 }
 
-function howToConnect({ authority, client }: DevCertificates, apiUrl: string): string {
-  const [ca, cert, key] = [authority, client.certificate, client.key].map((path) => {
+function howToConnect({ caFile, client }: DevCertificates, apiUrl: string): string {
+  const [ca, cert, key] = [caFile, client.certificate, client.key].map((path) => {
     const shown = relative(process.cwd(), path)
     return shown.startsWith('..') ? path : shown
   })

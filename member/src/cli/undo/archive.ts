@@ -17,7 +17,7 @@ const SHOWN_MAX = 4
 
 export function readUndoArchive(
   flags: CommandFlags,
-  { tell, ...context }: StorageContext & { readonly tell: (text: string) => void },
+  { report, ...context }: StorageContext & { readonly report: (text: string) => void },
 ): LoadArchive {
   const open = readArchiveFlags(flags, flags.given('archive')!)
   // The key file may be a pipe, which can be read only once.
@@ -26,9 +26,9 @@ export function readUndoArchive(
     const doing = `Reading ${showPointInTime(point)} from the archive`
     let readBytes = 0
     const progress = { begin: () => undefined, add: (bytes: number) => void (readBytes += bytes) }
-    tell(`${doing}.`)
+    report(`${doing}.`)
     const timer = systemTimers.every(PROGRESS_MS, () =>
-      tell(`${doing}: ${Math.round(readBytes / 2 ** 20)} MiB so far.`),
+      report(`${doing}: ${Math.round(readBytes / 2 ** 20)} MiB so far.`),
     )
     let timeline: string | undefined
     try {

@@ -32,9 +32,9 @@ export async function runUndo(command: Command, argv: readonly string[]): Promis
   const { flags } = found
   const { output, ...given } = readUndoFlags(flags)
   const dialog = new Dialog({ command, flags, isJson: output === 'json' })
-  const { signal, warn, tell, confirm } = dialog
+  const { signal, warn, report, confirm } = dialog
   const archive = flags.isGiven('archive')
-    ? (await import('./archive.ts')).readUndoArchive(flags, { signal, warn, tell })
+    ? (await import('./archive.ts')).readUndoArchive(flags, { signal, warn, report })
     : undefined
   for (const warning of flags.warnings) warn(warning)
   const refusal = flags.refusal()
@@ -70,12 +70,12 @@ class Dialog {
     this.#listing = { listsAll: invocation.flags.isGiven('list-all') }
   }
 
-  readonly tell = (text: string, json: object = { progress: text }): void => {
+  readonly report = (text: string, json: object = { progress: text }): void => {
     printError(`${this.#invocation.isJson ? JSON.stringify(json) : text}\n`)
   }
 
   readonly warn = (warning: string): void => {
-    if (this.#invocation.isJson) this.tell(warning, { warning })
+    if (this.#invocation.isJson) this.report(warning, { warning })
     else printWarning(warning)
   }
 
@@ -87,9 +87,9 @@ class Dialog {
     if (!flags.isGiven('yes') && !(await this.#ask(plan))) return false
     for (const name of SIGNALS) process.once(name, this.#onSignal)
     const resumeCommand = this.#resumeCommand(plan)
-    this.tell(`If this is interrupted, resume it with:\n  ${resumeCommand}`, { resumeCommand })
+    this.report(`If this is interrupted, resume it with:\n  ${resumeCommand}`, { resumeCommand })
     this.#progress = systemTimers.every(PROGRESS_MS, () =>
-      this.tell(`${counted(countOf(plan, 'pending'), 'key')} to go.`),
+      this.report(`${counted(countOf(plan, 'pending'), 'key')} to go.`),
     )
     return true
   }

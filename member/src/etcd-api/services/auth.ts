@@ -169,7 +169,7 @@ function changeMethod<Request>(
 }
 
 function newResponse(call: LongRequest<unknown>): Writer {
-  return call.begun(call.member.stateMachine.store.revision)
+  return call.newResponse(call.member.stateMachine.store.revision)
 }
 
 function hashed(

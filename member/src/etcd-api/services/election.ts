@@ -34,7 +34,7 @@ export const campaign = long<CampaignRequest>({
     const queue = new LockQueue(call, name)
     const entry = await queue.enter(toLease(lease), value)
     await queue.reachFront(entry)
-    const w = call.begun(call.member.stateMachine.store.revision)
+    const w = call.newResponse(call.member.stateMachine.store.revision)
     w.byte(LEADER)
     const mark = w.begin()
     const rev = BigInt(entry.revision)
@@ -54,7 +54,7 @@ export const proclaim = long<ProclaimRequest>({
       value,
     )
     if (!succeeded) throw new Ended(NOT_LEADER)
-    return call.begun(revision)
+    return call.newResponse(revision)
   },
 })
 
@@ -63,7 +63,9 @@ export const resign = long<ResignRequest>({
   async respond(call) {
     const { leader } = call.request
     if (leader === undefined) throw new Ended(NOT_GIVEN)
-    return call.begun((await new LockQueue(call, leader.name).leave(entryOf(leader))).revision)
+    return call.newResponse(
+      (await new LockQueue(call, leader.name).leave(entryOf(leader))).revision,
+    )
   },
 })
 
@@ -72,7 +74,7 @@ export const leader = long<LeaderRequest>({
   async respond(call) {
     const first = await firstOf(new LockQueue(call, call.request.name))
     if (first.kv === undefined) throw new Ended(NO_ELECTION_LEADER)
-    return told(call, first.kv, first.revision)
+    return leaderResponse(call, first.kv, first.revision)
   },
 })
 
@@ -86,7 +88,7 @@ export const observe = long<LeaderRequest>({
         await queue.next(undefined, revision + 1, ({ isDelete }) => !isDelete)
         continue
       }
-      await call.sendWithRoom(kv.value.length, () => told(call, kv, revision))
+      await call.sendWithinBudget(kv.value.length, () => leaderResponse(call, kv, revision))
       // The watch does not start at the key's own revision, which may be compacted.
       let from = revision + 1
       for (;;) {
@@ -94,7 +96,9 @@ export const observe = long<LeaderRequest>({
         if (change === undefined || change.isDelete) break
         const { record } = change
         from = record.modRevision + 1
-        await call.sendWithRoom(record.value.length, () => told(call, record, record.modRevision))
+        await call.sendWithinBudget(record.value.length, () =>
+          leaderResponse(call, record, record.modRevision),
+        )
       }
     }
   },
@@ -111,8 +115,12 @@ async function firstOf(
   return { kv: kvs.length === 0 ? undefined : kvs.at(0), revision }
 }
 
-function told(call: Pick<LongRequest<unknown>, 'begun'>, kv: KeyValue, revision: number): Writer {
-  const w = call.begun(revision)
+function leaderResponse(
+  call: Pick<LongRequest<unknown>, 'newResponse'>,
+  kv: KeyValue,
+  revision: number,
+): Writer {
+  const w = call.newResponse(revision)
   writeRecord(w, KV, kv)
   return w
 }

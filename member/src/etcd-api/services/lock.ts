@@ -23,7 +23,7 @@ export const lock = long<LockRequest>({
     const queue = new LockQueue(call, name)
     const entry = await queue.enter(toLease(lease), NO_VALUE)
     await queue.reachFront(entry)
-    const w = call.begun(call.member.stateMachine.store.revision)
+    const w = call.newResponse(call.member.stateMachine.store.revision)
     w.byte(KEY)
     w.bytes(entry.key)
     return w

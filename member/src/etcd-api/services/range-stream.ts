@@ -42,7 +42,7 @@ export const rangeStream = long<RangeRequest>({
       const kvs = pieceOf(await read(call, { ...query, key, revision, ...wanted }))
       left -= kvs.length
       const bytes = bytesOf(kvs)
-      await call.sendWithRoom(bytes, () => pieceMessage(kvs))
+      await call.sendWithinBudget(bytes, () => pieceMessage(kvs))
       key = after(kvs.key(kvs.length - 1))
       rows = Math.min(ROWS_MAX, Math.max(1, Math.round((PIECE_BYTES / bytes) * kvs.length)))
     }

@@ -155,7 +155,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     return false
   }
 
-  get answers(): WatchResponses {
+  get responses(): WatchResponses {
     return (this.#responses ??= new WatchResponses(this.#call, this.#services, this.#member!))
   }
 
@@ -181,7 +181,7 @@ class WatchCall implements CallHandler, LongLivedCall {
       this.#cancelReason(request, interval) ??
       (this.#maybeHold(watcherBytes(interval)) ? undefined : TOO_MANY)
     if (refusal !== undefined) {
-      const w = this.answers.newResponse(this.#revision, NO_WATCH)
+      const w = this.responses.newResponse(this.#revision, NO_WATCH)
       writeFlag(w, CREATED)
       writeFlag(w, CANCELED)
       w.byte(CANCEL_REASON)
@@ -190,7 +190,7 @@ class WatchCall implements CallHandler, LongLivedCall {
       return
     }
     const id = request.watchId === 0n ? this.#freeId() : request.watchId
-    const w = this.answers.newResponse(this.#revision, id)
+    const w = this.responses.newResponse(this.#revision, id)
     writeFlag(w, CREATED)
     this.send(w)
     const one = new ClientWatch({ call: this, member, id, request, interval, permissions })
@@ -228,7 +228,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     const one = this.#watches.get(id)
     if (one === undefined) return
     one.end()
-    const w = this.answers.newResponse(this.#revision, id)
+    const w = this.responses.newResponse(this.#revision, id)
     writeFlag(w, CANCELED)
     if (reason !== undefined) {
       w.byte(CANCEL_REASON)
@@ -248,7 +248,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     }
     if (this.#watches.size === 0) return
     for (const one of this.#watches.values()) if (!one.isInStep) return
-    const w = this.answers.newResponse(this.#revision, NO_WATCH)
+    const w = this.responses.newResponse(this.#revision, NO_WATCH)
     this.send(w)
   }
 
@@ -319,13 +319,13 @@ class ClientWatch implements WatchOwner {
   }
 
   admit(bytes: number, batch: Told): boolean {
-    return this.#call.admit(this.prevKv ? bytes + this.#call.answers.previousBytes(batch) : bytes)
+    return this.#call.admit(this.prevKv ? bytes + this.#call.responses.previousBytes(batch) : bytes)
   }
 
   prepare(bytes: number, batch: Told): Slices<boolean> {
     const admit = (size: number): boolean => this.#call.admit(size)
     const revision = this.#headerRevision(batch)
-    return this.#call.answers.prepare(batch, { bytes, revision, audience: this, admit })
+    return this.#call.responses.prepare(batch, { bytes, revision, recipient: this, admit })
   }
 
   denialReason(): string | undefined {
@@ -344,7 +344,7 @@ class ClientWatch implements WatchOwner {
   deliver(batch: Told): void {
     this.#hasSentEvents = true
     const revision = this.#headerRevision(batch)
-    if (!this.#call.answers.sendEvents(batch, revision, this)) this.#call.isReady = false
+    if (!this.#call.responses.sendEvents(batch, revision, this)) this.#call.isReady = false
   }
 
   /**
@@ -357,7 +357,7 @@ class ClientWatch implements WatchOwner {
 
   compacted(compactRevision: number): void {
     this.#call.forget(this)
-    const w = this.#call.answers.newResponse(0, this.id)
+    const w = this.#call.responses.newResponse(0, this.id)
     writeFlag(w, CANCELED)
     w.byte(COMPACT_REVISION)
     w.safeInt(compactRevision)
@@ -368,7 +368,7 @@ class ClientWatch implements WatchOwner {
     const hasSentEvents = this.#hasSentEvents
     this.#hasSentEvents = false
     if (!this.#progressNotify || hasSentEvents || !this.isReady || !this.isInStep) return
-    const w = this.#call.answers.newResponse(this.#member.stateMachine.store.revision, this.id)
+    const w = this.#call.responses.newResponse(this.#member.stateMachine.store.revision, this.id)
     this.#call.send(w)
   }
 }
