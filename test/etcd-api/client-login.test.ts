@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../lib/clock.ts'
-import { Caller, SYSTEM_WORLD } from '../../member/src/client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../member/src/client/caller.ts'
 import { Http2Channel } from '../../member/src/client/http2-channel.ts'
 import { withLogin } from '../../member/src/client/login.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../../member/src/client/methods.ts'
@@ -127,9 +127,9 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
       test('a lease is renewed and revoked with a new token each', async () => {
         const options = { endpoints: [url()], credentials: {}, timers: systemTimers, first: 0 }
         const account = { name: shop.user, password: shop.password }
-        const channel = withLogin(new Http2Channel(options), account, SYSTEM_WORLD)
+        const channel = withLogin(new Http2Channel(options), account, SYSTEM_DEPENDENCIES)
         onTestFinished(() => channel.close())
-        const caller = new Caller(channel, SYSTEM_WORLD)
+        const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
         const { ID } = await caller.call(LEASE_GRANT, { ID: 0n, TTL: 600n })
         await admin.setPassword(shop)
         expect(await caller.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 600n })

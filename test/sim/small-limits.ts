@@ -26,7 +26,7 @@ const LIMITS: readonly (readonly [
   ['wal/wal.ts', 'SPARES_MAX', [0, 1]],
   ['mvcc/compaction.ts', 'REMEMBERED_MAX', [1, 2]],
   ['mvcc/snapshot.ts', 'STEP_RECORDS_MAX', [1, 20]],
-  ['mvcc/watchers.ts', 'NEWS_RECORDS_MAX', [1, 10]],
+  ['mvcc/watchers.ts', 'SYNCED_RECORDS_MAX', [1, 10]],
   // Slabs then fill, merge and are freed, and leaves split and merge. Otherwise a short run has
   // only one of each.
   ['mvcc/slab.ts', 'SLAB_RECORDS_MAX', [3, 40]],

@@ -31,7 +31,7 @@ export function refusalOfNeed(
   if (caller === undefined) return 'userEmpty'
   if (auth.isVoid(caller)) return 'oldRevision'
   if (need.type === 'user') return undefined
-  const permissions = auth.rightsOf(caller.user)
+  const permissions = auth.permissionsOf(caller.user)
   if (need.type === 'root') {
     if (permissions.isRoot) return undefined
     return auth.users.has(caller.user) ? 'permissionDenied' : 'userNotFound'

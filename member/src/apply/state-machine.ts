@@ -40,7 +40,7 @@ export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
 export { whyNameTooLong } from './long-names.ts'
 export {
-  type AuthorizationState as JudgedState,
+  type AuthorizationState,
   refusalOfNeed,
   refusalOfRequest,
 } from './authorization.ts'

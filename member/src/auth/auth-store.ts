@@ -106,7 +106,7 @@ export class AuthStore {
   }
 
   /** An unknown user has no permissions. */
-  rightsOf(name: string): UserPermissions {
+  permissionsOf(name: string): UserPermissions {
     const roles = this.#users.get(name)?.roles
     if (roles === undefined) return NO_PERMISSIONS
     let permissions = this.#permissionCache.get(roles)

@@ -10,11 +10,11 @@ export const ANONYMOUS = ''
 
 /** Returns the caller's name if its use of shared limits is bounded. */
 export function confinedUserOf(
-  auth: Pick<AuthStore, 'isEnabled' | 'rightsOf'>,
+  auth: Pick<AuthStore, 'isEnabled' | 'permissionsOf'>,
   caller: Caller | undefined,
 ): string | undefined {
   if (!auth.isEnabled || caller === undefined || caller.isOwn === true) return undefined
-  return auth.rightsOf(caller.user).isRoot ? undefined : caller.user
+  return auth.permissionsOf(caller.user).isRoot ? undefined : caller.user
 }
 
 /** Tracks how much of one limit each confined user holds. An undefined user is not confined. */

@@ -34,7 +34,7 @@ export interface ClientDependencies {
   readonly newId: () => string
 }
 
-export const SYSTEM_WORLD: ClientDependencies = {
+export const SYSTEM_DEPENDENCIES: ClientDependencies = {
   clock: systemClock,
   timers: systemTimers,
   newId: randomId,

@@ -2,7 +2,7 @@
 
 import { systemTimers } from '../../../lib/clock.ts'
 import { systemPrng } from '../../../lib/prng.ts'
-import { Caller, SYSTEM_WORLD } from './caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from './caller.ts'
 import type { Credentials } from './credentials.ts'
 import { Http2Channel } from './http2-channel.ts'
 import { type Account, withLogin } from './login.ts'
@@ -17,5 +17,5 @@ export function dial(endpoints: readonly string[], { credentials = {}, account }
   // A random first endpoint spreads many programs over the members.
   const first = systemPrng().next(endpoints.length)
   const channel = new Http2Channel({ endpoints, credentials, timers: systemTimers, first })
-  return new Caller(withLogin(channel, account, SYSTEM_WORLD), SYSTEM_WORLD)
+  return new Caller(withLogin(channel, account, SYSTEM_DEPENDENCIES), SYSTEM_DEPENDENCIES)
 }

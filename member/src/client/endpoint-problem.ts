@@ -22,7 +22,7 @@ interface EndpointProblem {
   /** True if the address or a certificate must change. A restarting member is not permanent. */
   readonly isPermanent: boolean
   /** True if the member rejected the credentials that the program presents, which do not change. */
-  readonly isOurs: boolean
+  readonly isClientRejected: boolean
 }
 
 const GIVE_CLIENT_URL =
@@ -37,7 +37,7 @@ export function diagnoseEndpoint(attempt: Attempt): EndpointProblem {
   return {
     text: `${endpoint} cannot be used: ${permanent ?? transient}`,
     isPermanent: permanent !== undefined,
-    isOurs: attempt.goawayReason !== '',
+    isClientRejected: attempt.goawayReason !== '',
   }
 }
 

@@ -129,9 +129,9 @@ export class Http2Channel implements Channel {
       this.#unusable.clear()
       return undefined
     }
-    const { text, isPermanent, isOurs } = connection.problem
+    const { text, isPermanent, isClientRejected } = connection.problem
     const { endpoint } = connection
-    if (isOurs || (isPermanent && !this.#hasWorked)) this.#unusable.add(endpoint)
+    if (isClientRejected || (isPermanent && !this.#hasWorked)) this.#unusable.add(endpoint)
     else this.#unusable.delete(endpoint)
     const ending = status('unavailable', text)
     return this.#unusable.size === this.#options.endpoints.length

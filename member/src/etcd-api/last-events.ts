@@ -1,7 +1,7 @@
 // Many watchers receive the same changes, one right after the other. This caches the last response,
 // so that its events are encoded once. Connections only read a message, so they can share it.
 
-import type { Records, Told } from '../mvcc/store.ts'
+import type { Records, WatchBatch } from '../mvcc/store.ts'
 
 /** The options of a watcher that change how its events are encoded. */
 export interface EventFormat {
@@ -24,12 +24,12 @@ export class LastEvents {
   /** The map is weak because records keep the memory of their state alive. */
   readonly #last = new WeakMap<Records, (EncodedEvents | undefined)[]>()
 
-  find({ records, rows }: Told, format: EventFormat): EncodedEvents | undefined {
+  find({ records, rows }: WatchBatch, format: EventFormat): EncodedEvents | undefined {
     const last = this.#last.get(records)?.[slotOf(format)]
     return last !== undefined && areSame(last.rows, rows) ? last : undefined
   }
 
-  keep({ records }: Told, format: EventFormat, encoded: EncodedEvents): void {
+  keep({ records }: WatchBatch, format: EventFormat, encoded: EncodedEvents): void {
     const slots = this.#last.get(records) ?? []
     slots[slotOf(format)] = encoded
     this.#last.set(records, slots)

@@ -11,7 +11,7 @@ import type {
   KeyValue,
   RangeQuery,
   Records,
-  Told,
+  WatchBatch,
   TxnRequest,
   TxnResult,
 } from '../mvcc/store.ts'
@@ -185,7 +185,7 @@ export class LockQueue {
         { ...(interval ?? this.#interval), startRevision: revision },
         {
           isReady: true,
-          deliver: ({ records, rows }: Told) => {
+          deliver: ({ records, rows }: WatchBatch) => {
             for (const row of rows) {
               const change = { isDelete: records.isTombstone(row), record: records.at(row) }
               if (matches(change)) return done(change)

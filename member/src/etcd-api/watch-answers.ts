@@ -4,7 +4,7 @@
 import type { Call } from '../grpc/connection.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
-import { atOnce, SLICE_KEYS, SliceBudget, type Slices, type Told } from '../mvcc/store.ts'
+import { atOnce, SLICE_KEYS, SliceBudget, type Slices, type WatchBatch } from '../mvcc/store.ts'
 import type { ServingMember } from '../node/facade.ts'
 import type { Writer } from '../wire/writer.ts'
 import type { EncodedEvents, EventFormat } from './last-events.ts'
@@ -52,7 +52,7 @@ export class WatchResponses {
   /**
    * Returns the size of the previous values, or 0 while the budget admits responses of any size.
    */
-  previousBytes({ records, rows }: Told): number {
+  previousBytes({ records, rows }: WatchBatch): number {
     const { hasCapacity, waitingCount } = this.#services.budget
     if (hasCapacity && waitingCount === 0) return 0
     const { watching } = this.#member
@@ -65,7 +65,7 @@ export class WatchResponses {
 
   /** Encodes a large revision ahead of `sendEvents`, unless `admit` refuses its size. */
   *prepare(
-    batch: Told,
+    batch: WatchBatch,
     options: {
       bytes: number
       revision: number
@@ -94,7 +94,7 @@ export class WatchResponses {
   }
 
   /** Returns whether the client keeps up. */
-  sendEvents(batch: Told, revision: number, recipient: Recipient): boolean {
+  sendEvents(batch: WatchBatch, revision: number, recipient: Recipient): boolean {
     const encoded =
       this.#services.lastEvents.find(batch, recipient) ??
       atOnce(this.#encode(batch, revision, recipient))
@@ -128,7 +128,7 @@ export class WatchResponses {
   }
 
   *#encode(
-    batch: Told,
+    batch: WatchBatch,
     revision: number,
     recipient: Recipient,
     large?: { readonly budget: SliceBudget; readonly bytes: number },

@@ -4,7 +4,7 @@
 
 import { type Clock, systemClock, systemTimers } from '../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import { SYSTEM_WORLD } from '../client/caller.ts'
+import { SYSTEM_DEPENDENCIES } from '../client/caller.ts'
 import type { Channel, StreamingCall, Listener } from '../client/channel.ts'
 import type { Credentials } from '../client/credentials.ts'
 import { Http2Channel } from '../client/http2-channel.ts'
@@ -76,7 +76,7 @@ export class Side {
     this.timeoutMs = timeoutMs
     this.#options = options
     const channel = new Http2Channel({ endpoints, credentials, timers: systemTimers, first: 0 })
-    this.#channel = withLogin(channel, account, SYSTEM_WORLD)
+    this.#channel = withLogin(channel, account, SYSTEM_DEPENDENCIES)
   }
 
   /** The cluster ID as etcdctl shows it. It is empty before the first response. */

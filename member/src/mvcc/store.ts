@@ -57,7 +57,7 @@ export { Watchers } from './watchers.ts'
 export type { ChangesResult } from './history.ts'
 export type {
   HistorySlice,
-  WatchBatch as Told,
+  WatchBatch,
   Watcher,
   WatchOwner,
   WatchRequest,

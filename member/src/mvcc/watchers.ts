@@ -59,7 +59,7 @@ export interface Watcher {
    * received everything that the store had at the last `changed`.
    */
   nextRevision: number
-  state: 'inStep' | 'behind' | 'paused' | 'ended'
+  state: 'synced' | 'unsynced' | 'paused' | 'ended'
   /**
    * The matching rows among the changes being examined. Watchers share a list of one row, so such a
    * list is never appended to.
@@ -198,7 +198,7 @@ export class Watchers {
   isSynced(watcher: Watcher): boolean {
     const { revision } = this.#store
     return (
-      watcher.state === 'inStep' &&
+      watcher.state === 'synced' &&
       watcher.nextRevision <= revision + 1 &&
       this.#nextSyncedRevision === revision + 1
     )
@@ -272,7 +272,8 @@ export class Watchers {
 
   #moveOn(watcher: Watcher, nextRevision: number): void {
     watcher.nextRevision = nextRevision
-    if (watcher.state === 'behind' && nextRevision >= this.#nextSyncedRevision) this.#place(watcher)
+    if (watcher.state === 'unsynced' && nextRevision >= this.#nextSyncedRevision)
+      this.#place(watcher)
   }
 
   /**
@@ -342,7 +343,7 @@ export class Watchers {
       const touched = this.#touched
       if (touched.length > 0) this.#touched = []
       for (const watcher of touched) {
-        if (watcher.state !== 'inStep' || this.#deliver(watcher, { revision, records })) continue
+        if (watcher.state !== 'synced' || this.#deliver(watcher, { revision, records })) continue
         watcher.nextRevision = revision
         this.#pause(watcher)
       }
@@ -388,7 +389,7 @@ export class Watchers {
     this.#takeOut(watcher)
     const isInTime = watcher.nextRevision !== this.#largeRevision
     const isSynced = watcher.nextRevision >= this.#nextSyncedRevision && isInTime
-    watcher.state = isSynced ? 'inStep' : 'behind'
+    watcher.state = isSynced ? 'synced' : 'unsynced'
     if (!isSynced) this.#allUnsynced.add(watcher)
     const index = isSynced ? this.#synced : this.#unsynced
     index.add(watcher.request, watcher)
@@ -402,18 +403,18 @@ export class Watchers {
 
   #takeOut(watcher: Watcher): void {
     if (watcher.state === 'paused') this.#pausedCount--
-    if (watcher.state === 'inStep') this.#synced.delete(watcher.request, watcher)
-    if (watcher.state !== 'behind') return
+    if (watcher.state === 'synced') this.#synced.delete(watcher.request, watcher)
+    if (watcher.state !== 'unsynced') return
     this.#unsynced.delete(watcher.request, watcher)
     this.#allUnsynced.delete(watcher)
   }
 
   /** Makes the synced watchers catch up through history from their last delivered revision. */
   #fallBehind(): void {
-    const batch = this.#nextSyncedRevision
-    this.#nextSyncedRevision = Math.max(batch, this.#store.revision + 1)
+    const undelivered = this.#nextSyncedRevision
+    this.#nextSyncedRevision = Math.max(undelivered, this.#store.revision + 1)
     for (const watcher of this.#synced.all()) {
-      watcher.nextRevision = Math.max(watcher.nextRevision, batch)
+      watcher.nextRevision = Math.max(watcher.nextRevision, undelivered)
       this.#place(watcher)
     }
   }

@@ -14,7 +14,7 @@ import { markGoneLeases } from './plan.ts'
 const BATCH_BYTES_MAX = 512 * 1024
 const BATCHES_AT_ONCE = 8
 const OPERATION_BYTES = 48
-const WRITE = { ...TXN, isRepeatable: true } as const
+const WRITE = { ...TXN, isIdempotent: true } as const
 const READ = { ...WRITE, isRead: true } as const
 
 export class Writer {

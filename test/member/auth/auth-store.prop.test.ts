@@ -45,7 +45,7 @@ class Model {
     return outcome === 'same' ? undefined : outcome
   }
 
-  rightsOf(name: string): string {
+  permissionsOf(name: string): string {
     const roles = [...(this.users.get(name)?.roles ?? [])]
     if (roles.includes('root')) return 'true abc abc'
     const all = roles.flatMap((role) => [...this.roles.get(role)!])
@@ -146,7 +146,7 @@ function randomChange(prng: SeededPrng): AuthChange {
 }
 
 function rightsIn(store: AuthStore, name: string): string {
-  const { isRoot, read, write } = store.rightsOf(name)
+  const { isRoot, read, write } = store.permissionsOf(name)
   const keys = [read, write].map((right) =>
     ['a', 'b', 'c'].filter((key) => right.covers({ key: Buffer.from(key) })).join(''),
   )
@@ -219,7 +219,7 @@ test.each([1, 2, 3])(
         model.revision,
         recordsOf(model),
         before,
-        USERS.map((name) => model.rightsOf(name)).join(),
+        USERS.map((name) => model.permissionsOf(name)).join(),
         logins.map((login) => !model.logins.includes(login)).join(),
       ])
     }

@@ -1,7 +1,7 @@
 // Tests the error that a program gets for a request that was sent more than once.
 
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import type { Channel } from '../../../member/src/client/channel.ts'
 import { TXN } from '../../../member/src/client/methods.ts'
 import { status } from '../../../member/src/grpc/status.ts'
@@ -16,7 +16,7 @@ test.each([
     status('resourceExhausted', 'etcdserver: mvcc: database space exceeded'),
   ]
   const channel = { call: () => Promise.resolve({ status: endings.shift() }) } as unknown as Channel
-  const caller = new Caller(channel, SYSTEM_WORLD)
+  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
   const written = caller.call({ ...TXN, isIdempotent: true }, newTxnRequest())
   await expect(written).rejects.toMatchObject({ code })
   expect(endings).toEqual([])

@@ -1,7 +1,7 @@
 // Tests when a client logs in and how a failed login is reported, against a scripted member.
 
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_WORLD } from '../../../member/src/client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import type { Channel, Reply } from '../../../member/src/client/channel.ts'
 import { connect } from '../../../member/src/sdk/connect.ts'
 import { withLogin } from '../../../member/src/client/login.ts'
@@ -26,8 +26,8 @@ function member(answer: (token: string) => Reply, login?: () => Promise<Reply>) 
     return login?.() ?? Promise.resolve({ status: OK, message })
   }
   const channel = { call, isClosed: false } as Channel
-  const asUser = withLogin(channel, { name: 'shop', password: 'x' }, SYSTEM_WORLD)
-  return { seen, caller: new Caller(asUser, SYSTEM_WORLD) }
+  const asUser = withLogin(channel, { name: 'shop', password: 'x' }, SYSTEM_DEPENDENCIES)
+  return { seen, caller: new Caller(asUser, SYSTEM_DEPENDENCIES) }
 }
 
 test.each([

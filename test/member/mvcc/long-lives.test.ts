@@ -144,7 +144,7 @@ describe('a watcher', () => {
     expect([heard, watchers.isSynced(watcher), watchers.count]).toEqual([expected, true, 1])
   })
 
-  test.each(['inStep', 'behind', 'paused'])(
+  test.each(['synced', 'unsynced', 'paused'])(
     'that ends while %s stays ended even if it is resumed',
     (standing) => {
       const store = new Store()
@@ -152,10 +152,10 @@ describe('a watcher', () => {
       const { heard, owner } = listener()
       const watcher = watchers.add({ key: bytes('a') }, owner)
       owner.isReady = false
-      if (standing !== 'inStep') put(store, 'a')
+      if (standing !== 'synced') put(store, 'a')
       watchers.changed()
       owner.isReady = true
-      if (standing === 'behind') watchers.resume(watcher)
+      if (standing === 'unsynced') watchers.resume(watcher)
       expect(watcher.state).toBe(standing)
       for (let i = 0; i < 2; i++) watchers.remove(watcher)
       watchers.resume(watcher)

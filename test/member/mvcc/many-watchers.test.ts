@@ -2,7 +2,12 @@
 // there are.
 
 import { expect, test } from 'vitest'
-import { Store, type Told, Watchers, type WatchOwner } from '../../../member/src/mvcc/store.ts'
+import {
+  Store,
+  type WatchBatch,
+  Watchers,
+  type WatchOwner,
+} from '../../../member/src/mvcc/store.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import { bytes, put } from './support.ts'
 
@@ -17,7 +22,7 @@ test('thousands of watchers of other keys do not slow changes down', () => {
   const heard: number[] = []
   const owner: WatchOwner = {
     isReady: true,
-    deliver: ({ revision }: Told) => heard.push(revision),
+    deliver: ({ revision }: WatchBatch) => heard.push(revision),
     compacted: () => undefined,
   }
   for (let i = 0; i < WATCHERS; i++) {

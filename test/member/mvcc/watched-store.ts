@@ -7,7 +7,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { intervalKind } from '../../../member/src/mvcc/requests.ts'
 import {
   Store,
-  type Told,
+  type WatchBatch,
   type Watcher,
   Watchers,
   type WatchOwner,
@@ -40,7 +40,7 @@ class Listener implements WatchOwner {
     this.start = startRevision === 0 ? revision + 1 : startRevision
   }
 
-  deliver({ revision, records, rows }: Told): void {
+  deliver({ revision, records, rows }: WatchBatch): void {
     assert(this.isReady, 'a batch was delivered to a paused owner')
     assert(rows.length > 0)
     const before = this.heard.at(-1)?.main ?? 0

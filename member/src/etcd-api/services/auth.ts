@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
 import { AUTH_LEVEL, fromPermission, toPermission } from '../../apply/request.ts'
-import type { JudgedState } from '../../apply/state-machine.ts'
+import type { AuthorizationState } from '../../apply/state-machine.ts'
 import { ROOT, USER } from '../../node/auth-node.ts'
 import { type AuthChange, ROOT_NAME, sorted } from '../../auth/auth-store.ts'
 import * as wire from '../../wire/auth.gen.ts'
@@ -134,7 +134,7 @@ export const AUTH_METHODS: Readonly<Record<string, Method>> = {
 /** Creates a linearizable read. `write` encodes the response after its header. */
 function readMethod<Request>(
   decode: (bytes: Uint8Array) => Request,
-  write: (w: Writer, auth: JudgedState['auth'], call: LongRequest<Request>) => void,
+  write: (w: Writer, auth: AuthorizationState['auth'], call: LongRequest<Request>) => void,
 ): Method {
   return long<Request>({
     decode,

@@ -7,7 +7,7 @@ import { EMPTY_BYTES, equalBytes } from '../../../../lib/bytes.ts'
 import { toSafe } from '../../apply/request.ts'
 import type {
   Slices,
-  Told,
+  WatchBatch,
   Watcher,
   WatchOwner,
   WatchRequest as WatchedRange,
@@ -318,11 +318,11 @@ class ClientWatch implements WatchOwner {
     return this.#call.isReady
   }
 
-  admit(bytes: number, batch: Told): boolean {
+  admit(bytes: number, batch: WatchBatch): boolean {
     return this.#call.admit(this.prevKv ? bytes + this.#call.responses.previousBytes(batch) : bytes)
   }
 
-  prepare(bytes: number, batch: Told): Slices<boolean> {
+  prepare(bytes: number, batch: WatchBatch): Slices<boolean> {
     const admit = (size: number): boolean => this.#call.admit(size)
     const revision = this.#headerRevision(batch)
     return this.#call.responses.prepare(batch, { bytes, revision, recipient: this, admit })
@@ -341,7 +341,7 @@ class ClientWatch implements WatchOwner {
     this.#call.forget(this)
   }
 
-  deliver(batch: Told): void {
+  deliver(batch: WatchBatch): void {
     this.#hasSentEvents = true
     const revision = this.#headerRevision(batch)
     if (!this.#call.responses.sendEvents(batch, revision, this)) this.#call.isReady = false
@@ -351,8 +351,8 @@ class ClientWatch implements WatchOwner {
    * Events from history carry the store's current revision, so the client sees how far behind it
    * is.
    */
-  #headerRevision({ revision }: Told): number {
-    return this.watcher.state === 'behind' ? this.#member.stateMachine.store.revision : revision
+  #headerRevision({ revision }: WatchBatch): number {
+    return this.watcher.state === 'unsynced' ? this.#member.stateMachine.store.revision : revision
   }
 
   compacted(compactRevision: number): void {

@@ -7,7 +7,7 @@ import type { Clock } from '../../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import {
   type ApplyOutcome,
-  type JudgedState,
+  type AuthorizationState,
   type LogPosition,
   type Need,
   refusalOfNeed,
@@ -32,7 +32,7 @@ const CATCH_UP_MS = 2000
 const BEARER = 'Bearer '
 
 interface AccessOptions {
-  readonly stateMachine: () => JudgedState
+  readonly stateMachine: () => AuthorizationState
   readonly requests: Pick<Requests, 'confirm' | 'propose'>
   readonly hasLeader: () => boolean
   readonly clock: Clock
@@ -201,7 +201,7 @@ export class Access implements AuthNode {
     return this.#logins.passwords.hash(password, timeoutMs)
   }
 
-  get #auth(): JudgedState['auth'] {
+  get #auth(): AuthorizationState['auth'] {
     return this.#options.stateMachine().auth
   }
 

@@ -6,7 +6,7 @@ import { compareBytes, prefixEnd } from '../../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { RequestBody } from '../../apply/request.ts'
 import type { Need } from '../../apply/state-machine.ts'
-import type { Compare, KeyValue, Told, TxnOp, Watcher, WatchOwner } from '../../mvcc/store.ts'
+import type { Compare, KeyValue, WatchBatch, TxnOp, Watcher, WatchOwner } from '../../mvcc/store.ts'
 import {
   conditionFailed,
   type KeyChange,
@@ -177,7 +177,7 @@ class PrefixWatch implements WatchOwner, KeyWatch {
     return this.#listener.admit?.(bytes) ?? true
   }
 
-  deliver({ records, rows, largeBytes }: Told): void {
+  deliver({ records, rows, largeBytes }: WatchBatch): void {
     const changeAt = (row: number): KeyChange => ({
       key: records.key(row),
       modRevision: records.modRevision(row),

@@ -57,7 +57,7 @@ export class StoredShares {
   /** The prefixes that a user may write count as its own. */
   #refusalOfPrefix(prefix: Uint8Array, user: string): RaftbaseError | undefined {
     const { store, auth, members } = this.#stateMachine()
-    const { write } = auth.rightsOf(user)
+    const { write } = auth.permissionsOf(user)
     const isWritable = (key: Uint8Array): boolean => write.covers({ key, rangeEnd: prefixEnd(key) })
     // A known prefix takes no space, and one without permission is refused when it is applied.
     if (store.trimmed.has(prefix) || !isWritable(prefix)) return undefined

@@ -4,7 +4,7 @@
 import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { Caller, SYSTEM_WORLD } from '../../client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { Cluster } from '../cluster.ts'
 import type { Credentials } from '../../client/credentials.ts'
@@ -20,7 +20,7 @@ import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState } from './port-messages.ts'
 import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
-import { toldError } from './serialized-error.ts'
+import { deserializeError } from './serialized-error.ts'
 
 /** The events of `member.events`, with their arguments. */
 export interface MemberEvents {
@@ -72,8 +72,8 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   constructor(worker: Worker, options: Host & { readonly name: string }) {
     const channel = new PortChannel(worker)
-    const asUser = withLogin(channel, options.account, SYSTEM_WORLD)
-    const caller = new Caller(asUser, SYSTEM_WORLD)
+    const asUser = withLogin(channel, options.account, SYSTEM_DEPENDENCIES)
+    const caller = new Caller(asUser, SYSTEM_DEPENDENCIES)
     super(caller, options.name, () => ({
       credentials: options.credentials(),
       account: options.account,
@@ -197,7 +197,10 @@ export class EmbeddedMember extends Cluster {
 
   async #leave(options: CallOptions): Promise<void> {
     const { joinAccount: account, credentials } = this.#host
-    const caller = new Caller(withLogin(this.#channel, account, SYSTEM_WORLD), SYSTEM_WORLD)
+    const caller = new Caller(
+      withLogin(this.#channel, account, SYSTEM_DEPENDENCIES),
+      SYSTEM_DEPENDENCIES,
+    )
     const deadline = new Deadline(caller, options)
     try {
       const members = await listMembers(caller, deadline.call)
@@ -242,7 +245,7 @@ export class EmbeddedMember extends Cluster {
         break
       case 'refused':
       case 'failed':
-        this.#fail(toldError(message.error))
+        this.#fail(deserializeError(message.error))
         break
       default:
         this.#onStopped()

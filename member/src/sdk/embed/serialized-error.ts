@@ -7,17 +7,17 @@ import { fieldOf, withoutFlags } from './setting-names.ts'
 /** A chain of causes may be circular. */
 const CAUSES_MAX = 8
 
-export function tellError(error: unknown, causesLeft = CAUSES_MAX): SerializedError {
+export function serializeError(error: unknown, causesLeft = CAUSES_MAX): SerializedError {
   const known: NodeJS.ErrnoException = error instanceof Error ? error : new Error(String(error))
   const code = typeof known.code === 'string' ? known.code : undefined
   // Details may hold values that cannot be cloned, such as functions.
   const details = known instanceof RaftbaseError ? plain(known.details) : {}
   const hasCause = known.cause !== undefined && causesLeft > 0
-  const cause = hasCause ? tellError(known.cause, causesLeft - 1) : undefined
+  const cause = hasCause ? serializeError(known.cause, causesLeft - 1) : undefined
   return { code, message: known.message, details, stack: known.stack, cause }
 }
 
-export function toldError(serialized: SerializedError): Error {
+export function deserializeError(serialized: SerializedError): Error {
   const error = rebuild(serialized)
   if (error instanceof RaftbaseError) return error
   const message = `internal error in the member: ${error.message}`

@@ -13,7 +13,7 @@ import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
-import { tellError } from './serialized-error.ts'
+import { serializeError } from './serialized-error.ts'
 
 /** The data with which the program starts the thread. */
 export interface ThreadData {
@@ -56,7 +56,7 @@ async function run(): Promise<void> {
   publishState(member)
   outbox.send({ type: 'started' })
   const failure = await Promise.race([stop.promise, member.failed])
-  if (failure !== undefined) outbox.send({ type: 'failed', error: tellError(failure) })
+  if (failure !== undefined) outbox.send({ type: 'failed', error: serializeError(failure) })
   await member.stop()
   outbox.send({ type: 'stopped' })
 }
@@ -105,7 +105,7 @@ async function runThread(): Promise<void> {
   try {
     await run()
   } catch (error) {
-    outbox.send({ type: 'refused', error: tellError(error) })
+    outbox.send({ type: 'refused', error: serializeError(error) })
   }
   outbox.flush()
   parts?.end()

@@ -206,7 +206,9 @@ test('a permission with an empty key is dropped with a warning, and does not ope
   const { stateMachine } = await load(replaced('\x12\x01z', '\x7a\x01z'), (text) =>
     warnings.push(text),
   )
-  expect(stateMachine.auth.rightsOf('alice').read.covers({ key: Buffer.from('large') })).toBe(false)
+  expect(stateMachine.auth.permissionsOf('alice').read.covers({ key: Buffer.from('large') })).toBe(
+    false,
+  )
   expect(warnings[0]).toContain('role "alice" loses')
 })
 

@@ -3,7 +3,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../../../lib/clock.ts'
-import { Caller, SYSTEM_WORLD } from '../../../../member/src/client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/caller.ts'
 import { Http2Channel } from '../../../../member/src/client/http2-channel.ts'
 import { Keys } from '../../../../member/src/sdk/keys.ts'
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
@@ -23,7 +23,7 @@ async function connected() {
   const endpoints = [(await emptied()).clientUrl]
   const channel = new Http2Channel({ endpoints, credentials: {}, timers: systemTimers, first: 0 })
   onTestFinished(() => channel.close())
-  const caller = new Caller(channel, SYSTEM_WORLD)
+  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
   return { caller, keys: new Keys(caller) }
 }
 

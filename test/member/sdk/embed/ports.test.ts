@@ -5,12 +5,15 @@ import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { Caller, SYSTEM_WORLD } from '../../../../member/src/client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/caller.ts'
 import { Outbox } from '../../../../member/src/sdk/embed/outbox.ts'
 import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
 import { PortChannel } from '../../../../member/src/sdk/embed/port-channel.ts'
 import type { FromMember, ToMember } from '../../../../member/src/sdk/embed/port-messages.ts'
-import { tellError, toldError } from '../../../../member/src/sdk/embed/serialized-error.ts'
+import {
+  serializeError,
+  deserializeError,
+} from '../../../../member/src/sdk/embed/serialized-error.ts'
 import type { Call, CallHandler } from '../../../../member/src/grpc/connection.ts'
 import { PREFIX_BYTES } from '../../../../member/src/grpc/message-reader.ts'
 import { CODES, OK, status as statusOf } from '../../../../member/src/grpc/status.ts'
@@ -215,8 +218,8 @@ test('when the member has stopped, every call ends and no new one starts', async
 
 test('a write in flight when the member fails has an unknown outcome, and a later one is not applied', async () => {
   const { channel } = setUp(() => undefined)
-  const caller = new Caller(channel, SYSTEM_WORLD)
-  const write = { path: '/a/B', encode: () => Buffer.from('x'), decode() {}, isRepeatable: false }
+  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
+  const write = { path: '/a/B', encode: () => Buffer.from('x'), decode() {}, isIdempotent: false }
   const calls = [caller.call(write, {}), caller.call({ ...write, isRead: true }, {})]
   await setImmediate()
   channel.close()
@@ -228,14 +231,16 @@ test('a write in flight when the member fails has an unknown outcome, and a late
 test("a member's error reaches the program unchanged, except for details that cannot be cloned", () => {
   const details = { field: 'name', file: undefined, retry: () => 1 }
   const error = new RaftbaseError('DATA_DIR_LOCKED', 'in use', { details })
-  const told = toldError(structuredClone(tellError(error)))
+  const told = deserializeError(structuredClone(serializeError(error)))
   expect(told).toBeInstanceOf(RaftbaseError)
   expect(told).toMatchObject({ code: 'DATA_DIR_LOCKED', message: 'in use' })
   expect((told as RaftbaseError).details).toEqual({ field: 'name' })
   const bug = new TypeError('x is not a function')
   const { message, stack } = bug
   // The stack trace is that of the other thread.
-  const failure = toldError(structuredClone(tellError(bug)))
+  const failure = deserializeError(structuredClone(serializeError(bug)))
   expect(failure).toMatchObject({ code: 'INTERNAL', cause: { message, stack } })
-  expect(toldError(tellError('thrown text'))).toMatchObject({ cause: { message: 'thrown text' } })
+  expect(deserializeError(serializeError('thrown text'))).toMatchObject({
+    cause: { message: 'thrown text' },
+  })
 })

@@ -8,7 +8,10 @@ import { expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { startMember } from '../../../../member/src/sdk/index.ts'
 import { startAfterPredecessor } from '../../../../member/src/sdk/embed/predecessor.ts'
-import { tellError, toldError } from '../../../../member/src/sdk/embed/serialized-error.ts'
+import {
+  serializeError,
+  deserializeError,
+} from '../../../../member/src/sdk/embed/serialized-error.ts'
 import { withoutPreloads } from '../../../../member/src/start-thread.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { settingsOf } from './support/embedded.ts'
@@ -38,8 +41,10 @@ test('a terminated thread fails closed, watches and calls, and frees its ports a
 test("the system's error crosses to the program as the cause, even if causes are circular", () => {
   const cause = Object.assign(new Error('i/o error'), { code: 'EIO' })
   cause.cause = cause
-  const told = structuredClone(tellError(new RaftbaseError('DISK_FAILED', 'failed', { cause })))
-  expect(toldError(told).cause).toMatchObject({ code: 'EIO', message: 'i/o error' })
+  const told = structuredClone(
+    serializeError(new RaftbaseError('DISK_FAILED', 'failed', { cause })),
+  )
+  expect(deserializeError(told).cause).toMatchObject({ code: 'EIO', message: 'i/o error' })
 })
 
 test.each<{ codes: ErrorCode[]; outcome: string; waitMs?: number; signal?: AbortSignal }>([

@@ -9,7 +9,7 @@ import { isTransient } from '../../machine/follower.ts'
 import type { Machine } from '../../machine/machine.ts'
 import type { MemberLogger } from '../logger.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
-import { tellError } from '../serialized-error.ts'
+import { serializeError } from '../serialized-error.ts'
 
 /** The messages and details of these errors hold only names, counts and revisions. */
 const PUBLIC_CODES: readonly ErrorCode[] = [
@@ -90,7 +90,7 @@ export class MachineRegistry {
 
   /** Sends the outcome to the member's thread. It never rejects. */
   async activate(request: Activation): Promise<void> {
-    const outcome = await this.#activate(request).catch((error: unknown) => tellError(error))
+    const outcome = await this.#activate(request).catch((error: unknown) => serializeError(error))
     this.#send({ type: 'activated', activation: request.activation, outcome })
   }
 

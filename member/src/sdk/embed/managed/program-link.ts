@@ -8,7 +8,7 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Application } from '../../../rest/application.ts'
 import type { ActivateMachineRequest } from '../../../rest/contract.ts'
 import type { FromMember, ProgramMessage } from '../port-messages.ts'
-import { toldError } from '../serialized-error.ts'
+import { deserializeError } from '../serialized-error.ts'
 
 const READY_PERIOD_MS = 1000
 const NOT_READY_PERIOD_MS = 200
@@ -72,7 +72,7 @@ export class ProgramLink implements Application {
     const pending = this.#activations.get(activation)
     this.#activations.delete(activation)
     if (typeof outcome === 'number') pending?.resolve(outcome)
-    else pending?.reject(toldError(outcome))
+    else pending?.reject(deserializeError(outcome))
   }
 
   stop(): void {
