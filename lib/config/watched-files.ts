@@ -70,7 +70,7 @@ export class WatchedFiles {
     const { timers, periodMs = WATCH_PERIOD_MS } = this.#options
     this.#timer = timers.every(periodMs, () => {
       // A hung volume then blocks one poll, instead of another one every second.
-      if (!this.#isPolling) void this.look()
+      if (!this.#isPolling) void this.poll()
     })
     return this.#contents
   }
@@ -81,7 +81,7 @@ export class WatchedFiles {
   }
 
   /** Polls now. If a file has changed, `onChange` is called before this resolves. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     this.#isPolling = true
     try {
       const stamp = await this.#stampNow()

@@ -4,7 +4,7 @@
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { MemberConfig } from '../config/config.ts'
-import type { ClusterAnswer, PeerNetwork } from '../transport/peer-transport.ts'
+import type { ClusterQueryResponse, PeerNetwork } from '../transport/peer-transport.ts'
 import type { DataLayout } from './data-layout.ts'
 import { askForCluster } from './peer-queries.ts'
 
@@ -88,7 +88,10 @@ function addStep({ name, advertisePeerUrls }: MemberConfig): string {
   return `run "etcdctl member add ${name} --peer-urls=${advertisePeerUrls.join(',')}"`
 }
 
-async function findCluster({ config, network }: AdviceOptions): Promise<ClusterAnswer | undefined> {
+async function findCluster({
+  config,
+  network,
+}: AdviceOptions): Promise<ClusterQueryResponse | undefined> {
   const peers = config.initialCluster.filter(({ name }) => name !== config.name)
   return (await askForCluster(network, peers)).toSorted((a, b) => b.epoch - a.epoch)[0]
 }

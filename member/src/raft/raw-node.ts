@@ -39,7 +39,7 @@ import type {
   Term,
 } from './types.ts'
 
-export type { Watermark as Seen } from './peer-watermarks.ts'
+export type { Watermark } from './peer-watermarks.ts'
 export { applyConfChange } from './conf-change.ts'
 export { jointVotes } from './quorum.ts'
 export type { InitialState } from './state.ts'
@@ -253,7 +253,7 @@ export class RawNode {
   }
 
   /** True if this member's term and log reach the watermark that a peer remembers for it. */
-  holds({ term, index }: Watermark): boolean {
+  reachesWatermark({ term, index }: Watermark): boolean {
     return term <= this.#state.term && index <= this.#state.log.lastIndex
   }
 

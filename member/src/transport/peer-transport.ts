@@ -44,11 +44,11 @@ export {
   type TransportMetrics,
 } from './options.ts'
 export {
-  queryCluster as askCluster,
-  queryMember as askPeer,
-  type ClusterQueryResponse as ClusterAnswer,
+  queryCluster,
+  queryMember,
+  type ClusterQueryResponse,
   type ClusterView,
-  type MemberQueryResponse as PeerAnswer,
+  type MemberQueryResponse,
 } from './peer-question.ts'
 export { type PeerNetwork, type PeerSecurity, tcpNetwork, unixNetwork } from './socket.ts'
 export type { PeerTlsOptions } from './tls.ts'

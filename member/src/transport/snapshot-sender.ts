@@ -32,7 +32,7 @@ export async function uploadSnapshot(
   const upload = new SnapshotUpload(options)
   const iterator = chunks[Symbol.asyncIterator]()
   try {
-    await upload.leave()
+    await upload.waitForContinue()
     while (true) {
       const next = await upload.orEnd(iterator.next())
       if (next === ENDED || next.done === true) break
@@ -100,7 +100,7 @@ class SnapshotUpload {
   }
 
   /** Resolves when the receiver wants the body. */
-  async leave(): Promise<void> {
+  async waitForContinue(): Promise<void> {
     this.#within(this.#options.limits.handshakeTimeoutMs)
     await this.#unlessSettled(this.#continue)
   }

@@ -43,7 +43,7 @@ export interface ForwardRefused {
 }
 
 /** Lease requests to the leader. They are idempotent. */
-export interface LeaseAsk {
+export interface LeaseRequest {
   readonly type: 'LeaseAsk'
   readonly questions: readonly {
     /** The sender chooses this number to match the response. */
@@ -55,7 +55,7 @@ export interface LeaseAsk {
 }
 
 /** The leader's response to lease requests. A request without a response is repeated. */
-export interface LeaseTold {
+export interface LeaseResponse {
   readonly type: 'LeaseTold'
   readonly answers: readonly {
     readonly number: number
@@ -120,8 +120,8 @@ export type NodeMessage =
   | ClockReading
   | Forward
   | ForwardRefused
-  | LeaseAsk
-  | LeaseTold
+  | LeaseRequest
+  | LeaseResponse
   | MemberChangeRequest
   | MemberChangeResponse
   | HashReport

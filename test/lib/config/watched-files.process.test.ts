@@ -48,15 +48,15 @@ test('a change is reported only when the content differs', async () => {
   const { paths, files, seen, start } = scene(['a', 'b'])
   writeFileSync(paths[0]!, 'one')
   expect(await start()).toEqual(['one', 'ENOENT'])
-  await files.look()
+  await files.poll()
   writeFileSync(paths[0]!, 'one')
-  await files.look()
+  await files.poll()
   expect(seen).toEqual([])
   writeFileSync(paths[1]!, 'two')
-  await files.look()
-  await files.look()
+  await files.poll()
+  await files.poll()
   rmSync(paths[0]!)
-  await files.look()
+  await files.poll()
   expect(seen).toEqual([
     ['one', 'two'],
     ['ENOENT', 'two'],
@@ -78,7 +78,7 @@ test('a mounted Secret changes by an exchange of links, all of its files at once
   for (const name of ['tls.crt', 'tls.key']) symlinkSync(`..data/${name}`, join(folder, name))
   expect(await start()).toEqual(['tls.crt 1', 'tls.key 1'])
   publish(2)
-  await files.look()
+  await files.poll()
   expect(seen).toEqual([['tls.crt 2', 'tls.key 2']])
 })
 
@@ -91,10 +91,10 @@ test('an editor that renames, and a copy that keeps size and time, are seen', as
   writeFileSync(join(folder, 'a~'), 'two')
   utimesSync(join(folder, 'a~'), then, then)
   renameSync(join(folder, 'a~'), paths[0]!)
-  await files.look()
+  await files.poll()
   writeFileSync(paths[0]!, 'six')
   utimesSync(paths[0]!, then, then)
-  await files.look()
+  await files.poll()
   expect(seen).toEqual([['two'], ['six']])
 })
 
@@ -141,7 +141,7 @@ test('a change to a recent file is detected even if its metadata stays the same'
   })
   await start()
   writeFileSync(paths[0]!, 'two')
-  await files.look()
+  await files.poll()
   expect(seen).toEqual([['two']])
 })
 
@@ -150,7 +150,7 @@ test('a stopped watcher reports nothing more and leaves no timer', async () => {
   writeFileSync(paths[0]!, 'one')
   await start()
   writeFileSync(paths[0]!, 'two')
-  const looking = files.look()
+  const looking = files.poll()
   files.stop()
   await looking
   expect(seen).toEqual([])

@@ -12,7 +12,7 @@ import { Proposals } from '../../../member/src/node/requests/proposals.ts'
 import { Reads } from '../../../member/src/node/requests/reads.ts'
 import { nodeSettings } from '../../../member/src/node/settings.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
-import type { LeaseAsk, Transport } from '../../../member/src/transport/transport.ts'
+import type { LeaseRequest, Transport } from '../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const [OWN, FIRST, SECOND] = [1, 2, 3].map((n) => `${n}`.padStart(16, '0')) as [
@@ -28,7 +28,7 @@ const LOOK_MS = 100
 function scene() {
   const timers = new ManualTimers()
   const world = { leader: FIRST as MemberId | undefined, isConnected: true }
-  const asked: { readonly leader: MemberId; readonly questions: LeaseAsk['questions'] }[] = []
+  const asked: { readonly leader: MemberId; readonly questions: LeaseRequest['questions'] }[] = []
   const leases = new Leases({
     id: OWN,
     origin: OWN,
@@ -40,7 +40,7 @@ function scene() {
       wake: () => undefined,
     } as unknown as Driver,
     transport: {
-      sendToNode(leader: MemberId, { questions }: LeaseAsk) {
+      sendToNode(leader: MemberId, { questions }: LeaseRequest) {
         if (world.isConnected) asked.push({ leader, questions })
         return world.isConnected
       },

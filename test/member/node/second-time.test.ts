@@ -16,7 +16,7 @@ import { Proposals } from '../../../member/src/node/requests/proposals.ts'
 import { Reads } from '../../../member/src/node/requests/reads.ts'
 import { CatchUp } from '../../../member/src/node/snapshots/catch-up.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
-import type { LeaseAsk, LeaseTold } from '../../../member/src/transport/transport.ts'
+import type { LeaseRequest, LeaseResponse } from '../../../member/src/transport/transport.ts'
 import { entry } from '../../support/log-harness.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { defaultSettings } from '../../support/member-cluster.ts'
@@ -268,7 +268,7 @@ function leading(ttls: readonly number[], origin: string = SELF) {
   const timers = new ManualTimers()
   const held = new Map(ttls.map((ttl, i) => [idOf(i + 1), ttl]))
   const world = { leader: SELF, kept: '', alarms: new Alarms(), proposedCount: 0 }
-  const sent: (LeaseAsk | LeaseTold)[] = []
+  const sent: (LeaseRequest | LeaseResponse)[] = []
   const proposals = new Proposals<ApplyResult>({ clock: timers, limits: defaultSettings() })
   const reads = new Reads({ clock: timers, readsMax: 9, retryMs: 1000, origin })
   const proposeHere = (data: Uint8Array) => {
@@ -300,7 +300,7 @@ function leading(ttls: readonly number[], origin: string = SELF) {
     timers,
     log,
     settings: defaultSettings(),
-    transport: { sendToNode: (_: MemberId, message: LeaseAsk) => sent.push(message) > 0 },
+    transport: { sendToNode: (_: MemberId, message: LeaseRequest) => sent.push(message) > 0 },
     stateMachine: () => ({
       appliedTerm: 1,
       leases: held,

@@ -347,7 +347,7 @@ describe("a peer's watermark", () => {
       { term: 3, index: 3 },
       { term: 2, index: 4 },
     ]
-    expect(seen.map((one) => node.holds(one))).toEqual([true, false, false])
+    expect(seen.map((one) => node.reachesWatermark(one))).toEqual([true, false, false])
   })
 })
 

@@ -8,7 +8,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { FRAME_TYPE } from '../../../member/src/transport/frame.ts'
 import { NO_METRICS } from '../../../member/src/transport/options.ts'
 import {
-  askCluster,
+  queryCluster,
   DEFAULT_TRANSPORT_LIMITS,
   PeerTransport,
   type PeerTransportOptions,
@@ -374,7 +374,7 @@ test('a cluster query returns the token if the member provides it', async () => 
   const view = { epoch: 1, members: [], token: 'secret' }
   const a = await start(1, { hasTakenPart: () => false, describeCluster: () => view })
   const asked = { url: a.url, network: tcpNetwork(), timers: a.timers, timeoutMs: NEVER_MS }
-  expect(await askCluster(asked)).toMatchObject(view)
+  expect(await queryCluster(asked)).toMatchObject(view)
 })
 
 test("snapshots and links validate a certificate against its owner's known URLs (X2)", async () => {

@@ -6,10 +6,10 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from '
 import { expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
 import {
-  askCluster,
-  askPeer,
+  queryCluster,
+  queryMember,
   type ClusterView,
-  type PeerAnswer,
+  type MemberQueryResponse,
   tcpNetwork,
 } from '../../../member/src/transport/peer-transport.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
@@ -18,9 +18,9 @@ import { CLUSTER_ID, memberId, startMember } from './harness.ts'
 
 const ABOUT = memberId(7)
 
-function ask(url: string, timeoutMs = DEADLINE_MS): Promise<PeerAnswer | undefined> {
+function ask(url: string, timeoutMs = DEADLINE_MS): Promise<MemberQueryResponse | undefined> {
   const network = tcpNetwork()
-  return askPeer({ url, about: ABOUT, network, timers: systemTimers, timeoutMs })
+  return queryMember({ url, about: ABOUT, network, timers: systemTimers, timeoutMs })
 }
 
 async function urlOf(server: Server): Promise<string> {
@@ -76,7 +76,12 @@ test('a member reports the membership once it knows it', async () => {
     describeCluster: () => view,
   })
   const asked = () =>
-    askCluster({ url: a.url, network: tcpNetwork(), timers: systemTimers, timeoutMs: DEADLINE_MS })
+    queryCluster({
+      url: a.url,
+      network: tcpNetwork(),
+      timers: systemTimers,
+      timeoutMs: DEADLINE_MS,
+    })
   expect(await asked()).toBeUndefined()
   view = { epoch: 12, members: [member] }
   expect(await asked()).toEqual({ clusterId: CLUSTER_ID, ...view })
@@ -91,7 +96,7 @@ test.each([
   const url = await answering(JSON.stringify(body))
   const network = tcpNetwork()
   expect(
-    await askCluster({ url, network, timers: systemTimers, timeoutMs: DEADLINE_MS }),
+    await queryCluster({ url, network, timers: systemTimers, timeoutMs: DEADLINE_MS }),
   ).toBeUndefined()
 })
 
@@ -131,7 +136,7 @@ test('a query to a silent peer times out and closes its connection', async () =>
   const server = createTcpServer((socket) => socket.resume().once('close', () => closed.resolve()))
   const url = await urlOf(server)
   const timers = new ManualTimers()
-  const asked = askPeer({ url, about: ABOUT, network: tcpNetwork(), timers, timeoutMs: 100 })
+  const asked = queryMember({ url, about: ABOUT, network: tcpNetwork(), timers, timeoutMs: 100 })
   await once(server, 'connection')
   timers.advance(100)
   expect(await asked).toBeUndefined()

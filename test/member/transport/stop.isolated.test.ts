@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { askPeer, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
+import { queryMember, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
 import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { addressOf, heartbeat, introduce, memberId, startCluster, startMember } from './harness.ts'
@@ -73,7 +73,7 @@ test('a connection that has closed leaves no timer behind, whatever it was for',
   introduce([a, b])
   await eventually('up', () => a.handler.events.length === 1)
   a.transport.setPeers([addressOf(b), { id: memberId(2), name: 'n2', peerUrls: [] }])
-  const asked = askPeer({ ...QUESTION, url: a.url, about: memberId(2), timers })
+  const asked = queryMember({ ...QUESTION, url: a.url, about: memberId(2), timers })
   const idle = await rawConnect(a.port)
   idle.destroy()
   const refused = await rawHello(a, identityOf(3))

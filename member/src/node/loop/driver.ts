@@ -21,8 +21,8 @@ import type {
 import type {
   HashReport,
   HashWanted,
-  LeaseAsk,
-  LeaseTold,
+  LeaseRequest,
+  LeaseResponse,
   MemberChangeRequest,
   MemberChangeResponse,
   NodeMessage,
@@ -81,8 +81,8 @@ export interface DriverOptions {
   readonly onHardState: (state: HardState) => void
   readonly onConfChanged: () => void
   readonly leases: () => {
-    onRequest(from: MemberId, message: LeaseAsk): void
-    onResponse(message: LeaseTold): void
+    onRequest(from: MemberId, message: LeaseRequest): void
+    onResponse(message: LeaseResponse): void
   }
   readonly onHashMessage: (from: MemberId, message: HashReport | HashWanted) => void
   readonly onMemberMessage: (

@@ -17,7 +17,7 @@ import {
 import { Lessor, type Remaining } from '../../lease/lessor.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import type { MemberId, Term } from '../../raft/types.ts'
-import type { LeaseAsk, LeaseTold, Transport } from '../../transport/transport.ts'
+import type { LeaseRequest, LeaseResponse, Transport } from '../../transport/transport.ts'
 import type { Driver } from '../loop/driver.ts'
 import type { Proposals } from './proposals.ts'
 import type { Reads } from './reads.ts'
@@ -220,13 +220,13 @@ export class Leases {
   }
 
   /** Handles a peer's lease requests. This member may or may not be the leader. */
-  onRequest(from: MemberId, { questions }: LeaseAsk): void {
+  onRequest(from: MemberId, { questions }: LeaseRequest): void {
     this.#respond(questions, (answers) => {
       this.#options.transport.sendToNode(from, { type: 'LeaseTold', answers })
     })
   }
 
-  onResponse({ answers }: LeaseTold): void {
+  onResponse({ answers }: LeaseResponse): void {
     for (const { number, remainingMs, grantedSeconds } of answers) {
       const request = this.#waiting.get(number)
       if (request === undefined) continue
@@ -277,8 +277,8 @@ export class Leases {
    * revoked gets no response.
    */
   #respond(
-    questions: LeaseAsk['questions'],
-    sendResponses: (answers: LeaseTold['answers']) => void,
+    questions: LeaseRequest['questions'],
+    sendResponses: (answers: LeaseResponse['answers']) => void,
   ): void {
     const { reads, driver, clock, settings } = this.#options
     // The confirmation waits for entries to be applied, and one that deletes many keys can outlast
@@ -291,7 +291,7 @@ export class Leases {
       const lessor = this.#currentLessor()
       if (lessor === undefined || this.#closed !== undefined) return
       const nowMs = clock.monotonicMs()
-      const answers: LeaseTold['answers'][number][] = []
+      const answers: LeaseResponse['answers'][number][] = []
       for (const { number, lease, renews } of questions) {
         if (renews) lessor.renew(lease, nowMs)
         const remaining = lessor.remaining(lease, nowMs)
@@ -422,7 +422,7 @@ function isKept(outcome: ApplyOutcome): boolean {
   return outcome.type === 'refused' && outcome.reason !== 'leaseNotFound'
 }
 
-function toWireRequest({ number, lease, renews }: WaitingLease): LeaseAsk['questions'][number] {
+function toWireRequest({ number, lease, renews }: WaitingLease): LeaseRequest['questions'][number] {
   return { number, lease, renews }
 }
 
