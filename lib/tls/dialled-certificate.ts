@@ -1,6 +1,6 @@
 // Explains to a user who typed an address why the server's certificate was rejected.
 
-import type { CertificateRefusal } from './judge.ts'
+import type { CertificateRefusal } from './validation.ts'
 
 interface Dialler {
   readonly nowMs: number

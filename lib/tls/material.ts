@@ -8,7 +8,7 @@ import { pemOf, readPair, whyWithout } from '../pki/pair.ts'
 import { RevocationList } from '../pki/revocation.ts'
 import { whyUnreadable } from '../config/text-file.ts'
 import { type FileContent, NOT_A_FILE } from '../config/watched-files.ts'
-import { contextProblem } from './context-trouble.ts'
+import { contextProblem } from './context-problem.ts'
 
 /** Absolute paths. Certificate and key come in pairs. */
 export interface TlsFiles {

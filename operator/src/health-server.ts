@@ -8,7 +8,7 @@ import {
   simpleServer,
   type SimpleRequest,
   type ShortResponse,
-} from '../../lib/net/answering-server.ts'
+} from '../../lib/net/simple-server.ts'
 import { listenError, listenHost } from '../../lib/net/listen.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
 

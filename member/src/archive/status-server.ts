@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { simpleServer, type ShortResponse } from '../../../lib/net/answering-server.ts'
+import { simpleServer, type ShortResponse } from '../../../lib/net/simple-server.ts'
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import { listenError, listenHost } from '../../../lib/net/listen.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'

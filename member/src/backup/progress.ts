@@ -3,7 +3,7 @@
 
 import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { simpleServer } from '../../../lib/net/answering-server.ts'
+import { simpleServer } from '../../../lib/net/simple-server.ts'
 import type { BackupProgress } from '../../../lib/contracts/backup-result.ts'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { listenError, listenHost } from '../../../lib/net/listen.ts'

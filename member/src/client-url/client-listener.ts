@@ -10,7 +10,7 @@ import {
   simpleServer,
   type SimpleRequest,
   type ShortResponse,
-} from '../../../lib/net/answering-server.ts'
+} from '../../../lib/net/simple-server.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { ErrorCode } from '../../../lib/errors.ts'
 import { parseTarget } from '../../../lib/net/request-target.ts'

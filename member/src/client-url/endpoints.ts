@@ -1,6 +1,6 @@
 // etcd's plain HTTP endpoints: health, probes, versions, metrics and the process's variables.
 
-import type { SimpleRequest, ShortResponse } from '../../../lib/net/answering-server.ts'
+import type { SimpleRequest, ShortResponse } from '../../../lib/net/simple-server.ts'
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../config/etcd-version.ts'
 import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { failureStatus } from '../etcd-api/server.ts'

@@ -2,7 +2,7 @@
 // client URL, so that the kubelet can request them without a certificate.
 
 import type { Server } from 'node:http'
-import { simpleServer, type ShortResponse } from '../../../lib/net/answering-server.ts'
+import { simpleServer, type ShortResponse } from '../../../lib/net/simple-server.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import { chargeResponse } from '../budget/responses.ts'

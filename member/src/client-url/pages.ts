@@ -2,7 +2,7 @@
 // and which host names this member accepts without TLS.
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { ShortResponse } from '../../../lib/net/answering-server.ts'
+import type { ShortResponse } from '../../../lib/net/simple-server.ts'
 import { refuseForeignPage } from '../listener/foreign-page.ts'
 
 /** The wildcard for every origin or every host name. */

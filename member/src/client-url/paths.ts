@@ -3,7 +3,7 @@
 // allows only some paths sees the real one.
 
 import { posix } from 'node:path'
-import type { ShortResponse } from '../../../lib/net/answering-server.ts'
+import type { ShortResponse } from '../../../lib/net/simple-server.ts'
 import type { Target } from '../../../lib/net/request-target.ts'
 
 const UNTIDY = /\/\/|\/\.\.?(\/|$)/

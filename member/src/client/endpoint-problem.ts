@@ -4,7 +4,7 @@
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
 import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
-import { refusalOf } from '../../../lib/tls/judge.ts'
+import { refusalOf } from '../../../lib/tls/validation.ts'
 import type { Credentials } from './credentials.ts'
 
 interface Attempt {

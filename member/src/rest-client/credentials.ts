@@ -3,7 +3,7 @@
 
 import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
 import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
-import { refusalOf } from '../../../lib/tls/judge.ts'
+import { refusalOf } from '../../../lib/tls/validation.ts'
 import type { Problem } from '../rest/contract.ts'
 
 export interface ClientTls {

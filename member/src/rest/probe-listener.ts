@@ -3,7 +3,7 @@
 // cluster or the disk.
 
 import type { Server } from 'node:http'
-import { simpleServer, type SimpleRequest } from '../../../lib/net/answering-server.ts'
+import { simpleServer, type SimpleRequest } from '../../../lib/net/simple-server.ts'
 import { APPLICATION_READY_PATH } from '../../../lib/contracts/application.ts'
 import { systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'

@@ -11,9 +11,9 @@ import {
   type SecureContextOptions,
   type SecureVersion,
 } from 'node:tls'
-import { CertificateError, type CertificateRefusal } from '../../../lib/tls/judge.ts'
+import { CertificateError, type CertificateRefusal } from '../../../lib/tls/validation.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
-import { readPresented, type PresentedCertificates } from '../../../lib/tls/shown.ts'
+import { readPresented, type PresentedCertificates } from '../../../lib/tls/presented.ts'
 
 export interface TlsVersions {
   readonly minVersion: SecureVersion

@@ -9,9 +9,9 @@ import {
   type AllowedCertificates,
   type CertificateRefusal,
   validateNames,
-} from '../../../lib/tls/judge.ts'
+} from '../../../lib/tls/validation.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
-import { pathToTrust, type PresentedCertificates } from '../../../lib/tls/shown.ts'
+import { pathToTrust, type PresentedCertificates } from '../../../lib/tls/presented.ts'
 
 interface CertificateGateOptions {
   readonly holder: {

@@ -12,10 +12,10 @@ import {
   firstRequestFinder,
   forbidden,
   SERVER_PREFACE,
-} from '../../../lib/net/http2-farewell.ts'
+} from '../../../lib/net/http2-refusal.ts'
 import { plainHttpResponse, whyNoHandshake } from '../../../lib/tls/handshake-failure.ts'
-import { type CertificateRefusal, validateClient } from '../../../lib/tls/judge.ts'
-import { readPresented, type PresentedCertificates } from '../../../lib/tls/shown.ts'
+import { type CertificateRefusal, validateClient } from '../../../lib/tls/validation.ts'
+import { readPresented, type PresentedCertificates } from '../../../lib/tls/presented.ts'
 import { noteCommonName } from './common-name.ts'
 import { serverOptions, type TlsVersions } from './context.ts'
 import type { TlsHolder } from './holder.ts'

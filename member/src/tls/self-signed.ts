@@ -6,7 +6,7 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import { createSelfSigned } from '../../../lib/pki/certificate.ts'
-import { isValidFor, serverName } from '../../../lib/tls/judge.ts'
+import { isValidFor, serverName } from '../../../lib/tls/validation.ts'
 import { readMaterial } from '../../../lib/tls/material.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000

@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { dialProblem } from '../../../lib/tls/handshake-failure.ts'
-import { refusalOf } from '../../../lib/tls/judge.ts'
+import { refusalOf } from '../../../lib/tls/validation.ts'
 import type { MemberId } from '../raft/types.ts'
 import {
   helloFields,

@@ -3,7 +3,7 @@
 // cluster (docs/architecture.md, guarantee 6).
 
 import type { ErrorCode } from '../../../lib/errors.ts'
-import type { CertificateFault } from '../../../lib/tls/judge.ts'
+import type { CertificateFault } from '../../../lib/tls/validation.ts'
 import type { MemberId } from '../raft/types.ts'
 import { decodeEvidence, encodeEvidence, type Evidence } from './evidence.ts'
 import type { PeerIdentity } from './options.ts'

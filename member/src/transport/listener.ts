@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { MemberId } from '../raft/types.ts'
-import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
+import type { CertificateRefusal } from '../../../lib/tls/validation.ts'
 import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
 import type { OpenedLink } from './dialer.ts'
 import {
@@ -26,7 +26,7 @@ import type {
   TransportMetrics,
 } from './options.ts'
 import { describeDifference } from './other-cluster.ts'
-import { CLUSTER_PATH, type ClusterView, queriedMember, sendResponse } from './peer-question.ts'
+import { CLUSTER_PATH, type ClusterView, queriedMember, sendResponse } from './bootstrap-query.ts'
 import { encodeProblem, PROBLEM_TYPE, titleOf } from './problem.ts'
 import {
   createServer,

@@ -8,7 +8,7 @@ import { MESSAGE_BYTES_MAX } from '../config/limits.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { Evidence } from './evidence.ts'
 import type { PeerIdentity } from './peer-identity.ts'
-import type { ClusterView } from './peer-question.ts'
+import type { ClusterView } from './bootstrap-query.ts'
 import type { PeerNetwork } from './socket.ts'
 import type { TransportMetrics } from './transport.ts'
 

@@ -49,7 +49,7 @@ export {
   type ClusterQueryResponse,
   type ClusterView,
   type MemberQueryResponse,
-} from './peer-question.ts'
+} from './bootstrap-query.ts'
 export { type PeerNetwork, type PeerSecurity, tcpNetwork, unixNetwork } from './socket.ts'
 export type { PeerTlsOptions } from './tls.ts'
 

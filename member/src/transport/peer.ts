@@ -15,7 +15,7 @@ import { describeDifference } from './other-cluster.ts'
 import { NOT_A_PEER } from './problem.ts'
 import type { Socket } from './socket.ts'
 import type { PeerAddress, PeerConnectionStatus } from './transport.ts'
-import { describeDialFailure } from './trouble.ts'
+import { describeDialFailure } from './dial-failure.ts'
 
 interface PeerOptions {
   readonly self: PeerIdentity

@@ -12,7 +12,7 @@ import {
   type ServerResponse,
 } from 'node:http'
 import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
-import type { CertificateRefusal } from '../../../lib/tls/judge.ts'
+import type { CertificateRefusal } from '../../../lib/tls/validation.ts'
 import { Listener, type ListenerOptions } from '../listener/listener.ts'
 import type { SecureServer, SecureServerOptions } from '../tls/secure-server.ts'
 import { AddressOrder } from './address-order.ts'

@@ -8,7 +8,7 @@ import { dirname } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
-import { BufferedWriter } from './gatherer.ts'
+import { BufferedWriter } from './buffered-writer.ts'
 import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,

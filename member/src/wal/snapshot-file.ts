@@ -9,7 +9,7 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Index, SnapshotMeta } from '../raft/types.ts'
 import { mustFsync, namesIn, removeIfPresent, withFile } from './files.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
-import { BufferedWriter } from './gatherer.ts'
+import { BufferedWriter } from './buffered-writer.ts'
 import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,

@@ -2,7 +2,7 @@
 // address.
 
 import { dialProblem } from '../../../lib/tls/handshake-failure.ts'
-import { refusalOf } from '../../../lib/tls/judge.ts'
+import { refusalOf } from '../../../lib/tls/validation.ts'
 
 /** Returns one sentence about the address, or undefined if only the system error code is known. */
 export function troubleWith({ host, hostname, protocol }: URL, error: unknown): string | undefined {

@@ -18,7 +18,7 @@ import {
   UPGRADE_TOKEN,
 } from '../../../member/src/transport/handshake.ts'
 import { PEER_PROTOCOL_VERSION } from '../../../member/src/transport/options.ts'
-import { CLUSTER_PATH, MEMBER_PATH } from '../../../member/src/transport/peer-question.ts'
+import { CLUSTER_PATH, MEMBER_PATH } from '../../../member/src/transport/bootstrap-query.ts'
 import { encodeNodeMessage, encodePeerMessage } from '../../../member/src/wire/raft-codec.ts'
 import { authority, leaf } from '../../support/certificates.ts'
 import { ca, certificateFlags, client, get, own, startMember } from '../../support/secure-member.ts'

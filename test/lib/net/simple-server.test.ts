@@ -6,7 +6,7 @@ import {
   simpleServer,
   type SimpleRequest,
   type ShortResponse,
-} from '../../../lib/net/answering-server.ts'
+} from '../../../lib/net/simple-server.ts'
 import { sendOddConnections } from '../../support/odd-requests.ts'
 import { RawClient, send } from '../../member/rest/support.ts'
 

@@ -3,7 +3,7 @@
 
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import type { PresentedCertificates } from './shown.ts'
+import type { PresentedCertificates } from './presented.ts'
 
 export type CertificateFault =
   | 'missing'
