@@ -24,7 +24,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     ...ARCHIVED,
     name: 'archive-gets-stale-head',
-    what: 'the feed answers without asking a majority',
+    what: 'the feed responds without confirming with a majority',
     file: 'member/src/node/feed/log-feed.ts',
     from: "confirm('linearizable'",
     to: "confirm('serializable'",

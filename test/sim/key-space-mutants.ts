@@ -5,7 +5,7 @@ import type { Mutant } from './mutant.ts'
 export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'compaction-lost',
-    what: 'a snapshot brings back the state without what is compacted of it',
+    what: 'a state from a snapshot lacks its compact revision',
     file: 'member/src/mvcc/restore.ts',
     from: 'state.compactRevision = this.#compactRevision',
     to: '',
@@ -35,7 +35,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'guard-of-creation',
-    what: 'the guard of a transaction looks at when its key was created, not at its last change',
+    what: 'a transaction compares the create revision instead of the mod revision',
     file: 'member/src/mvcc/txn.ts',
     from: 'return (slab?.main(word) ?? 0) - (compare.number ?? 0)',
     to: 'return (slab?.createRevision(word) ?? 0) - (compare.number ?? 0)',
@@ -45,7 +45,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-grows',
-    what: 'a snapshot takes in what is written while it is under way',
+    what: 'a snapshot includes writes that are made while it is in progress',
     file: 'member/src/mvcc/snapshot.ts',
     from: 'position === slabs.length - 1 ? lastCount : slab.count',
     to: 'lastCount > 0 ? slab.count : 0',
@@ -56,7 +56,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-compacted',
-    what: 'compaction takes away what a snapshot under way is made of',
+    what: 'a compaction removes data that a snapshot in progress needs',
     file: 'member/src/mvcc/snapshot.ts',
     from: 'state.log.slabs.slice()',
     to: 'state.log.slabs',
@@ -87,7 +87,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'answer-of-this-member',
-    what: 'a member that began with a snapshot refuses with other words than the others',
+    what: 'a member that started from a snapshot refuses with other details than its peers',
     file: 'member/src/apply/state-machine.ts',
     from: 'const { revision, compactRevision } = this.#store',
     to: 'const { revision } = this.#store; const compactRevision = this.#isNew ? -1 : 0',

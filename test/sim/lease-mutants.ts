@@ -17,7 +17,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-of-old-times',
-    what: 'who leads again goes on with the times that leases had when it led before',
+    what: 'a re-elected leader reuses the lease deadlines of its earlier term',
     file: LEASES,
     from: 'this.#lessor = undefined\n      return undefined',
     to: 'return undefined',
@@ -34,7 +34,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'revoke-of-the-deposed',
-    what: 'a leader that was deposed has its successor revoke what ran out here',
+    what: 'a deposed leader has its successor revoke the leases that expired locally',
     file: LEASES,
     from: 'await confirmed\n      if (this.#currentLessor() === lessor) ended',
     to: 'void confirmed.catch(() => undefined)\n      ended',
@@ -58,7 +58,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'renewed-for-ever',
-    what: 'a lease that was renewed is not looked at again',
+    what: 'a renewed lease is never checked again',
     file: 'member/src/lease/lessor.ts',
     from: 'else this.#putIn(lease)',
     to: '',
@@ -78,7 +78,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'key-outlives-lease',
-    what: 'one of the keys that hang on a lease stays when it ends',
+    what: 'one of the keys attached to a lease remains when the lease ends',
     file: 'member/src/mvcc/store.ts',
     from: 'for (const key of keys) {',
     to: 'for (const key of [...keys].slice(1)) {',

@@ -5,7 +5,7 @@ import type { Mutant } from './mutant.ts'
 export const LOST_DISK_MUTANTS: readonly Mutant[] = [
   {
     name: 'asked-once',
-    what: 'a founder that lost its disk is told so at its start or never (F60)',
+    what: 'an initial member learns of its lost disk at startup or never (F60)',
     file: 'member/src/node/start/bootstrap-gate.ts',
     from: 'return askInitialPeer !== undefined && !directory.isInitialized',
     to: 'return askInitialPeer === undefined && !directory.isInitialized',

@@ -47,7 +47,7 @@ test('a seed that is not a number is refused', async () => {
 })
 
 test.for([
-  ['a snapshot takes hundreds of flushes', { LIMITS: '3', SEED: '22' }],
+  ['a snapshot takes hundreds of fsyncs', { LIMITS: '3', SEED: '22' }],
   ['writes outrun the log kept during a snapshot', { LIMITS: '7', SEED: '51' }],
 ] as const)('small limits cause no false liveness failure when %s', async ([, env]) => {
   const { code, stdout } = await simulate(env)

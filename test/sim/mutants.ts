@@ -18,7 +18,7 @@ const NODE = 'member/src/node'
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-flush',
-    what: 'the log is written and not flushed',
+    what: 'the log is written but not fsynced',
     file: 'member/src/wal/segment-writer.ts',
     from: 'await this.#file.writeAndFsync([record], this.#tail)',
     to: 'await this.#file.write([record], this.#tail)',
@@ -27,7 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'early-acknowledgement',
-    what: 'a follower acknowledges entries before its flush',
+    what: 'a follower acknowledges entries before its fsync',
     file: `${RAFT}/state.ts`,
     from: 'if (!message.reject && message.index > this.log.persisted) return true',
     to: '',
@@ -36,7 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'early-vote',
-    what: 'a vote leaves before its flush',
+    what: 'a vote is sent before its fsync',
     file: `${RAFT}/state.ts`,
     from: "case 'MsgVoteResp':\n        return !message.reject || this.term > this.durableTerm",
     to: "case 'MsgVoteResp':\n        return false",
@@ -85,7 +85,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'commit-past-match',
-    what: 'heartbeats tell a commit index beyond what the follower’s log was compared for',
+    what: 'heartbeats carry a commit index beyond the match index of the follower',
     file: `${RAFT}/replication.ts`,
     from: 'const commit = Math.min(progress.match, state.log.effective)\n    const to = progress.id',
     to: 'const commit = state.log.effective\n    const to = progress.id',
@@ -109,7 +109,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stale-entries',
-    what: 'a log that was cut still hands out the entries it had there',
+    what: 'a truncated log still returns the removed entries',
     file: `${RAFT}/log.ts`,
     from: 'this.#slice = { low: 0, high: 0, entries: NO_ENTRIES }\n    this.#truncations++',
     to: 'this.#truncations++',
@@ -124,7 +124,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'epoch-lost',
-    what: 'a snapshot brings back the state without the epoch of its membership (promise 9)',
+    what: 'a state from a snapshot lacks its membership epoch (guarantee 9)',
     file: 'member/src/apply/state-machine.ts',
     from: 'this.#membershipEpoch = restored?.membershipEpoch ?? 0',
     to: 'this.#membershipEpoch = 0',
@@ -133,7 +133,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacts-alone',
-    what: 'a leader compacts its own state and tells nobody',
+    what: 'a leader compacts its own state without proposing the compaction',
     file: `${NODE}/cluster/auto-compactor.ts`,
     from: 'await this.#propose(revision)',
     to: 'void this.#propose; (this.#options.stateMachine().store as unknown as { compact(revision: number): void }).compact(revision)',
@@ -143,7 +143,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'checksum-ignored',
-    what: 'the checksum of a log record is not looked at',
+    what: 'the checksum of a log record is not verified',
     file: 'member/src/wal/record.ts',
     from: 'return crc32(payload, seedOf(place)) === header.payloadChecksum',
     to: 'return crc32(payload, seedOf(place)) >= 0',
@@ -161,7 +161,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-unconfirmed',
-    what: 'a leader answers reads without asking whether it still leads (§6.4)',
+    what: 'a leader serves reads without confirming its leadership (§6.4)',
     file: `${RAFT}/read-index.ts`,
     from: 'state.reads.confirm(state.tracker.quorumRound())',
     to: 'state.reads.confirm(state.reads.newest)',
@@ -170,7 +170,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-name-reused',
-    what: 'the name of a read is used again while an earlier one of that name may still be answered',
+    what: 'the context of a read is reused while an earlier read may still get its response',
     file: `${NODE}/requests/reads.ts`,
     from: 'const context = `${this.#origin}.${++this.#round}`',
     to: 'const context = `${this.#origin}.${++this.#round % 2}`',
@@ -180,7 +180,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'fresh-leader-reads',
-    what: 'a new leader answers reads before it has committed an entry of its own (F46)',
+    what: 'a new leader serves reads before it has committed an entry of its own (F46)',
     file: `${RAFT}/read-index.ts`,
     from: 'if (!state.canBeginRound) return',
     to: 'if (!state.reads.hasWaiting) return',
@@ -190,7 +190,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'carried-twice',
-    what: 'a leader takes a carried request each time it arrives',
+    what: 'a leader accepts a forwarded request each time it arrives',
     file: `${NODE}/requests/forward-filter.ts`,
     from: "return window.accepted[sequence % WINDOW] === 1 ? 'seen' : 'new'",
     to: "return 'new'",
@@ -200,7 +200,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'dishonest-timeout',
-    what: 'a deadline is answered with "certainly not done"',
+    what: 'a write that times out is reported as definitely not applied',
     file: `${NODE}/requests/proposals.ts`,
     from: "proposal.sentTerm === undefined\n          ? new RaftbaseError('TIMEOUT'",
     to: "proposal.deadlineMs >= 0\n          ? new RaftbaseError('TIMEOUT'",
@@ -209,7 +209,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-deadline',
-    what: 'deadlines of writes are not looked at',
+    what: 'deadlines of writes are ignored',
     file: `${NODE}/requests/proposals.ts`,
     from: 'if (proposal.deadlineMs > nowMs) continue',
     to: 'if (proposal.deadlineMs > 0 || nowMs > 0) continue',
@@ -248,7 +248,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removed-let-in',
-    what: 'the handshake does not ask whether the caller was removed (promise 6)',
+    what: 'the handshake does not check whether the caller was removed (guarantee 6)',
     file: 'member/src/transport/handshake.ts',
     from: 'if (known.isRemoved(id)) return refuse(REMOVED)\n',
     to: '',
@@ -258,7 +258,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'nobody-asked',
-    what: 'a founder with a blank disk takes part without asking the others (promise 6)',
+    what: 'an initial member with a blank disk takes part without asking its peers (guarantee 6)',
     file: `${NODE}/start/bootstrap-gate.ts`,
     from: 'return askInitialPeer !== undefined && !directory.isInitialized',
     to: 'return askInitialPeer === undefined && !directory.isInitialized',
@@ -268,7 +268,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'id-used-again',
-    what: 'a member is added under the id of one that was removed (promise 6)',
+    what: 'a member is added under the ID of a removed one (guarantee 6)',
     file: `${NODE}/cluster/membership.ts`,
     from: 'if (removed.has(change.id)) {',
     to: 'if (removed.has(change.id) && change.name === change.id) {',
@@ -278,7 +278,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'level-forgotten',
-    what: 'a snapshot brings back the state without the feature level of the cluster',
+    what: 'a state from a snapshot lacks the feature level',
     file: 'member/src/apply/state-machine.ts',
     from: 'this.#level = restored?.level ?? 0',
     to: 'this.#level = 0',
@@ -308,7 +308,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'update-taken-back',
-    what: 'a member that runs tells again where it was before it was updated ',
+    what: 'a running member announces its old peer URL again after an update',
     file: `${NODE}/cluster/publisher.ts`,
     from: 'this.#werePeerUrlsRecorded ||= areSame',
     to: 'this.#werePeerUrlsRecorded = areSame',
@@ -318,7 +318,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'quota-of-the-start',
-    what: 'a quota that is lowered while a member runs is not looked at',
+    what: 'a quota that is lowered while a member runs is ignored',
     file: `${NODE}/requests/requests.ts`,
     from: 'quotaBytes: settings.quotaBytes,\n      request,',
     to: 'quotaBytes: Number.POSITIVE_INFINITY,\n      request,',
@@ -328,7 +328,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'limit-of-the-start',
-    what: 'a limit of requests that is lowered while a member runs is not looked at',
+    what: 'a request limit that is lowered while a member runs is ignored',
     file: `${NODE}/requests/request-size.ts`,
     from: 'if (bytes > requestBytesMax + requestOverheadBytes)',
     to: 'if (bytes > 65_536 + requestOverheadBytes)',
@@ -338,7 +338,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'gives-up',
-    what: 'a candidate that got no answer never asks again',
+    what: 'a candidate that got no response never campaigns again',
     file: `${RAFT}/election.ts`,
     from: 'if (state.electionElapsed < state.electionTimeout) return\n',
     to: "if (state.electionElapsed < state.electionTimeout || state.role !== 'follower') return\n",
@@ -348,7 +348,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'sent-bytes-kept',
-    what: 'a connection never gives back the room of what it has sent',
+    what: 'a connection never frees the queue capacity of the bytes it has sent',
     file: 'member/src/transport/link.ts',
     from: '      this.#queueBytes -= chunk.length\n',
     to: '',
@@ -382,7 +382,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'window-not-cleared',
-    what: 'the ring of requests that were carried keeps what it saw one round before',
+    what: 'the ring of forwarded requests keeps its entries from the previous round',
     file: `${NODE}/requests/forward-filter.ts`,
     from: '      if (gap >= WINDOW) window.accepted.fill(0)\n      else for (let s = window.highest + 1; s < sequence; s++) window.accepted[s % WINDOW] = 0\n',
     to: '      void gap\n',
@@ -413,7 +413,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'room-kept',
-    what: 'requests that were answered still count among those that wait',
+    what: 'completed requests still count against the limit of waiting bytes',
     file: `${NODE}/requests/proposals.ts`,
     from: '    this.#bytes -= proposal.data.length\n',
     to: '',
@@ -423,7 +423,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-not-named',
-    what: 'the log is released while only the cache has the name of the snapshot',
+    what: 'the log is released before the name of the snapshot is fsynced',
     file: 'member/src/wal/snapshot-file.ts',
     from: 'await mustFsync(() => this.#fs.fsyncDirectory(this.#directory))',
     to: 'void mustFsync',

@@ -7,7 +7,7 @@ const WITH_USERS = { leases: true, hasUsers: true }
 export const USER_MUTANTS: readonly Mutant[] = [
   {
     name: 'write-not-judged-when-applied',
-    what: 'a put needs no more than a user who is known',
+    what: 'a put needs only a known user, and no permission',
     file: 'member/src/apply/operations.ts',
     from: "return { type: 'txn', txn: { compares: [], success: [op], failure: [] } }",
     to: "return op.type === 'put' ? USER : { type: 'txn', txn: { compares: [], success: [op], failure: [] } }",
@@ -17,7 +17,7 @@ export const USER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watcher-keeps-lost-right',
-    what: 'a watcher goes on after its user has lost the right',
+    what: 'a watcher continues after its user has lost the permission',
     file: 'member/src/etcd-api/services/watch.ts',
     from: 'if (refusal !== undefined) this.#cancel(id, refusal)',
     to: '',

@@ -17,7 +17,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'progress-overtakes',
-    what: 'a notice of progress does not wait for a watcher that is behind',
+    what: 'a progress notification does not wait for a watcher that is behind',
     file: WATCHERS,
     from: "watcher.state === 'synced' &&",
     to: '',
@@ -44,7 +44,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'told-again-after-pause',
-    what: 'a slow reader goes on from where it last fell behind',
+    what: 'a slow reader resumes from where it last fell behind',
     file: WATCHERS,
     from: 'watcher.nextRevision = revision\n',
     to: '\n',
@@ -54,7 +54,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lost-in-snapshot',
-    what: 'watchers are not told of what a snapshot brought',
+    what: 'watchers miss the changes that a snapshot brought',
     file: WATCHERS,
     from: 'watcher.nextRevision = Math.max(watcher.nextRevision, undelivered)',
     to: 'watcher.nextRevision = Math.max(watcher.nextRevision, undelivered, this.#nextSyncedRevision)',
@@ -64,7 +64,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ended-for-nothing',
-    what: 'a compaction ends watchers that need nothing of what it takes',
+    what: 'a compaction ends watchers that need none of the compacted history',
     file: WATCHERS,
     from: 'if (watcher.nextRevision >= compactRevision) continue',
     to: '',

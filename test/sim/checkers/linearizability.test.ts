@@ -206,7 +206,7 @@ describe('histories that no store can produce', () => {
   const cases: [name: string, story: Story, says: string][] = [
     ['an acknowledged put is gone', first().whole('b', get(), read(3)), 'misses a write'],
     [
-      'a read is old',
+      'a read is stale',
       first()
         .whole('b', put('2'), written(3, 2, 2))
         .whole('c', get(), read(2, ['1', 2])),
@@ -236,7 +236,7 @@ describe('histories that no store can produce', () => {
         .whole('c', get(), read(3, ['2', 3, 2, 2])),
       'failed took effect',
     ],
-    ['a value nobody put', first().whole('b', get(), read(3, ['9', 3, 2, 2])), 'nobody put'],
+    ['a value was never put', first().whole('b', get(), read(3, ['9', 3, 2, 2])), 'nobody put'],
     [
       'a put took effect twice',
       first().whole('b', get(), read(3, ['1', 3, 2, 2])),
@@ -272,7 +272,7 @@ describe('histories that no store can produce', () => {
       'misses a write',
     ],
     [
-      'a serializable read invents',
+      'a serializable read invents a value',
       first().whole('b', { type: 'get', key: 'x', serializable: true }, read(3, ['7', 3])),
       'nobody put',
     ],
