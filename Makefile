@@ -157,7 +157,7 @@ nightly-hosts: export RAFTBASE_TEST_TARBALL = $(abspath $(DIST))/raftbase-$(VERS
 nightly-seeds:
 	@$(MAKE) sim HOURS=0.2
 	@$(MAKE) sim HOURS=0.05 LIMITS=$$(date +%s)
-	@from=$$(date +%s); RAFTBASE_TRANSPORT_SEEDS=$$from-$$((from + 99)) vitest run test/transport-sim
+	@SEED=$$(date +%s) SEEDS=100 vitest run test/transport-sim
 
 nightly-node-26:
 	@$(MAKE) --keep-going --jobs=1 test test-integration test-package NODE=26
@@ -192,6 +192,12 @@ nightly-kind:
 test-unit: test
 test-faults: nightly-faults nightly-failpoints nightly-memory nightly-crash-points nightly-mutants
 test-soak test-clients test-node-http2: test-%: nightly-%
+
+# The variables that 0.3.0 documented, as SEED, SEEDS and UPDATE_GOLDEN. RAFTBASE_TRANSPORT_SEEDS is N or FIRST-LAST.
+SEED_RANGE := $(subst -, ,$(RAFTBASE_TRANSPORT_SEEDS))
+export SEED ?= $(firstword $(RAFTBASE_CHAOS_SEED) $(RAFTBASE_SPEC_SEED) $(SEED_RANGE))
+export SEEDS ?= $(or $(RAFTBASE_SEEDS),$(RAFTBASE_SPEC_SEEDS),$(if $(SEED_RANGE),$(shell expr $(lastword $(SEED_RANGE)) - $(firstword $(SEED_RANGE)) + 1)))
+export UPDATE_GOLDEN ?= $(RAFTBASE_REWRITE)
 
 .PHONY: client-programs
 client-programs: $(INSTALLED)

@@ -1,5 +1,5 @@
 // Scripts that read like a story: paragraphs of commands, `----`, and everything they visibly do. One test a file.
-// RAFTBASE_REWRITE=1 writes what happened instead of comparing; the difference is then reviewed like code.
+// UPDATE_GOLDEN=1 writes what happened instead of comparing; the difference is then reviewed like code.
 //
 //   # A comment belongs to what follows.
 //   command argument argument key=value
@@ -48,7 +48,7 @@ export function testScripts(
       }))
       const rewritten = actual.map(render).join('\n')
       const expected = paragraphs.map((p) => render({ input: p.input, output: p.expected }))
-      const isRewriting = process.env.RAFTBASE_REWRITE === '1'
+      const isRewriting = process.env.UPDATE_GOLDEN === '1'
       if (isRewriting) writeFileSync(path, rewritten)
       expect(rewritten).toBe(isRewriting ? rewritten : expected.join('\n'))
     })

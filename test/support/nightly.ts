@@ -3,11 +3,12 @@
 
 import { randomInt } from 'node:crypto'
 import { expect } from 'vitest'
+import { CHOSEN_SEED } from './seeds.ts'
 
 export const IS_NIGHTLY = process.env['RAFTBASE_TEST_TIER'] === 'nightly'
 
 /** Fresh at night and fixed otherwise. SEED replays a run. */
-export const SEED = Number(process.env['SEED'] ?? (IS_NIGHTLY ? randomInt(1_000_000) : 1))
+export const SEED = CHOSEN_SEED ?? (IS_NIGHTLY ? randomInt(1_000_000) : 1)
 
 /**
  * Asserts a limit on a figure that load can raise, such as a latency or a count of elections, in

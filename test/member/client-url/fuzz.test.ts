@@ -19,9 +19,9 @@ import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { randomMessage } from '../../support/random-message.ts'
 import { RawClient } from '../rest/support.ts'
 import { listenOnLoopback } from '../listener/support.ts'
+import { CHOSEN_SEED } from '../../support/seeds.ts'
 
-/** RAFTBASE_TEST_SEED=… tries others. */
-const SEED = Number(process.env['RAFTBASE_TEST_SEED'] ?? 23)
+const SEED = CHOSEN_SEED ?? 23
 
 const DECODERS = Object.entries({
   etcdserverpb: { ...kv, ...lease, ...watch },

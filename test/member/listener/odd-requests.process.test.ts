@@ -8,9 +8,9 @@ import { type HeldObjects, isNoMore } from '../../support/held-objects.ts'
 import { sendOddConnections, type Target } from '../../support/odd-requests.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import { ca, certificateFlags, client, get, startMember } from '../../support/secure-member.ts'
+import { CHOSEN_SEED } from '../../support/seeds.ts'
 
-/** RAFTBASE_TEST_SEED=… tries others. */
-const SEED = Number(process.env['RAFTBASE_TEST_SEED'] ?? 15)
+const SEED = CHOSEN_SEED ?? 15
 
 const PRELOAD = new URL('../../support/tell-held-objects.ts', import.meta.url)
 

@@ -11,8 +11,9 @@ import {
   type TxnResult,
 } from '../../../member/src/mvcc/store.ts'
 import { accepted, edgeKeys, FROM, put, RequestSource, rows, text } from './support.ts'
+import { seeds } from '../../support/seeds.ts'
 
-const SEEDS = Array.from({ length: Number(process.env['MVCC_SEEDS'] ?? 6) }, (_, i) => i + 1)
+const SEEDS = seeds(6)
 const ALL = { key: FROM, rangeEnd: FROM }
 
 /** A record is identified by its main and sub revision. */

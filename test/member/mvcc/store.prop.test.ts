@@ -1,15 +1,13 @@
-// Runs random operations, which comparison.ts checks. For more seeds, set MVCC_SEEDS=500
-// MVCC_FIRST_SEED=1000.
+// Runs random operations, which comparison.ts checks.
 
 import { describe, expect, test } from 'vitest'
 import { Comparison } from './comparison.ts'
+import { seeds } from '../../support/seeds.ts'
 
-const SEEDS = Number(process.env['MVCC_SEEDS'] ?? 12)
-const FIRST_SEED = Number(process.env['MVCC_FIRST_SEED'] ?? 1)
 const OPERATIONS = 700
 
 describe('store', () => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+  for (const seed of seeds(12)) {
     test(`responds to random operations as the naive model does, compacted and restored or not (seed ${seed})`, () => {
       const comparison = new Comparison(seed)
       for (let i = 0; i < OPERATIONS; i++) {

@@ -1,5 +1,5 @@
 // Runs the interaction scripts, each of which shows one scenario in a cluster of cores.
-// RAFTBASE_REWRITE=1 regenerates their expected output.
+// UPDATE_GOLDEN=1 regenerates their expected output.
 
 import { join } from 'node:path'
 import { testScripts } from '../../support/datadriven.ts'

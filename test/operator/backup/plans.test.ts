@@ -1,5 +1,5 @@
 // Every decision about backups as a golden file: testdata/STORY.txt says what the operator does and tells, and what is left in the
-// end. RAFTBASE_REWRITE=1 writes the files anew.
+// end. UPDATE_GOLDEN=1 writes the files anew.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -15,7 +15,7 @@ import { World } from './world.ts'
 
 function golden(name: string, text: string): string {
   const path = new URL(`testdata/${name}`, import.meta.url)
-  if (process.env['RAFTBASE_REWRITE'] === '1') writeFileSync(path, text)
+  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(path, text)
   return readFileSync(path, 'utf8')
 }
 

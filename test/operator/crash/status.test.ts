@@ -7,10 +7,10 @@ import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { targetOf } from './sim-data.ts'
 import { bootstrap, isAt, isOfSize, isSettled } from './suite.ts'
 import { World, type WorldOptions } from './world.ts'
+import { seeds } from '../../support/seeds.ts'
 
 const NAMES = ['demo-0', 'demo-1', 'demo-2']
 const APPLICATION = { application: { image: 'app:1' }, update: { minHealthySeconds: 1 } }
-const SEEDS = 6 * Number(process.env['RAFTBASE_SEEDS'] ?? 1)
 
 /** The operator has been idle for seven of the ten seconds between two passes. */
 async function idle(spec: WorldOptions['spec'] = {}, seed = 1): Promise<World> {
@@ -108,7 +108,7 @@ test('Ready is False while scaling waits for a rollout', async () => {
   await world.until('it has grown', isOfSize(world, 5))
 })
 
-test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
+test.each(seeds(6))(
   'the status follows random failures within 20 seconds, seed %i',
   async (seed) => {
     const world = await idle({ update: { minHealthySeconds: 1 } }, seed)

@@ -1,5 +1,5 @@
 // The harness of the crash suite: at each change the operator makes, something goes wrong, and every time the same end.
-// CI tries a fixed sample of the points and the nightly run all; RAFTBASE_SEEDS widens the search.
+// CI tries a fixed sample of the points and the nightly run all; SEEDS widens the search.
 
 import { describe, expect, test } from 'vitest'
 import { defined } from '../../../lib/defined.ts'
@@ -7,8 +7,8 @@ import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { phaseTold, replicasOf, STATEFUL_SET } from './scene.ts'
 import { tagsOf } from './sim-kubernetes.ts'
 import { type Accident, World, type WorldOptions } from './world.ts'
+import { seeds } from '../../support/seeds.ts'
 
-const SEEDS = Number(process.env['RAFTBASE_SEEDS'] ?? 1)
 const POINTS_MAX = 600
 /** At least this often, where not every point is tried: the shortest lives have some 30 changes. */
 const EVERY_MAX = 45
@@ -162,28 +162,25 @@ function livesOf(scenarios: readonly NamedScenario[]): readonly (readonly [strin
 /** Each scenario alone, with trouble at its changes, with two operators, with caches far behind. */
 export function describeScenarios(scenarios: readonly NamedScenario[]): void {
   describe.each(livesOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (_name, lives) => {
-    test.each(Array.from({ length: SEEDS * 3 }, (_, index) => index + 1))(
-      'without a crash, seed %i',
-      async (seed) => {
-        expect((await lives.calm({ seed })).effectCount).toBeGreaterThan(0)
-      },
-    )
+    test.each(seeds(3))('without a crash, seed %i', async (seed) => {
+      expect((await lives.calm({ seed })).effectCount).toBeGreaterThan(0)
+    })
 
     test.each(TROUBLES)('%s', async (what, trouble) => {
       let count = 0
-      for (let seed = 1; seed <= SEEDS; seed += 1) count += await lives.tryPoints(seed, trouble)
+      for (const seed of seeds(1)) count += await lives.tryPoints(seed, trouble)
       if (IS_NIGHTLY) console.info(`${count} points: ${what}`)
       expect(count).toBeGreaterThan(0)
     })
 
     test('with two operators that act at the same time', async () => {
-      for (let seed = 1; seed <= SEEDS * 4; seed += 1) {
+      for (const seed of seeds(4)) {
         expect((await lives.calm({ seed, operators: 2 })).effectCount).toBeGreaterThan(0)
       }
     })
 
     test('with caches that are far behind', async () => {
-      for (let seed = 1; seed <= SEEDS * 2; seed += 1) {
+      for (const seed of seeds(2)) {
         expect((await lives.calm({ seed, turnPercent: 25 })).effectCount).toBeGreaterThan(0)
       }
     })

@@ -2,7 +2,6 @@
 // in its place, and then a changed size is begun. Specs are made at random from the schema, against a real API server, which may
 // store them otherwise than they were written. When it refuses an object that was made from a spec, the message has to name the
 // field to correct, and that is done.
-// RAFTBASE_SPEC_SEEDS says how many are tried, RAFTBASE_SPEC_SEED from which on.
 
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
@@ -26,6 +25,7 @@ import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { DEFINITION, installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
 import { acceptedSpec, type Schema } from '../support/random-specs.ts'
 import { RealScene } from '../support/real-scene.ts'
+import { seeds } from '../../support/seeds.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -33,9 +33,6 @@ interface Change {
   readonly asked: number
   readonly begun: number | undefined
 }
-
-const SEEDS = Number(process.env['RAFTBASE_SPEC_SEEDS'] ?? 5)
-const FIRST = Number(process.env['RAFTBASE_SPEC_SEED'] ?? 1)
 
 /** Fields that cannot be changed, or whose change is an operation of its own. */
 const KEPT = ['version', 'replicas', 'clusterDomain']
@@ -200,8 +197,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     return (await client.get(RAFT_CLUSTERS, { namespace, name: 'demo' }))!
   }
 
-  const seeds = Array.from({ length: SEEDS }, (_, index) => FIRST + index)
-  test.for(seeds)('settles: seed %i', { concurrent: true, timeout: 300_000 }, async (seed) => {
+  test.for(seeds(5))('settles: seed %i', { concurrent: true, timeout: 300_000 }, async (seed) => {
     const { asked, begun } = await settles(seed)
     expect(begun).toBe(asked)
   })

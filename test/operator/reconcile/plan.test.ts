@@ -1,5 +1,5 @@
 // Every decision of the operator as a pair of files: testdata/CASE/observed.yaml says what it saw, plan.txt what it does,
-// tells and shows; applied.yaml, where it is there, which objects it writes. RAFTBASE_REWRITE=1 writes the plans anew.
+// tells and shows; applied.yaml, where it is there, which objects it writes. UPDATE_GOLDEN=1 writes the plans anew.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -11,7 +11,7 @@ import { describePlan } from '../support/describe-plan.ts'
 import { observationOf, type Scene } from '../support/observation.ts'
 
 const TESTDATA = new URL('../testdata/', import.meta.url)
-const isRewriting = process.env['RAFTBASE_REWRITE'] === '1'
+const isRewriting = process.env['UPDATE_GOLDEN'] === '1'
 
 /** What the file says; first written anew when the flag is set. */
 function golden(path: URL, text: string): string {
