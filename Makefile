@@ -321,8 +321,7 @@ sim: $(INSTALLED) ## simulate whole clusters under faults; SECONDS, HOURS, SEED,
 	  WORKERS='$(WORKERS)' LIMITS='$(LIMITS)' $(LOCKED_NODE) --import ./test/sim/mutate.ts test/sim/main.ts
 
 .PHONY: chart
-chart: ## bring the chart's copies of the CRDs up to date, check the charts, and package them to dist/
-	@cp crds/*.yaml charts/raftbase-operator/files/
+chart: ## check the charts and package them to dist/
 	@command -v helm >/dev/null || { echo 'make $@: helm is missing' >&2; exit 1; }
 	@helm lint --strict --quiet charts/raftbase-operator charts/raftbase-crds
 	@mkdir -p $(DIST)

@@ -1,7 +1,7 @@
 // The chart as Helm renders it: golden files for three sets of values, and what must hold whatever the values. To rewrite
 // the golden files after a change: UPDATE_GOLDEN=1 make test TESTS=chart.process, then read the difference like code.
 
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
@@ -391,9 +391,9 @@ describe.runIf(CAN_RUN)('the chart', () => {
 })
 
 describe('the files of the chart', () => {
-  test.each(DEFINITIONS)('have %s of crds/ (make chart copies it)', (file) => {
+  test.each(DEFINITIONS)('link to %s in crds/', (file) => {
     for (const chart of ['raftbase-operator', 'raftbase-crds']) {
-      expect(text('charts', chart, 'files', file)).toBe(text('crds', file))
+      expect(readlinkSync(join(ROOT, 'charts', chart, 'files', file))).toBe(`../../../crds/${file}`)
     }
   })
 
