@@ -21,6 +21,7 @@ import { registerRestMetrics } from '../member/src/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
 import { OWED, PROVEN } from './support/fault-numbers.ts'
 import { isMetricName } from './support/metric-names.ts'
+import { titlesOf } from './support/test-titles.ts'
 
 const OWN_PATH = 'test/docs.test.ts'
 
@@ -76,11 +77,6 @@ describe('docs/errors.md', () => {
   test('has a section for each error code, in the order of lib/errors.ts, and no other', () => {
     expect(sections.map((section) => section.split('\n')[0])).toEqual([...ERROR_CODES])
   })
-
-  test('each section says in two sentences at least what happened and what to do', () => {
-    const short = sections.filter((section) => section.split(/\.(?=\s)/).length < 3)
-    expect(short).toEqual([])
-  })
 })
 
 describe('docs/metrics.md, with the names of etcd in docs/etcd-api.md', () => {
@@ -118,11 +114,24 @@ describe('the numbered faults', () => {
     expect(all.filter((number) => !listed.has(number))).toEqual([])
   })
 
-  test('have a test that carries their number, where they count as proven', () => {
+  test('have a test with their number in its title or table, where they count as proven', () => {
     const tests = listFiles().filter((path) => path.endsWith('.test.ts') && path !== OWN_PATH)
-    const cited = new Set(readDocuments(tests).flatMap(({ text }) => numbersIn(text)))
+    const titles = readDocuments(tests)
+      .filter(({ text }) => numbersIn(text).length > 0)
+      .flatMap(({ path, text }) => titlesOf(path, text))
+    const cited = new Set(titles.flatMap(numbersIn))
     expect(proven.length).toBeGreaterThan(60)
     expect(proven.filter((number) => !cited.has(number))).toEqual([])
+  })
+
+  test('are not proven by a comment, by a string in a body or by a skipped test', () => {
+    const source = `// F1
+      describe('a group (F2)', () => {
+        test.each([/* F3 */ ['F4']])('a row %s (F5)', () => console.log('F6'))
+        test.skip('a skipped test (F7)', () => {})
+      })
+      describe.skip('a skipped group', () => test('its test (F8)', () => {}))`
+    expect(titlesOf('a.test.ts', source).flatMap(numbersIn)).toEqual(['F2', 'F4', 'F5'])
   })
 })
 

@@ -37,6 +37,7 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
   ['F33', "leader's flushes take 2 s: it loses the lead; jitter elects nobody"],
   ['F34', 'crash at each stage of a snapshot: old or new state'],
   ['F35', 'compaction interrupted: no key lost or back'],
+  ['F36', "state altered behind a member's back: the member stops and stays out"],
   ['F37', 'half of the packets lost, 75 ms delay: progress (a model of TCP, not the kernel)'],
   ['F38', 'peer vanishes, returns elsewhere: found in 2 ET'],
   ['F39', 'snapshot transfer slow and broken: no election'],
@@ -88,6 +89,5 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
 
 /** What no test shows yet, in whole or in part, and what it waits for. */
 export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
-  ['F36', "state altered behind a member's back", 'periodic comparison of state'],
   ['X15', 'signatures and provenance', 'a published release'],
 ]

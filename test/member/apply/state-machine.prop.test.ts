@@ -56,7 +56,7 @@ function copyOf(machine: StateMachine, prng: SeededPrng): StateMachine {
 }
 
 test.each([1, 2, 3, 4, 5, 6])(
-  'two members and one restored from snapshots agree, seed %d',
+  'two members and one restored from snapshots agree (F58), seed %d',
   (seed) => {
     const prng = new SeededPrng(seed)
     const first = new StateMachine({ members, confState })

@@ -68,7 +68,7 @@ function save(name: string, endpoints: readonly string[], ...flags: string[]) {
   )
 }
 
-test('save writes the file and says what it is, and verify says the same and more', async () => {
+test('save writes the file and says what it is, and verify says the same and more (X19)', async () => {
   const path = join(directory, 'a.snap')
   const saved = await save('a.snap', [await member(good)], '-o', 'json')
   expect({ ...saved, stdout: undefined }).toEqual({ code: 0, stderr: '', stdout: undefined })
@@ -76,7 +76,7 @@ test('save writes the file and says what it is, and verify says the same and mor
   const position = { index: 2, term: 2, revision: 3 }
   expect(JSON.parse(saved.stdout)).toMatchObject({ ...facts, ...position, memberCount: 2 })
   expect((await readFile(path)).equals(FILE)).toBe(true)
-  // Nobody but its owner reads it (X19).
+  // Nobody but its owner reads it.
   expect((await stat(path)).mode & 0o777).toBe(0o600)
   const verified = await raftbase('snapshot', 'verify', path, '-o=json')
   expect(verified.code).toBe(0)

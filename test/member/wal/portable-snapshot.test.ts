@@ -86,7 +86,7 @@ describe('a snapshot file', () => {
     })
   })
 
-  test('is refused with a bit changed in any of its bytes', () => {
+  test('is refused with a bit changed in any of its bytes (X19)', () => {
     for (let at = 0; at < FILE.length; at++) {
       const damaged = Buffer.from(FILE)
       damaged[at]! ^= 1 << (at % 8)
