@@ -19,7 +19,7 @@ type Row = readonly [keyBase64: string, user: string, isWrite: boolean, perSecon
 
 interface Round {
   readonly awaited: Set<MemberId>
-  readonly told: Map<MemberId, readonly LoadSample[]>
+  readonly samples: Map<MemberId, readonly LoadSample[]>
   readonly over: PromiseWithResolvers<LoadOfPeers>
 }
 
@@ -36,14 +36,14 @@ export class PeerLoad {
     if (this.#round !== undefined) return this.#round.over.promise
     const round: Round = {
       awaited: new Set(send()),
-      told: new Map(),
+      samples: new Map(),
       over: Promise.withResolvers(),
     }
-    if (round.awaited.size === 0) return Promise.resolve(round.told)
+    if (round.awaited.size === 0) return Promise.resolve(round.samples)
     this.#round = round
     this.#timers.after(ROUND_MS, () => {
       this.#round = undefined
-      round.over.resolve(round.told)
+      round.over.resolve(round.samples)
     })
     return round.over.promise
   }
@@ -54,8 +54,8 @@ export class PeerLoad {
     if (!Array.isArray(rows) || rows.length > SAMPLES_MAX || !rows.every(isRow)) return false
     const round = this.#round
     if (round?.awaited.delete(from) !== true) return true
-    round.told.set(from, rows.map(sampleOf))
-    if (round.awaited.size === 0) round.over.resolve(round.told)
+    round.samples.set(from, rows.map(sampleOf))
+    if (round.awaited.size === 0) round.over.resolve(round.samples)
     return true
   }
 }
