@@ -11,7 +11,7 @@ import {
   writeValue,
 } from '../../member/src/console/page/bytes.ts'
 import { quantile, Rates } from '../../member/src/console/page/rates.ts'
-import { healthSummaryOf } from '../../member/src/console/page/verdict.ts'
+import { healthSummaryOf } from '../../member/src/console/page/health-summary.ts'
 import type { ConsoleState, Figures, MemberState } from '../../member/src/console/state.ts'
 import { percentDecode } from '../../member/src/rest/target.ts'
 

@@ -30,7 +30,7 @@ import {
   PIECE_BYTES,
   piecesOf,
   sendingBytes,
-} from './long-answer.ts'
+} from './long-response.ts'
 import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
 import { PinnedRows } from './pinned-rows.ts'

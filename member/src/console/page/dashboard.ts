@@ -11,7 +11,7 @@ import { membersCard } from './members-card.ts'
 import { Rates } from './rates.ts'
 import { trafficCards } from './traffic-cards.ts'
 import { UsageView } from './usage-view.ts'
-import { type HealthSummary, healthSummaryOf } from './verdict.ts'
+import { type HealthSummary, healthSummaryOf } from './health-summary.ts'
 
 const VIEWS = ['overview', 'keys', 'usage'] as const
 const MARKS = { good: '✓', warn: '!', bad: '✕' } as const

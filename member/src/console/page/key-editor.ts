@@ -13,7 +13,7 @@ import { areEqual, type Bytes, escapeKey, shorten, unescapeKey } from './bytes.t
 import { button, type Child, form, html, isConfirmed, setChildren } from './dom.ts'
 import { formatBytes, formatCount } from './format.ts'
 import { MALFORMED_HEX, ValueField } from './value-field.ts'
-import type { Tone } from './verdict.ts'
+import type { Tone } from './health-summary.ts'
 import { VersionList } from './version-list.ts'
 
 const NO_BYTES = new Uint8Array(0)

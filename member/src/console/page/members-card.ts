@@ -4,7 +4,7 @@ import type { ConsoleState, Figures, MemberState } from '../state.ts'
 import { type Child, html, svg } from './dom.ts'
 import { counted, formatBytes, formatCount, UNKNOWN } from './format.ts'
 import type { Rates } from './rates.ts'
-import { diskShare, LAG_MAX, NEARLY_FULL, quotaShare } from './verdict.ts'
+import { diskShare, LAG_MAX, NEARLY_FULL, quotaShare } from './health-summary.ts'
 
 const COLUMNS = ['Member', 'Role', 'Lag', 'Requests', 'Disk', 'Quota'] as const
 const ROLES = { leader: 'Leader', follower: 'Follower', learner: 'Learner' } as const

@@ -44,7 +44,7 @@ import {
 import { tooManyOps } from '../error-map.ts'
 import type { Writer } from '../../wire/writer.ts'
 import { writeInnerHeader } from '../header.ts'
-import { nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-answer.ts'
+import { nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-response.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from '../records.ts'
 import { onceSwept } from '../swept.ts'
 import { type UnaryCall, unary } from '../unary.ts'

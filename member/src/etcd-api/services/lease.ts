@@ -20,7 +20,7 @@ import {
 } from '../../wire/lease.gen.ts'
 import { Writer } from '../../wire/writer.ts'
 import { LEASES_NEED_LEVEL, NOT_FOR_LEARNERS, TTL_TOO_LARGE } from '../error-map.ts'
-import { written } from '../long-answer.ts'
+import { written } from '../long-response.ts'
 import { type UnaryCall, unary } from '../unary.ts'
 
 const TTL_SECONDS_MAX = 9_000_000_000n

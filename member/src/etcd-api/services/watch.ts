@@ -24,7 +24,7 @@ import type { Call, CallHandler } from '../../grpc/connection.ts'
 import { failureStatus, NO_LEADER, NOT_FOR_LEARNERS, refusalStatus } from '../error-map.ts'
 import type { LongLivedCall, Services } from '../service-context.ts'
 import { CODES, status, type Status, TOO_MANY_REQUESTS } from '../../grpc/status.ts'
-import { WatchResponses, writeFlag } from '../watch-answers.ts'
+import { WatchResponses, writeFlag } from '../watch-responses.ts'
 
 const CREATED = 3 << 3
 const CANCELED = 4 << 3

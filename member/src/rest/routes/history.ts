@@ -13,7 +13,7 @@ import { positiveInteger } from '../contract.ts'
 import type { KeyHistory, KeyVersion } from '../history-contract.ts'
 import { entryBytes, fieldJson } from '../key-json.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithinBudget } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-within-budget.ts'
 import { KEY_PARAMS, keyOf } from './kv.ts'
 import { consistency, json, problems, query, timeout } from './schemas.ts'
 

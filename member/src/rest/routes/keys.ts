@@ -10,7 +10,7 @@ import { positiveInteger } from '../contract.ts'
 import { entryBytes, entryJson } from '../key-json.ts'
 import { KeyStreams } from '../key-streams.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithinBudget } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-within-budget.ts'
 import { events, json, problems, query, READ_PARAMETERS } from './schemas.ts'
 import { parsePositiveInteger } from '../target.ts'
 

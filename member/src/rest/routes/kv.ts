@@ -15,7 +15,7 @@ import { parseBodies, receiveBody } from '../body.ts'
 import type { DeleteResult, PutResult } from '../contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithinBudget } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-within-budget.ts'
 import { BINARY, content, json, problems, query, READ_PARAMETERS, timeout } from './schemas.ts'
 import { KV_PREFIX, percentDecode } from '../target.ts'
 

@@ -6,7 +6,7 @@ import { bodyOf } from '../../budget/responses.ts'
 import { slicesOf } from '../../budget/sliced-writer.ts'
 import { encodePage, PAGE_BYTES_MAX } from '../../node/feed/page-codec.ts'
 import type { Services, TypedApp } from '../plugin.ts'
-import { readWithinBudget } from '../read-with-room.ts'
+import { readWithinBudget } from '../read-within-budget.ts'
 import { BINARY, content, problems, query, timeout } from './schemas.ts'
 
 function wholeNumber(description: string) {
