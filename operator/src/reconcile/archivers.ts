@@ -95,14 +95,14 @@ export class Archivers {
     this.#contacts.set(uid, contact)
     const silentMs = this.#clock.monotonicMs() - contact.heardAtMs
     const found = { deployment, silentSeconds: silentMs / 1000 }
-    if (pod === undefined) return { ...found, trouble: whyNoPod(deployment as Deployment) }
-    const trouble = await troubleOf(pod, query)
-    if (trouble !== undefined) return { ...found, trouble }
+    if (pod === undefined) return { ...found, problem: whyNoPod(deployment as Deployment) }
+    const problem = await podProblemOf(pod, query)
+    if (problem !== undefined) return { ...found, problem }
     const answer = contact.last?.podUid === pod.metadata.uid ? contact.last?.answer : undefined
     this.#ask(pod, contact)
     if (answer?.kind === 'silent') {
       const cure = `network policies must let the operator reach its port ${ARCHIVER_PORT}`
-      return { ...found, trouble: `its pod does not answer (${answer.detail}), and ${cure}` }
+      return { ...found, problem: `its pod does not answer (${answer.detail}), and ${cure}` }
     }
     return silentMs > ANSWER_AGE_MS_MAX ? found : defined({ ...found, report: answer?.report })
   }
@@ -144,14 +144,14 @@ function whyNoPod({ status }: Deployment): string {
   return refusal === undefined ? 'it has no pod' : `Kubernetes refused its pod: ${refusal}`
 }
 
-async function troubleOf(pod: KubeObject, query: EventQuery): Promise<string | undefined> {
-  const { said, trouble } = readJobPod(pod, ARCHIVER_CONTAINER)
-  if (trouble === undefined) return undefined
+async function podProblemOf(pod: KubeObject, query: EventQuery): Promise<string | undefined> {
+  const { said, problem } = readJobPod(pod, ARCHIVER_CONTAINER)
+  if (problem === undefined) return undefined
   const { phase, containerStatuses } = statusOf(pod)
   const own = containerStatuses?.find(({ name }) => name === ARCHIVER_CONTAINER)
   const last = parseBackupMessage(said ?? own?.lastState?.terminated?.message)
   if (last?.result === 'failed') return `${last.detail} (${last.code}): ${last.cure}`
-  if (phase !== 'Pending') return trouble
+  if (phase !== 'Pending') return problem
   const { uid = '', creationTimestamp: createdAt } = pod.metadata
-  return (await warningAbout({ uid, createdAt }, query)) ?? trouble
+  return (await warningAbout({ uid, createdAt }, query)) ?? problem
 }

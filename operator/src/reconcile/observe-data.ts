@@ -117,7 +117,7 @@ async function jobNamed(
   const result = results.find((one) => one.result !== 'failed') ?? results[0]
   const state = stateOf(job)
   const { refusal, warning } = state === 'Active' ? await jobObstacles(uid, items, look) : {}
-  const trouble = warning ?? pods[0]?.trouble
+  const problem = warning ?? pods[0]?.problem
   return {
     name,
     uid,
@@ -126,7 +126,7 @@ async function jobNamed(
       labels?.[CLUSTER_LABEL] === metadata.name &&
       labels['app.kubernetes.io/component'] === 'restore',
     state,
-    ...defined({ mark: annotations?.[APPLIED_ANNOTATION], result, trouble, refusal }),
+    ...defined({ mark: annotations?.[APPLIED_ANNOTATION], result, problem, refusal }),
   }
 }
 

@@ -138,7 +138,7 @@ export interface PodFacts {
   /** The state of the member's container. */
   readonly container: 'none' | 'waiting' | 'running' | 'terminated'
   /** Why another container of the pod is not ready, which keeps the pod out of its Services. */
-  readonly sidecarTrouble?: string
+  readonly sidecarProblem?: string
   /** True if the container has ever run in this pod. */
   readonly hasStarted: boolean
   /** When the running container started, in RFC 3339. */
@@ -162,7 +162,7 @@ export interface PodFacts {
   /** The container's memory limit in bytes. */
   readonly memoryLimit?: number
   /** Identifies the certificates of which the pod's kubelet was last notified. */
-  readonly certificatesTold?: string
+  readonly certificatesNotified?: string
 }
 
 export interface ClaimFacts {
@@ -217,7 +217,7 @@ export interface JobFacts {
   /** The result of the pod that succeeded, or else of the last one that ended. */
   readonly result?: JobResult
   /** Why the Job's newest pod is not running, or how it ended without a result. */
-  readonly trouble?: string
+  readonly problem?: string
   /** This says why Kubernetes refused its next pod. */
   readonly refusal?: string
 }
@@ -239,7 +239,7 @@ export interface ArchiverObserved {
   /** This counts from the last report, or from when this process first saw the Deployment. */
   readonly silentSeconds?: number
   /** This says why there is no report. */
-  readonly trouble?: string
+  readonly problem?: string
 }
 
 /** The node of a member that does not respond. */

@@ -89,7 +89,7 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
   const limit = own?.resources?.limits?.['memory']
   const memoryLimit = limit === undefined ? undefined : bytesOf(limit)
   const killedAt = killedForMemoryAt(container)
-  const certificatesTold = annotations?.[CERTIFICATES_TOLD_ANNOTATION]
+  const certificatesNotified = annotations?.[CERTIFICATES_TOLD_ANNOTATION]
   return {
     name,
     uid,
@@ -110,8 +110,8 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
       restarts > 0 ||
       container?.state?.terminated !== undefined ||
       container?.lastState?.terminated !== undefined,
-    ...defined({ runningSince, sidecarTrouble: sidecarTroubleOf(status) }),
-    ...troubleOf(status, container),
+    ...defined({ runningSince, sidecarProblem: sidecarProblemOf(status) }),
+    ...containerProblemOf(status, container),
     ...(killedAt === undefined ? {} : { killedForMemoryAt: killedAt }),
     restarts,
     ...defined({ revision }),
@@ -119,7 +119,7 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
     ...(labels?.[VOTER_LABEL] === undefined ? {} : { voterLabel: labels[VOTER_LABEL] }),
     ...defined({ membershipEpoch, configEpoch }),
     ...(Number.isSafeInteger(renderer) ? { renderer } : {}),
-    ...defined({ memoryLimit, certificatesTold }),
+    ...defined({ memoryLimit, certificatesNotified }),
   }
 }
 
@@ -143,15 +143,18 @@ function stateOf(
 }
 
 /** Returns why the container is not running, preferring the most direct cause. */
-function troubleOf(status: RawPodStatus, container: RawContainerStatus | undefined): Trouble {
+function containerProblemOf(
+  status: RawPodStatus,
+  container: RawContainerStatus | undefined,
+): Trouble {
   const { waiting, running, terminated } = container?.state ?? {}
   if (running !== undefined && status.phase === 'Running') return {}
   if (status.phase === 'Failed') {
-    return trouble(status.reason ?? 'PodFailed', status.message ?? exitText(terminated))
+    return problem(status.reason ?? 'PodFailed', status.message ?? exitText(terminated))
   }
   const blocker = status.initContainerStatuses?.find(({ ready }) => ready === false)
   if (waiting?.reason === 'PodInitializing' && blocker !== undefined) {
-    return trouble(
+    return problem(
       blocker.state?.waiting?.reason ?? waiting.reason,
       `init ${notReadyText(blocker)}`,
     )
@@ -159,25 +162,25 @@ function troubleOf(status: RawPodStatus, container: RawContainerStatus | undefin
   if (waiting !== undefined) {
     // During the backoff between restarts, the real cause is how the container last exited.
     if (waiting.reason === 'CrashLoopBackOff' && killedForMemoryAt(container) !== undefined) {
-      return trouble(OOM_KILLED, exitText(container?.lastState?.terminated))
+      return problem(OOM_KILLED, exitText(container?.lastState?.terminated))
     }
     const ended = container?.lastState?.terminated
     const said = ended === undefined ? waiting.message : exitText(ended)
-    return trouble(waiting.reason ?? 'Waiting', said ?? waiting.message)
+    return problem(waiting.reason ?? 'Waiting', said ?? waiting.message)
   }
   if (terminated !== undefined) {
     const isKilled = terminated.reason === OOM_KILLED
-    return trouble(isKilled ? OOM_KILLED : 'Terminated', exitText(terminated))
+    return problem(isKilled ? OOM_KILLED : 'Terminated', exitText(terminated))
   }
   const scheduled = status.conditions?.find(({ type }) => type === 'PodScheduled')
   if (scheduled?.status === 'False') {
-    return trouble(scheduled.reason ?? 'Unschedulable', scheduled.message)
+    return problem(scheduled.reason ?? 'Unschedulable', scheduled.message)
   }
   return {}
 }
 
 /** Kubernetes reports an init container that has succeeded as ready. */
-function sidecarTroubleOf(status: RawPodStatus): string | undefined {
+function sidecarProblemOf(status: RawPodStatus): string | undefined {
   const all = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
   const sidecar = all.find(({ name, ready }) => name !== MEMBER_CONTAINER && ready === false)
   return sidecar && notReadyText(sidecar)
@@ -196,7 +199,7 @@ function killedForMemoryAt(container: RawContainerStatus | undefined): string | 
   return last?.reason === OOM_KILLED ? last.finishedAt : undefined
 }
 
-function trouble(reason: string, message: string | undefined): Trouble {
+function problem(reason: string, message: string | undefined): Trouble {
   return message === undefined || message === '' ? { reason } : { reason, message: message.trim() }
 }
 
@@ -266,12 +269,12 @@ function leanStatus({ name, ready, restartCount, state, lastState }: RawContaine
 export function readJobPod(
   pod: KubeObject,
   container: string,
-): { readonly said?: string; readonly trouble?: string } {
+): { readonly said?: string; readonly problem?: string } {
   const status = (pod['status'] ?? {}) as RawPodStatus
   const own = status.containerStatuses?.find(({ name }) => name === container)
-  const { reason, message } = troubleOf(status, own)
-  const trouble = reason === undefined ? undefined : [reason, message ?? []].flat().join(': ')
-  return defined({ said: own?.state?.terminated?.message, trouble })
+  const { reason, message } = containerProblemOf(status, own)
+  const problem = reason === undefined ? undefined : [reason, message ?? []].flat().join(': ')
+  return defined({ said: own?.state?.terminated?.message, problem })
 }
 
 interface RawClaimSpec {

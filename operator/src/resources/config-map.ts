@@ -25,7 +25,7 @@ export const buildMembership: Builder = (context) => ({
 })
 
 export function membershipDocument(context: RenderContext): MembershipDocument {
-  const { cluster, token, phase, clusterId, founders, membership } = context
+  const { cluster, token, phase, clusterId, initialCount, membership } = context
   const isFirstStart = phase === 'Bootstrapping' || phase === 'Completing'
   return {
     schema: 1,
@@ -36,7 +36,7 @@ export function membershipDocument(context: RenderContext): MembershipDocument {
     ...(isFirstStart && cluster.spec.bootstrap?.restore !== undefined ? { restored: true } : {}),
     ...defined({ clusterId, recovery: membership.recovery }),
     epoch: membership.epoch,
-    initialCluster: initialMembers(cluster, founders)
+    initialCluster: initialMembers(cluster, initialCount)
       .map(({ name, peerUrl }) => `${name}=${peerUrl}`)
       .join(','),
     members: membership.entries,

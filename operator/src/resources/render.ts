@@ -54,7 +54,7 @@ export interface RenderContext {
    */
   readonly clusterId: string | undefined
   /** The number of initial members. */
-  readonly founders: number
+  readonly initialCount: number
   readonly membership: {
     readonly epoch: number
     readonly entries: readonly MembershipEntry[]

@@ -48,7 +48,7 @@ export function buildRestoreCheck(context: RestoreContext, source: RestoreSource
   const name = restoreCheckName(context.cluster.metadata.name)
   if (source.pointInTime === undefined)
     return job(context, source, { name, command: 'verify', args: [] })
-  const args = founderFlags(context, `${SCRATCH.mountPath}/check`)
+  const args = initialMemberFlags(context, `${SCRATCH.mountPath}/check`)
   return job(context, source, { name, command: 'restore', args })
 }
 
@@ -58,12 +58,15 @@ export function buildRestoreJob(context: RestoreContext, source: RestoreSource):
   return job(context, source, {
     name: restoreJobName(name),
     command: 'restore',
-    args: [...founderFlags(context, DATA_DIRECTORY), '--if-blank'],
+    args: [...initialMemberFlags(context, DATA_DIRECTORY), '--if-blank'],
     claim: claimName(name, 0),
   })
 }
 
-function founderFlags({ cluster, token }: RestoreContext, directory: string): readonly string[] {
+function initialMemberFlags(
+  { cluster, token }: RestoreContext,
+  directory: string,
+): readonly string[] {
   const { name, peerUrl } = initialMembers(cluster, 1)[0]!
   return [
     `--data-dir=${directory}`,

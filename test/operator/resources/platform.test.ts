@@ -119,7 +119,7 @@ test('a failing init container is the reason why its member does not run', () =>
   expect(readPod('demo', leanPod(pod))).toMatchObject({
     reason: 'CrashLoopBackOff',
     message: `init ${text}`,
-    sidecarTrouble: text,
+    sidecarProblem: text,
   })
 })
 

@@ -25,7 +25,7 @@ function context(
   const { cluster, options } = observationOf({ story: '', spec, status: 'none' })
   const { replicas } = cluster.spec
   const membership = { epoch: 1, entries: [] }
-  const sizes = { replicas, voters: replicas, founders: replicas }
+  const sizes = { replicas, voters: replicas, initialCount: replicas }
   const configuration = { epoch: 1, settings: settingsOf(cluster, []) }
   const rest = { token: UID, phase, clusterId: '0', membership, configuration }
   return { cluster, options, ...sizes, ...rest, renderer: RENDERER_REVISION }

@@ -121,9 +121,9 @@ type ReportPatch = Partial<MemberReport> & {
 
 export function observationOf(scene: Scene): Observed {
   const cluster = clusterOf(scene)
-  const founders = cluster.status.bootstrap?.replicas ?? cluster.spec.replicas
-  const clusterId = expectedClusterId(cluster, { token: UID, replicas: founders })
-  const identities = identitiesOf(scene, founders)
+  const initialCount = cluster.status.bootstrap?.replicas ?? cluster.spec.replicas
+  const clusterId = expectedClusterId(cluster, { token: UID, replicas: initialCount })
+  const identities = identitiesOf(scene, initialCount)
   const replicas = scene.podCount ?? Math.max(...identities.map(({ ordinal }) => ordinal)) + 1
   const phase = scene.membership ?? 'Running'
   const voters = identities.filter(({ role }) => role === 'voter').length
@@ -136,7 +136,7 @@ export function observationOf(scene: Scene): Observed {
     },
     replicas,
     voters: scene.voters ?? voters,
-    founders,
+    initialCount,
     token: UID,
     phase,
     clusterId,
@@ -343,8 +343,9 @@ interface Identity {
 }
 
 /** `2`, `2@3` for its third incarnation, `2 learner`. */
-function identitiesOf(scene: Scene, founders: number): readonly Identity[] {
-  const texts = scene.roster ?? Array.from({ length: founders }, (_, ordinal) => String(ordinal))
+function identitiesOf(scene: Scene, initialCount: number): readonly Identity[] {
+  const texts =
+    scene.roster ?? Array.from({ length: initialCount }, (_, ordinal) => String(ordinal))
   return texts.map((text) => {
     const [, ordinal, , incarnation = '1', role] = /^(\d+)(@(\d+))?( learner)?$/.exec(text)!
     return {

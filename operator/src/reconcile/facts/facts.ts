@@ -23,7 +23,7 @@ import { freezeOf, type Freeze } from './freeze.ts'
 import { electorateOf, type Electorate } from './electorate.ts'
 import { type MemberView, reportsOf, viewMembers } from './members.ts'
 import { storedRenderer } from './rendered-by.ts'
-import { FOUNDERS_MAX, ordinalsBelow, type Roster, rosterOf } from './roster.ts'
+import { INITIAL_MEMBERS_MAX, ordinalsBelow, type Roster, rosterOf } from './roster.ts'
 
 /** Whether the cluster is known to have formed. */
 export type History =
@@ -45,7 +45,7 @@ export interface Facts {
   readonly cluster: RaftCluster
   readonly token: string
   /** The number of initial members with which the cluster was or will be created. */
-  readonly founders: number
+  readonly initialCount: number
   readonly history: History
   readonly phase: MembershipPhase
   /** The ID that the cluster has or will have. */
@@ -101,8 +101,8 @@ export function gatherFacts(observed: Observed): Facts {
   const recorded = told && withSurvivor(cluster, told.document)
   const reports = reportsOf(observed)
   const identity = identityOf(observed, { statefulSet, recorded, reports })
-  const { token, founders, clusterId, isIdKnown } = identity
-  const roster = rosterOf(reports, { cluster, token, clusterId, recorded, founders })
+  const { token, initialCount, clusterId, isIdKnown } = identity
+  const roster = rosterOf(reports, { cluster, token, clusterId, recorded, initialCount })
   const count = Math.max(
     ordinalsBelow(roster.entries),
     (ordinalOf(cluster.metadata.name, cluster.status.operation?.member ?? '') ?? -1) + 1,
@@ -134,10 +134,10 @@ export function gatherFacts(observed: Observed): Facts {
     nothingToAdopt: history === 'none' ? whyNothingToAdopt(observed) : undefined,
     hasFormed,
     conflicts: conflictsOf(observed, ours, {
-      voters: Math.max(founders, cluster.spec.replicas),
+      voters: Math.max(initialCount, cluster.spec.replicas),
       renderer: renderedBy ?? observed.options.newestRenderer,
     }),
-    foreignClaims: foreignClaimsOf(observed, token, founders),
+    foreignClaims: foreignClaimsOf(observed, token, initialCount),
     roster,
     isRosterCurrent: isCurrent(roster, electorate),
     ...seen,
@@ -174,13 +174,13 @@ function identityOf(
     readonly recorded: MembershipDocument | undefined
     readonly reports: ReadonlyMap<string, MemberReport>
   },
-): Pick<Facts, 'token' | 'founders' | 'clusterId' | 'isIdKnown'> {
+): Pick<Facts, 'token' | 'initialCount' | 'clusterId' | 'isIdKnown'> {
   const { cluster } = observed
   const { recorded, reports } = found
   const token = tokenOf(observed, found)
   const claims = observed.claims.filter(({ clusterUid }) => clusterUid === token)
-  const founders = foundersOf(cluster, { token, recorded, reports, claims })
-  const expected = expectedClusterId(cluster, { token, replicas: founders })
+  const initialCount = initialCountOf(cluster, { token, recorded, reports, claims })
+  const expected = expectedClusterId(cluster, { token, replicas: initialCount })
   const { bootstrap, recovery } = cluster.spec
   const mayDiffer =
     bootstrap !== undefined ||
@@ -190,7 +190,7 @@ function identityOf(
     cluster.status.clusterId ??
     (isDomainCorrected(cluster, recorded) ? expected : recorded?.clusterId) ??
     (mayDiffer ? toldClusterId(cluster, { claims, reports }) : expected)
-  return { token, founders, clusterId: known ?? expected, isIdKnown: known !== undefined }
+  return { token, initialCount, clusterId: known ?? expected, isIdKnown: known !== undefined }
 }
 
 /**
@@ -215,7 +215,7 @@ function isCurrent({ epoch }: Roster, { leader }: Electorate): boolean {
  * Returns the number of initial members. If it is not latched it can be rediscovered, because the
  * cluster ID is a function of it.
  */
-function foundersOf(
+function initialCountOf(
   cluster: RaftCluster,
   known: {
     readonly token: string
@@ -232,14 +232,14 @@ function foundersOf(
     cluster.status.clusterId,
     ...[...reports.values()].map((one) => one.clusterId),
   ])
-  for (let replicas = 1; replicas <= FOUNDERS_MAX; replicas += 1) {
+  for (let replicas = 1; replicas <= INITIAL_MEMBERS_MAX; replicas += 1) {
     if (ids.has(expectedClusterId(cluster, { token, replicas }))) return replicas
   }
   const { replicas, bootstrap } = cluster.spec
   // The other members join the restored one.
   if (bootstrap?.restore !== undefined) return 1
   if (bootstrap?.adopt === undefined && replicas > 0) return replicas
-  return Math.min(FOUNDERS_MAX, Math.max(1, ...claims.map(({ ordinal }) => ordinal + 1)))
+  return Math.min(INITIAL_MEMBERS_MAX, Math.max(1, ...claims.map(({ ordinal }) => ordinal + 1)))
 }
 
 /**
@@ -318,9 +318,9 @@ function conflictsOf(
  * A claim without the cluster UID annotation counts as foreign, because the operator's claims
  * always have it.
  */
-function foreignClaimsOf(observed: Observed, token: string, founders: number): ClaimFacts[] {
+function foreignClaimsOf(observed: Observed, token: string, initialCount: number): ClaimFacts[] {
   const { bootstrap, replicas } = observed.cluster.spec
-  const needed = bootstrap?.restore === undefined ? founders : Math.max(founders, replicas)
+  const needed = bootstrap?.restore === undefined ? initialCount : Math.max(initialCount, replicas)
   return observed.claims.filter(
     ({ clusterUid, ordinal }) => ordinal < needed && clusterUid !== token,
   )

@@ -41,7 +41,10 @@ interface Known {
 
 export function rosterOf(
   reports: ReadonlyMap<string, MemberReport>,
-  known: Known & { readonly recorded: MembershipDocument | undefined; readonly founders: number },
+  known: Known & {
+    readonly recorded: MembershipDocument | undefined
+    readonly initialCount: number
+  },
 ): Roster {
   const newest = newestConfiguration([...reports.values()], known.clusterId)
   const recorded = known.recorded
@@ -50,7 +53,7 @@ export function rosterOf(
       ? newest.configuration.flatMap((member) => entryOf(member, known) ?? [])
       : recorded !== undefined
         ? recorded.members.map((member) => recordedEntry(member, known.token))
-        : foundersOf(known)
+        : initialEntriesOf(known)
   return {
     entries: entries.toSorted(
       (left, right) => left.ordinal - right.ordinal || left.incarnation - right.incarnation,
@@ -82,7 +85,7 @@ function entryOf(
 ): RosterEntry | undefined {
   const { id: raftId, role } = member
   // A member that has not published its name yet is an initial member.
-  const name = member.name === '' ? founderOf(raftId, { cluster, token }) : member.name
+  const name = member.name === '' ? initialMemberNameOf(raftId, { cluster, token }) : member.name
   if (name === undefined) return undefined
   const ordinal = ordinalOf(cluster.metadata.name, name)
   const incarnation = incarnationOf(token, name, raftId)
@@ -91,13 +94,13 @@ function entryOf(
 }
 
 /** The maximum number of initial members. */
-export const FOUNDERS_MAX = 9
+export const INITIAL_MEMBERS_MAX = 9
 
-function founderOf(
+function initialMemberNameOf(
   raftId: string,
   { cluster, token }: Omit<Known, 'clusterId'>,
 ): string | undefined {
-  for (let ordinal = 0; ordinal < FOUNDERS_MAX; ordinal += 1) {
+  for (let ordinal = 0; ordinal < INITIAL_MEMBERS_MAX; ordinal += 1) {
     const name = memberName(cluster.metadata.name, ordinal)
     if (expectedRaftId(token, name, 1) === raftId) return name
   }
@@ -113,9 +116,11 @@ function recordedEntry(
   return { name, ordinal, incarnation, raftId, role }
 }
 
-function foundersOf(known: Known & { readonly founders: number }): readonly RosterEntry[] {
-  const { cluster, token, founders } = known
-  return Array.from({ length: founders }, (_, ordinal) => {
+function initialEntriesOf(
+  known: Known & { readonly initialCount: number },
+): readonly RosterEntry[] {
+  const { cluster, token, initialCount } = known
+  return Array.from({ length: initialCount }, (_, ordinal) => {
     const name = memberName(cluster.metadata.name, ordinal)
     const raftId = expectedRaftId(token, name, 1)
     return { name, ordinal, incarnation: 1, raftId, role: 'voter' as const }

@@ -131,8 +131,8 @@ function awaiting(facts: Facts, member: MemberView): Advance {
 function rank({ electorate }: Facts, member: MemberView): number {
   if (electorate.leader?.member.name === member.name) return 3
   if (!member.healthy) return -1
-  const { sidecarTrouble, lastExit } = member.pod ?? {}
-  if ((applicationTrouble(member) ?? sidecarTrouble ?? lastExit) !== undefined) return 0
+  const { sidecarProblem, lastExit } = member.pod ?? {}
+  if ((applicationTrouble(member) ?? sidecarProblem ?? lastExit) !== undefined) return 0
   return member.isVoter ? 2 : 1
 }
 

@@ -14,7 +14,7 @@ const MESSAGE_LENGTH_MAX = 1000
 /** Says why the program beside this member has not yet shown that its release works. */
 export function whyUnproven(facts: Facts, member: MemberView): string | undefined {
   // A broken sidecar would otherwise reach every pod and leave the Services without endpoints.
-  if (member.healthy && member.pod?.sidecarTrouble !== undefined) return member.pod.sidecarTrouble
+  if (member.healthy && member.pod?.sidecarProblem !== undefined) return member.pod.sidecarProblem
   if (member.pod?.applicationVersion === undefined) return undefined
   const trouble = applicationTrouble(member)
   if (!isOnTrial(facts)) return trouble?.message

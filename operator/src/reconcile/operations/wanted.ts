@@ -25,13 +25,13 @@ export function renderContextOf(
   plan: {
     readonly operation: OperationStatus | undefined
     readonly renderer: number
-    readonly isAsleep: boolean
+    readonly isHibernated: boolean
   },
 ): RenderContext {
-  const { operation, renderer, isAsleep } = plan
-  const { cluster, observed, token, phase, clusterId, founders, roster } = facts
+  const { operation, renderer, isHibernated } = plan
+  const { cluster, observed, token, phase, clusterId, initialCount, roster } = facts
   const target = operation?.type === 'ScaleUp' ? (operation.toReplicas ?? 0) : 0
-  const voters = facts.hasFormed ? votersOf(roster).length : founders
+  const voters = facts.hasFormed ? votersOf(roster).length : initialCount
   const base = {
     cluster,
     options: observed.options,
@@ -39,7 +39,7 @@ export function renderContextOf(
     token,
     phase,
     clusterId: facts.isIdKnown ? clusterId : undefined,
-    founders,
+    initialCount,
     renderer,
     configuration: configurationOf(facts),
   }
@@ -50,7 +50,7 @@ export function renderContextOf(
   const drafted = { ...base, replicas: 0, membership: { ...told, epoch: 0 } }
   const epoch = epochOf(facts, drafted)
   const context = { ...base, membership: { ...told, epoch } }
-  return { ...context, replicas: isAsleep ? 0 : podCount(facts, operation, context) }
+  return { ...context, replicas: isHibernated ? 0 : podCount(facts, operation, context) }
 }
 
 /** The membership file keeps its entries until a leader confirms the current membership. */
@@ -101,8 +101,8 @@ function podCount(
   operation: OperationStatus | undefined,
   context: Omit<RenderContext, 'replicas'>,
 ): number {
-  const { founders, hasFormed, history, isRosterCurrent, roster, statefulSet, views } = facts
-  if (!hasFormed && history !== 'forgotten') return founders
+  const { initialCount, hasFormed, history, isRosterCurrent, roster, statefulSet, views } = facts
+  if (!hasFormed && history !== 'forgotten') return initialCount
   const replaced = views.find(({ name }) => name === operation?.member)
   const keeps = operation?.type === 'Replace' ? (replaced?.ordinal ?? -1) + 1 : 0
   const moving = operation?.type === 'ResizeStorage' ? (operation.toReplicas ?? 0) : 0

@@ -11,7 +11,7 @@ interface Absence {
 
 /** Returns undefined if every member is supposed to be serving. */
 export function absenceOf({
-  isAsleep,
+  isHibernated,
   hibernatedReplicas,
   work,
   isDeleting,
@@ -20,7 +20,7 @@ export function absenceOf({
   if (isDeleting) return undefined
   if (type === 'Recover') return { reason: 'Recovering', message }
   if (type === 'Wake') return { reason: 'Waking', message: `the members start again: ${message}` }
-  if (!isAsleep) return undefined
+  if (!isHibernated) return undefined
   const back =
     hibernatedReplicas === undefined
       ? 'nothing is created until it is raised'
@@ -38,7 +38,9 @@ export function withAbsence(model: Model, findings: readonly Finding[]): readonl
   return findings.map((finding): Finding => {
     const { type, status, reason } = finding
     if (type === 'QuorumAvailable' || type === 'MembersHealthy') {
-      return status === 'True' && !model.isAsleep ? finding : { type, status: 'False', ...absence }
+      return status === 'True' && !model.isHibernated
+        ? finding
+        : { type, status: 'False', ...absence }
     }
     const isMissing = ['QuorumLost', 'Unobserved', 'RedundancyReduced'].includes(reason)
     if (type !== 'Degraded' || !isMissing || absence.reason === 'Recovering') return finding

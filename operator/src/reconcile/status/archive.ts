@@ -152,9 +152,9 @@ function blockerOf(model: Model): string | undefined {
 
 /** Says why there is no archiver for the location and key of the spec. */
 function obstacleOf(model: Model, backup: BackupSpec): Finding | undefined {
-  const { cluster, observed, electorate, isAsleep } = model
+  const { cluster, observed, electorate, isHibernated } = model
   const { deployment, forbidden } = observed.archiver ?? {}
-  if (isAsleep) {
+  if (isHibernated) {
     return {
       type,
       status: 'Unknown',
@@ -198,8 +198,8 @@ function obstacleOf(model: Model, backup: BackupSpec): Finding | undefined {
 }
 
 function unheard({ cluster, observed }: Model): Finding {
-  const { silentSeconds = 0, trouble } = observed.archiver ?? {}
-  const why = trouble ?? 'it has not answered yet'
+  const { silentSeconds = 0, problem } = observed.archiver ?? {}
+  const why = problem ?? 'it has not answered yet'
   if (silentSeconds < SILENT_SECONDS_MAX)
     return starting(cluster, `waiting for the archiver: ${why}`)
   return failing('ArchiverDown', `the archiver gives no report: ${why}; ${seeLogs(cluster)}`)

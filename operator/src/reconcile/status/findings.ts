@@ -153,7 +153,7 @@ function progressing(model: Model): FindingOf<'Progressing'> {
   if (refusal !== undefined) return { type, status: 'False', reason: 'Rejected', message: refusal }
   const { operation } = model.work
   if (operation !== undefined) return progressOf(operation, model)
-  if (hasFormed || model.isAsleep) {
+  if (hasFormed || model.isHibernated) {
     return { type, status: 'False', reason: 'Settled', message: 'no operation is in progress' }
   }
   const { message } = bootstrapped(model)

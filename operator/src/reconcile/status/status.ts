@@ -43,7 +43,7 @@ const MESSAGE_LENGTH_MAX = 1000
 const WORD_LENGTH_MAX = 64
 
 export function deriveStatus(model: Model): RaftClusterStatus {
-  const { cluster, observed, electorate, members, founders, hasFormed, work } = model
+  const { cluster, observed, electorate, members, initialCount, hasFormed, work } = model
   const { name, generation } = cluster.metadata
   const findings = findingsOf(model)
   const ready = readyOf(model, findings)
@@ -63,7 +63,7 @@ export function deriveStatus(model: Model): RaftClusterStatus {
     observedGeneration: generation,
     phase: phaseOf(model, conditions),
     problem: problemOf(findings),
-    ready: `${readyReplicas}/${hasFormed || model.isAsleep || cluster.spec.bootstrap !== undefined ? cluster.spec.replicas : founders}`,
+    ready: `${readyReplicas}/${hasFormed || model.isHibernated || cluster.spec.bootstrap !== undefined ? cluster.spec.replicas : initialCount}`,
     replicas: observed.pods.length,
     readyReplicas,
     updatedReplicas: updated,
@@ -169,9 +169,9 @@ function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding)
   if (waiting.length > 0) {
     return { type, status, reason: 'MemberNotReady', message: describeMembers(waiting) }
   }
-  const unready = model.observed.pods.find(({ sidecarTrouble }) => sidecarTrouble !== undefined)
+  const unready = model.observed.pods.find(({ sidecarProblem }) => sidecarProblem !== undefined)
   if (unready !== undefined) {
-    const message = `${unready.name}: ${unready.sidecarTrouble}`
+    const message = `${unready.name}: ${unready.sidecarProblem}`
     return { type, status, reason: 'MemberNotReady', message }
   }
   if (isOpenAgainstSpec(model)) return blocked('AuthPending', find('AuthReady'))
@@ -266,7 +266,7 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
   const { report, pod, healthy, name } = member
   const before = model.cluster.status.members?.find((other) => other.name === name)
   const leader = model.electorate.leader?.member
-  const absence = model.isAsleep && !healthy ? absenceOf(model) : undefined
+  const absence = model.isHibernated && !healthy ? absenceOf(model) : undefined
   const trouble = healthy ? applicationTrouble(member) : member
   const isUnconfirmed = member.role === 'Leader' && leader?.name !== name
   return defined({
@@ -300,7 +300,7 @@ function lagOf(member: MemberView, leader: MemberView | undefined): number | und
 }
 
 function operationOf(model: Model): OperationStatus | undefined {
-  const { cluster, hasFormed, observed, founders, history, work } = model
+  const { cluster, hasFormed, observed, initialCount, history, work } = model
   const deletion = deletionStep(model)
   if (deletion !== undefined) {
     const startedAt = cluster.metadata.deletionTimestamp
@@ -329,9 +329,9 @@ function operationOf(model: Model): OperationStatus | undefined {
   return {
     type: 'Bootstrap',
     step: answering < model.electorate.quorum ? 'WaitForPods' : 'WaitForQuorum',
-    toReplicas: founders,
+    toReplicas: initialCount,
     startedAt: cluster.status.bootstrap?.startedAt ?? observed.now,
-    message: `${answering} of ${founders} members have joined`,
+    message: `${answering} of ${initialCount} members have joined`,
   }
 }
 

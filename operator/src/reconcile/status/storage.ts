@@ -39,7 +39,7 @@ export function storageReady(model: Model): FindingOf<'StorageReady'> {
   }
   const resize = resizeOf(model)
   if (resize !== undefined) {
-    const later = model.isAsleep ? '; that waits until the cluster has woken' : ''
+    const later = model.isHibernated ? '; that waits until the cluster has woken' : ''
     return { type, status: 'False', reason: resize.reason, message: `${resize.message}${later}` }
   }
   // The condition stays True, so that an operator upgrade does not fail users' health checks.

@@ -26,19 +26,19 @@ export function archiverChanges(model: Model): readonly Action[] {
   const live = archiver.deployment
   if (live === undefined) {
     const level = electorate.leader?.member.report?.featureLevel ?? 0
-    if (backup?.archive === undefined || model.isAsleep || level < ARCHIVE_LEVEL) return []
+    if (backup?.archive === undefined || model.isHibernated || level < ARCHIVE_LEVEL) return []
     if (cluster.status.clusterId === undefined) return []
     return [{ type: 'apply', ...TARGET, object: archiverOf(model, backup), why: 'create' }]
   }
   const { name, uid = '', deletionTimestamp } = live.metadata
   if (!belongsTo(live, cluster.metadata) || deletionTimestamp !== undefined) return []
   // The archiver outlasts hibernating members, so that it gets their last writes.
-  if (backup?.archive === undefined || (model.isAsleep && observed.pods.length === 0)) {
+  if (backup?.archive === undefined || (model.isHibernated && observed.pods.length === 0)) {
     return [{ type: 'deleteChild', ...TARGET, name, uid }]
   }
   const wanted = archiverOf(model, backup)
   const why = differenceOf(live, wanted, observed.applied?.get(TARGET.title))
-  if (why === undefined || model.isAsleep) return []
+  if (why === undefined || model.isHibernated) return []
   const object = { ...wanted, metadata: { ...wanted.metadata, ...defined({ uid }) } }
   return [{ type: 'apply', ...TARGET, object, why, over: live }]
 }

@@ -17,7 +17,7 @@ export const BOOTSTRAP_DEADLINE_SECONDS = 600
  * cluster exists.
  */
 export function latchesOf(model: Model): Pick<RaftClusterStatus, 'bootstrap' | 'clusterId'> {
-  const { cluster, hasFormed, founders, token, clusterId, observed } = model
+  const { cluster, hasFormed, initialCount, token, clusterId, observed } = model
   const { bootstrap: before, clusterId: knownId } = cluster.status
   const isDecided = before !== undefined || (!isBlocked(model) && (hasFormed || mayStart(model)))
   const completedAt =
@@ -26,7 +26,7 @@ export function latchesOf(model: Model): Pick<RaftClusterStatus, 'bootstrap' | '
     model.recovery.clusterId ?? knownId ?? (hasFormed && !isBlocked(model) ? clusterId : undefined)
   const startedAt = before?.startedAt ?? observed.now
   const bootstrap = {
-    replicas: founders,
+    replicas: initialCount,
     token,
     startedAt,
     ...defined({ completedAt }),
@@ -53,9 +53,9 @@ function mayStart(model: Model): boolean {
  * decides.
  */
 export function planFirstStart(model: Model): StepResult {
-  const { foreignClaims, statefulSet, nothingToAdopt, isAsleep, hasFormed } = model
+  const { foreignClaims, statefulSet, nothingToAdopt, isHibernated, hasFormed } = model
   if (nothingToAdopt !== undefined) return stop(10, 'NothingToAdopt')
-  if (isAsleep && !hasFormed) return stop(10, 'Hibernated')
+  if (isHibernated && !hasFormed) return stop(10, 'Hibernated')
   if (foreignClaims.length === 0 || statefulSet !== undefined) return NOTHING
   return stop(10, 'ForeignCluster')
 }

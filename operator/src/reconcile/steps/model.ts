@@ -27,7 +27,7 @@ export interface Model extends Facts {
    * True if the cluster should have no pods, because it hibernates or was created with `replicas:
    * 0`.
    */
-  readonly isAsleep: boolean
+  readonly isHibernated: boolean
   readonly versions: Versions
   /** Why the members do not require client certificates yet, although the spec requests it. */
   readonly modeDeferred: string | undefined
@@ -57,11 +57,11 @@ export function buildModel(observed: Observed): Model {
   const { operation } = work
   const hibernatedReplicas = hibernatedReplicasOf(facts, work)
   const isUnborn = facts.history === 'none' && cluster.spec.replicas === 0
-  const isAsleep = isUnborn || (hibernatedReplicas !== undefined && operation?.type !== 'Wake')
-  const render = renderContextOf(rendered, { operation, renderer: renderer.revision, isAsleep })
+  const isHibernated = isUnborn || (hibernatedReplicas !== undefined && operation?.type !== 'Wake')
+  const render = renderContextOf(rendered, { operation, renderer: renderer.revision, isHibernated })
   const restore = restoreOf(facts)
   const recovery = recoveryOf(facts, waitsForPeople(facts) || facts.isDeleting)
-  const life = { restore, recovery, hibernatedReplicas, isAsleep }
+  const life = { restore, recovery, hibernatedReplicas, isHibernated }
   let statefulSet: KubeObject | undefined
   const desiredStatefulSet = () => (statefulSet ??= desired(STATEFUL_SET, render))
   const wanted = { renderer, render, desiredStatefulSet }

@@ -116,7 +116,7 @@ function certificateNudges(model: Model): readonly Action[] {
   if (newest === undefined) return []
   return model.members.flatMap((member) => {
     const { pod } = member
-    if (pod === undefined || pod.isTerminating || pod.certificatesTold === newest) return []
+    if (pod === undefined || pod.isTerminating || pod.certificatesNotified === newest) return []
     // A member that does not respond may already have the certificates.
     if (!member.isFresh || (showsNewest(member, model) && trustsNewest(member, model))) return []
     const annotations = { [CERTIFICATES_TOLD_ANNOTATION]: newest }

@@ -258,7 +258,7 @@ function run(
     return failed(
       `Job ${name} does not belong to this RaftCluster, which needs the name: delete it`,
     )
-  const { state, result, trouble } = job
+  const { state, result, problem } = job
   if (state === 'Terminating') return going
   if (job.mark !== annotations?.[APPLIED_ANNOTATION]) return { ...going, actions: [deleteJob(job)] }
   if (result !== undefined && result.result !== 'failed') return result
@@ -269,7 +269,7 @@ function run(
   if (job.refusal !== undefined) {
     return { phase, message: `Kubernetes refused the pod of Job ${name}: ${job.refusal}` }
   }
-  const why = result === undefined ? trouble : `${result.detail} (${result.code}): ${result.cure}`
+  const why = result === undefined ? problem : `${result.detail} (${result.code}): ${result.cure}`
   if (state === 'Active')
     return why === undefined ? going : { phase, message: `${going.message}: ${why}` }
   const isArchive = cluster.spec.bootstrap?.restore?.pointInTime !== undefined

@@ -1,3 +1,3 @@
 story: a sidecar that is not ready stops a rollout at its first pod
 status: { bootstrap: { replicas: 3, token: 9c1e3b52-70a1-4c5f-8f0e-0242ac120002, startedAt: "2026-03-01T08:00:00Z", completedAt: "2026-03-01T08:00:00Z" }, clusterId: e464321922a4cee2, members: [ { name: demo-0, role: Leader, healthy: true, lastTransitionTime: "2026-03-01T08:00:00Z" }, { name: demo-1, role: Follower, healthy: true, lastTransitionTime: "2026-03-01T08:00:00Z" }, { name: demo-2, role: Follower, healthy: true, lastTransitionTime: "2026-03-01T08:00:00Z" } ], operation: { type: Rollout, step: RollPod, member: demo-1, startedAt: "2026-03-01T08:59:00Z", stepStartedAt: "2026-03-01T08:59:30Z" } }
-pod: { 0: { revision: old }, 1: { sidecarTrouble: container app is not ready }, 2: { revision: old } }
+pod: { 0: { revision: old }, 1: { sidecarProblem: container app is not ready }, 2: { revision: old } }
