@@ -36,7 +36,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: 'revoke-of-the-deposed',
     what: 'a deposed leader has its successor revoke the leases that expired locally',
     file: LEASES,
-    from: 'await confirmed\n      if (this.#currentLessor() === lessor) ended',
+    from: 'await confirmed\n      if (this.#currentLessor() === lessor)\n        ended',
     to: 'void confirmed.catch(() => undefined)\n      ended',
     also: [
       {

@@ -34,9 +34,9 @@ test('a response to a lease query from before a restart does not complete a quer
   const { leases } = follower!.member!
   leases.enter(after, 1000)
   const told = { remainingMs: 1000, grantedSeconds: 1 }
-  leases.onTold({ type: 'LeaseTold', answers: [{ number: before.number, ...told }] })
+  leases.onResponse({ type: 'LeaseTold', answers: [{ number: before.number, ...told }] })
   expect(after.isAnswered).toBe(false)
-  leases.onTold({ type: 'LeaseTold', answers: [{ number: after.number, ...told }] })
+  leases.onResponse({ type: 'LeaseTold', answers: [{ number: after.number, ...told }] })
   expect(after.isAnswered).toBe(true)
   await scenario.end()
 })

@@ -103,7 +103,7 @@ test.each<readonly [string, Situation, string]>([
   ['that hangs, of a follower', { stalledMs: HUNG_MS + 1, role: 'follower' }, 'hung'],
 ])('the check assesses a disk %s', (_, situation, expected) => {
   const verdict = watchOf(situation).check(0)
-  const told = verdict.kind === 'handOver' ? `${verdict.target} ${verdict.reason}` : verdict.kind
+  const told = verdict.kind === 'transfer' ? `${verdict.target} ${verdict.reason}` : verdict.kind
   expect(told).toBe(expected)
 })
 
@@ -120,7 +120,7 @@ test('a leader whose writes are quick but fall far behind transfers its leadersh
   const watch = watchOf({ matches: BOTH })
   watch.enqueued({ number: 1, entries: [{ data: new Uint8Array(1) }] } as unknown as Ready, 0)
   expect(watch.check(3 * SLOW_MS).kind).toBe('fine')
-  expect(watch.check(4 * SLOW_MS)).toEqual({ kind: 'handOver', target: A, reason: 'slow' })
+  expect(watch.check(4 * SLOW_MS)).toEqual({ kind: 'transfer', target: A, reason: 'slow' })
   watch.persisted(1)
   expect(watch.check(4 * SLOW_MS).kind).toBe('fine')
 })

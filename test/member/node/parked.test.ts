@@ -60,7 +60,7 @@ async function openMember(world: ReturnType<typeof worldOf>, options: OpenMember
     identity: directory.identity,
     stateMachine: { members: new Map(FOUNDERS.map((one) => [of(one.name).memberId, one])) },
     start: async () => world.onStart(),
-    bury: () => directory.bury(),
+    markRemoved: () => directory.bury(),
     async stop(): Promise<void> {
       await setImmediate()
       await directory.release()

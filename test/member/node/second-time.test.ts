@@ -392,7 +392,7 @@ describe('the leases of a leader', () => {
         number: 0,
         deadlineMs: 0,
         sentAtMs: undefined,
-        told: () => heard.push(origin),
+        responded: () => heard.push(origin),
         failed: () => undefined,
       }
       leases.enter(question, 1000)

@@ -39,7 +39,7 @@ interface DiskWatchOptions {
 
 type DiskHealth =
   | { readonly kind: 'fine' }
-  | { readonly kind: 'handOver'; readonly target: MemberId; readonly reason: 'slow' | 'full' }
+  | { readonly kind: 'transfer'; readonly target: MemberId; readonly reason: 'slow' | 'full' }
   | { readonly kind: 'hung'; readonly stalledMs: number }
 
 const FINE = { kind: 'fine' } as const
@@ -80,7 +80,7 @@ export class DiskWatch {
     if (role !== 'leader' || transferTarget !== undefined) return FINE
     const target = isFull ? storingSuccessor(raft) : fasterSuccessor(raft)
     if (target === undefined) return FINE
-    return { kind: 'handOver', target, reason: isFull ? 'full' : 'slow' }
+    return { kind: 'transfer', target, reason: isFull ? 'full' : 'slow' }
   }
 
   /**
