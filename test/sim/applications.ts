@@ -64,13 +64,13 @@ export class Applications {
     const all = members()
     const via = all[prng.next(all.length)]!
     const { member, process } = via
-    const ask = this.#draw()
+    const request = this.#draw()
     if (member === undefined || process === undefined) return
     const serve = async (): Promise<void> => {
       process.callCount++
       const seen = this.#newest
       try {
-        this.#heed({ via: via.name, ask, seen, told: await answer(member, ask) })
+        this.#heed({ via: via.name, request, seen, response: await execute(member, request) })
       } catch (error) {
         // A refusal and an unknown outcome are both valid responses.
         if (!(error instanceof RaftbaseError)) world.fail(error)
@@ -81,16 +81,16 @@ export class Applications {
   }
 
   #heed(call: Call): void {
-    const { ask, told } = call
+    const { request, response } = call
     this.#calls.push(call)
-    if (told.type === 'range') {
-      for (const { key, modRevision } of told.rows) this.#modRevisions.set(key, modRevision)
-      if (ask.type === 'range' && ask.isSerializable) return
+    if (response.type === 'range') {
+      for (const { key, modRevision } of response.rows) this.#modRevisions.set(key, modRevision)
+      if (request.type === 'range' && request.isSerializable) return
     }
-    if (told.type === 'swap' && ask.type === 'swap' && told.succeeded) {
-      for (const key of ask.keys) this.#modRevisions.set(key, told.revision)
+    if (response.type === 'swap' && request.type === 'swap' && response.succeeded) {
+      for (const key of request.keys) this.#modRevisions.set(key, response.revision)
     }
-    this.#newest = Math.max(this.#newest, told.revision)
+    this.#newest = Math.max(this.#newest, response.revision)
   }
 
   #draw(): Ask {
@@ -115,33 +115,33 @@ export class Applications {
 /** The keys, in sorted order. No other client uses them. */
 export const KEYS = Array.from({ length: 8 }, (_, i) => `a${i}`)
 
-async function answer(member: Member, ask: Ask): Promise<Told> {
-  switch (ask.type) {
+async function execute(member: Member, request: Ask): Promise<Told> {
+  switch (request.type) {
     case 'range': {
-      const consistency = ask.isSerializable ? 'serializable' : 'linearizable'
+      const consistency = request.isSerializable ? 'serializable' : 'linearizable'
       await member.requests.confirm(consistency, { timeoutMs: TIMEOUT_MS })
-      return read(member, ask)
+      return read(member, request)
     }
     case 'swap': {
-      const outcome = await write(member, { type: 'txn', ...swapOf(ask) })
+      const outcome = await write(member, { type: 'txn', ...swapOf(request) })
       if (outcome.type !== 'txn') return unexpected(outcome)
       const { revision, succeeded } = outcome.txn
       return { type: 'swap', revision, succeeded }
     }
     case 'delete': {
-      const interval = { key: encoder.encode(ask.from), rangeEnd: encoder.encode(ask.to) }
+      const interval = { key: encoder.encode(request.from), rangeEnd: encoder.encode(request.to) }
       const outcome = await write(member, { type: 'deleteRange', ...interval })
       if (outcome.type !== 'deleteRange') return unexpected(outcome)
       const { revision, deleted } = outcome.delete
       return { type: 'delete', revision, deleted }
     }
     default:
-      return unreachable(ask)
+      return unreachable(request)
   }
 }
 
-function read({ stateMachine: { store } }: Member, ask: Extract<Ask, { type: 'range' }>): Told {
-  const { from, to, limit, revision } = ask
+function read({ stateMachine: { store } }: Member, request: Extract<Ask, { type: 'range' }>): Told {
+  const { from, to, limit, revision } = request
   const query: RangeQuery = { key: encoder.encode(from), rangeEnd: encoder.encode(to), limit }
   const result = store.range({ ...query, revision })
   if (!result.ok) {

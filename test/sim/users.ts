@@ -125,7 +125,11 @@ export class Users {
     const request = kv.newRangeRequest({ key, serializable: prng.next(2) === 0 })
     const answer = await this.#ask(session, range, kv.encodeRangeRequest(request))
     if (answer === undefined) return
-    checker.told(session.login, key.toString(), kv.decodeRangeResponse(answer).header!.revision)
+    checker.checkRead(
+      session.login,
+      key.toString(),
+      kv.decodeRangeResponse(answer).header!.revision,
+    )
   }
 
   #watch({ login, token }: Session): void {
@@ -133,7 +137,7 @@ export class Users {
     const key = this.#key()
     const message = (bytes: Uint8Array): void => {
       const { header, events } = watching.decodeWatchResponse(bytes)
-      if (events.length > 0) checker.told(login, key.toString(), header!.revision)
+      if (events.length > 0) checker.checkRead(login, key.toString(), header!.revision)
     }
     const call = frontEnd.open({ via: this.#via(), method: watch, token }, { message, ended() {} })
     if (call === undefined) return

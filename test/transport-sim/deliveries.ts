@@ -51,7 +51,7 @@ export class Deliveries {
   /** The records by sending process and receiver. */
   readonly #links = new Map<string, LinkRecord>()
   /** The newest process of each sender from which each member has received a message. */
-  readonly #newestLife = new Map<string, number>()
+  readonly #newestProcess = new Map<string, number>()
   queuedCount = 0
   arrivedCount = 0
   refusedCount = 0
@@ -78,7 +78,7 @@ export class Deliveries {
     const encoded = encodedOf(message)
     const frameBytes = FRAME_HEADER_BYTES + encoded.length
     const { sendQueueBytes } = this.#limits
-    const record = this.#recordOf(link, `${stamp.life} ${to}`)
+    const record = this.#recordOf(link, `${stamp.processNumber} ${to}`)
     const leftBytes = link.there.takenBytes - record.firstByte
     // Pings share the connection with the messages.
     record.bytes = Math.max(record.bytes, leftBytes) + frameBytes
@@ -96,8 +96,8 @@ export class Deliveries {
   onArrival(by: string, from: string, message: AnyMessage): void {
     const stamp = stampOf(message)
     if (stamp === undefined) return fail('delivery', `${by} got a ${message.type} nobody sent`)
-    const what = `${message.type} ${stamp.life}.${stamp.number} from ${from} to ${by}`
-    const record = this.#links.get(`${stamp.life} ${by}`)
+    const what = `${message.type} ${stamp.processNumber}.${stamp.number} from ${from} to ${by}`
+    const record = this.#links.get(`${stamp.processNumber} ${by}`)
     const next = record?.waiting.shift()
     if (next === undefined) return fail('delivery', `${what} was not sent, or arrived before`)
     if (next.stamp.number !== stamp.number) {
@@ -107,9 +107,10 @@ export class Deliveries {
       fail('delivery', `${what} is not what was sent`)
     }
     const pair = `${from} ${by}`
-    const newest = this.#newestLife.get(pair) ?? 0
-    if (stamp.life < newest) fail('delivery', `${what} came after a message of life ${newest}`)
-    this.#newestLife.set(pair, stamp.life)
+    const newest = this.#newestProcess.get(pair) ?? 0
+    if (stamp.processNumber < newest)
+      fail('delivery', `${what} came after a message of life ${newest}`)
+    this.#newestProcess.set(pair, stamp.processNumber)
     next.link.travellingBytes -= FRAME_HEADER_BYTES + next.encoded.length
     this.#checkDelay(next, what)
     this.arrivedCount++
@@ -153,6 +154,6 @@ export class Deliveries {
   }
 }
 
-function fail(promise: string, what: string): never {
-  throw new CheckFailure(promise, what)
+function fail(guarantee: string, what: string): never {
+  throw new CheckFailure(guarantee, what)
 }

@@ -20,10 +20,10 @@ export class FaultInjector {
     this.#members = options.members
   }
 
-  schedule(faults: readonly Fault[], tell: (line: string) => void): void {
+  schedule(faults: readonly Fault[], trace: (line: string) => void): void {
     for (const { atMs, action } of faults) {
       const run = (): void => {
-        tell(`fault ${JSON.stringify(action)}`)
+        trace(`fault ${JSON.stringify(action)}`)
         this.#do(action)
       }
       this.#world.schedule({ delayMs: atMs, run: () => this.#world.act(run) })

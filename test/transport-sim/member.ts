@@ -28,11 +28,11 @@ export interface RunParts {
   readonly deliveries: Deliveries
   readonly streams: Streams
   /** Returns a number for a new process, which is unique across all members. */
-  readonly nextLife: () => number
-  readonly tell: (line: string) => void
+  readonly nextProcessNumber: () => number
+  readonly trace: (line: string) => void
 }
 
-interface Life {
+interface RunningProcess {
   readonly number: number
   readonly process: SimProcess
   readonly timers: CountedTimers
@@ -53,7 +53,7 @@ export class SimMember {
   #others: readonly SimMember[] = []
   /** The members that this one temporarily does not count as peers. */
   readonly #forgotten = new Set<SimMember>()
-  #life: Life | undefined
+  #running: RunningProcess | undefined
   #port = 2380
   #dropped: DropReason | undefined
   #lastTurnMs = -1
@@ -71,12 +71,12 @@ export class SimMember {
   }
 
   get isRunning(): boolean {
-    return this.#life !== undefined && !this.#life.isStopping
+    return this.#running !== undefined && !this.#running.isStopping
   }
 
   /** True if this member considers the other one connected. */
   sees(other: SimMember): boolean {
-    return this.#life?.transport.peerStatus(other.id).connected === true
+    return this.#running?.transport.peerStatus(other.id).connected === true
   }
 
   introduce(members: readonly SimMember[]): void {
@@ -87,22 +87,22 @@ export class SimMember {
   start(): void {
     if (this.isRunning) return
     this.kill()
-    const { world, nextLife } = this.#parts
+    const { world, nextProcessNumber } = this.#parts
     const process = new SimProcess({ world, clockRate: 1, turnMs: 0 })
     const timers = new CountedTimers(world, process)
-    const number = nextLife()
+    const number = nextProcessNumber()
     const transport = this.#transport(process, timers, number)
     const up = new Set<MemberId>()
-    const life = { number, process, timers, transport, up, messages: 0, isStopping: false }
-    this.#life = life
-    transport.start(this.#handler(life)).catch((error: unknown) => world.fail(error))
+    const running = { number, process, timers, transport, up, messages: 0, isStopping: false }
+    this.#running = running
+    transport.start(this.#handler(running)).catch((error: unknown) => world.fail(error))
     this.setPeers()
   }
 
   /** Gives the transport the current peers and their addresses. */
   setPeers(): void {
     const peers = this.#others.filter((member) => !this.#forgotten.has(member))
-    this.#life?.transport.setPeers(
+    this.#running?.transport.setPeers(
       peers.map(({ id, host, url }) => ({ id, name: host, peerUrls: [url] })),
     )
   }
@@ -110,7 +110,7 @@ export class SimMember {
   forget(other: SimMember): void {
     this.#disturb(other)
     // The transport reports nothing about a member that is no longer a peer.
-    this.#life?.up.delete(other.id)
+    this.#running?.up.delete(other.id)
     this.#forgotten.add(other)
     this.setPeers()
   }
@@ -122,8 +122,8 @@ export class SimMember {
 
   kill(): void {
     this.#disturb()
-    this.#life?.process.kill()
-    this.#life = undefined
+    this.#running?.process.kill()
+    this.#running = undefined
   }
 
   /** Makes the next process listen at another port. */
@@ -133,38 +133,38 @@ export class SimMember {
 
   pause(): void {
     this.#disturb()
-    this.#life?.process.pause()
+    this.#running?.process.pause()
   }
 
   resume(): void {
     // This also covers the connections that were made during the pause.
     this.#disturb()
-    this.#life?.process.resume()
+    this.#running?.process.resume()
   }
 
   /** Stops the process gracefully, and checks that it leaves nothing behind. */
   async stop(graceMs: number): Promise<void> {
-    const life = this.#life
-    if (life === undefined || life.isStopping) return
+    const running = this.#running
+    if (running === undefined || running.isStopping) return
     const { world, network, streams } = this.#parts
     this.#disturb()
-    life.isStopping = true
+    running.isStopping = true
     const startMs = world.nowMs
-    await life.transport.stop(graceMs)
+    await running.transport.stop(graceMs)
     const tookMs = world.nowMs - startMs
-    if (tookMs > graceMs + STOP_SLACK_MS && life.process.pauseCount === 0) {
+    if (tookMs > graceMs + STOP_SLACK_MS && running.process.pauseCount === 0) {
       this.#fail('stop', `took ${tookMs} ms of ${graceMs}`)
     }
     // Cleanup that the stop triggered in the same turn gets time to run.
-    await life.process.sleep(1)
-    const sockets = network.socketCountOf(life.process)
-    const { count } = life.timers
-    const snapshots = streams.runningCount(life.process)
+    await running.process.sleep(1)
+    const sockets = network.socketCountOf(running.process)
+    const { count } = running.timers
+    const snapshots = streams.runningCount(running.process)
     if (sockets + count + snapshots > 0) {
       this.#fail('stop', `leaves ${sockets} sockets, ${count} timers, ${snapshots} snapshots`)
     }
-    life.process.kill()
-    if (this.#life === life) this.#life = undefined
+    running.process.kill()
+    if (this.#running === running) this.#running = undefined
   }
 
   /** Sends `count` messages in one turn, of random kinds and to random peers. */
@@ -178,12 +178,12 @@ export class SimMember {
 
   /** Sends one message. Returns true if the transport accepted it. */
   say({ kind, to, bytes }: { kind: Kind; to: SimMember; bytes: number }): boolean {
-    const life = this.#life
-    if (life === undefined || life.isStopping || life.process.isPaused) return false
-    const stamp = { life: life.number, number: ++life.messages }
+    const running = this.#running
+    if (running === undefined || running.isStopping || running.process.isPaused) return false
+    const stamp = { processNumber: running.number, number: ++running.messages }
     if (kind === 'forward') {
       const message = forwardOf(stamp, bytes)
-      const wasTaken = life.transport.sendToNode(to.id, message)
+      const wasTaken = running.transport.sendToNode(to.id, message)
       if (this.#record(to, message) !== wasTaken) {
         this.#fail('queue', `says ${String(wasTaken)} to a message and does the contrary`)
       }
@@ -194,14 +194,18 @@ export class SimMember {
       kind === 'heartbeat'
         ? [heartbeatOf(stamp, { from: this.id, to: to.id })]
         : appendsOf(stamp, { from: this.id, to: receivers.map(({ id }) => id), bytes })
-    return this.#sendAll(life, messages, receivers)
+    return this.#sendAll(running, messages, receivers)
   }
 
   /**
    * Sends the messages in one call, as a leader does. Each outcome is recorded before the transport
    * takes the next message.
    */
-  #sendAll(life: Life, messages: readonly PeerMessage[], to: readonly SimMember[]): boolean {
+  #sendAll(
+    running: RunningProcess,
+    messages: readonly PeerMessage[],
+    to: readonly SimMember[],
+  ): boolean {
     let wereTaken = true
     const record = (i: number): void => {
       wereTaken = this.#record(to[i]!, messages[i]!) && wereTaken
@@ -213,30 +217,30 @@ export class SimMember {
       }
     }
     this.#dropped = undefined
-    life.transport.send(Object.assign([...messages], { [Symbol.iterator]: watched }))
+    running.transport.send(Object.assign([...messages], { [Symbol.iterator]: watched }))
     return wereTaken
   }
 
   /** Sends a snapshot. Resolves with true if the receiver has it. */
   async sendSnapshot(to: SimMember, isCalm: boolean): Promise<boolean> {
-    const life = this.#life
-    if (life === undefined || life.isStopping) return false
-    const { streams, world, tell } = this.#parts
+    const running = this.#running
+    if (running === undefined || running.isStopping) return false
+    const { streams, world, trace } = this.#parts
     const plan = streams.draw(this.#prng, isCalm)
     const upload = async (chunks: AsyncIterable<Uint8Array>, signal: AbortSignal) => {
       try {
-        await life.transport.sendSnapshot(to.id, chunks, signal)
+        await running.transport.sendSnapshot(to.id, chunks, signal)
       } catch (err) {
-        tell(`${this.host} has snapshot ${plan.id} refused by ${to.host} ${describe({ err })}`)
+        trace(`${this.host} has snapshot ${plan.id} refused by ${to.host} ${describe({ err })}`)
         throw err
       }
     }
     try {
       return await streams.send({
         plan,
-        sender: life.process,
+        sender: running.process,
         prng: this.#prng,
-        sleep: (ms) => life.process.sleep(ms),
+        sleep: (ms) => running.process.sleep(ms),
         upload,
       })
     } catch (error) {
@@ -257,10 +261,10 @@ export class SimMember {
     return dropped === undefined
   }
 
-  #transport(process: SimProcess, timers: CountedTimers, life: number): PeerTransport {
-    const { network, plan, tell } = this.#parts
+  #transport(process: SimProcess, timers: CountedTimers, processNumber: number): PeerTransport {
+    const { network, plan, trace } = this.#parts
     const log = (level: string) => (fields: object, message: string) => {
-      tell(`${this.host} ${level} ${message} ${describe(fields)}`)
+      trace(`${this.host} ${level} ${message} ${describe(fields)}`)
     }
     return new PeerTransport({
       identity: {
@@ -275,7 +279,7 @@ export class SimMember {
       network: network.networkOf(this.host, process),
       clock: process,
       timers,
-      prng: new SeededPrng(plan.seed * 1024 + life),
+      prng: new SeededPrng(plan.seed * 1024 + processNumber),
       log: { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') },
       limits: plan.limits,
       metrics: {
@@ -291,22 +295,22 @@ export class SimMember {
     })
   }
 
-  #handler(life: Life): TransportHandler {
-    const { deliveries, streams, world, tell } = this.#parts
+  #handler(running: RunningProcess): TransportHandler {
+    const { deliveries, streams, world, trace } = this.#parts
     const hear = (from: MemberId, message: PeerMessage | NodeMessage): void => {
       const sender = this.#others.find(({ id }) => id === from)!
       try {
-        if (life.isStopping) this.#fail('stop', 'delivers a message after it')
+        if (running.isStopping) this.#fail('stop', 'delivers a message after it')
         deliveries.onArrival(this.host, sender.host, message)
       } catch (error) {
         world.fail(error)
       }
     }
     const turn = (peer: MemberId, isUp: boolean): void => {
-      tell(`${this.host} says ${peer.slice(-2)} is ${isUp ? 'up' : 'down'}`)
-      if (life.up.has(peer) === isUp) world.fail(new CheckFailure('peers', 'said twice'))
-      if (isUp) life.up.add(peer)
-      else life.up.delete(peer)
+      trace(`${this.host} says ${peer.slice(-2)} is ${isUp ? 'up' : 'down'}`)
+      if (running.up.has(peer) === isUp) world.fail(new CheckFailure('peers', 'said twice'))
+      if (isUp) running.up.add(peer)
+      else running.up.delete(peer)
     }
     return {
       onMessage: (message) => hear(message.from, message),
@@ -314,13 +318,13 @@ export class SimMember {
       onPeerSending() {},
       onPeerUp: (peer) => turn(peer, true),
       onPeerReconnected: (peer) => {
-        if (!life.up.has(peer))
+        if (!running.up.has(peer))
           world.fail(new CheckFailure('peers', 'reconnected while it is down'))
       },
       onPeerDown: (peer) => turn(peer, false),
       onSnapshot: async (_from, chunks) => {
         try {
-          await streams.take(chunks, (ms) => life.process.sleep(ms))
+          await streams.take(chunks, (ms) => running.process.sleep(ms))
         } catch (error) {
           if (error instanceof CheckFailure) world.fail(error)
           throw error
@@ -341,8 +345,8 @@ export class SimMember {
     }
   }
 
-  #fail(promise: string, what: string): void {
-    this.#parts.world.fail(new CheckFailure(promise, `${this.host}: ${what}`))
+  #fail(guarantee: string, what: string): void {
+    this.#parts.world.fail(new CheckFailure(guarantee, `${this.host}: ${what}`))
   }
 }
 

@@ -11,7 +11,7 @@ import { encodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 /** The identity of a message. */
 export interface Stamp {
   /** The number of the sending process, which is unique across all members. */
-  readonly life: number
+  readonly processNumber: number
   /** This increases with each message of that process. */
   readonly number: number
 }
@@ -22,12 +22,12 @@ export type AnyMessage = PeerMessage | NodeMessage
 const OVERHEAD_BYTES = 100
 
 export function heartbeatOf(stamp: Stamp, ids: { from: MemberId; to: MemberId }): PeerMessage {
-  const { life, number } = stamp
+  const { processNumber, number } = stamp
   const context = `c${number}`
   return {
     type: 'MsgHeartbeat',
     ...ids,
-    term: life,
+    term: processNumber,
     commit: number,
     held: number,
     heldByAll: 0,
@@ -40,7 +40,7 @@ export function appendsOf(
   stamp: Stamp,
   { from, to, bytes }: { from: MemberId; to: readonly MemberId[]; bytes: number },
 ): PeerMessage[] {
-  const { life: term, number } = stamp
+  const { processNumber: term, number } = stamp
   const data = dataOf(stamp, bytes)
   const entry: Entry = { index: number + 1, term, type: 'normal', data, change: undefined }
   const entries = [entry]
@@ -57,20 +57,20 @@ export function appendsOf(
 }
 
 export function forwardOf(stamp: Stamp, bytes: number): NodeMessage {
-  const origin = stamp.life.toString(16).padStart(16, '0')
+  const origin = stamp.processNumber.toString(16).padStart(16, '0')
   const requests = [{ sequence: stamp.number, data: dataOf(stamp, bytes) }]
-  return { type: 'Forward', term: stamp.life, origin, requests }
+  return { type: 'Forward', term: stamp.processNumber, origin, requests }
 }
 
 /** Returns the identity that a message claims, or undefined for a kind that is not sent here. */
 export function stampOf(message: AnyMessage): Stamp | undefined {
   switch (message.type) {
     case 'MsgHeartbeat':
-      return { life: message.term, number: message.commit }
+      return { processNumber: message.term, number: message.commit }
     case 'MsgApp':
-      return { life: message.term, number: message.prevIndex }
+      return { processNumber: message.term, number: message.prevIndex }
     case 'Forward':
-      return { life: message.term, number: message.requests[0]?.sequence ?? 0 }
+      return { processNumber: message.term, number: message.requests[0]?.sequence ?? 0 }
     default:
       return undefined
   }
@@ -93,8 +93,8 @@ export function drawBytes(prng: Prng, frameBytesMax: number): number {
 }
 
 /** Returns a slice of shared noise, at an offset that depends on the stamp. */
-function dataOf({ life, number }: Stamp, bytes: number): Uint8Array {
-  const from = (life * 31 + number * 7) % NOISE_STARTS
+function dataOf({ processNumber, number }: Stamp, bytes: number): Uint8Array {
+  const from = (processNumber * 31 + number * 7) % NOISE_STARTS
   return NOISE.subarray(from, from + bytes)
 }
 

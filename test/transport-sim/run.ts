@@ -53,7 +53,7 @@ class Run {
   readonly #members: readonly SimMember[]
   readonly #faults: FaultInjector
   readonly #trace: string[] = []
-  #lives = 0
+  #starts = 0
   #isCalm = false
 
   constructor(plan: TransportPlan) {
@@ -70,8 +70,8 @@ class Run {
       plan,
       deliveries: this.#deliveries,
       streams: this.#streams,
-      nextLife: () => ++this.#lives,
-      tell: (line: string) => this.#tell(line),
+      nextProcessNumber: () => ++this.#starts,
+      trace: (line: string) => this.#log(line),
     }
     this.#members = Array.from({ length: plan.members }, (_, i) => new SimMember(i + 1, parts))
     for (const member of this.#members) member.introduce(this.#members)
@@ -91,7 +91,7 @@ class Run {
       virtualMs: this.#world.nowMs,
       failure,
       counts: {
-        lives: this.#lives,
+        lives: this.#starts,
         messages: queuedCount,
         arrived: arrivedCount,
         refused: refusedCount,
@@ -111,9 +111,9 @@ class Run {
       this.#chatter(member)
       this.#upload(member)
     }
-    this.#faults.schedule(faults, (line) => this.#tell(line))
+    this.#faults.schedule(faults, (line) => this.#log(line))
     await this.#advance(chaosMs)
-    this.#tell('everything heals')
+    this.#log('everything heals')
     this.#isCalm = true
     this.#faults.heal()
     for (const member of this.#members) member.start()
@@ -250,14 +250,14 @@ class Run {
   #onClosed(connection: Connection, by: Side): void {
     const { from, to, isDisturbed } = connection
     const isAnswered = connection.isLink
-    this.#tell(`${from} to ${to}: closed by ${by}${isDisturbed ? '' : ', undisturbed'}`)
+    this.#log(`${from} to ${to}: closed by ${by}${isDisturbed ? '' : ', undisturbed'}`)
     if (isDisturbed || !isAnswered) return
     connection.isDisturbed = true
     const what = `the ${by} closed the link from ${from} to ${to}, and nothing was wrong`
     this.#world.fail(new CheckFailure('links', what))
   }
 
-  #tell(line: string): void {
+  #log(line: string): void {
     this.#trace.push(`${this.#world.nowMs.toFixed(2)} ${line}`)
     if (this.#trace.length > 2 * TRACE_LINES_MAX) this.#trace.splice(0, TRACE_LINES_MAX)
   }

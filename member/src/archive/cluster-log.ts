@@ -49,7 +49,7 @@ interface Endpoint {
   standing: (typeof STANDINGS)[number]
   /** The time of the last response from this endpoint, whether a page or a refusal. */
   heardAtMs: number
-  tellAtMs: number
+  notifyAtMs: number
 }
 
 const STANDINGS = ['follower', 'leader', 'slow', 'failed'] as const
@@ -91,7 +91,7 @@ export class ClusterLog implements ArchiveSource {
       standing: 'failed',
       // A member may be restarting together with the archiver.
       heardAtMs: clock.monotonicMs(),
-      tellAtMs: -Infinity,
+      notifyAtMs: -Infinity,
     }))
     this.#access = access
     this.#members = this.#newClient()
@@ -222,15 +222,15 @@ export class ClusterLog implements ArchiveSource {
    * member could take over. Never rejects.
    */
   async #maybeTell(endpoint: Endpoint, { keepAfter }: LogRequest): Promise<void> {
-    if (keepAfter === undefined || this.#clock.monotonicMs() < endpoint.tellAtMs) return
-    endpoint.tellAtMs = Infinity
+    if (keepAfter === undefined || this.#clock.monotonicMs() < endpoint.notifyAtMs) return
+    endpoint.notifyAtMs = Infinity
     try {
       const request = { ...HEAD_ONLY, keepAfter }
       this.#isFollowed(await this.#ask(endpoint, { request, signal: this.#signal }))
     } catch {
       // The endpoint need not exist. Its standing records the failure, and it is notified again.
     }
-    endpoint.tellAtMs = this.#clock.monotonicMs() + TELL_MS
+    endpoint.notifyAtMs = this.#clock.monotonicMs() + TELL_MS
   }
 
   /** A page of another cluster makes the next round begin with a survey. */

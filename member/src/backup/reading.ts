@@ -59,9 +59,9 @@ export class BackupChecker {
   /**
    * Runs a function that decodes the bytes, and translates its errors into failures of this backup.
    */
-  judge<T>(look: () => T): T {
+  judge<T>(decode: () => T): T {
     try {
-      return look()
+      return decode()
     } catch (cause) {
       if (hasCode(cause, 'SNAPSHOT_REFUSED')) {
         const detail = `${this.#location} was written by a newer version than ${VERSION}`

@@ -60,12 +60,12 @@ export class S3Object {
   }
 
   async read(): Promise<Content> {
-    const answer = await this.#ask((s3, options) => s3.getObject(this.#object, options))
+    const response = await this.#ask((s3, options) => s3.getObject(this.#object, options))
     const { server, context } = this.#client
-    const isSmall = (answer.ContentLength ?? Infinity) <= PART_BYTES
+    const isSmall = (response.ContentLength ?? Infinity) <= PART_BYTES
     const stallTimeoutMs = isSmall ? this.#timeoutMs : undefined
     const from = { server, signal: context.signal, stallTimeoutMs }
-    return { chunks: arriving(answer.Body as Readable, from), sizeBytes: answer.ContentLength }
+    return { chunks: arriving(response.Body as Readable, from), sizeBytes: response.ContentLength }
   }
 
   async inspect(): Promise<Stored | undefined> {
@@ -91,10 +91,10 @@ export class S3Object {
    */
   async #askWhy() {
     try {
-      const answer = await this.#ask((s3, options) => s3.getObject(this.#object, options))
-      const body = answer.Body as Readable
+      const response = await this.#ask((s3, options) => s3.getObject(this.#object, options))
+      const body = response.Body as Readable
       body.destroy()
-      return answer
+      return response
     } catch (error) {
       if (isFailure(error, 'BACKUP_NOT_FOUND')) return undefined
       throw error
@@ -148,8 +148,8 @@ export class S3Object {
       IfNoneMatch: isConditional ? '*' : undefined,
     }
     try {
-      const answer = await this.#ask((s3, options) => s3.putObject(input, options))
-      this.#checkEncryption(answer.ServerSideEncryption)
+      const response = await this.#ask((s3, options) => s3.putObject(input, options))
+      this.#checkEncryption(response.ServerSideEncryption)
       return isConditional
     } catch (error) {
       if (!isConditional || !failsCondition(error)) throw error
@@ -236,8 +236,8 @@ export class S3Object {
   async #hasDefaultEncryption(): Promise<boolean | undefined> {
     const { Bucket } = this.#object
     try {
-      const answer = await this.#ask((s3, options) => s3.getBucketEncryption({ Bucket }, options))
-      return (answer.ServerSideEncryptionConfiguration?.Rules ?? []).length > 0
+      const response = await this.#ask((s3, options) => s3.getBucketEncryption({ Bucket }, options))
+      return (response.ServerSideEncryptionConfiguration?.Rules ?? []).length > 0
     } catch (error) {
       if (statusIn(error) === undefined) throw error
       return isRefusal(error) || statusIn(error) === 404 ? false : undefined
@@ -247,18 +247,18 @@ export class S3Object {
   async #create(mark: Mark | undefined, cipher: Cipher | undefined): Promise<Upload> {
     const Metadata = mark === undefined ? {} : { [ID]: mark.id, [REVISION]: String(mark.revision) }
     const input = { ...this.#describe(cipher), Metadata }
-    const answer = await this.#ask((s3, options) => s3.createMultipartUpload(input, options))
-    return { id: answer.UploadId!, cipher, encryption: answer.ServerSideEncryption }
+    const response = await this.#ask((s3, options) => s3.createMultipartUpload(input, options))
+    return { id: response.UploadId!, cipher, encryption: response.ServerSideEncryption }
   }
 
   async #sendPart(upload: Upload, PartNumber: number, Body: Buffer): Promise<CompletedPart> {
     const ContentMD5 = md5Of(Body)
     const input = { ...this.#object, UploadId: upload.id, PartNumber, Body, ContentMD5 }
-    const answer = await withGrace(this.#client.context.signal, PART_GRACE_MS, (signal) =>
+    const response = await withGrace(this.#client.context.signal, PART_GRACE_MS, (signal) =>
       this.#ask((s3, options) => s3.uploadPart(input, options), { signal }),
     ).finally(() => this.#client.context.signal.throwIfAborted())
-    this.#checkEncryption(upload.encryption ?? answer.ServerSideEncryption)
-    return { PartNumber, ETag: answer.ETag }
+    this.#checkEncryption(upload.encryption ?? response.ServerSideEncryption)
+    return { PartNumber, ETag: response.ETag }
   }
 
   async #complete(upload: Upload, Parts: CompletedPart[]): Promise<void> {

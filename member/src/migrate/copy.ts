@@ -50,14 +50,14 @@ export class Copy {
   /** Afterwards the target equals the source at one revision, which has every write that was acknowledged before the call. */
   async catchUp(): Promise<void> {
     const goal = await currentRevision(this.source)
-    mustNotBeBehind(goal, this.target.place)
+    mustNotBeBehind(goal, this.target.checkpoint)
     while (
-      this.target.place.stage === 'copy' ||
-      this.target.place.revision < goal ||
+      this.target.checkpoint.stage === 'copy' ||
+      this.target.checkpoint.revision < goal ||
       this.#isInRevision
     ) {
       try {
-        if (this.target.place.stage === 'copy') await this.#copyKeys()
+        if (this.target.checkpoint.stage === 'copy') await this.#copyKeys()
         else await this.#copyChanges(goal)
       } catch (error) {
         if (!hasCode(error, 'REVISION_COMPACTED')) throw error
@@ -78,7 +78,7 @@ export class Copy {
 
   async #copyKeys(): Promise<void> {
     const { source, target } = this
-    const { revision, after } = target.place
+    const { revision, after } = target.checkpoint
     const from = after === undefined ? {} : { key: keyAfter(after) }
     const total = await countKeys(source, { revision: BigInt(revision) })
     let keys = total - (await countKeys(source, { ...from, revision: BigInt(revision) }))
@@ -88,7 +88,7 @@ export class Copy {
         differing.map(({ key, source: wanted }) => ({
           key,
           value: wanted?.value ?? 'deleted',
-          place: { stage: 'copy', revision, after: key },
+          checkpoint: { stage: 'copy', revision, after: key },
         })),
       )
       keys += pairs.filter((pair) => pair.source !== undefined).length
@@ -100,11 +100,11 @@ export class Copy {
   /** Waits for changes, and copies those that have arrived. */
   async #copyChanges(goal: number): Promise<void> {
     const { source, target } = this
-    const { stage, revision } = target.place
+    const { stage, revision } = target.checkpoint
     this.#feed ??= new Feed(source, { after: revision, wantsPrevious: this.#tellsExpiry })
     const changes = await this.#nextChanges(this.#feed, stage)
     await target.write(changes)
-    const copied = target.place.revision
+    const copied = target.checkpoint.revision
     if (copied < goal) this.report({ type: 'catchingUp', revision: copied, behind: goal - copied })
   }
 
@@ -119,8 +119,8 @@ export class Copy {
           this.lastWrittenKey = kv!.key
         }
         this.#isInRevision = kv!.modRevision > wholeRevision
-        const place = { stage, revision: wholeRevision }
-        return { key: kv!.key, value: isDeletion ? 'deleted' : kv!.value, place }
+        const checkpoint = { stage, revision: wholeRevision }
+        return { key: kv!.key, value: isDeletion ? 'deleted' : kv!.value, checkpoint }
       })
       if (changes.length > 0) return changes
       await source.pause(LOOK_MS)
@@ -136,10 +136,10 @@ export class Copy {
   }
 }
 
-export function mustNotBeBehind(sourceRevision: number, place: Checkpoint): void {
-  if (sourceRevision >= place.revision) return
+export function mustNotBeBehind(sourceRevision: number, checkpoint: Checkpoint): void {
+  if (sourceRevision >= checkpoint.revision) return
   throw new RaftbaseError(
     'CONDITION_FAILED',
-    `the source is at revision ${sourceRevision}, and the target has copied revision ${place.revision} already, so the source was restored or replaced: add --overwrite to copy it as it is now`,
+    `the source is at revision ${sourceRevision}, and the target has copied revision ${checkpoint.revision} already, so the source was restored or replaced: add --overwrite to copy it as it is now`,
   )
 }

@@ -39,19 +39,21 @@ export class LeasedKeys {
   }
 
   /** No transaction may span two of the lists. Keys whose lease has ended in the source are deleted. */
-  *writes(isAlive: (lease: bigint) => boolean, place: Checkpoint): Generator<Change[], void> {
+  *writes(isAlive: (lease: bigint) => boolean, checkpoint: Checkpoint): Generator<Change[], void> {
     const attach = ({ key, lease }: LeasedKey): Change =>
-      isAlive(lease) ? { key, value: 'kept', lease, place } : { key, value: 'deleted', place }
+      isAlive(lease)
+        ? { key, value: 'kept', lease, checkpoint }
+        : { key, value: 'deleted', checkpoint }
     yield this.#plain.map(attach)
     const queues = [...this.#queues.values()]
-    yield queues.flat().map(({ key }) => ({ key, value: 'deleted', place }))
+    yield queues.flat().map(({ key }) => ({ key, value: 'deleted', checkpoint }))
     const rounds: Change[][] = []
     for (const queue of queues) {
       const waiting = queue.filter(({ lease }) => isAlive(lease))
       waiting.sort((a, b) => a.createRevision - b.createRevision)
       for (const [position, { key, value, lease }] of waiting.entries()) {
         rounds[position] ??= []
-        rounds[position].push({ key, value, lease, place })
+        rounds[position].push({ key, value, lease, checkpoint })
       }
     }
     yield* rounds

@@ -24,12 +24,12 @@ export class MachineLogs {
   }
 
   /** No transaction may span two of the lists. */
-  *writes(place: Checkpoint): Generator<Change[], void> {
+  *writes(checkpoint: Checkpoint): Generator<Change[], void> {
     for (const { key } of this.#entries.toSorted((a, b) => a.modRevision - b.modRevision)) {
-      yield [{ key, value: 'kept', place }]
+      yield [{ key, value: 'kept', checkpoint }]
     }
-    yield this.#counters.map(({ key }) => ({ key, value: 'deleted', place }))
-    yield this.#counters.map((counter) => ({ ...counter, place }))
+    yield this.#counters.map(({ key }) => ({ key, value: 'deleted', checkpoint }))
+    yield this.#counters.map((counter) => ({ ...counter, checkpoint }))
   }
 }
 

@@ -80,7 +80,7 @@ export async function migrate(options: MigrationOptions): Promise<Switched> {
 async function follow(copy: Copy): Promise<never> {
   for (;;) {
     await copy.catchUp()
-    copy.report({ type: 'inStep', revision: copy.target.place.revision })
+    copy.report({ type: 'inStep', revision: copy.target.checkpoint.revision })
     await copy.source.pause(FOLLOW_MS)
     await copy.target.mustOwn()
   }
@@ -157,8 +157,8 @@ async function claim(claimed: Claim): Promise<Copy> {
     }
     await mustBeResumable(claimed, { ...books, owner: books.owner })
     if (!(await target.maybeTakeOver(books.owner))) continue
-    report({ type: 'resumed', revision: target.place.revision })
-    if (options.overwrites || target.place.stage === 'switch') await copy.startOver()
+    report({ type: 'resumed', revision: target.checkpoint.revision })
+    if (options.overwrites || target.checkpoint.stage === 'switch') await copy.startOver()
     return copy
   }
   throw new TakenOver()
@@ -207,11 +207,11 @@ async function mustBeResumable(
       `the target holds an unfinished copy of the cluster ${begunFrom}, and --from names ${source.clusterId}: give --from the first one, or --to a new cluster`,
     )
   }
-  const place = decodeCheckpoint(books.place?.value)
+  const checkpoint = decodeCheckpoint(books.checkpoint?.value)
   if (options.overwrites) return
-  mustNotBeBehind(await currentRevision(source), place)
+  mustNotBeBehind(await currentRevision(source), checkpoint)
   // Every write of a copy updates the checkpoint, so a newer key was written by another client.
-  const movedAt = books.place!.modRevision
+  const movedAt = books.checkpoint!.modRevision
   if (books.revision === movedAt) return
   for await (const page of pagesOf(side, { keysOnly: true })) {
     const newer = page.filter(
@@ -220,7 +220,7 @@ async function mustBeResumable(
     if (newer.length === 0) continue
     // An earlier run is still copying and has updated the checkpoint since. The switch compares all
     // keys anyway.
-    if ((await readBooks(side)).place?.modRevision !== movedAt) return
+    if ((await readBooks(side)).checkpoint?.modRevision !== movedAt) return
     throw changedByOthers(newer[0]!.key)
   }
 }

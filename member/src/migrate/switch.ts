@@ -36,12 +36,12 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
   // Each lease that expires in the source takes one more revision there, which a watcher may still
   // see.
   await target.raise(source.revision + grants.size + 2)
-  await target.moveTo({ ...target.place, stage: 'switch' })
-  for (const changes of machines.writes(target.place)) await target.write(changes)
+  await target.moveTo({ ...target.checkpoint, stage: 'switch' })
+  for (const changes of machines.writes(target.checkpoint)) await target.write(changes)
   const leases = new KeptLeases(target.side, grants)
   try {
     await leases.grant()
-    for (const changes of leased.writes((id) => grants.has(id), target.place)) {
+    for (const changes of leased.writes((id) => grants.has(id), target.checkpoint)) {
       await target.write(changes)
     }
     await mustBeQuiet()
@@ -85,7 +85,7 @@ async function compare(
   { source, target, report }: Copy,
   machines: MachineLogs,
 ): Promise<LeasedKeys> {
-  const { revision } = target.place
+  const { revision } = target.checkpoint
   const leased = new LeasedKeys()
   const total = await countKeys(source, { revision: BigInt(revision) })
   let keys = 0

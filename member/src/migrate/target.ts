@@ -35,12 +35,12 @@ export interface Change {
   readonly value: Uint8Array | 'deleted' | 'kept'
   readonly lease?: bigint
   /** The checkpoint once this change is made. */
-  readonly place: Checkpoint
+  readonly checkpoint: Checkpoint
 }
 
 export interface Books {
   readonly owner: KeyValue | undefined
-  readonly place: KeyValue | undefined
+  readonly checkpoint: KeyValue | undefined
   /** The target's revision when the keys were read. */
   readonly revision: number
 }
@@ -84,29 +84,29 @@ export class Target {
     this.#report = options.report
   }
 
-  get place(): Checkpoint {
+  get checkpoint(): Checkpoint {
     return decodeCheckpoint(this.#placeBytes)
   }
 
   /** Claims an empty target. Returns false, and changes nothing, if the target has a key. */
-  async maybeBegin(place: Checkpoint): Promise<boolean> {
-    const placeBytes = this.#encode(place)
-    const answer = await this.#txn(
+  async maybeBegin(checkpoint: Checkpoint): Promise<boolean> {
+    const placeBytes = this.#encode(checkpoint)
+    const response = await this.#txn(
       [createdAt(ALL_KEYS, 0)],
       [put({ key: OWNER_KEY, value: this.#owner }), put({ key: PLACE_KEY, value: placeBytes })],
     )
     this.#placeBytes = placeBytes
-    return answer.succeeded || this.#isOwner(booksOf(answer))
+    return response.succeeded || this.#isOwner(booksOf(response))
   }
 
   /** Takes the target from the run that `owner` names, or from a later one. Returns false if that migration has ended. */
   async maybeTakeOver(owner: KeyValue): Promise<boolean> {
-    const answer = await this.#txn(
+    const response = await this.#txn(
       [createdAt({ key: OWNER_KEY }, owner.createRevision)],
       [...READ_BOOKS, put({ key: OWNER_KEY, value: this.#owner })],
     )
-    this.#placeBytes = booksOf(answer).place?.value ?? new Uint8Array(0)
-    return answer.succeeded
+    this.#placeBytes = booksOf(response).checkpoint?.value ?? new Uint8Array(0)
+    return response.succeeded
   }
 
   async mustOwn(): Promise<void> {
@@ -123,7 +123,7 @@ export class Target {
     for (let from = 0; from < changes.length; ) {
       const batch = firstBatch(changes.slice(from, from + this.#batchKeysMax))
       try {
-        await this.#commit(batch, batch.at(-1)!.place)
+        await this.#commit(batch, batch.at(-1)!.checkpoint)
         from += batch.length
       } catch (error) {
         if (!hasCode(error, 'REQUEST_TOO_LARGE')) throw error
@@ -133,8 +133,8 @@ export class Target {
     }
   }
 
-  moveTo(place: Checkpoint): Promise<void> {
-    return this.#commit([], place)
+  moveTo(checkpoint: Checkpoint): Promise<void> {
+    return this.#commit([], checkpoint)
   }
 
   /** Raises the target's revision to at least `revision`. */
@@ -178,11 +178,11 @@ export class Target {
   /** Removes the bookkeeping keys, which makes the target an ordinary cluster. */
   async release(): Promise<void> {
     const before = await this.#mustBeUntouched()
-    const answer = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(PLACE_KEY)])
-    if (answer.succeeded) return
+    const response = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(PLACE_KEY)])
+    if (response.succeeded) return
     // If both keys vanished in the very next revision, an earlier attempt succeeded and its
     // response was lost. Another run would have had to take over first.
-    const { owner, revision } = booksOf(answer)
+    const { owner, revision } = booksOf(response)
     if (owner !== undefined || revision !== before + 1) throw new TakenOver()
   }
 
@@ -197,17 +197,18 @@ export class Target {
     )
   }
 
-  async #commit(changes: readonly Change[], place: Checkpoint): Promise<void> {
+  async #commit(changes: readonly Change[], checkpoint: Checkpoint): Promise<void> {
     // The changes belong to `place.revision`, or to the revision after it.
-    await this.raise(place.revision + 1)
-    const placeBytes = this.#encode(place)
+    await this.raise(checkpoint.revision + 1)
+    const placeBytes = this.#encode(checkpoint)
     // A transaction may write each key only once.
     const latest = new Map(changes.map((change) => [keyText(change.key), change]))
     const ops = [...Array.from(latest.values(), opOf), put({ key: PLACE_KEY, value: placeBytes })]
-    const answer = await this.#txn(this.#guards(), ops)
-    if (!answer.succeeded) {
-      const books = booksOf(answer)
-      const hasHappened = books.place !== undefined && equalBytes(books.place.value, placeBytes)
+    const response = await this.#txn(this.#guards(), ops)
+    if (!response.succeeded) {
+      const books = booksOf(response)
+      const hasHappened =
+        books.checkpoint !== undefined && equalBytes(books.checkpoint.value, placeBytes)
       if (!hasHappened || !this.#isOwner(books)) throw new TakenOver()
     }
     this.#placeBytes = placeBytes
@@ -232,8 +233,8 @@ export class Target {
     return owner !== undefined && equalBytes(owner.value, this.#owner)
   }
 
-  #encode(place: Checkpoint): Uint8Array {
-    return encodeCheckpoint(place, `${this.#run}-${++this.#writeCount}`)
+  #encode(checkpoint: Checkpoint): Uint8Array {
+    return encodeCheckpoint(checkpoint, `${this.#run}-${++this.#writeCount}`)
   }
 }
 
@@ -265,10 +266,10 @@ const READ_BOOKS: kv.RequestOp[] = [OWNER_KEY, PLACE_KEY].map((key) => ({
  * Extracts the bookkeeping keys from the response of a branch that begins with READ_BOOKKEEPING.
  */
 function booksOf({ header, responses }: kv.TxnResponse): Books {
-  const [owner, place] = responses.map(({ response }) =>
+  const [owner, checkpoint] = responses.map(({ response }) =>
     response?.type === 'responseRange' ? response.value.kvs[0] : undefined,
   )
-  return { owner, place, revision: header?.revision ?? 0 }
+  return { owner, checkpoint, revision: header?.revision ?? 0 }
 }
 
 function opOf({ key, value, lease = 0n }: Change): kv.RequestOp {

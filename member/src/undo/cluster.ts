@@ -90,12 +90,12 @@ export class Cluster {
   async revision(timeMs?: number): Promise<Revision> {
     const query = timeMs === undefined ? '' : `?time=${encodeURIComponent(showTime(timeMs))}`
     const path = `/v1/revision${query}`
-    const answer = (await this.#ask((apiUrl) =>
+    const response = (await this.#ask((apiUrl) =>
       this.#rest.request({ method: 'GET', apiUrl, path }),
     )) as Revision
-    const { clusterId, lineage = answer.lineage } = (this.#identity ??= answer)
-    if (answer.clusterId !== clusterId || answer.lineage !== lineage) throw mismatch()
-    return answer
+    const { clusterId, lineage = response.lineage } = (this.#identity ??= response)
+    if (response.clusterId !== clusterId || response.lineage !== lineage) throw mismatch()
+    return response
   }
 
   async call<Request, Response extends { readonly header: ResponseHeader | undefined }>(
@@ -161,9 +161,9 @@ export class Cluster {
       const failed: Failed[] = []
       for (const url of this.#apiUrls) {
         try {
-          const answer = await request(url)
+          const response = await request(url)
           this.#apiUrls = [...new Set([url, ...this.#apiUrls])]
-          return answer
+          return response
         } catch (error) {
           if (lacksRoute(error)) {
             const message = `the member at ${url} is too old for undo: upgrade it, or give --endpoints a newer one`

@@ -78,9 +78,9 @@ export class Writer {
   async #attempt(
     batch: readonly Change[],
   ): Promise<'conflict' | 'leaseGone' | 'tooLarge' | undefined> {
-    let answer: kv.TxnResponse
+    let response: kv.TxnResponse
     try {
-      answer = await this.#cluster.call(WRITE, transactionOf(batch))
+      response = await this.#cluster.call(WRITE, transactionOf(batch))
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) {
         await markGoneLeases(this.#cluster, batch)
@@ -90,13 +90,13 @@ export class Writer {
       if (hasCode(error, 'OUTCOME_UNKNOWN')) for (const change of batch) change.status = 'unknown'
       throw error
     }
-    if (!answer.succeeded) {
+    if (!response.succeeded) {
       await this.#readBack(batch)
       return 'conflict'
     }
     for (const change of batch) change.status = 'done'
     this.batchCount++
-    this.lastRevision = Math.max(this.lastRevision, answer.header!.revision)
+    this.lastRevision = Math.max(this.lastRevision, response.header!.revision)
     return undefined
   }
 

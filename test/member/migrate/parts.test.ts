@@ -120,9 +120,9 @@ async function side(name: 'source' | 'target', report: (type: string) => void = 
 }
 
 test('each outage of a side is reported, and so is its return', async () => {
-  const told: string[] = []
+  const reported: string[] = []
   const [source, member] = await side('source', (type) => {
-    told.push(type)
+    reported.push(type)
     member.leader = member.memberId
   })
   await currentRevision(source)
@@ -130,7 +130,7 @@ test('each outage of a side is reported, and so is its return', async () => {
     member.leader = undefined
     await currentRevision(source)
   }
-  expect(told).toEqual(['away', 'back', 'away', 'back'])
+  expect(reported).toEqual(['away', 'back', 'away', 'back'])
 })
 
 const keysOf = ({ store }: ApplyingMember): unknown[] =>
@@ -159,7 +159,7 @@ test('a running copy equals its source again after each change, and after it sta
     const [copied, original] = [to, from].map(
       ({ store }) => store.get(Buffer.from('a'))!.modRevision,
     )
-    expect([copied! > original!, target.place.revision]).toEqual([true, from.store.revision])
+    expect([copied! > original!, target.checkpoint.revision]).toEqual([true, from.store.revision])
     expect(to.store.get(Buffer.from('a'))!.version).toBe(1)
   }
 })

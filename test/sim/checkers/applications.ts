@@ -52,10 +52,10 @@ export type Told =
 
 export interface Call {
   readonly via: string
-  readonly ask: Ask
+  readonly request: Ask
   /** The newest revision that any client had seen when the request was sent. */
   readonly seen: number
-  readonly told: Told
+  readonly response: Told
 }
 
 const encoder = new TextEncoder()
@@ -82,12 +82,12 @@ function rowAt(store: Store, key: string, revision: number): Row | undefined {
 }
 
 function problemOf(
-  { ask, told, seen }: Call,
+  { request, response, seen }: Call,
   at: RowAt,
   { store, keys }: { readonly store: Store; readonly keys: readonly string[] },
 ): string | undefined {
-  const { revision } = told
-  const isSerializable = ask.type === 'range' && ask.isSerializable
+  const { revision } = response
+  const isSerializable = request.type === 'range' && request.isSerializable
   if (revision < seen && !isSerializable) return `an answer older than revision ${seen}`
   // The state before a write cannot be read if that write is the oldest revision left.
   if (revision - 1 < Math.max(1, store.compactRevision)) return undefined
@@ -96,32 +96,41 @@ function problemOf(
       .filter((key) => key >= from && key < to)
       .map((key) => at(key, when))
       .filter((row) => row !== undefined)
-  switch (ask.type) {
+  switch (request.type) {
     case 'range': {
-      const when = ask.revision === 0 ? revision : ask.revision
-      if (when < store.compactRevision || told.type !== 'range') return undefined
-      const all = within(ask.from, ask.to, when)
-      const rows = ask.limit === 0 ? all : all.slice(0, ask.limit)
+      const when = request.revision === 0 ? revision : request.revision
+      if (when < store.compactRevision || response.type !== 'range') return undefined
+      const all = within(request.from, request.to, when)
+      const rows = request.limit === 0 ? all : all.slice(0, request.limit)
       const expected = { rows, count: all.length, more: rows.length < all.length }
-      const { count, more } = told
-      const isSame = JSON.stringify({ rows: told.rows, count, more }) === JSON.stringify(expected)
+      const { count, more } = response
+      const isSame =
+        JSON.stringify({ rows: response.rows, count, more }) === JSON.stringify(expected)
       return isSame ? undefined : `a range that was ${JSON.stringify(expected)}`
     }
     case 'swap': {
-      if (told.type !== 'swap') return undefined
-      const before = at(ask.keys[0], told.succeeded ? revision - 1 : revision)?.modRevision ?? 0
-      if ((before === ask.modRevision) !== told.succeeded) return `a guard of revision ${before}`
-      if (!told.succeeded) return undefined
-      const isThere = ask.keys.every((key) => at(key, revision)?.value === ask.value)
+      if (response.type !== 'swap') return undefined
+      const before =
+        at(request.keys[0], response.succeeded ? revision - 1 : revision)?.modRevision ?? 0
+      if ((before === request.modRevision) !== response.succeeded)
+        return `a guard of revision ${before}`
+      if (!response.succeeded) return undefined
+      const isThere = request.keys.every((key) => at(key, revision)?.value === request.value)
       return isThere ? undefined : 'half of a transaction'
     }
     case 'delete': {
-      if (told.type !== 'delete') return undefined
-      const before = within(ask.from, ask.to, told.deleted > 0 ? revision - 1 : revision).length
-      if (before !== told.deleted) return `a delete of ${before} keys`
-      return within(ask.from, ask.to, revision).length === 0 ? undefined : 'a delete that left keys'
+      if (response.type !== 'delete') return undefined
+      const before = within(
+        request.from,
+        request.to,
+        response.deleted > 0 ? revision - 1 : revision,
+      ).length
+      if (before !== response.deleted) return `a delete of ${before} keys`
+      return within(request.from, request.to, revision).length === 0
+        ? undefined
+        : 'a delete that left keys'
     }
     default:
-      return unreachable(ask)
+      return unreachable(request)
   }
 }

@@ -44,8 +44,8 @@ describe('against brute force', () => {
       for (let seed = 0; seed < 1500; seed++) {
         const operations = smallHistory(seed, perturbation, 1)
         const expected = bruteForce(operations)
-        const verdict = checkLinearizable(operations)
-        expect(verdict.accepted, `seed ${seed}\n${show(operations)}`).toBe(expected)
+        const result = checkLinearizable(operations)
+        expect(result.accepted, `seed ${seed}\n${show(operations)}`).toBe(expected)
         accepted += Number(expected)
       }
       // Both results must occur, or the comparison would prove nothing.
@@ -67,8 +67,8 @@ describe('against brute force', () => {
         unknownOneIn: 0,
         perturbation,
       })
-      const verdict = checkLinearizable(operations)
-      expect(verdict.accepted, `seed ${seed}\n${show(operations)}`).toBe(bruteForce(operations))
+      const result = checkLinearizable(operations)
+      expect(result.accepted, `seed ${seed}\n${show(operations)}`).toBe(bruteForce(operations))
     }
   })
 
@@ -76,8 +76,8 @@ describe('against brute force', () => {
     for (let seed = 0; seed < 3000; seed++) {
       const operations = smallHistory(seed, PERTURBATIONS[seed % PERTURBATIONS.length]!, 2)
       if (!bruteForce(operations)) continue
-      const verdict = checkLinearizable(operations)
-      expect(verdict.accepted, `seed ${seed}\n${show(operations)}`).toBe(true)
+      const result = checkLinearizable(operations)
+      expect(result.accepted, `seed ${seed}\n${show(operations)}`).toBe(true)
     }
   })
 })
@@ -107,9 +107,9 @@ class Story {
     return this.start(name, request).end(name, response)
   }
 
-  verdict(): string {
-    const verdict = checkLinearizable(this.#history.operations)
-    return verdict.accepted ? 'accepted' : verdict.explanation
+  result(): string {
+    const result = checkLinearizable(this.#history.operations)
+    return result.accepted ? 'accepted' : result.explanation
   }
 }
 
@@ -152,7 +152,7 @@ describe('histories that a single store can produce', () => {
       .whole('c', put('2'), written(2))
       .whole('d', get(), read(2, ['2', 2]))
       .whole('e', get(), read(3, ['1', 3, 2, 2]))
-    expect(story.verdict()).toBe('accepted')
+    expect(story.result()).toBe('accepted')
   })
 
   test('an unknown put never takes effect', () => {
@@ -160,7 +160,7 @@ describe('histories that a single store can produce', () => {
       .whole('a', put('1'), 'unknown')
       .whole('b', put('2'), written(2))
       .whole('c', get(), read(9, ['2', 2]))
-    expect(story.verdict()).toBe('accepted')
+    expect(story.result()).toBe('accepted')
   })
 
   test('an unknown put that no client read explains a version', () => {
@@ -168,7 +168,7 @@ describe('histories that a single store can produce', () => {
       .whole('a', put('1'), written(2))
       .whole('b', put('2'), 'unknown')
       .whole('c', put('3'), written(4, 3, 2))
-    expect(story.verdict()).toBe('accepted')
+    expect(story.result()).toBe('accepted')
   })
 
   test('an unknown delete explains a key that is created again', () => {
@@ -179,7 +179,7 @@ describe('histories that a single store can produce', () => {
       .whole('d', put('2'), written(4))
       .whole('e', remove(), removed(5))
       .whole('f', remove(), removed(5, 0))
-    expect(story.verdict()).toBe('accepted')
+    expect(story.result()).toBe('accepted')
   })
 
   test('a read that overlaps a put may or may not see it', () => {
@@ -188,7 +188,7 @@ describe('histories that a single store can produce', () => {
       .whole('b', get(), read(1))
       .whole('c', get(), read(2, ['1', 2]))
       .end('a', written(2))
-    expect(story.verdict()).toBe('accepted')
+    expect(story.result()).toBe('accepted')
   })
 
   test('a serializable read may be stale', () => {
@@ -197,7 +197,7 @@ describe('histories that a single store can produce', () => {
       .whole('b', put('2'), written(3, 2, 2))
       .whole('c', { type: 'get', key: 'x', serializable: true }, read(2, ['1', 2]))
       .whole('d', { type: 'get', key: 'x', serializable: true }, read(1))
-    expect(story.verdict()).toBe('accepted')
+    expect(story.result()).toBe('accepted')
   })
 })
 
@@ -279,7 +279,7 @@ describe('histories that no store can produce', () => {
     ['equal values', first().whole('b', put('1'), written(3, 2, 2)), 'equal values'],
   ]
   test.each(cases)('%s', (_name, story, says) => {
-    expect(story.verdict()).toContain(says)
+    expect(story.result()).toContain(says)
   })
 })
 

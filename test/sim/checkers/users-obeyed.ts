@@ -47,7 +47,7 @@ export class UsersObeyed implements Checker {
   }
 
   /** Checks that the user was allowed to read the key that a member returned at this revision. */
-  told(login: string, key: string, revision: number): void {
+  checkRead(login: string, key: string, revision: number): void {
     if (this.#allows(this.#readable.get(revision) ?? new Set(), login, key)) return
     throw new CheckFailure(this.name, `${login} is told of ${key} at revision ${revision}`)
   }

@@ -84,12 +84,12 @@ export class Watched {
   }
 
   /** Checks that `received` is exactly the changes from `nextRevision` to `revision`. */
-  #mustBeAll(told: readonly ToldEvent[], revision: number): void {
+  #mustBeAll(received: readonly ToldEvent[], revision: number): void {
     let next = 0
     for (let at = this.nextRevision; at <= revision; at++) {
       const from = next
-      while (told[next]?.revision === at) next++
-      const here = told.slice(from, next).toSorted((a, b) => (a.key < b.key ? -1 : 1))
+      while (received[next]?.revision === at) next++
+      const here = received.slice(from, next).toSorted((a, b) => (a.key < b.key ? -1 : 1))
       const expected = this.#expected(at)
       if (expected === undefined) continue
       const isSame =
@@ -100,8 +100,8 @@ export class Watched {
       this.#fail(`is told of revision ${at}: ${what}`)
     }
     const { nextRevision } = this
-    if (next < told.length) {
-      const what = `${told[next]!.revision} out of order or again`
+    if (next < received.length) {
+      const what = `${received[next]!.revision} out of order or again`
       this.#fail(`is told of revision ${what}, from ${nextRevision} to ${revision}`)
     }
     this.nextRevision = Math.max(nextRevision, revision + 1)
