@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import * as library from '../../member/src/sdk/index.ts'
-import { COUNTER, load, PADDING } from '../member/sdk/embed/support/machine-load.ts'
+import { COUNTER, load, PADDING } from '../member/sdk/machine/machine-load.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { checkOutRelease } from '../support/released.ts'
 

@@ -13,7 +13,7 @@ import { DEADLINE_MS } from '../../support/eventually.ts'
 import { freePorts } from '../../support/free-ports.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import { ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
-import { COUNTER } from '../sdk/embed/support/machine-load.ts'
+import { COUNTER } from '../sdk/machine/machine-load.ts'
 
 const AS_ROOT = ['--user=root', `--password=${ROOT_LOGIN.password}`, '--interval=50ms']
 const PATIENT = { timeoutMs: DEADLINE_MS }

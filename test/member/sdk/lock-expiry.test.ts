@@ -3,18 +3,18 @@
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/caller.ts'
-import type { Channel } from '../../../../member/src/client/channel.ts'
-import { Cluster } from '../../../../member/src/sdk/cluster.ts'
-import { CAMPAIGN, LEASE_GRANT } from '../../../../member/src/client/methods.ts'
-import type { Held } from '../../../../member/src/sdk/locks.ts'
-import { OK } from '../../../../member/src/grpc/status.ts'
-import { encodeCampaignResponse, newLeaderKey } from '../../../../member/src/wire/election.gen.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import type { Channel } from '../../../member/src/client/channel.ts'
+import { Cluster } from '../../../member/src/sdk/cluster.ts'
+import { CAMPAIGN, LEASE_GRANT } from '../../../member/src/client/methods.ts'
+import type { Held } from '../../../member/src/sdk/locks.ts'
+import { OK } from '../../../member/src/grpc/status.ts'
+import { encodeCampaignResponse, newLeaderKey } from '../../../member/src/wire/election.gen.ts'
 import {
   encodeLeaseGrantResponse,
   newLeaseGrantResponse,
-} from '../../../../member/src/wire/lease.gen.ts'
-import { ManualTimers } from '../../../support/manual-timers.ts'
+} from '../../../member/src/wire/lease.gen.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 
 const TTL_SECONDS = 2
 

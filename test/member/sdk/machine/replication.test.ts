@@ -3,7 +3,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { connect, type MachineDefinition, startMember } from '../../../../member/src/sdk/index.ts'
-import { settingsOf, sharedMember, startEmbedded } from './support/embedded.ts'
+import { settingsOf, sharedMember, startEmbedded } from '../embed/support/embedded.ts'
 
 const emptied = sharedMember()
 

@@ -1,8 +1,8 @@
 // A machine runs in bounded space, whatever the limits of its members are.
 
 import { expect, test } from 'vitest'
-import { startEmbedded } from './support/embedded.ts'
-import { COUNTER, load, PADDING } from './support/machine-load.ts'
+import { startEmbedded } from '../embed/support/embedded.ts'
+import { COUNTER, load, PADDING } from './machine-load.ts'
 
 test('twice the quota passes through a machine, and other keys keep their history', async () => {
   const limits = { quotaBackendBytes: 6 * 2 ** 20, maxRequestBytes: 100_000, maxTxnOps: 8 }

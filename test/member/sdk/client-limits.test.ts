@@ -2,12 +2,12 @@
 // Each limit is exceeded several times.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { systemTimers } from '../../../../lib/clock.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/caller.ts'
-import { Http2Channel } from '../../../../member/src/client/http2-channel.ts'
-import { Keys } from '../../../../member/src/sdk/keys.ts'
-import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
-import { sharedMember } from './support/embedded.ts'
+import { systemTimers } from '../../../lib/clock.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
+import { Keys } from '../../../member/src/sdk/keys.ts'
+import { Machine } from '../../../member/src/sdk/machine/machine.ts'
+import { sharedMember } from './embed/support/embedded.ts'
 
 const SUM = {
   name: 'sum',

@@ -10,7 +10,7 @@ import { Keys } from '../../../../member/src/sdk/keys.ts'
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
 import { startMember } from '../../../../member/src/sdk/index.ts'
 import { status } from '../../../../member/src/grpc/status.ts'
-import { settingsOf } from './support/embedded.ts'
+import { settingsOf } from '../embed/support/embedded.ts'
 
 const SUM = {
   name: 'sum',

@@ -1,8 +1,8 @@
 // Tests lists of more keys than one response holds.
 
 import { expect, test } from 'vitest'
-import type { Keys } from '../../../../member/src/sdk/keys.ts'
-import { sharedMember } from './support/embedded.ts'
+import type { Keys } from '../../../member/src/sdk/keys.ts'
+import { sharedMember } from './embed/support/embedded.ts'
 
 const emptied = sharedMember()
 

@@ -2,13 +2,8 @@
 // values, and the name that was probably meant.
 
 import { expect, onTestFinished, test } from 'vitest'
-import {
-  type Cluster,
-  connect,
-  RaftbaseError,
-  startMember,
-} from '../../../../member/src/sdk/index.ts'
-import { settingsOf, sharedMember } from './support/embedded.ts'
+import { type Cluster, connect, RaftbaseError, startMember } from '../../../member/src/sdk/index.ts'
+import { settingsOf, sharedMember } from './embed/support/embedded.ts'
 
 const emptied = sharedMember()
 

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect } from '../../../../member/src/sdk/index.ts'
 import { expectAtMostNightly } from '../../../support/nightly.ts'
 import { ProcessCluster } from '../../../support/process-cluster.ts'
-import { COUNTER, load, PADDING } from './support/machine-load.ts'
+import { COUNTER, load, PADDING } from './machine-load.ts'
 
 vi.setConfig({ testTimeout: 900_000 })
 

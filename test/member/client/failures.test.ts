@@ -1,10 +1,10 @@
 // Tests how a refused request is reported to a program: with a code, and not in etcd's words.
 
 import { expect, test } from 'vitest'
-import { RaftbaseError } from '../../../../lib/errors.ts'
-import { errorOf } from '../../../../member/src/client/failures.ts'
-import { failureStatus, refusalStatus } from '../../../../member/src/etcd-api/error-map.ts'
-import type { Status } from '../../../../member/src/grpc/status.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { errorOf } from '../../../member/src/client/failures.ts'
+import { failureStatus, refusalStatus } from '../../../member/src/etcd-api/error-map.ts'
+import type { Status } from '../../../member/src/grpc/status.ts'
 
 const failed = (code: 'NO_LEADER' | 'TIMEOUT' | 'OUTCOME_UNKNOWN' | 'OVERLOADED'): Status =>
   failureStatus(new RaftbaseError(code, 'x'))!

@@ -1,8 +1,8 @@
 // Tests a connected program against a cluster that requires client certificates.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { connect, type ConnectedCluster, type ClientTls } from '../../../../member/src/sdk/index.ts'
-import { ca, certificateFlags, client, startMember } from '../../../support/secure-member.ts'
+import { connect, type ConnectedCluster, type ClientTls } from '../../../member/src/sdk/index.ts'
+import { ca, certificateFlags, client, startMember } from '../../support/secure-member.ts'
 
 test("a client reads and writes with its certificate, and without one gets the member's reason", async () => {
   const { member } = await startMember(certificateFlags)

@@ -2,8 +2,8 @@
 // programs.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { type Cluster, connect, startMember } from '../../../../member/src/sdk/index.ts'
-import { settingsOf } from './support/embedded.ts'
+import { type Cluster, connect, startMember } from '../../../member/src/sdk/index.ts'
+import { settingsOf } from './embed/support/embedded.ts'
 
 const REQUEST_BYTES = 10_000
 const KEYS_MAX = 128

@@ -7,12 +7,12 @@ import { createSecureServer, createServer as createPlainServer } from 'node:http
 import { createServer as createHttpsServer } from 'node:https'
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { systemTimers } from '../../../../lib/clock.ts'
-import { INADEQUATE_SECURITY } from '../../../../lib/net/http2-refusal.ts'
-import { readTls } from '../../../../member/src/client/credentials.ts'
-import { connect, type ClientTls, type ConnectOptions } from '../../../../member/src/sdk/index.ts'
-import { authority, leaf } from '../../../support/certificates.ts'
-import { ManualTimers } from '../../../support/manual-timers.ts'
+import { systemTimers } from '../../../lib/clock.ts'
+import { INADEQUATE_SECURITY } from '../../../lib/net/http2-refusal.ts'
+import { readTls } from '../../../member/src/client/credentials.ts'
+import { connect, type ClientTls, type ConnectOptions } from '../../../member/src/sdk/index.ts'
+import { authority, leaf } from '../../support/certificates.ts'
+import { ManualTimers } from '../../support/manual-timers.ts'
 
 const [ca, other] = [authority(), authority('other')]
 const own = leaf(ca)

@@ -6,8 +6,8 @@ import {
   type ConnectedCluster,
   RaftbaseError,
   startMember,
-} from '../../../../member/src/sdk/index.ts'
-import { settingsOf } from './support/embedded.ts'
+} from '../../../member/src/sdk/index.ts'
+import { settingsOf } from './embed/support/embedded.ts'
 
 function connected(endpoints: string | readonly string[]): ConnectedCluster {
   const cluster = connect({ endpoints })
