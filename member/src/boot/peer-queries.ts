@@ -3,10 +3,10 @@
 
 import { systemTimers } from '../../../lib/clock.ts'
 import {
-  askCluster,
-  askPeer,
-  type ClusterAnswer,
-  type PeerAnswer,
+  queryCluster,
+  queryMember,
+  type ClusterQueryResponse,
+  type MemberQueryResponse,
   type PeerNetwork,
 } from '../transport/peer-transport.ts'
 
@@ -18,20 +18,20 @@ interface Peer {
 const QUERY_TIMEOUT_MS = 1500
 
 /** Asks the peers whether they know the member with this ID. */
-export function askPeers(
+export function queryMembers(
   network: PeerNetwork,
-  { memberId }: Pick<PeerAnswer, 'memberId'>,
+  { memberId }: Pick<MemberQueryResponse, 'memberId'>,
   members: readonly Peer[],
-): Promise<readonly PeerAnswer[]> {
-  return askAll(members, (url) => askPeer({ ...options(url, network), about: memberId }))
+): Promise<readonly MemberQueryResponse[]> {
+  return askAll(members, (url) => queryMember({ ...options(url, network), about: memberId }))
 }
 
 /** Asks the peers for their cluster's membership. */
 export function askForCluster(
   network: PeerNetwork,
   members: readonly Peer[],
-): Promise<readonly ClusterAnswer[]> {
-  return askAll(members, (url) => askCluster(options(url, network)))
+): Promise<readonly ClusterQueryResponse[]> {
+  return askAll(members, (url) => queryCluster(options(url, network)))
 }
 
 function options(url: string, network: PeerNetwork) {

@@ -318,7 +318,7 @@ export class Wal {
       // failpoint: await walBeforeWrite
       await this.#writer.append(bytes)
       // failpoint: await walAfterFlush
-      // A failure beside this write may have been about its bytes, where a flush is one of the whole file.
+      // An fsync covers the whole file, so a background failure may concern these bytes too.
       this.#throwIfFailed()
       onFsync?.(clock.monotonicMs() - startMs, bytes.length)
     } catch (error) {

@@ -138,7 +138,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'disk.ts',
       'metadata.ts',
       'file-system.ts',
-      'making-room.ts',
+      'reclaim-space.ts',
     ],
     imports: [LIB, LIMITS, WIRE, types('member/src/raft/types.ts')],
   },

@@ -8,7 +8,7 @@
 
 import { hasCode } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
-import type { Seen } from '../../raft/raw-node.ts'
+import type { Watermark } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import { readDirectoryIds, type StoredDirectoryIds, writeDirectoryIds } from '../../wal/metadata.ts'
@@ -16,13 +16,13 @@ import { readDirectoryIds, type StoredDirectoryIds, writeDirectoryIds } from '..
 /** Far more than a cluster has members, those that were replaced included. */
 const PEERS_MAX = 1000
 
-const NO_WATERMARK: Seen = { term: 0, index: 0 }
+const NO_WATERMARK: Watermark = { term: 0, index: 0 }
 
 export class DirectoryIds {
   readonly #fs: FileSystem
   readonly #directory: string
   readonly #peerIds: Map<MemberId, string>
-  readonly #watermarks: Map<MemberId, Seen>
+  readonly #watermarks: Map<MemberId, Watermark>
   readonly #log: Logger
   /** True if the current write failure has already been logged. */
   #hasWarned = false
@@ -65,7 +65,7 @@ export class DirectoryIds {
     this.#own = directoryId
     this.#isStored = options.isStored
     this.#peerIds = new Map(Object.entries(met) as [MemberId, string][])
-    this.#watermarks = new Map(Object.entries(seen) as [MemberId, Seen][])
+    this.#watermarks = new Map(Object.entries(seen) as [MemberId, Watermark][])
   }
 
   get isStored(): boolean {
@@ -99,7 +99,7 @@ export class DirectoryIds {
   }
 
   /** Returns the highest term and index that are recorded for that member's disk. */
-  watermarkOf(member: MemberId): Seen {
+  watermarkOf(member: MemberId): Watermark {
     return this.#watermarks.get(member) ?? NO_WATERMARK
   }
 
@@ -107,7 +107,7 @@ export class DirectoryIds {
    * Raises the recorded watermarks of the peers whose directory IDs are known. They are durable a
    * moment later.
    */
-  raiseWatermarks(all: Iterable<readonly [MemberId, Seen]>): void {
+  raiseWatermarks(all: Iterable<readonly [MemberId, Watermark]>): void {
     let hasChanged = false
     for (const [member, { term, index }] of all) {
       const before = this.watermarkOf(member)
@@ -172,6 +172,6 @@ export class DirectoryIds {
  * Combines two watermarks. The term and the index each stay valid for as long as the disk is the
  * same.
  */
-export function maxWatermark(a: Seen, b: Seen): Seen {
+export function maxWatermark(a: Watermark, b: Watermark): Watermark {
   return { term: Math.max(a.term, b.term), index: Math.max(a.index, b.index) }
 }

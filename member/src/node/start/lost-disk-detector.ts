@@ -7,7 +7,7 @@ import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { clusterIdOf } from '../../../../lib/contracts/identity.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
-import type { RawNode, Seen } from '../../raft/raw-node.ts'
+import type { RawNode, Watermark } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { Evidence, PeerIdentity, Transport } from '../../transport/transport.ts'
 import type { DataDirectory } from './data-directory.ts'
@@ -89,7 +89,7 @@ export class Contacts {
     return watermark.term > 0 ? watermark : undefined
   }
 
-  #watermarkOf(member: MemberId): Seen {
+  #watermarkOf(member: MemberId): Watermark {
     const { directoryIds, raft } = this.#options
     return maxWatermark(directoryIds.watermarkOf(member), raft.watermarkOf(member))
   }
@@ -149,7 +149,7 @@ export class Contacts {
       onDiskLost(knownBy)
       return false
     }
-    if (raft.holds(evidence)) return true
+    if (raft.reachesWatermark(evidence)) return true
     const { lastIndex, term: ownTerm } = own
     onFailure(olderThanAcknowledged({ knownBy, acknowledged: index, lastIndex, term, ownTerm }))
     return false
