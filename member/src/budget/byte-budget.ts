@@ -31,7 +31,7 @@ export const POLL_MS = 10
 const STALLED_POLLS = 200
 const STARVED_POLLS = 2000
 
-/** What one call or REST request of a confined user holds of that user's share. */
+/** The part of a confined user's share that one call or REST request holds. */
 export interface CallShare {
   readonly user: string
   requestBytes: number

@@ -21,7 +21,7 @@ const REOPENED: ReadonlySet<string> = new Set([
 ])
 const NOT_SERVING = status('unavailable', 'etcdserver: member is not serving yet')
 
-/** Whether the member knows a leader, or lost it so recently that an election may be under way. */
+/** True if the member knows a leader, or lost it so recently that an election may be under way. */
 export function expectsLeader(member: ServingMember | undefined, electionMs: number): boolean {
   if (member === undefined) return false
   return member.leader !== undefined || member.leaderSilenceMs < SILENT_ELECTIONS_MAX * electionMs

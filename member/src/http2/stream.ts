@@ -17,7 +17,7 @@ export interface StreamUser {
   closed(): void
 }
 
-/** What a stream needs of its connection. */
+/** The part of a connection that its streams use. */
 export interface StreamCarrier {
   /** The connection's send window, which all streams share. */
   readonly sendWindow: number

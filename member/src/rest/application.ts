@@ -1,4 +1,4 @@
-// What the REST API and the probes need from the program of a managed member.
+// The interface through which the REST API and the probes reach the program of a managed member.
 
 import type { ApplicationReport } from '../../../lib/contracts/application.ts'
 import type { ActivateMachineRequest, Status } from './contract.ts'
