@@ -37,16 +37,16 @@ export class Alarms {
     const { members, nowMs, plan } = this.#cluster
     for (const via of members) {
       for (const one of via.member?.stateMachine.alarms.all ?? [])
-        this.#ask(via, { ...one, action: 'end' })
+        this.#propose(via, { ...one, action: 'end' })
     }
     const via = members[this.#prng.next(members.length)]!
     const alarm = (['NOSPACE', 'CORRUPT'] as const)[this.#prng.next(6)]
     if (!this.#isRaising || nowMs > plan.chaosMs || alarm === undefined || via.member === undefined)
       return
-    this.#ask(via, { action: 'raise', alarm, memberId: via.member.memberId })
+    this.#propose(via, { action: 'raise', alarm, memberId: via.member.memberId })
   }
 
-  #ask({ member, process }: SimMember, change: AlarmChange): void {
+  #propose({ member, process }: SimMember, change: AlarmChange): void {
     if (member === undefined || process === undefined) return
     const { world } = this.#cluster
     const serve = async (): Promise<void> => {

@@ -11,7 +11,7 @@ import type { RangeQuery } from '../../member/src/mvcc/store.ts'
 import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
-import type { Ask, Call, Row, Told } from './checkers/applications.ts'
+import type { Request, Call, Row, Response } from './checkers/applications.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'
 
@@ -70,7 +70,7 @@ export class Applications {
       process.callCount++
       const seen = this.#newest
       try {
-        this.#heed({ via: via.name, request, seen, response: await execute(member, request) })
+        this.#record({ via: via.name, request, seen, response: await execute(member, request) })
       } catch (error) {
         // A refusal and an unknown outcome are both valid responses.
         if (!(error instanceof RaftbaseError)) world.fail(error)
@@ -80,7 +80,7 @@ export class Applications {
     world.schedule({ delayMs: 0.1, owner: process, run: () => world.act(() => void serve()) })
   }
 
-  #heed(call: Call): void {
+  #record(call: Call): void {
     const { request, response } = call
     this.#calls.push(call)
     if (response.type === 'range') {
@@ -93,7 +93,7 @@ export class Applications {
     this.#newest = Math.max(this.#newest, response.revision)
   }
 
-  #draw(): Ask {
+  #draw(): Request {
     const { prng } = this.#options
     const [from, length] = [prng.next(KEYS.length), prng.next(KEYS.length)]
     const span = { from: KEYS[from]!, to: KEYS[from + length] ?? 'b' }
@@ -115,7 +115,7 @@ export class Applications {
 /** The keys, in sorted order. No other client uses them. */
 export const KEYS = Array.from({ length: 8 }, (_, i) => `a${i}`)
 
-async function execute(member: Member, request: Ask): Promise<Told> {
+async function execute(member: Member, request: Request): Promise<Response> {
   switch (request.type) {
     case 'range': {
       const consistency = request.isSerializable ? 'serializable' : 'linearizable'
@@ -140,7 +140,10 @@ async function execute(member: Member, request: Ask): Promise<Told> {
   }
 }
 
-function read({ stateMachine: { store } }: Member, request: Extract<Ask, { type: 'range' }>): Told {
+function read(
+  { stateMachine: { store } }: Member,
+  request: Extract<Request, { type: 'range' }>,
+): Response {
   const { from, to, limit, revision } = request
   const query: RangeQuery = { key: encoder.encode(from), rangeEnd: encoder.encode(to), limit }
   const result = store.range({ ...query, revision })
@@ -158,7 +161,7 @@ function read({ stateMachine: { store } }: Member, request: Extract<Ask, { type:
 }
 
 /** Builds a transaction that writes two keys if the first has not changed since `modRevision`. */
-function swapOf({ keys, modRevision, value }: Extract<Ask, { type: 'swap' }>) {
+function swapOf({ keys, modRevision, value }: Extract<Request, { type: 'swap' }>) {
   const [first, second] = keys.map((key) => encoder.encode(key))
   const put = (key: Uint8Array) =>
     ({ type: 'put', put: { key, value: encoder.encode(value) } }) as const

@@ -21,7 +21,7 @@ import type { Archived } from './checkers/archived.ts'
 
 const CALL = { timeoutMs: 2000, caller: { user: 'root', revision: 0, isOwn: true } }
 const HEAD_ONLY = { after: undefined, keepAfter: undefined, bytesMax: 0 }
-const TELL_MS = 2000
+const NOTIFY_MS = 2000
 const RETRY = { cure: 'try again' }
 
 export type StorageState = 'healthy' | 'slow' | 'away' | 'full' | 'losesAnswers'
@@ -87,7 +87,7 @@ export class SimStore implements ArchiveStore {
 
 export class SimSource implements ArchiveSource {
   readonly #options: PortOptions
-  #tellAtMs = 0
+  #notifyAtMs = 0
 
   constructor(options: PortOptions) {
     this.#options = options
@@ -95,7 +95,7 @@ export class SimSource implements ArchiveSource {
 
   async readLog(request: LogRequest): Promise<LogPage> {
     const { checker } = this.#options
-    this.#maybeTell(request)
+    this.#maybeNotify(request)
     let gone: LogPage | undefined
     for (const via of this.#members()) {
       const page = await this.#ask(via, async (member) => {
@@ -120,10 +120,10 @@ export class SimSource implements ArchiveSource {
     throw unreachable()
   }
 
-  #maybeTell({ keepAfter }: LogRequest): void {
+  #maybeNotify({ keepAfter }: LogRequest): void {
     const { cluster } = this.#options
-    if (cluster.nowMs < this.#tellAtMs) return
-    this.#tellAtMs = cluster.nowMs + TELL_MS
+    if (cluster.nowMs < this.#notifyAtMs) return
+    this.#notifyAtMs = cluster.nowMs + NOTIFY_MS
     for (const via of cluster.members) {
       void this.#ask(via, (member) => member.readLog({ ...HEAD_ONLY, keepAfter }, CALL))
     }

@@ -16,7 +16,7 @@ const ARCHIVE_STREAM = 2 ** 50 + 1
 const AUDIT_MS = 10_000
 const STORAGE_FAULTS = ['slow', 'away', 'full', 'losesAnswers'] as const
 
-interface Life {
+interface RunningArchiver {
   readonly process: SimProcess
   readonly archiver: Archiver
 }
@@ -51,7 +51,7 @@ export class Archivers {
   readonly #checker: Archived
   readonly #prng: SeededPrng
   readonly #policy: ArchivePolicy
-  readonly #lives: Life[] = []
+  readonly #running: RunningArchiver[] = []
   #storageState: StorageState = 'healthy'
   #isHealed = false
 
@@ -83,8 +83,8 @@ export class Archivers {
   heal(): void {
     this.#isHealed = true
     this.#storageState = 'healthy'
-    for (const { process } of this.#lives.splice(1)) process.kill()
-    if (this.#lives.length === 0) this.#launch()
+    for (const { process } of this.#running.splice(1)) process.kill()
+    if (this.#running.length === 0) this.#launch()
   }
 
   /**
@@ -95,7 +95,7 @@ export class Archivers {
     // Early faults can leave a new cluster at level 0 until an administrator finalizes it.
     const levels = this.#cluster.current.flatMap(({ member }) => member?.stateMachine.level ?? [])
     if (Math.max(...levels) === 0 && this.#checker.counts.log === 0) return undefined
-    const report = this.#lives[0]!.archiver.report()
+    const report = this.#running[0]!.archiver.report()
     const { windows = [], gaps = [] } = this.#checker.store.timelines[0] ?? {}
     const reached = windows.at(-1)?.to.index ?? 0
     const isCalm = report.failures.length === 0 && !report.needsBase && report.lagSeconds < 5
@@ -127,18 +127,18 @@ export class Archivers {
       ),
       failsFast: false,
     })
-    if (this.#lives.push({ process, archiver }) > 1) checker.counts.overlaps++
+    if (this.#running.push({ process, archiver }) > 1) checker.counts.overlaps++
     archiver.run().catch((error: unknown) => world.fail(error))
   }
 
   async #disturbArchivers(): Promise<void> {
-    const [prng, lives] = [this.#prng, this.#lives]
-    while (await this.#wait(prng.next(lives.length === 0 ? 10_000 : 16_000))) {
-      if (lives.length === 0 || (lives.length === 1 && prng.next(2) === 0)) {
+    const [prng, running] = [this.#prng, this.#running]
+    while (await this.#wait(prng.next(running.length === 0 ? 10_000 : 16_000))) {
+      if (running.length === 0 || (running.length === 1 && prng.next(2) === 0)) {
         this.#launch()
         continue
       }
-      const { process, archiver } = lives.splice(prng.next(lives.length), 1)[0]!
+      const { process, archiver } = running.splice(prng.next(running.length), 1)[0]!
       const isKilled = prng.next(4) > 0
       this.#cluster.log(`an archiver is ${isKilled ? 'killed' : 'stopped'}`)
       if (isKilled) process.kill()

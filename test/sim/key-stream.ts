@@ -4,10 +4,10 @@
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { KeyChange, KeyListener, KeyWatch } from '../../member/src/node/key-node.ts'
 import { Keys } from '../../member/src/node/requests/keys.ts'
-import { type ToldEvent, Watched } from './checkers/watched.ts'
+import { type ReceivedEvent, Watched } from './checkers/watched.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
-import type { Stream, WatchContext, Wish } from './stream.ts'
+import type { Stream, WatchContext, WatchSpec } from './stream.ts'
 
 /** The pause before a client reads more changes. Most clients keep up. */
 const READ_MS = [0, 0, 30, 500]
@@ -20,7 +20,7 @@ export class KeyStream implements Stream, KeyListener {
   readonly over: Promise<void>
   readonly #context: WatchContext
   readonly #process: SimProcess
-  readonly #wish: Wish
+  readonly #spec: WatchSpec
   readonly #readMs: number
   #onOver: () => void = () => undefined
   #watch: KeyWatch | undefined
@@ -32,12 +32,12 @@ export class KeyStream implements Stream, KeyListener {
 
   constructor(
     context: WatchContext,
-    { via, wish, stayMs }: { via: SimMember; wish: Wish; stayMs: number },
+    { via, spec, stayMs }: { via: SimMember; spec: WatchSpec; stayMs: number },
   ) {
     const { world, prng } = context
     this.#context = context
     this.via = via
-    this.#wish = wish
+    this.#spec = spec
     this.#readMs = READ_MS[prng.next(READ_MS.length)]!
     this.over = new Promise((resolve) => {
       this.#onOver = resolve
@@ -54,10 +54,10 @@ export class KeyStream implements Stream, KeyListener {
     world.schedule({ delayMs: stayMs, owner: process, run: () => world.act(leave) })
   }
 
-  get wishes(): readonly Wish[] {
+  get specs(): readonly WatchSpec[] {
     if (this.#isLost) return []
     const { nextRevision } = this.#watched ?? {}
-    return [{ ...this.#wish, startRevision: nextRevision ?? this.#wish.startRevision }]
+    return [{ ...this.#spec, startRevision: nextRevision ?? this.#spec.startRevision }]
   }
 
   get isBehind(): boolean {
@@ -68,7 +68,7 @@ export class KeyStream implements Stream, KeyListener {
     this.eventCount += changes.length
     this.#context.world.touch()
     try {
-      this.#watched!.events(changes.map(toldEvent), undefined)
+      this.#watched!.events(changes.map(receivedEvent), undefined)
     } catch (error) {
       // If the error were thrown into the member, it would look like the member's own failure.
       this.#context.world.fail(error)
@@ -87,7 +87,7 @@ export class KeyStream implements Stream, KeyListener {
     } catch (error) {
       this.#context.world.fail(error)
     }
-    this.#startAnew()
+    this.#startOver()
   }
 
   ended(): void {
@@ -98,7 +98,7 @@ export class KeyStream implements Stream, KeyListener {
   #begin(): void {
     const { member } = this.via
     if (member === undefined) return this.ended()
-    const { range, startRevision } = this.#wish
+    const { range, startRevision } = this.#spec
     const prefix = encoder.encode(range.from === '\0' ? '' : range.from)
     try {
       const since = startRevision === 0 ? {} : { since: startRevision - 1 }
@@ -107,12 +107,12 @@ export class KeyStream implements Stream, KeyListener {
       this.#watch = new Keys(() => member).watch({ prefix, ...since }, this)
     } catch (error) {
       if (!(error instanceof RaftbaseError)) throw error
-      this.#startAnew()
+      this.#startOver()
     }
   }
 
   /** Ends the stream. The client reads the current state and continues from there. */
-  #startAnew(): void {
+  #startOver(): void {
     this.#isLost = true
     this.ended()
   }
@@ -120,11 +120,11 @@ export class KeyStream implements Stream, KeyListener {
   #watcher(nextRevision: number): Watched {
     const { chronicle, keepsHistory } = this.#context
     const who = `a reader of changes of ${this.via.name}`
-    return new Watched({ chronicle, range: this.#wish.range, keepsHistory, nextRevision, who })
+    return new Watched({ chronicle, range: this.#spec.range, keepsHistory, nextRevision, who })
   }
 }
 
-function toldEvent({ key, modRevision, kv }: KeyChange): ToldEvent {
+function receivedEvent({ key, modRevision, kv }: KeyChange): ReceivedEvent {
   const after = kv && { ...kv, value: decoder.decode(kv.value), lease: undefined }
   return { key: decoder.decode(key), revision: modRevision, after, before: undefined }
 }

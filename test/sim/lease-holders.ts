@@ -71,7 +71,7 @@ export class LeaseHolders {
       // The lease may have been granted anyway, and will then expire.
       if (response === undefined) continue
       const ttlMs = 1000 * Number(decodeLeaseGrantResponse(response).TTL)
-      await this.#hangKeys(ID)
+      await this.#attachKeys(ID)
       await this.#renew(ID, ttlMs)
       if (this.#isStopped || prng.next(3) > 0) continue
       onLease({ type: 'revoking', id: toLease(ID) })
@@ -79,7 +79,7 @@ export class LeaseHolders {
     }
   }
 
-  async #hangKeys(lease: bigint): Promise<void> {
+  async #attachKeys(lease: bigint): Promise<void> {
     const { prng } = this.#options
     for (let left = prng.next(4); left > 0; left--) {
       // The key may be attached to another lease, from which this put detaches it.
@@ -109,6 +109,6 @@ export class LeaseHolders {
   #ask(method: Method, request: Uint8Array): Promise<UnaryResult> {
     const { prng, members, frontEnd } = this.#options
     const all = members()
-    return frontEnd.ask(all[prng.next(all.length)]!, method, request)
+    return frontEnd.unary(all[prng.next(all.length)]!, method, request)
   }
 }

@@ -39,7 +39,7 @@ test('a member on an earlier copy of its disk is detected, and replaced under lo
 })
 
 /** Transfers leadership to a member other than the one with the old disk. */
-async function handOver(scenario: Scenario, old: SimMember): Promise<SimMember> {
+async function transferLeadership(scenario: Scenario, old: SimMember): Promise<SimMember> {
   const { leader } = scenario
   const next = scenario.followers.find((other) => other !== old)!
   void leader.member!.transferLeader(next.id, { timeoutMs: 2000 }).catch(() => undefined)
@@ -52,7 +52,7 @@ test('a former leader also detects a rolled-back disk (F29)', async () => {
   for (const seed of SEEDS) {
     const scenario = await Scenario.started({ seed, clients: 4 })
     const old = await rolledBack(scenario)
-    const next = await handOver(scenario, old)
+    const next = await transferLeadership(scenario, old)
     old.start()
     await scenario.until('it says so', () => old.isLost, ELECTION_MS)
     expect(scenario.leader).toBe(next)
@@ -60,7 +60,7 @@ test('a former leader also detects a rolled-back disk (F29)', async () => {
   }
 })
 
-async function startOthersAnew(scenario: Scenario, old: SimMember): Promise<void> {
+async function restartOthers(scenario: Scenario, old: SimMember): Promise<void> {
   const others = scenario.members.filter((member) => member !== old)
   for (const member of others) member.crash('none')
   for (const member of others) member.start()
@@ -74,7 +74,7 @@ test.each(['followed', 'led'])(
       const scenario = await Scenario.started({ seed, clients: 4 })
       const { leader, followers } = scenario
       const old = await rolledBack(scenario, part === 'led' ? leader : followers[0]!)
-      await startOthersAnew(scenario, old)
+      await restartOthers(scenario, old)
       old.start()
       const ms = await scenario.until('it says so', () => old.isLost, ELECTION_MS)
       expect(ms).toBeLessThan(ELECTION_MS)
@@ -92,7 +92,7 @@ test('a rolled-back member catches up if no peer remembers that it had more (F29
     expect(await scenario.serves(old!, 100)).toBe(true)
     old!.crash(undefined)
     old!.rollBack(copy)
-    await startOthersAnew(scenario, old!)
+    await restartOthers(scenario, old!)
     old!.start()
     await scenario.agreed()
     expect(old!.isLost).toBe(false)

@@ -50,12 +50,12 @@ async function replay(seed: number): Promise<void> {
     console.log('nothing was wrong')
     return
   }
-  tellFailure(result.failure)
+  printFailure(result.failure)
   process.exitCode = 1
 }
 
 /** Describes a variable that is invalid or would have no effect. Nothing runs in that case. */
-function complaint(): string | undefined {
+function environmentProblem(): string | undefined {
   for (const name of ['SECONDS', 'HOURS', 'SEED', 'FROM', 'WORKERS']) {
     const value = env[name] ?? ''
     if (!/^\d*(\.\d+)?$/.test(value)) return `${name}=${value} is not a number`
@@ -75,7 +75,7 @@ function numbers(name: string): number[] {
   return env[name]!.split(',').map(Number)
 }
 
-function tellFailure({ checker, what, error }: RunFailure): void {
+function printFailure({ checker, what, error }: RunFailure): void {
   console.log(`FAILED ${checker}: ${what}`)
   if (error instanceof Error && error.stack !== undefined) console.log(error.stack)
 }
@@ -106,7 +106,7 @@ class Campaign {
   #virtualMs = 0
   #operations = 0
   #elections = 0
-  #lives = 0
+  #starts = 0
   readonly #liveness: number[] = []
 
   constructor(first: number) {
@@ -119,10 +119,10 @@ class Campaign {
   }
 
   async run(workers: number): Promise<readonly Report[]> {
-    const progress = setInterval(() => this.#tell(), PROGRESS_MS)
+    const progress = setInterval(() => this.#printProgress(), PROGRESS_MS)
     await Promise.all(Array.from({ length: workers }, () => this.#drive()))
     clearInterval(progress)
-    this.#tell()
+    this.#printProgress()
     return this.#reports
   }
 
@@ -152,14 +152,14 @@ class Campaign {
     this.#virtualMs += report.virtualMs
     this.#operations += counts.operations
     this.#elections += counts.elections
-    this.#lives += counts.lives
+    this.#starts += counts.lives
     if (counts.livenessMs > 0) this.#liveness.push(counts.livenessMs)
     if (report.failure === undefined) return
     this.#reports.push(report)
     console.log(`seed ${report.seed} FAILED ${report.failure}; replay: ${command(report.seed)}`)
   }
 
-  #tell(): void {
+  #printProgress(): void {
     const seconds = Math.round((Date.now() - this.#startMs) / 1000)
     const virtual = Math.round(this.#virtualMs / 1000)
     const sorted = this.#liveness.toSorted((a, b) => a - b)
@@ -167,7 +167,7 @@ class Campaign {
       `${Math.round(sorted[Math.floor(sorted.length * share)] ?? 0)} ms`
     console.log(
       `${seconds} s: ${virtual} virtual seconds to seed ${this.#next - 1}, ${this.#operations} requests, ` +
-        `${this.#elections} elections, ${this.#lives} lives, ${this.#reports.length} failures; ` +
+        `${this.#elections} elections, ${this.#starts} lives, ${this.#reports.length} failures; ` +
         `a healthy majority serves after ${at(0.5)} (median), ${at(0.99)} (p99)`,
     )
   }
@@ -192,7 +192,7 @@ async function explain(seed: number): Promise<void> {
     console.log(`  ${i}: at ${fault.atMs} ms ${describeFault(fault)}`)
   }
   for (const line of trace.slice(-TIMELINE_MAX)) console.log(line)
-  tellFailure(shrunk.failure)
+  printFailure(shrunk.failure)
   console.log(`commit ${commit()}`)
   console.log(`${command(seed)} FAULTS=${faults}`)
 }
@@ -218,7 +218,7 @@ function command(seed: number): string {
 
 async function main(): Promise<void> {
   if (env['SIM_WORKER'] !== undefined) return work()
-  const wrong = complaint()
+  const wrong = environmentProblem()
   if (wrong !== undefined) {
     console.error(wrong)
     process.exitCode = 2

@@ -98,8 +98,8 @@ test('a restored cluster stays separate from its running original, even with the
     // under any ID.
     for (const here of old.members) {
       for (const there of made.members) {
-        for (const judged of [here.validateHelloOf(there), there.validateHelloOf(here)]) {
-          expect(judged).toMatchObject({ accepted: false, refusal: { reason: 'cluster' } })
+        for (const result of [here.validateHelloOf(there), there.validateHelloOf(here)]) {
+          expect(result).toMatchObject({ accepted: false, refusal: { reason: 'cluster' } })
         }
       }
     }

@@ -176,7 +176,7 @@ class Run {
     await this.#strain()
     await this.#archiveEverything()
     await this.#converge()
-    await this.#tellEverything()
+    await this.#drainWatchers()
     this.#cluster.finish()
     this.#checkApplications()
     this.#checkTrims()
@@ -233,7 +233,7 @@ class Run {
   }
 
   /** Waits until every watcher has received all changes, however slowly it reads. */
-  async #tellEverything(): Promise<void> {
+  async #drainWatchers(): Promise<void> {
     const { current } = this.#cluster
     const untilMs = this.#cluster.nowMs + READING_MS_MAX
     while (this.#clients.watchers.behind(current) !== undefined) {

@@ -140,7 +140,7 @@ test('a leadership transfer to a dead target is aborted within an election timeo
     const { leader, followers } = scenario
     const [target, other] = followers
     target!.process!.pause()
-    const handOver = leader.member!.transferLeader(target!.id, { timeoutMs: 5000 }).then(
+    const transfer = leader.member!.transferLeader(target!.id, { timeoutMs: 5000 }).then(
       () => 'done',
       () => 'refused',
     )
@@ -149,7 +149,7 @@ test('a leadership transfer to a dead target is aborted within an election timeo
     expect(await scenario.serves(other!, 500)).toBe(true)
     target!.process!.resume()
     await scenario.pass(6000)
-    expect(await handOver).toBe('refused')
+    expect(await transfer).toBe('refused')
   })
 })
 
@@ -245,8 +245,8 @@ test('a power loss in any disk operation leaves no gap and no duplicate (F28, F3
     }
     await scenario.end()
     // Nearly every armed power loss must actually have happened.
-    const lives = scenario.members.reduce((sum, { startCount }) => sum + startCount, 0)
-    expect(lives).toBeGreaterThan(3 + 6)
+    const starts = scenario.members.reduce((sum, { startCount }) => sum + startCount, 0)
+    expect(starts).toBeGreaterThan(3 + 6)
   }
 })
 

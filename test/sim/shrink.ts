@@ -39,14 +39,14 @@ class Search implements Shrunk {
   async run(): Promise<void> {
     if (await this.#fails([])) return
     let size = Math.ceil(this.faults.length / 2)
-    while (size >= 1 && !this.#isTired) {
+    while (size >= 1 && !this.#isExhausted) {
       const isShorter = await this.#pass(size)
       if (size > 1) size = Math.ceil(size / 2)
       else if (!isShorter) return
     }
   }
 
-  get #isTired(): boolean {
+  get #isExhausted(): boolean {
     return this.runs >= this.#runsMax
   }
 
@@ -56,7 +56,7 @@ class Search implements Shrunk {
   async #pass(size: number): Promise<boolean> {
     let isShorter = false
     let at = 0
-    while (at < this.faults.length && !this.#isTired) {
+    while (at < this.faults.length && !this.#isExhausted) {
       const left = [...this.faults.slice(0, at), ...this.faults.slice(at + size)]
       if (await this.#fails(left)) isShorter = true
       else at += size

@@ -17,7 +17,7 @@ export interface WatchContext {
 }
 
 /** The changes that a client wants to watch, through any member. */
-export interface Wish {
+export interface WatchSpec {
   readonly range: WatchedRange
   /** 0 means from now on. */
   readonly startRevision: number
@@ -29,7 +29,7 @@ export interface Stream {
   /** Resolves when the member or the client has ended it. */
   readonly over: Promise<void>
   /** The changes that the client has yet to receive. */
-  readonly wishes: readonly Wish[]
+  readonly specs: readonly WatchSpec[]
   /** True if the client has not yet received some change that has happened. */
   readonly isBehind: boolean
   readonly eventCount: number

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { afterAll, expect, type TestContext, test } from 'vitest'
 import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { MUTANTS } from './mutants.ts'
-import type { Question, Verdict } from './teeth.ts'
+import type { MutantRequest, MutantResult } from './teeth.ts'
 
 const here = import.meta.dirname
 const OPTIONS = { timeout: 600_000 }
@@ -30,7 +30,11 @@ function start(limits: number | undefined): ChildProcess {
   })
 }
 
-function ask(question: Question, context: TestContext, limits?: number): Promise<Verdict> {
+function ask(
+  question: MutantRequest,
+  context: TestContext,
+  limits?: number,
+): Promise<MutantResult> {
   const child = idle.get(limits) ?? start(limits)
   idle.delete(limits)
   context.onTestFinished(() => {
@@ -38,10 +42,10 @@ function ask(question: Question, context: TestContext, limits?: number): Promise
   })
   return new Promise((resolve, reject) => {
     const onExit = (code: number | null): void => reject(new Error(`teeth.ts ended with ${code}`))
-    child.once('exit', onExit).once('message', (verdict: Verdict) => {
+    child.once('exit', onExit).once('message', (result: MutantResult) => {
       child.off('exit', onExit)
       idle.set(limits, child)
-      resolve(verdict)
+      resolve(result)
     })
     child.send(question)
   })

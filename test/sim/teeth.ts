@@ -11,14 +11,14 @@ import { Scenario } from './scenario.ts'
 import { STORIES } from './stories.ts'
 import { switchTo } from './switches.ts'
 
-export interface Question {
+export interface MutantRequest {
   readonly name: string
   /** The mutant's first seed is run with the mutant switched off. */
   readonly isOff?: boolean
 }
 
 /** The result is empty if no checker failed. */
-export interface Verdict {
+export interface MutantResult {
   readonly seed?: number
   readonly checker?: string
   readonly what?: string
@@ -84,12 +84,15 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
 async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined> {
   const { isTransport, story, with: conditions = {} } = mutant
   if (isTransport === true) return (await runSeed(seed)).failure
-  if (story !== undefined) return tell(seed, story)
+  if (story !== undefined) return runStory(seed, story)
   const { archives = false } = conditions
   return (await runPlan({ plan: conditioned(seed, conditions), archives })).failure
 }
 
-async function tell(seed: number, story: keyof typeof STORIES): Promise<RunFailure | undefined> {
+async function runStory(
+  seed: number,
+  story: keyof typeof STORIES,
+): Promise<RunFailure | undefined> {
   const scenario = await Scenario.started({ seed })
   try {
     await STORIES[story](scenario)
@@ -100,7 +103,7 @@ async function tell(seed: number, story: keyof typeof STORIES): Promise<RunFailu
   return undefined
 }
 
-async function judge({ name, isOff = false }: Question): Promise<Verdict> {
+async function tryMutant({ name, isOff = false }: MutantRequest): Promise<MutantResult> {
   const mutant = MUTANTS.find((one) => one.name === name)!
   switchTo(isOff ? undefined : name)
   const { fromSeed = 1, seedsMax } = mutant
@@ -113,8 +116,8 @@ async function judge({ name, isOff = false }: Question): Promise<Verdict> {
 }
 
 // An unhandled rejection ends the process, and fails the test that waits for it.
-process.on('message', (question: Question) => {
-  void judge(question).then((verdict) => process.send!(verdict))
+process.on('message', (question: MutantRequest) => {
+  void tryMutant(question).then((result) => process.send!(result))
 })
 // The test has ended or was killed, perhaps in the middle of a search.
 process.on('disconnect', () => process.exit())

@@ -47,8 +47,8 @@ export class Users {
 
   start(): void {
     const { world } = this.#options.cluster
-    for (const life of [this.#administer(), ...NAMES.map((name) => this.#use(name))]) {
-      life.catch((error: unknown) => world.fail(error))
+    for (const task of [this.#administer(), ...NAMES.map((name) => this.#use(name))]) {
+      task.catch((error: unknown) => world.fail(error))
     }
   }
 
@@ -66,7 +66,7 @@ export class Users {
       await cluster.world.sleep(1 + prng.next(steps.length > 0 ? 100 : 1500))
       if (this.#isStopped) return
       const [method, request] = steps[0] ?? this.#someChange()
-      const { status } = await frontEnd.ask(this.#via(), AUTH_METHODS[method]!, request)
+      const { status } = await frontEnd.unary(this.#via(), AUTH_METHODS[method]!, request)
       if (status?.code === 0 || status?.message.endsWith('already exists') === true) steps.shift()
     }
   }
@@ -114,7 +114,7 @@ export class Users {
     const password = this.#passwords.get(name)!
     const request = auth.encodeAuthenticateRequest({ name, password })
     const method = AUTH_METHODS['Authenticate']!
-    const { response } = await this.#options.frontEnd.ask(this.#via(), method, request)
+    const { response } = await this.#options.frontEnd.unary(this.#via(), method, request)
     if (response === undefined) return undefined
     return { login: `${name}:${password}`, token: auth.decodeAuthenticateResponse(response).token }
   }
@@ -147,7 +147,7 @@ export class Users {
   }
 
   async #ask({ token }: Session, method: Method, request: Uint8Array) {
-    return (await this.#options.frontEnd.ask(this.#via(), method, request, token)).response
+    return (await this.#options.frontEnd.unary(this.#via(), method, request, token)).response
   }
 
   #via(): SimMember {

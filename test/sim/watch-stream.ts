@@ -13,10 +13,10 @@ import {
 } from '../../member/src/wire/watch.gen.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { KeyState } from './checkers/chronicle.ts'
-import { type ToldEvent, Watched } from './checkers/watched.ts'
+import { type ReceivedEvent, Watched } from './checkers/watched.ts'
 import type { SimCall } from '../../member/src/simulator/front-end.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { Stream, WatchContext, Wish } from './stream.ts'
+import type { Stream, WatchContext, WatchSpec } from './stream.ts'
 
 /** The interval between two progress requests. */
 const ASK_MS = 900
@@ -30,7 +30,7 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 interface Watcher {
-  readonly wish: Wish
+  readonly spec: WatchSpec
   /** This is undefined until the member has confirmed the watcher's creation. */
   watched: Watched | undefined
 }
@@ -47,7 +47,7 @@ export class WatchStream implements Stream {
 
   constructor(
     context: WatchContext,
-    { via, wishes, stayMs }: { via: SimMember; wishes: readonly Wish[]; stayMs: number },
+    { via, specs, stayMs }: { via: SimMember; specs: readonly WatchSpec[]; stayMs: number },
   ) {
     const { world, prng, frontEnd } = context
     this.#context = context
@@ -58,21 +58,24 @@ export class WatchStream implements Stream {
     const readMs = READ_MS[prng.next(READ_MS.length)]!
     const call = frontEnd.open(
       { via, method: watch, readMs },
-      { message: (bytes) => this.#heard(decodeWatchResponse(bytes)), ended: () => this.#end() },
+      {
+        message: (bytes) => this.#onResponse(decodeWatchResponse(bytes)),
+        ended: () => this.#end(),
+      },
     )
     if (call === undefined) {
       this.#end()
       return
     }
-    for (const wish of wishes) this.#create(call, wish, BigInt(this.#watchers.size + 1))
+    for (const spec of specs) this.#create(call, spec, BigInt(this.#watchers.size + 1))
     world.schedule({ delayMs: stayMs, run: () => this.#isOver || world.act(() => call.cancel()) })
     this.#askForProgress(call)
   }
 
-  get wishes(): readonly Wish[] {
-    return Array.from(this.#watchers.values(), ({ wish, watched }) => ({
-      ...wish,
-      startRevision: watched?.nextRevision ?? wish.startRevision,
+  get specs(): readonly WatchSpec[] {
+    return Array.from(this.#watchers.values(), ({ spec, watched }) => ({
+      ...spec,
+      startRevision: watched?.nextRevision ?? spec.startRevision,
     }))
   }
 
@@ -80,9 +83,9 @@ export class WatchStream implements Stream {
     return Array.from(this.#watchers.values()).some(({ watched }) => watched?.isBehind !== false)
   }
 
-  #create(call: SimCall, wish: Wish, watchId: bigint): void {
-    const { range, startRevision } = wish
-    this.#watchers.set(watchId, { wish, watched: undefined })
+  #create(call: SimCall, spec: WatchSpec, watchId: bigint): void {
+    const { range, startRevision } = spec
+    this.#watchers.set(watchId, { spec, watched: undefined })
     const value = newWatchCreateRequest({
       key: encoder.encode(range.from),
       rangeEnd: encoder.encode(range.to),
@@ -112,7 +115,7 @@ export class WatchStream implements Stream {
     this.#context.world.schedule({ delayMs: ASK_MS, run })
   }
 
-  #heard(response: WatchResponse): void {
+  #onResponse(response: WatchResponse): void {
     const { header, watchId, created, canceled, compactRevision, events, fragment } = response
     const revision = header?.revision ?? 0
     if (watchId === NO_WATCH && !created) {
@@ -124,7 +127,7 @@ export class WatchStream implements Stream {
     const watcher = this.#watchers.get(watchId)
     if (watcher === undefined) return this.#fail(`a message for watcher ${watchId}`)
     if (created && !canceled) {
-      watcher.watched = this.#watched(watcher.wish, revision)
+      watcher.watched = this.#watched(watcher.spec, revision)
       return
     }
     const { watched } = watcher
@@ -138,11 +141,11 @@ export class WatchStream implements Stream {
       watched.progress(revision)
     } else {
       this.eventCount += events.length
-      watched.events(events.map(toldEvent), revision, fragment)
+      watched.events(events.map(receivedEvent), revision, fragment)
     }
   }
 
-  #watched({ range, startRevision }: Wish, revision: number): Watched {
+  #watched({ range, startRevision }: WatchSpec, revision: number): Watched {
     const { chronicle, keepsHistory } = this.#context
     const nextRevision = startRevision === 0 ? revision + 1 : startRevision
     const who = `a watcher of ${this.via.name}`
@@ -159,7 +162,7 @@ export class WatchStream implements Stream {
   }
 }
 
-function toldEvent({ type, kv, prevKv }: Event): ToldEvent {
+function receivedEvent({ type, kv, prevKv }: Event): ReceivedEvent {
   return {
     key: decoder.decode(kv!.key),
     revision: kv!.modRevision,

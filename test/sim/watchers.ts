@@ -4,7 +4,7 @@
 
 import { KeyStream } from './key-stream.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
-import type { Stream, WatchContext, Wish } from './stream.ts'
+import type { Stream, WatchContext, WatchSpec } from './stream.ts'
 import { WatchStream } from './watch-stream.ts'
 
 /** The number of clients of etcd's service, and the most watchers on one of their streams. */
@@ -64,22 +64,22 @@ export class Watchers {
 
   async #live(isOfEtcd: boolean): Promise<void> {
     const { world, prng, members } = this.#options
-    let wishes: readonly Wish[] = []
+    let specs: readonly WatchSpec[] = []
     for (;;) {
       await world.sleep(1 + prng.next(REST_MS))
       if (this.#isStopped) return
       const all = members()
       const via = all[prng.next(all.length)]!
       if (via.member === undefined) continue
-      if (wishes.length === 0 || prng.next(4) === 0) wishes = this.#draw(isOfEtcd)
+      if (specs.length === 0 || prng.next(4) === 0) specs = this.#draw(isOfEtcd)
       const stream: Stream = isOfEtcd
-        ? new WatchStream(this.#options, { via, wishes, stayMs: this.#stayMs() })
-        : new KeyStream(this.#options, { via, wish: wishes[0]!, stayMs: this.#stayMs() })
+        ? new WatchStream(this.#options, { via, specs, stayMs: this.#stayMs() })
+        : new KeyStream(this.#options, { via, spec: specs[0]!, stayMs: this.#stayMs() })
       this.#streams.add(stream)
       await stream.over
       this.#streams.delete(stream)
       this.#eventCount += stream.eventCount
-      ;({ wishes } = stream)
+      ;({ specs } = stream)
     }
   }
 
@@ -87,7 +87,7 @@ export class Watchers {
     return 1 + this.#options.prng.next(STAY_MS)
   }
 
-  #draw(isOfEtcd: boolean): readonly Wish[] {
+  #draw(isOfEtcd: boolean): readonly WatchSpec[] {
     const { prng, chronicle } = this.#options
     const count = isOfEtcd ? 1 + prng.next(WATCHERS_MAX) : 1
     return Array.from({ length: count }, () => {

@@ -82,7 +82,7 @@ export class Pipe {
   write(chunks: readonly Uint8Array[], onTaken: () => void): boolean {
     if (this.#isAbandoned || this.#isEnded) {
       for (const { length } of chunks) this.takenBytes += length
-      this.#tellUnread()
+      this.#reportUnread()
       return true
     }
     this.#written = [...chunks]
@@ -122,7 +122,7 @@ export class Pipe {
   abandon(): void {
     if (this.#isAbandoned) return
     this.#isAbandoned = true
-    if (this.#heldBytes > 0) this.#tellUnread()
+    if (this.#heldBytes > 0) this.#reportUnread()
     this.#pieces = []
     this.#heldBytes = 0
     this.#written = []
@@ -135,7 +135,7 @@ export class Pipe {
     this.#read()
   }
 
-  #tellUnread(): void {
+  #reportUnread(): void {
     const { world, wire, onUnread } = this.#options
     world.schedule({ delayMs: wire.delayMinMs, run: () => world.act(onUnread) })
   }
@@ -152,11 +152,11 @@ export class Pipe {
     const { wire, prng } = this.#options
     while (this.#written.length > 0) {
       const chunk = this.#written[0]!
-      const room = wire.bufferBytes - this.#heldBytes
+      const freeBytes = wire.bufferBytes - this.#heldBytes
       // Like TCP, the pipe does not fill a little free space byte by byte.
-      if (room < Math.min(chunk.length, wire.bufferBytes / 4)) return
+      if (freeBytes < Math.min(chunk.length, wire.bufferBytes / 4)) return
       const pieceBytes = prng.next(4) === 0 ? prng.next(TINY_BYTES) : prng.next(wire.pieceBytesMax)
-      const length = Math.min(chunk.length, room, 1 + pieceBytes)
+      const length = Math.min(chunk.length, freeBytes, 1 + pieceBytes)
       // The kernel copies the bytes now, so a caller that reuses the chunk too early is detected.
       const bytes = Buffer.from(chunk.subarray(0, length))
       if (length === chunk.length) this.#written.shift()

@@ -14,7 +14,7 @@ export interface StreamPlan {
   readonly sourceMs: number
   readonly receiverMs: number
   /** The fault that hits the stream after `atByte`. */
-  readonly trouble: 'none' | 'sourceFails' | 'givenUp' | 'refused'
+  readonly fault: 'none' | 'sourceFails' | 'givenUp' | 'refused'
   readonly atByte: number
 }
 
@@ -41,14 +41,14 @@ export class Streams {
 
   draw(prng: Prng, isCalm: boolean): StreamPlan {
     const bytes = ID_BYTES + prng.next(prng.next(4) === 0 ? 200_000 : 5000)
-    const troubles = ['none', 'none', 'sourceFails', 'givenUp', 'refused'] as const
+    const faults = ['none', 'none', 'sourceFails', 'givenUp', 'refused'] as const
     return {
       id: ++this.startedCount,
       bytes,
       pieceBytesMax: 1 + Math.floor(bytes / PIECES) + prng.next(20_000),
       sourceMs: prng.next(3) === 0 ? prng.next(20) : 0,
       receiverMs: prng.next(3) === 0 ? prng.next(20) : 0,
-      trouble: isCalm ? 'none' : troubles[prng.next(troubles.length)]!,
+      fault: isCalm ? 'none' : faults[prng.next(faults.length)]!,
       atByte: prng.next(bytes),
     }
   }
@@ -74,7 +74,7 @@ export class Streams {
       this.#running.delete(plan.id)
     }
     const name = `snapshot ${plan.id}`
-    if (plan.trouble === 'sourceFails') fail(`${name} counts as taken, and its source failed`)
+    if (plan.fault === 'sourceFails') fail(`${name} counts as taken, and its source failed`)
     if (!this.#taken.has(plan.id)) fail(`${name} counts as taken, and nobody has it`)
     this.takenCount++
     return true
@@ -97,7 +97,7 @@ export class Streams {
       checkBytes(chunk, bytes, head)
       bytes += chunk.length
       if (plan === undefined) continue
-      if (plan.trouble === 'refused' && bytes > plan.atByte) throw new Error('not wanted')
+      if (plan.fault === 'refused' && bytes > plan.atByte) throw new Error('not wanted')
       if (plan.receiverMs > 0 && count++ < PIECES) await sleep(plan.receiverMs)
     }
     if (plan === undefined) return fail(`a snapshot ended whole after ${bytes} bytes`)
@@ -116,17 +116,17 @@ async function* source(options: {
   readonly giveUp: AbortController
 }): AsyncGenerator<Uint8Array> {
   const { plan, prng, sleep, giveUp } = options
-  const { id, bytes, pieceBytesMax, sourceMs, trouble, atByte } = plan
+  const { id, bytes, pieceBytesMax, sourceMs, fault, atByte } = plan
   for (let at = 0; at < bytes; ) {
-    if (at >= atByte && trouble === 'sourceFails') break
-    if (at >= atByte && trouble === 'givenUp') giveUp.abort(new Error('not needed any more'))
+    if (at >= atByte && fault === 'sourceFails') break
+    if (at >= atByte && fault === 'givenUp') giveUp.abort(new Error('not needed any more'))
     const length = Math.min(bytes - at, 1 + prng.next(pieceBytesMax))
     yield pieceOf(id, at, length)
     at += length
     if (sourceMs > 0) await sleep(sourceMs)
   }
   // This may happen after the last byte, and the receiver must not mistake it for the end.
-  if (trouble === 'sourceFails') throw new Error('the disk fails')
+  if (fault === 'sourceFails') throw new Error('the disk fails')
 }
 
 function pieceOf(id: number, from: number, length: number): Uint8Array {

@@ -142,7 +142,7 @@ export class BucketStore implements ArchiveStore {
     const files: ListedFile[] = []
     for (let token: string | undefined; ; ) {
       const input = { Bucket: this.#bucket, Prefix, Delimiter: '/', ContinuationToken: token }
-      const page = await this.#ask((s3, options) => s3.listObjectsV2(input, options))
+      const page = await this.#send((s3, options) => s3.listObjectsV2(input, options))
       for (const folder of page.CommonPrefixes ?? []) folders.add(folder.Prefix!)
       for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
         // A slice of the key would keep the text of its whole page in memory.
@@ -165,7 +165,7 @@ export class BucketStore implements ArchiveStore {
     const Objects = names.map((name) => ({ Key: this.#root + name }))
     const input = { Bucket: this.#bucket, Delete: { Objects, Quiet: true } }
     try {
-      const { Errors = [] } = await this.#ask((s3, options) => s3.deleteObjects(input, options))
+      const { Errors = [] } = await this.#send((s3, options) => s3.deleteObjects(input, options))
       return Errors.length === 0
     } catch (error) {
       if (isRefusal(error)) return false
@@ -177,8 +177,8 @@ export class BucketStore implements ArchiveStore {
     return new S3Object(this.#client, { bucket: this.#bucket, key: this.#root + name, timeoutMs })
   }
 
-  #ask<T>(request: S3Request<T>): Promise<T> {
-    return this.#client.ask(request, { location: this.location, timeoutMs: BATCH_TIMEOUT_MS })
+  #send<T>(request: S3Request<T>): Promise<T> {
+    return this.#client.request(request, { location: this.location, timeoutMs: BATCH_TIMEOUT_MS })
   }
 }
 

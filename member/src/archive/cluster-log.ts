@@ -29,8 +29,8 @@ import type { ArchiveSource, BaseOffer } from './ports.ts'
 const SILENCE_MS = 750
 const SILENCE_STEP_MS = 250
 /** A member may wait this long for a majority and for its disk. */
-const ANSWER_MS = 4000
-const TELL_MS = 2000
+const RESPONSE_MS = 4000
+const NOTIFY_MS = 2000
 /** Credentials are read again, and names resolved again, this often and after each failure. */
 const RENEW_MS = 30_000
 /** Entries do not count as gone for this long while a member that may have them is restarting. */
@@ -85,7 +85,7 @@ export class ClusterLog implements ArchiveSource {
     setMaxListeners(0, this.#signal)
     this.#clock = clock
     this.#timers = timers
-    this.#timeoutMs = Math.min(access.timeoutMs, ANSWER_MS)
+    this.#timeoutMs = Math.min(access.timeoutMs, RESPONSE_MS)
     this.#endpoints = [...new Set(access.endpoints)].map((url) => ({
       url,
       standing: 'failed',
@@ -146,7 +146,7 @@ export class ClusterLog implements ArchiveSource {
     if (this.#mustSurvey) await this.#survey()
     this.#throwIfEnded()
     const order = this.#endpoints.toSorted((a, b) => rankOf(a) - rankOf(b))
-    for (const endpoint of order.slice(1)) void this.#maybeTell(endpoint, request)
+    for (const endpoint of order.slice(1)) void this.#maybeNotify(endpoint, request)
     const round = await this.#firstPage(order, request)
     this.#throwIfEnded()
     return round
@@ -168,12 +168,12 @@ export class ClusterLog implements ArchiveSource {
       if (!signal.aborted) timer = this.#timers.after(delayMs, () => void askNext(SILENCE_STEP_MS))
     }
     const onProgress = () => askNextAfter(SILENCE_MS)
-    const askNext = async (patienceMs: number): Promise<void> => {
+    const askNext = async (silenceMs: number): Promise<void> => {
       const endpoint = waiting.shift()
       if (endpoint === undefined || signal.aborted) return
-      askNextAfter(patienceMs)
+      askNextAfter(silenceMs)
       try {
-        const page = await this.#ask(endpoint, { request, signal, onProgress })
+        const page = await this.#fetch(endpoint, { request, signal, onProgress })
         if (!this.#isFollowed(page)) throw new Error('it belongs to another cluster')
         if (!page.isGone) {
           this.#endpoints = [endpoint, ...order.filter((other) => other !== endpoint)]
@@ -184,7 +184,7 @@ export class ClusterLog implements ArchiveSource {
         failed.push({ url: endpoint.url, error })
       }
       if (--openCount === 0) done.resolve({ page: gone, failed })
-      else await askNext(patienceMs)
+      else await askNext(silenceMs)
     }
     const onEnded = () => done.resolve({ page: undefined, failed })
     this.#signal.addEventListener('abort', onEnded)
@@ -196,7 +196,7 @@ export class ClusterLog implements ArchiveSource {
     return round
   }
 
-  async #ask(endpoint: Endpoint, call: PageCall): Promise<LogPage> {
+  async #fetch(endpoint: Endpoint, call: PageCall): Promise<LogPage> {
     const startMs = this.#clock.monotonicMs()
     let waitedMs: number | undefined
     const onProgress = (): void => {
@@ -221,16 +221,16 @@ export class ClusterLog implements ArchiveSource {
    * Sends `keepAfter` to a member that is not being read. The response also shows whether that
    * member could take over. Never rejects.
    */
-  async #maybeTell(endpoint: Endpoint, { keepAfter }: LogRequest): Promise<void> {
+  async #maybeNotify(endpoint: Endpoint, { keepAfter }: LogRequest): Promise<void> {
     if (keepAfter === undefined || this.#clock.monotonicMs() < endpoint.notifyAtMs) return
     endpoint.notifyAtMs = Infinity
     try {
       const request = { ...HEAD_ONLY, keepAfter }
-      this.#isFollowed(await this.#ask(endpoint, { request, signal: this.#signal }))
+      this.#isFollowed(await this.#fetch(endpoint, { request, signal: this.#signal }))
     } catch {
       // The endpoint need not exist. Its standing records the failure, and it is notified again.
     }
-    endpoint.notifyAtMs = this.#clock.monotonicMs() + TELL_MS
+    endpoint.notifyAtMs = this.#clock.monotonicMs() + NOTIFY_MS
   }
 
   /** A page of another cluster makes the next round begin with a survey. */
@@ -246,7 +246,7 @@ export class ClusterLog implements ArchiveSource {
     const ids = new Map<string, string>()
     const clusters = new Map<string, string>()
     const askHead = async (endpoint: Endpoint): Promise<void> => {
-      const page = await this.#ask(endpoint, { request: HEAD_ONLY, signal: this.#signal })
+      const page = await this.#fetch(endpoint, { request: HEAD_ONLY, signal: this.#signal })
       clusters.set(endpoint.url, clusterOf(page))
     }
     // A cluster that has lost its majority gives no page, but it has not been replaced.

@@ -17,7 +17,7 @@ import {
   READ_BYTES,
   statOf,
   volumeFailure,
-  writeFlushed,
+  writeSynced,
 } from '../backup/volume.ts'
 import { DiskFileSystem } from '../wal/disk.ts'
 import type { ArchiveStore, Chunks, ListedFile } from './ports.ts'
@@ -90,7 +90,7 @@ export class DirectoryStore implements ArchiveStore {
     }
     await this.#makeFolder(folder)
     try {
-      await writeFlushed(temporary, source(), (chunk) => {
+      await writeSynced(temporary, source(), (chunk) => {
         this.#context.signal.throwIfAborted()
         sizeBytes += chunk.length
       })

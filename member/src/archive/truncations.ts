@@ -5,7 +5,7 @@
 import { isFailure } from '../backup/failure.ts'
 import type { ArchiveFile } from './catalog.ts'
 
-interface Verdict {
+interface CheckedFile {
   readonly sizeBytes: number
   readonly isTruncated: boolean
 }
@@ -18,26 +18,26 @@ export interface TruncationCheck {
 }
 
 export class Truncations {
-  readonly #verdicts = new Map<string, Verdict>()
+  readonly #checked = new Map<string, CheckedFile>()
 
   has(name: string): boolean {
-    return this.#verdicts.get(name)?.isTruncated === true
+    return this.#checked.get(name)?.isTruncated === true
   }
 
   /** `listed` is the whole timeline. */
   async update(listed: readonly ArchiveFile[], check: TruncationCheck): Promise<void> {
     const names = new Set(listed.map(({ name }) => name))
-    for (const name of this.#verdicts.keys()) {
-      if (!names.has(name)) this.#verdicts.delete(name)
+    for (const name of this.#checked.keys()) {
+      if (!names.has(name)) this.#checked.delete(name)
     }
     for (const file of listed) {
       const { name, sizeBytes } = file
-      if (this.#verdicts.get(name)?.sizeBytes === sizeBytes) continue
+      if (this.#checked.get(name)?.sizeBytes === sizeBytes) continue
       // No whole file is empty, so that case needs no earlier size and survives a restart.
       if (sizeBytes === 0 || sizeBytes < (check.knownSize(name) ?? 0) || this.has(name)) {
-        this.#verdicts.set(name, { sizeBytes, isTruncated: await isBroken(file, check) })
+        this.#checked.set(name, { sizeBytes, isTruncated: await isBroken(file, check) })
       } else {
-        this.#verdicts.delete(name)
+        this.#checked.delete(name)
       }
     }
   }

@@ -18,7 +18,7 @@ import {
   READ_BYTES,
   statOf,
   volumeFailure,
-  writeFlushed,
+  writeSynced,
 } from './volume.ts'
 
 const MARK_BYTES_MAX = 4096
@@ -67,9 +67,9 @@ export class FileStore implements BackupStore {
     try {
       await this.#fs.makeDirectory(directory)
       const hash = createHash('sha256')
-      await writeFlushed(data, chunks, (chunk) => void hash.update(chunk))
+      await writeSynced(data, chunks, (chunk) => void hash.update(chunk))
       const sha256 = hash.digest('hex')
-      await writeFlushed(note, [Buffer.from(`${JSON.stringify({ ...mark, sha256 })}\n`)])
+      await writeSynced(note, [Buffer.from(`${JSON.stringify({ ...mark, sha256 })}\n`)])
       await giveName(note, this.#markPath)
       await this.#fs.fsyncDirectory(directory)
       await giveName(data, this.location).catch(async (error: unknown) => {

@@ -33,7 +33,7 @@ type Opening = StorageSettings & StorageContext
 
 export async function openSource(location: Location, opening: Opening): Promise<BackupSource> {
   if (location.kind !== 'url') return openStore(location, opening)
-  const ca = await readAuthorities(opening)
+  const ca = await readCa(opening)
   return new UrlSource(location.url, {
     ca,
     proxies: readProxies(process.env),
@@ -51,7 +51,7 @@ export async function openS3Client(opening: Opening): Promise<S3Client> {
   const piped = new Map<string, string>()
   const reload = async (): Promise<S3Secrets> => ({
     credentials: opening.usesAmbientCredentials ? undefined : readCredentials(opening, piped),
-    ca: await readAuthorities(opening),
+    ca: await readCa(opening),
   })
   const secrets = await reload()
   const library = await import('./s3-client.ts').catch((cause: unknown) => {
@@ -106,7 +106,7 @@ function missing(detail: string): BackupFailure {
   })
 }
 
-async function readAuthorities({ caFile }: StorageSettings): Promise<string | undefined> {
+async function readCa({ caFile }: StorageSettings): Promise<string | undefined> {
   if (caFile === undefined) return undefined
   const content = await readFileContent(caFile, REVOCATION_BYTES_MAX)
   const none = { certificate: undefined, key: undefined, revocations: undefined }

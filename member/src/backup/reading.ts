@@ -36,14 +36,14 @@ export class BackupChecker {
     const wanted = HEAD_BYTES - this.#head.length
     if (wanted > 0) this.#head = Buffer.concat([this.#head, chunk.subarray(0, wanted)])
     this.#hash.update(chunk)
-    this.judge(() => {
+    this.translateErrors(() => {
       for (const data of this.#decoder.push(chunk)) this.#onData(data)
     })
   }
 
   /** Throws unless the backup was whole. */
   finish(): Checked {
-    const file = this.judge(() => this.#decoder.finish())
+    const file = this.translateErrors(() => this.#decoder.finish())
     const { clusterId, meta } = file.header
     const facts = {
       location: this.#location,
@@ -59,7 +59,7 @@ export class BackupChecker {
   /**
    * Runs a function that decodes the bytes, and translates its errors into failures of this backup.
    */
-  judge<T>(decode: () => T): T {
+  translateErrors<T>(decode: () => T): T {
     try {
       return decode()
     } catch (cause) {
@@ -139,7 +139,7 @@ async function loadOwn({ chunks }: Content, options: LoadOptions): Promise<Loade
   const checker = new BackupChecker(source.location, (data) => builder.add(data))
   for await (const chunk of chunks) checker.push(chunk)
   const { facts, file } = checker.finish()
-  return { snapshot: checker.judge(() => builder.finish(file)), facts }
+  return { snapshot: checker.translateErrors(() => builder.finish(file)), facts }
 }
 
 async function loadOfEtcd(content: Content, options: LoadOptions): Promise<Loaded> {

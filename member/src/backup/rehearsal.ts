@@ -17,7 +17,7 @@ import { loadBackup } from './reading.ts'
 import { restoreInto } from './restore.ts'
 import type { BackupSource, StorageContext } from './storage.ts'
 
-const FOUNDER = { name: 'rehearsal', peerUrls: ['http://127.0.0.1:2380'] }
+const INITIAL_MEMBER = { name: 'rehearsal', peerUrls: ['http://127.0.0.1:2380'] }
 
 interface Scratch extends AsyncDisposable {
   readonly path: string
@@ -51,9 +51,9 @@ export async function rehearseRestore(
   const restored = await restoreInto(
     {
       directory,
-      name: FOUNDER.name,
-      token: FOUNDER.name,
-      members: [FOUNDER],
+      name: INITIAL_MEMBER.name,
+      token: INITIAL_MEMBER.name,
+      members: [INITIAL_MEMBER],
       raiseRevisionBy: 0,
       compacts: false,
     },

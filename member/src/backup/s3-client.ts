@@ -50,7 +50,7 @@ interface S3Options extends S3Settings {
 
 export type S3Request<T> = (s3: S3, options: { readonly abortSignal: AbortSignal }) => Promise<T>
 
-export interface AskOptions {
+export interface RequestOptions {
   /** The location that the request concerns, as messages show it. */
   readonly location: string
   /** This covers all attempts, but not the body of an object that is read. */
@@ -83,7 +83,7 @@ export class S3Client {
     this.#pool = createPool(options)
   }
 
-  async ask<T>(request: S3Request<T>, options: AskOptions): Promise<T> {
+  async request<T>(request: S3Request<T>, options: RequestOptions): Promise<T> {
     const { location, timeoutMs = REQUEST_TIMEOUT_MS, signal = this.context.signal } = options
     if (signal.aborted) this.context.signal.throwIfAborted()
     // The library heeds no signal while it fetches credentials or backs off, hence the race.

@@ -6,9 +6,9 @@ import { BackupFailure, connectionFailure, notFound, PROXY_LOGIN } from './failu
 
 /** Ceph, MinIO and others each have their own code for full storage. */
 const FULL = /quota|storagefull|nospace|insufficient(storage|capacity)/i
-const RIGHTS =
+const PERMISSIONS =
   'allow s3:ListBucket, s3:GetObject, s3:PutObject, s3:AbortMultipartUpload and s3:DeleteObject'
-const KMS_RIGHTS = 'allow kms:GenerateDataKey and kms:Decrypt on the KMS key'
+const KMS_PERMISSIONS = 'allow kms:GenerateDataKey and kms:Decrypt on the KMS key'
 const REGION = 'give the region of the bucket (-s3-region)'
 
 const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>> = {
@@ -65,12 +65,12 @@ export function s3Failure(
   const status = statusOf(cause)
   if (status === undefined) return connectionFailure(cause, server, proxies)
   if (name === 'NoSuchKey') return notFound(location)
-  const [code, cure] = judge(cause as Error, status)
+  const [code, cure] = classify(cause as Error, status)
   const detail = `${server} answers HTTP ${status} for ${location}: ${name}: ${message.split('\n')[0]}`
   return new BackupFailure(code, detail, { cure, cause })
 }
 
-function judge(
+function classify(
   { name, message }: Error,
   status: number,
 ): readonly [BackupFailureCode, cure: string] {
@@ -80,11 +80,14 @@ function judge(
   if (Object.hasOwn(KNOWN, name)) return KNOWN[name]!
   if (status === 407) return ['STORAGE_DENIED', PROXY_LOGIN]
   if (/^KMS\.(Disabled|NotFound|KMSInvalidState|AccessDenied)/.test(name)) {
-    return ['STORAGE_DENIED', `check that the key exists and is enabled; ${KMS_RIGHTS}`]
+    return ['STORAGE_DENIED', `check that the key exists and is enabled; ${KMS_PERMISSIONS}`]
   }
   if (status === 401 || status === 403) {
-    if (/\bkms:[A-Z]/.test(message)) return ['STORAGE_DENIED', KMS_RIGHTS]
-    return ['STORAGE_DENIED', `check the credentials; ${RIGHTS}; with SSE-KMS, ${KMS_RIGHTS}`]
+    if (/\bkms:[A-Z]/.test(message)) return ['STORAGE_DENIED', KMS_PERMISSIONS]
+    return [
+      'STORAGE_DENIED',
+      `check the credentials; ${PERMISSIONS}; with SSE-KMS, ${KMS_PERMISSIONS}`,
+    ]
   }
   return ['STORAGE_FAILED', 'check that the endpoint is that of an S3 API, and read its log']
 }

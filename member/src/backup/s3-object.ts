@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import type { Readable } from 'node:stream'
 import { systemTimers, type TimerHandle } from '../../../lib/clock.ts'
 import { type BackupFailure, exists, failureOf, isFailure } from './failure.ts'
-import type { AskOptions, Cipher, S3Client, S3Request } from './s3-client.ts'
+import type { RequestOptions, Cipher, S3Client, S3Request } from './s3-client.ts'
 import { failsCondition, isRefusal, refusesCondition, statusIn, unencrypted } from './s3-errors.ts'
 import { arriving, type Content, type Mark, type Stored } from './storage.ts'
 
@@ -60,7 +60,7 @@ export class S3Object {
   }
 
   async read(): Promise<Content> {
-    const response = await this.#ask((s3, options) => s3.getObject(this.#object, options))
+    const response = await this.#send((s3, options) => s3.getObject(this.#object, options))
     const { server, context } = this.#client
     const isSmall = (response.ContentLength ?? Infinity) <= PART_BYTES
     const stallTimeoutMs = isSmall ? this.#timeoutMs : undefined
@@ -69,10 +69,10 @@ export class S3Object {
   }
 
   async inspect(): Promise<Stored | undefined> {
-    const head = await this.#ask((s3, options) => s3.headObject(this.#object, options)).catch(
+    const head = await this.#send((s3, options) => s3.headObject(this.#object, options)).catch(
       (error: unknown) => {
         if (statusIn(error) === undefined) throw error
-        return this.#askWhy()
+        return this.#inspectWithGet()
       },
     )
     if (head === undefined) return undefined
@@ -89,9 +89,9 @@ export class S3Object {
    * Repeats a failed HEAD as a GET. A response to HEAD has no body, so only GET distinguishes a
    * missing key from a missing bucket, or from a server that is not S3.
    */
-  async #askWhy() {
+  async #inspectWithGet() {
     try {
-      const response = await this.#ask((s3, options) => s3.getObject(this.#object, options))
+      const response = await this.#send((s3, options) => s3.getObject(this.#object, options))
       const body = response.Body as Readable
       body.destroy()
       return response
@@ -148,7 +148,7 @@ export class S3Object {
       IfNoneMatch: isConditional ? '*' : undefined,
     }
     try {
-      const response = await this.#ask((s3, options) => s3.putObject(input, options))
+      const response = await this.#send((s3, options) => s3.putObject(input, options))
       this.#checkEncryption(response.ServerSideEncryption)
       return isConditional
     } catch (error) {
@@ -160,7 +160,7 @@ export class S3Object {
   /** Throws BACKUP_EXISTS if the object has another ETag than the given one. */
   async remove(etag?: string): Promise<void> {
     const remove = (IfMatch: string | undefined) =>
-      this.#ask((s3, options) => s3.deleteObject({ ...this.#object, IfMatch }, options))
+      this.#send((s3, options) => s3.deleteObject({ ...this.#object, IfMatch }, options))
     try {
       await remove(etag)
     } catch (error) {
@@ -178,7 +178,7 @@ export class S3Object {
   async abortUpload(UploadId: string): Promise<void> {
     const input = { ...this.#object, UploadId }
     try {
-      await this.#ask((s3, options) => s3.abortMultipartUpload(input, options), {
+      await this.#send((s3, options) => s3.abortMultipartUpload(input, options), {
         signal: new AbortController().signal,
         timeoutMs: Math.min(ABORT_TIMEOUT_MS, this.#timeoutMs ?? Infinity),
       })
@@ -236,7 +236,9 @@ export class S3Object {
   async #hasDefaultEncryption(): Promise<boolean | undefined> {
     const { Bucket } = this.#object
     try {
-      const response = await this.#ask((s3, options) => s3.getBucketEncryption({ Bucket }, options))
+      const response = await this.#send((s3, options) =>
+        s3.getBucketEncryption({ Bucket }, options),
+      )
       return (response.ServerSideEncryptionConfiguration?.Rules ?? []).length > 0
     } catch (error) {
       if (statusIn(error) === undefined) throw error
@@ -247,7 +249,7 @@ export class S3Object {
   async #create(mark: Mark | undefined, cipher: Cipher | undefined): Promise<Upload> {
     const Metadata = mark === undefined ? {} : { [ID]: mark.id, [REVISION]: String(mark.revision) }
     const input = { ...this.#describe(cipher), Metadata }
-    const response = await this.#ask((s3, options) => s3.createMultipartUpload(input, options))
+    const response = await this.#send((s3, options) => s3.createMultipartUpload(input, options))
     return { id: response.UploadId!, cipher, encryption: response.ServerSideEncryption }
   }
 
@@ -255,7 +257,7 @@ export class S3Object {
     const ContentMD5 = md5Of(Body)
     const input = { ...this.#object, UploadId: upload.id, PartNumber, Body, ContentMD5 }
     const response = await withGrace(this.#client.context.signal, PART_GRACE_MS, (signal) =>
-      this.#ask((s3, options) => s3.uploadPart(input, options), { signal }),
+      this.#send((s3, options) => s3.uploadPart(input, options), { signal }),
     ).finally(() => this.#client.context.signal.throwIfAborted())
     this.#checkEncryption(upload.encryption ?? response.ServerSideEncryption)
     return { PartNumber, ETag: response.ETag }
@@ -264,7 +266,7 @@ export class S3Object {
   async #complete(upload: Upload, Parts: CompletedPart[]): Promise<void> {
     const input = { ...this.#object, UploadId: upload.id, MultipartUpload: { Parts } }
     const complete = (IfNoneMatch: string | undefined) =>
-      this.#ask((s3, options) => s3.completeMultipartUpload({ ...input, IfNoneMatch }, options))
+      this.#send((s3, options) => s3.completeMultipartUpload({ ...input, IfNoneMatch }, options))
     // Some servers ignore the condition, and some refuse it. For them, this check is the only
     // guard.
     await this.#mustBeFree()
@@ -299,9 +301,9 @@ export class S3Object {
     throw unencrypted(`${this.#client.server} does not confirm that it encrypts with ${encryption}`)
   }
 
-  #ask<T>(request: S3Request<T>, options: Partial<AskOptions> = {}): Promise<T> {
+  #send<T>(request: S3Request<T>, options: Partial<RequestOptions> = {}): Promise<T> {
     const { location } = this
-    return this.#client.ask(request, { location, timeoutMs: this.#timeoutMs, ...options })
+    return this.#client.request(request, { location, timeoutMs: this.#timeoutMs, ...options })
   }
 }
 
@@ -313,7 +315,7 @@ export async function abortUploads(
 ): Promise<void> {
   try {
     // One page has 1,000 uploads. The next call finds any others.
-    const { Uploads = [] } = await client.ask(
+    const { Uploads = [] } = await client.request(
       (s3, options) => s3.listMultipartUploads({ Bucket: bucket, Prefix }, options),
       { location: `s3://${bucket}/${Prefix}`, timeoutMs },
     )

@@ -14,7 +14,7 @@ const CHECK_VOLUME = 'check the path and the volume'
 const NO_LINKS: ReadonlySet<string | undefined> = new Set(['EPERM', 'ENOTSUP', 'ENOSYS'])
 
 /** Creates a file that only its owner can read, and fsyncs it. */
-export async function writeFlushed(
+export async function writeSynced(
   path: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   onChunk?: (chunk: Uint8Array) => void,

@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
+import { OWNER_KEY, CHECKPOINT_KEY, quoteKey } from './keys.ts'
 
 export interface Owner {
   /** The id of the source cluster. */
@@ -50,11 +50,11 @@ export function encodeCheckpoint(
 }
 
 export function decodeCheckpoint(bytes: Uint8Array | undefined): Checkpoint {
-  if (bytes === undefined) throw unreadable(PLACE_KEY)
-  const { stage: named, revision, afterBase64 } = fieldsOf(PLACE_KEY, bytes)
+  if (bytes === undefined) throw unreadable(CHECKPOINT_KEY)
+  const { stage: named, revision, afterBase64 } = fieldsOf(CHECKPOINT_KEY, bytes)
   const stage = STAGES.find((one) => one === named)
   const isRevision = typeof revision === 'number' && Number.isSafeInteger(revision) && revision > 0
-  if (stage === undefined || !isRevision) throw unreadable(PLACE_KEY)
+  if (stage === undefined || !isRevision) throw unreadable(CHECKPOINT_KEY)
   if (typeof afterBase64 !== 'string') return { stage, revision }
   return { stage, revision, after: Buffer.from(afterBase64, 'base64') }
 }

@@ -13,9 +13,9 @@ import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
 import type { Change, Target } from './target.ts'
 
-const LOOK_MS = 20
+const POLL_MS = 20
 /** While no change arrives, both clusters are checked at this interval. */
-const ASK_MS = 1000
+const CHECK_MS = 1000
 /** A watch that begins in the past may need a while, however short the user's timeout is. */
 const SILENCE_MS_MIN = 20_000
 
@@ -23,7 +23,7 @@ export class Copy {
   readonly source: Side
   readonly target: Target
   readonly report: Report
-  readonly #tellsExpiry: boolean
+  readonly #ignoresExpiry: boolean
   #feed: Feed | undefined
   /** True if the target has only part of the last revision that was received. */
   #isInRevision = false
@@ -39,12 +39,12 @@ export class Copy {
      * If true, deletions of leased keys do not count in `writeCount`. The watch then also carries
      * previous values.
      */
-    readonly tellsExpiry: boolean
+    readonly ignoresExpiry: boolean
   }) {
     this.source = options.source
     this.target = options.target
     this.report = options.report
-    this.#tellsExpiry = options.tellsExpiry
+    this.#ignoresExpiry = options.ignoresExpiry
   }
 
   /** Afterwards the target equals the source at one revision, which has every write that was acknowledged before the call. */
@@ -101,7 +101,7 @@ export class Copy {
   async #copyChanges(goal: number): Promise<void> {
     const { source, target } = this
     const { stage, revision } = target.checkpoint
-    this.#feed ??= new Feed(source, { after: revision, wantsPrevious: this.#tellsExpiry })
+    this.#feed ??= new Feed(source, { after: revision, wantsPrevious: this.#ignoresExpiry })
     const changes = await this.#nextChanges(this.#feed, stage)
     await target.write(changes)
     const copied = target.checkpoint.revision
@@ -123,12 +123,12 @@ export class Copy {
         return { key: kv!.key, value: isDeletion ? 'deleted' : kv!.value, checkpoint }
       })
       if (changes.length > 0) return changes
-      await source.pause(LOOK_MS)
-      waitedMs += LOOK_MS
-      if (waitedMs % ASK_MS === 0)
+      await source.pause(POLL_MS)
+      waitedMs += POLL_MS
+      if (waitedMs % CHECK_MS === 0)
         await Promise.all([currentRevision(source), this.target.mustOwn()])
     }
-    const why = feed.trouble === '' ? '' : ` ("${feed.trouble}")`
+    const why = feed.endReason === '' ? '' : ` ("${feed.endReason}")`
     throw new RaftbaseError(
       'TIMEOUT',
       `the source has changed, but its watch delivers no events${why}: run the command again, with --overwrite if this repeats`,

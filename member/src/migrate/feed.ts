@@ -16,7 +16,7 @@ import type { Side } from './side.ts'
 /** Beyond this many queued bytes, the watch applies backpressure until the target has caught up. */
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024
 
-export interface Heard {
+export interface FeedEvent {
   readonly event: Event
   /** The newest revision whose changes have all been delivered, counting this event. */
   readonly wholeRevision: number
@@ -30,7 +30,7 @@ export class Feed {
   #messages: Uint8Array[] = []
   #bytes = 0
   /** The reason why the last watch ended. */
-  trouble = ''
+  endReason = ''
 
   constructor(source: Side, options: { readonly after: number; readonly wantsPrevious: boolean }) {
     this.#source = source
@@ -42,14 +42,14 @@ export class Feed {
    * Returns the events since the last call. A revision that was cut off is delivered again in full.
    * Throws REVISION_COMPACTED.
    */
-  take(): Heard[] {
+  take(): FeedEvent[] {
     const messages = this.#messages
     this.#messages = []
     this.#bytes = 0
-    const heard = messages.flatMap((message) => this.#read(message))
+    const events = messages.flatMap((message) => this.#read(message))
     this.#call ??= this.#watch()
     this.#call.flow(true)
-    return heard
+    return events
   }
 
   close(): void {
@@ -57,14 +57,14 @@ export class Feed {
     this.#call = undefined
   }
 
-  #read(message: Uint8Array): Heard[] {
+  #read(message: Uint8Array): FeedEvent[] {
     const response = decodeWatchResponse(message)
     this.#source.checkCluster(response)
     if (response.compactRevision > 0) {
       throw new RaftbaseError('REVISION_COMPACTED', 'the source has compacted its changes')
     }
     if (response.canceled) {
-      this.trouble = response.cancelReason
+      this.endReason = response.cancelReason
       this.#call?.maybeRenewToken?.(response.cancelReason)
       this.close()
     }
@@ -97,7 +97,7 @@ export class Feed {
       },
       ended: ({ message }) => {
         if (call !== this.#call) return
-        this.trouble = message
+        this.endReason = message
         this.#call = undefined
       },
     })

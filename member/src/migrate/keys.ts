@@ -10,7 +10,7 @@ import type { KeyValue } from '../wire/mvcc.gen.ts'
 /** This key names the source, and the only run that may write. */
 export const OWNER_KEY = Buffer.from('raftbase-migrate/owner')
 /** This key holds the checkpoint of the copy. */
-export const PLACE_KEY = Buffer.from('raftbase-migrate/place')
+export const CHECKPOINT_KEY = Buffer.from('raftbase-migrate/place')
 
 export const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } as const
 
@@ -18,7 +18,7 @@ export const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } as
 export const MACHINE_PREFIX = Buffer.from('machine/')
 
 export function isBookkeeping(key: Uint8Array): boolean {
-  return equalBytes(key, OWNER_KEY) || equalBytes(key, PLACE_KEY)
+  return equalBytes(key, OWNER_KEY) || equalBytes(key, CHECKPOINT_KEY)
 }
 
 /** Returns the key as a string with one character for each byte. */

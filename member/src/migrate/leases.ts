@@ -8,7 +8,7 @@ import { inParallel } from '../client/parallel.ts'
 import { LEASES } from './methods.ts'
 import type { Side } from './side.ts'
 
-const LOOK_MS = 200
+const POLL_MS = 200
 
 /** The granted TTL of each lease in seconds, by ID. */
 export type Grants = ReadonlyMap<bigint, bigint>
@@ -81,13 +81,13 @@ export class KeptLeases {
       const nowMs = this.#target.clock.monotonicMs()
       const due = [...this.#dueMs].filter(([, dueMs]) => dueMs <= nowMs)
       await inParallel(due, ([id]) => this.#renew(id))
-      await this.#target.pause(LOOK_MS)
+      await this.#target.pause(POLL_MS)
     }
   }
 
   async #renew(id: bigint): Promise<void> {
     const { TTL } = await this.#target.call(LEASE_KEEP_ALIVE, { ID: id })
-    if (TTL <= 0n) throw leaseRanOut()
+    if (TTL <= 0n) throw leaseExpired()
     this.#renewed(id)
   }
 
@@ -99,7 +99,7 @@ export class KeptLeases {
   }
 }
 
-export function leaseRanOut(cause?: unknown): RaftbaseError {
+export function leaseExpired(cause?: unknown): RaftbaseError {
   const sentence = 'a lease expired in the target during the switch: run the command again'
   return new RaftbaseError('TIMEOUT', sentence, { cause })
 }

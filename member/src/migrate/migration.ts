@@ -16,7 +16,7 @@ import { countKeys, currentRevision, pagesOf, pairsOf, readRange } from './pages
 import type { Report } from './progress.ts'
 import { Side, type SideAddress } from './side.ts'
 import { changedByOthers, type Switched, switchOver } from './switch.ts'
-import { type Books, readBooks, TakenOver, Target } from './target.ts'
+import { type Bookkeeping, readBookkeeping, TakenOver, Target } from './target.ts'
 
 export { quoteKey } from './keys.ts'
 export type { Progress } from './progress.ts'
@@ -106,7 +106,7 @@ async function mustHaveCopyableKeys(source: Side): Promise<void> {
 
 /** Detects a switch that was killed after its last write, before it could report success. */
 async function earlierSwitch(source: Side, target: Side): Promise<Switched | undefined> {
-  const { owner, revision: targetRevision } = await readBooks(target)
+  const { owner, revision: targetRevision } = await readBookkeeping(target)
   const sourceRevision = await currentRevision(source)
   if (owner !== undefined || targetRevision <= sourceRevision) return undefined
   const [keys, leases] = [await countKeys(target), (await listLeases(target)).length]
@@ -144,10 +144,10 @@ async function claim(claimed: Claim): Promise<Copy> {
   const canRaise = await servesRaise(side)
   const owner = { source: source.clusterId, run: randomId() }
   const target = new Target({ side, owner, canRaise, report })
-  const copy = new Copy({ source, target, report, tellsExpiry: options.switches })
+  const copy = new Copy({ source, target, report, ignoresExpiry: options.switches })
   for (let attempt = 0; attempt < CLAIMS_MAX; attempt++) {
-    const books = await readBooks(side)
-    if (books.owner === undefined) {
+    const bookkeeping = await readBookkeeping(side)
+    if (bookkeeping.owner === undefined) {
       if (!(await isNew(side))) continue
       const revision = await currentRevision(source)
       if (!canRaise) mustBeWithinReach(side, revision)
@@ -155,8 +155,8 @@ async function claim(claimed: Claim): Promise<Copy> {
       report({ type: 'began', source: source.clusterId, target: side.clusterId })
       return copy
     }
-    await mustBeResumable(claimed, { ...books, owner: books.owner })
-    if (!(await target.maybeTakeOver(books.owner))) continue
+    await mustBeResumable(claimed, { ...bookkeeping, owner: bookkeeping.owner })
+    if (!(await target.maybeTakeOver(bookkeeping.owner))) continue
     report({ type: 'resumed', revision: target.checkpoint.revision })
     if (options.overwrites || target.checkpoint.stage === 'switch') await copy.startOver()
     return copy
@@ -181,7 +181,7 @@ async function servesRaise(target: Side): Promise<boolean> {
 async function isNew(target: Side): Promise<boolean> {
   const [keys, leases] = [await countKeys(target), (await listLeases(target)).length]
   if (keys + leases === 0) return true
-  if ((await readBooks(target)).owner !== undefined) return false
+  if ((await readBookkeeping(target)).owner !== undefined) return false
   throw new RaftbaseError(
     'CONDITION_FAILED',
     `the target holds data (keys: ${keys}, leases: ${leases}) and no unfinished copy: give --to the client URLs of a new cluster. If a switch to this one has ended, nothing is left to do`,
@@ -198,21 +198,21 @@ function mustBeWithinReach(target: Side, sourceRevision: number): void {
 
 async function mustBeResumable(
   { source, side, options }: Claim,
-  books: Books & { readonly owner: KeyValue },
+  bookkeeping: Bookkeeping & { readonly owner: KeyValue },
 ): Promise<void> {
-  const begunFrom = decodeOwner(books.owner.value).source
+  const begunFrom = decodeOwner(bookkeeping.owner.value).source
   if (begunFrom !== source.clusterId) {
     throw new RaftbaseError(
       'CLUSTER_MISMATCH',
       `the target holds an unfinished copy of the cluster ${begunFrom}, and --from names ${source.clusterId}: give --from the first one, or --to a new cluster`,
     )
   }
-  const checkpoint = decodeCheckpoint(books.checkpoint?.value)
+  const checkpoint = decodeCheckpoint(bookkeeping.checkpoint?.value)
   if (options.overwrites) return
   mustNotBeBehind(await currentRevision(source), checkpoint)
   // Every write of a copy updates the checkpoint, so a newer key was written by another client.
-  const movedAt = books.checkpoint!.modRevision
-  if (books.revision === movedAt) return
+  const movedAt = bookkeeping.checkpoint!.modRevision
+  if (bookkeeping.revision === movedAt) return
   for await (const page of pagesOf(side, { keysOnly: true })) {
     const newer = page.filter(
       ({ key, modRevision }) => modRevision > movedAt && !isBookkeeping(key),
@@ -220,7 +220,7 @@ async function mustBeResumable(
     if (newer.length === 0) continue
     // An earlier run is still copying and has updated the checkpoint since. The switch compares all
     // keys anyway.
-    if ((await readBooks(side)).checkpoint?.modRevision !== movedAt) return
+    if ((await readBookkeeping(side)).checkpoint?.modRevision !== movedAt) return
     throw changedByOthers(newer[0]!.key)
   }
 }

@@ -28,7 +28,7 @@ export interface SideOptions extends SideAddress {
   readonly report: Report
 }
 
-interface Answer {
+interface WithHeader {
   readonly header: ResponseHeader | undefined
 }
 
@@ -38,7 +38,7 @@ const FIRST_CONTACT_MS = 5000
 const PAUSE_MS_MIN = 50
 const PAUSE_MS_MAX = 1000
 
-const PASSING = /too many requests|context (deadline exceeded|canceled)/
+const TRANSIENT = /too many requests|context (deadline exceeded|canceled)/
 
 /** etcd's refusals differ only in their messages. FLAG stands for `--from` or `--to`. */
 const REFUSALS: readonly (readonly [RegExp, ErrorCode, cure?: string])[] = [
@@ -97,7 +97,7 @@ export class Side {
    * If `request` is a function, it builds the request for each attempt, counted from 0. Rejects
    * with a RaftbaseError or the signal's reason.
    */
-  async call<Request extends object, Response extends Answer>(
+  async call<Request extends object, Response extends WithHeader>(
     method: Rpc<Request, Response>,
     request: Request | ((attempt: number) => Request),
   ): Promise<Response> {
@@ -111,7 +111,7 @@ export class Side {
       const { status, message } = await this.#channel.call(method.path, bytes, ATTEMPT)
       signal.throwIfAborted()
       if (status.code === CODES.ok) return this.#accept(method.decode(message ?? new Uint8Array(0)))
-      if (!isPassing(status)) throw this.#refusal(status)
+      if (!isTransient(status)) throw this.#refusal(status)
       const reason = status.message.replaceAll('tls.ca', `${this.#flag}-cacert`)
       deadlineMs ??= this.clock.monotonicMs() + patienceMs
       if (status.isLasting === true || this.clock.monotonicMs() >= deadlineMs) {
@@ -131,7 +131,7 @@ export class Side {
   }
 
   /** Throws CLUSTER_MISMATCH if the response comes from a different cluster than earlier ones. */
-  checkCluster({ header }: Answer): void {
+  checkCluster({ header }: WithHeader): void {
     if (header === undefined) return
     this.#clusterId ??= header.clusterId
     if (header.clusterId === this.#clusterId) return
@@ -151,7 +151,7 @@ export class Side {
     this.#channel.close()
   }
 
-  #accept<Response extends Answer>(response: Response): Response {
+  #accept<Response extends WithHeader>(response: Response): Response {
     this.checkCluster(response)
     this.#revision = Math.max(this.#revision, response.header?.revision ?? 0)
     if (this.#isAway) this.#options.report({ type: 'back', side: this.name })
@@ -160,14 +160,15 @@ export class Side {
   }
 
   #refusal({ message }: Status): RaftbaseError {
-    const [, code = 'INVALID_ARGUMENT', cure] = REFUSALS.find(([text]) => text.test(message)) ?? []
-    const advice = cure === undefined ? '' : `; ${cure.replaceAll('FLAG', this.#flag)}`
+    const [, code = 'INVALID_ARGUMENT', remedy] =
+      REFUSALS.find(([text]) => text.test(message)) ?? []
+    const advice = remedy === undefined ? '' : `; ${remedy.replaceAll('FLAG', this.#flag)}`
     const sentence = `the ${this.name} says "${message}"${advice}`
     return new RaftbaseError(code, sentence)
   }
 }
 
-function isPassing({ code, message }: Status): boolean {
+function isTransient({ code, message }: Status): boolean {
   const codes: readonly number[] = [CODES.unavailable, CODES.deadlineExceeded, CODES.canceled]
-  return codes.includes(code) || PASSING.test(message)
+  return codes.includes(code) || TRANSIENT.test(message)
 }

@@ -7,11 +7,11 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Copy } from './copy.ts'
 import { quoteKey } from './keys.ts'
 import { LeasedKeys } from './leased-keys.ts'
-import { KeptLeases, leaseRanOut, readGrants } from './leases.ts'
+import { KeptLeases, leaseExpired, readGrants } from './leases.ts'
 import { MachineLogs } from './machine-logs.ts'
 import { countKeys, isCopied, pairsOf } from './pages.ts'
 
-const LOOK_MS = 100
+const POLL_MS = 100
 
 export interface Switched {
   readonly keys: number
@@ -50,7 +50,7 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
     await mustBeQuiet()
     await target.release()
   } catch (error) {
-    throw hasCode(error, 'NOT_FOUND') ? leaseRanOut(error) : error
+    throw hasCode(error, 'NOT_FOUND') ? leaseExpired(error) : error
   } finally {
     leases.stop()
   }
@@ -75,7 +75,7 @@ async function waitUntilQuiet(copy: Copy, quietMs: number): Promise<void> {
       if (sinceMs - beganMs > timeoutMs) throw stillWritten(copy)
       copy.report({ type: 'waiting', key: copy.lastWrittenKey })
     } else if (askedMs - sinceMs >= quietMs) return
-    await copy.source.pause(LOOK_MS)
+    await copy.source.pause(POLL_MS)
     await copy.target.mustOwn()
   }
 }

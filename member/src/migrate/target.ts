@@ -15,7 +15,7 @@ import {
   type Owner,
   type Checkpoint,
 } from './bookkeeping.ts'
-import { ALL_KEYS, keyText, OWNER_KEY, PLACE_KEY, quoteKey } from './keys.ts'
+import { ALL_KEYS, keyText, OWNER_KEY, CHECKPOINT_KEY, quoteKey } from './keys.ts'
 import { COMPACT, RAISE_REVISION } from './methods.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
@@ -38,7 +38,7 @@ export interface Change {
   readonly checkpoint: Checkpoint
 }
 
-export interface Books {
+export interface Bookkeeping {
   readonly owner: KeyValue | undefined
   readonly checkpoint: KeyValue | undefined
   /** The target's revision when the keys were read. */
@@ -52,8 +52,8 @@ export class TakenOver extends RaftbaseError {
   }
 }
 
-export async function readBooks(side: Side): Promise<Books> {
-  return booksOf(await side.call(TXN, kv.newTxnRequest({ success: READ_BOOKS })))
+export async function readBookkeeping(side: Side): Promise<Bookkeeping> {
+  return bookkeepingOf(await side.call(TXN, kv.newTxnRequest({ success: READ_BOOKKEEPING })))
 }
 
 export class Target {
@@ -63,7 +63,7 @@ export class Target {
   readonly #canRaise: boolean
   readonly #report: Report
   /** The value of PLACE_KEY; empty until this run owns the target. */
-  #placeBytes: Uint8Array = new Uint8Array(0)
+  #checkpointBytes: Uint8Array = new Uint8Array(0)
   #writeCount = 0
   #batchKeysMax = BATCH_KEYS_MAX
   #historyBytes = 0
@@ -85,37 +85,40 @@ export class Target {
   }
 
   get checkpoint(): Checkpoint {
-    return decodeCheckpoint(this.#placeBytes)
+    return decodeCheckpoint(this.#checkpointBytes)
   }
 
   /** Claims an empty target. Returns false, and changes nothing, if the target has a key. */
   async maybeBegin(checkpoint: Checkpoint): Promise<boolean> {
-    const placeBytes = this.#encode(checkpoint)
+    const checkpointBytes = this.#encode(checkpoint)
     const response = await this.#txn(
       [createdAt(ALL_KEYS, 0)],
-      [put({ key: OWNER_KEY, value: this.#owner }), put({ key: PLACE_KEY, value: placeBytes })],
+      [
+        put({ key: OWNER_KEY, value: this.#owner }),
+        put({ key: CHECKPOINT_KEY, value: checkpointBytes }),
+      ],
     )
-    this.#placeBytes = placeBytes
-    return response.succeeded || this.#isOwner(booksOf(response))
+    this.#checkpointBytes = checkpointBytes
+    return response.succeeded || this.#isOwner(bookkeepingOf(response))
   }
 
   /** Takes the target from the run that `owner` names, or from a later one. Returns false if that migration has ended. */
   async maybeTakeOver(owner: KeyValue): Promise<boolean> {
     const response = await this.#txn(
       [createdAt({ key: OWNER_KEY }, owner.createRevision)],
-      [...READ_BOOKS, put({ key: OWNER_KEY, value: this.#owner })],
+      [...READ_BOOKKEEPING, put({ key: OWNER_KEY, value: this.#owner })],
     )
-    this.#placeBytes = booksOf(response).checkpoint?.value ?? new Uint8Array(0)
+    this.#checkpointBytes = bookkeepingOf(response).checkpoint?.value ?? new Uint8Array(0)
     return response.succeeded
   }
 
   async mustOwn(): Promise<void> {
-    if (!this.#isOwner(await readBooks(this.side))) throw new TakenOver()
+    if (!this.#isOwner(await readBookkeeping(this.side))) throw new TakenOver()
   }
 
   /** After this call, a write by another client makes `release` fail. */
   async seal(): Promise<void> {
-    this.#ownRevision = (await readBooks(this.side)).revision
+    this.#ownRevision = (await readBookkeeping(this.side)).revision
   }
 
   /** Writes the changes in order, in as few transactions as the target's limits allow. */
@@ -178,19 +181,19 @@ export class Target {
   /** Removes the bookkeeping keys, which makes the target an ordinary cluster. */
   async release(): Promise<void> {
     const before = await this.#mustBeUntouched()
-    const response = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(PLACE_KEY)])
+    const response = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(CHECKPOINT_KEY)])
     if (response.succeeded) return
     // If both keys vanished in the very next revision, an earlier attempt succeeded and its
     // response was lost. Another run would have had to take over first.
-    const { owner, revision } = booksOf(response)
+    const { owner, revision } = bookkeepingOf(response)
     if (owner !== undefined || revision !== before + 1) throw new TakenOver()
   }
 
   /** Throws if another client or run has written to the target. Returns the target's revision. */
   async #mustBeUntouched(): Promise<number> {
-    const books = await readBooks(this.side)
-    if (!this.#isOwner(books)) throw new TakenOver()
-    if (books.revision === this.#ownRevision) return books.revision
+    const bookkeeping = await readBookkeeping(this.side)
+    if (!this.#isOwner(bookkeeping)) throw new TakenOver()
+    if (bookkeeping.revision === this.#ownRevision) return bookkeeping.revision
     throw new RaftbaseError(
       'CONDITION_FAILED',
       'not switched, because another client has written to the target during the switch: stop that client, and run the command again',
@@ -200,18 +203,22 @@ export class Target {
   async #commit(changes: readonly Change[], checkpoint: Checkpoint): Promise<void> {
     // The changes belong to `place.revision`, or to the revision after it.
     await this.raise(checkpoint.revision + 1)
-    const placeBytes = this.#encode(checkpoint)
+    const checkpointBytes = this.#encode(checkpoint)
     // A transaction may write each key only once.
     const latest = new Map(changes.map((change) => [keyText(change.key), change]))
-    const ops = [...Array.from(latest.values(), opOf), put({ key: PLACE_KEY, value: placeBytes })]
+    const ops = [
+      ...Array.from(latest.values(), opOf),
+      put({ key: CHECKPOINT_KEY, value: checkpointBytes }),
+    ]
     const response = await this.#txn(this.#guards(), ops)
     if (!response.succeeded) {
-      const books = booksOf(response)
+      const bookkeeping = bookkeepingOf(response)
       const hasHappened =
-        books.checkpoint !== undefined && equalBytes(books.checkpoint.value, placeBytes)
-      if (!hasHappened || !this.#isOwner(books)) throw new TakenOver()
+        bookkeeping.checkpoint !== undefined &&
+        equalBytes(bookkeeping.checkpoint.value, checkpointBytes)
+      if (!hasHappened || !this.#isOwner(bookkeeping)) throw new TakenOver()
     }
-    this.#placeBytes = placeBytes
+    this.#checkpointBytes = checkpointBytes
     if (this.#ownRevision !== undefined) this.#ownRevision++
     await this.#countHistory(changes.reduce((sum, change) => sum + bytesOf(change), RECORD_BYTES))
   }
@@ -222,14 +229,14 @@ export class Target {
   }
 
   #txn(compare: kv.Compare[], success: kv.RequestOp[]): Promise<kv.TxnResponse> {
-    return this.side.call(TXN, { compare, success, failure: READ_BOOKS })
+    return this.side.call(TXN, { compare, success, failure: READ_BOOKKEEPING })
   }
 
   #guards(): kv.Compare[] {
-    return [hasValue(OWNER_KEY, this.#owner), hasValue(PLACE_KEY, this.#placeBytes)]
+    return [hasValue(OWNER_KEY, this.#owner), hasValue(CHECKPOINT_KEY, this.#checkpointBytes)]
   }
 
-  #isOwner({ owner }: Books): boolean {
+  #isOwner({ owner }: Bookkeeping): boolean {
     return owner !== undefined && equalBytes(owner.value, this.#owner)
   }
 
@@ -258,14 +265,14 @@ function tooLarge(change: Change, cause: unknown): RaftbaseError {
   )
 }
 
-const READ_BOOKS: kv.RequestOp[] = [OWNER_KEY, PLACE_KEY].map((key) => ({
+const READ_BOOKKEEPING: kv.RequestOp[] = [OWNER_KEY, CHECKPOINT_KEY].map((key) => ({
   request: { type: 'requestRange', value: kv.newRangeRequest({ key }) },
 }))
 
 /**
  * Extracts the bookkeeping keys from the response of a branch that begins with READ_BOOKKEEPING.
  */
-function booksOf({ header, responses }: kv.TxnResponse): Books {
+function bookkeepingOf({ header, responses }: kv.TxnResponse): Bookkeeping {
   const [owner, checkpoint] = responses.map(({ response }) =>
     response?.type === 'responseRange' ? response.value.kvs[0] : undefined,
   )

@@ -65,7 +65,7 @@ export class FrontEnd {
   }
 
   /** Makes a unary call with encoded messages. Without a status, the outcome is unknown. */
-  ask(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<UnaryResult> {
+  unary(via: SimMember, method: Method, request: Uint8Array, token?: string): Promise<UnaryResult> {
     const { process } = via
     return new Promise((resolve) => {
       let response: Uint8Array | undefined

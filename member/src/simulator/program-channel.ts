@@ -35,7 +35,7 @@ export class ProgramChannel implements Channel {
       this.#leave()
       return { status: NOT_LISTENING, isUnsent: true }
     }
-    const result = await this.#frontEnd.ask(via, METHODS.get(path)!, request)
+    const result = await this.#frontEnd.unary(via, METHODS.get(path)!, request)
     const ending = result.status ?? LOST
     if (ending.code === CODES.unavailable) this.#leave()
     const { response } = result

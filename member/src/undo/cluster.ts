@@ -90,7 +90,7 @@ export class Cluster {
   async revision(timeMs?: number): Promise<Revision> {
     const query = timeMs === undefined ? '' : `?time=${encodeURIComponent(showTime(timeMs))}`
     const path = `/v1/revision${query}`
-    const response = (await this.#ask((apiUrl) =>
+    const response = (await this.#tryEndpoints((apiUrl) =>
       this.#rest.request({ method: 'GET', apiUrl, path }),
     )) as Revision
     const { clusterId, lineage = response.lineage } = (this.#identity ??= response)
@@ -115,7 +115,7 @@ export class Cluster {
   async #findClientUrls(): Promise<readonly string[]> {
     if (this.#access.clientUrls !== undefined) return this.#access.clientUrls
     await this.revision()
-    const nodes = await this.#ask((apiUrl) => this.#rest.nodes(apiUrl))
+    const nodes = await this.#tryEndpoints((apiUrl) => this.#rest.nodes(apiUrl))
     const endpoint = this.#apiUrls[0]!
     const { apiUrls, clientUrls } = usableUrls(nodes, endpoint)
     this.#apiUrls = [...new Set([...this.#apiUrls, ...apiUrls])]
@@ -155,7 +155,7 @@ export class Cluster {
   }
 
   /** Tries each REST API. It waits out an election, but not addresses that have never responded. */
-  async #ask<T>(request: (apiUrl: string) => Promise<T>): Promise<T> {
+  async #tryEndpoints<T>(request: (apiUrl: string) => Promise<T>): Promise<T> {
     const deadlineMs = systemClock.monotonicMs() + this.timeoutMs
     for (;;) {
       const failed: Failed[] = []

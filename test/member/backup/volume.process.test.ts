@@ -125,12 +125,12 @@ test('advertised addresses are never contacted, and endpoints must belong to one
 
 test('a backup is not reported as taken while its name cannot be fsynced', async () => {
   const failure = Object.assign(new Error('i/o error'), { code: 'EIO', syscall: 'fsync' })
-  const flush = vi.spyOn(DiskFileSystem.prototype, 'fsyncDirectory')
-  onTestFinished(() => flush.mockRestore())
-  flush.mockImplementation(() => (existsSync(file) ? Promise.reject(failure) : Promise.resolve()))
+  const fsync = vi.spyOn(DiskFileSystem.prototype, 'fsyncDirectory')
+  onTestFinished(() => fsync.mockRestore())
+  fsync.mockImplementation(() => (existsSync(file) ? Promise.reject(failure) : Promise.resolve()))
   const failed = { exitCode: 1, code: 'STORAGE_FAILED' }
   expect([await take(), await take()]).toMatchObject([failed, failed])
-  flush.mockRestore()
+  fsync.mockRestore()
   expect(await take()).toMatchObject({ result: 'taken', reused: true })
 })
 

@@ -35,7 +35,7 @@ function scene() {
   }
   const feed = new Feed(source as unknown as Side, { after: 5, wantsPrevious: false })
   feed.take()
-  const tell = (revisions: readonly number[], fields = {}, value = new Uint8Array(0)): void => {
+  const deliver = (revisions: readonly number[], fields = {}, value = new Uint8Array(0)): void => {
     const events = revisions.map((modRevision) =>
       newEvent({ kv: newKeyValue({ modRevision, value }) }),
     )
@@ -44,28 +44,28 @@ function scene() {
   }
   const take = (): string[] =>
     feed.take().map(({ event, wholeRevision }) => `${event.kv!.modRevision}/${wholeRevision}`)
-  return { watches, tell, take }
+  return { watches, tell: deliver, take }
 }
 
 describe('the watch of the source', () => {
   test('resumes after the last complete revision whenever it ends or is cancelled', () => {
-    const { watches, tell, take } = scene()
-    tell([5, 6, 7], { fragment: true })
+    const { watches, tell: deliver, take } = scene()
+    deliver([5, 6, 7], { fragment: true })
     watches[0]!.listener.ended(NO_LEADER)
     expect(take()).toEqual(['6/6', '7/6'])
     watches[0]!.listener.ended(NO_LEADER)
-    tell([6, 7, 7])
-    tell([], { canceled: true })
+    deliver([6, 7, 7])
+    deliver([], { canceled: true })
     expect(take()).toEqual(['7/6', '7/7'])
-    tell([7, 8])
+    deliver([7, 8])
     expect([take(), watches.map(({ from }) => from)]).toEqual([['8/8'], [5n, 6n, 7n]])
   })
 
   test('pauses while its queue is full, and resumes whenever the queue is taken', () => {
-    const { watches, tell, take } = scene()
+    const { watches, tell: deliver, take } = scene()
     const flows: boolean[] = []
     for (let revision = 6; revision < 10; revision++) {
-      tell([revision], {}, new Uint8Array(5 * 1024 * 1024))
+      deliver([revision], {}, new Uint8Array(5 * 1024 * 1024))
       flows.push(watches[0]!.isFlowing)
       if (revision % 2 === 1) take()
     }
@@ -140,7 +140,7 @@ test('a running copy equals its source again after each change, and after it sta
   const [[source, from], [targetSide, to]] = [await side('source'), await side('target')]
   const owner = { source: 'c1', run: 'one' }
   const target = new Target({ side: targetSide, owner, canRaise: true, report() {} })
-  const copy = new Copy({ source, target, report() {}, tellsExpiry: false })
+  const copy = new Copy({ source, target, report() {}, ignoresExpiry: false })
   await target.maybeBegin({ stage: 'copy', revision: await currentRevision(source) })
   for (let round = 0; round < 2; round++) {
     from.put('a', `${round}`)

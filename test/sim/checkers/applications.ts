@@ -9,7 +9,7 @@ import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
 
 type Store = Pick<WholeStore, 'get' | 'compactRevision'>
 
-export type Ask =
+export type Request =
   | {
       readonly type: 'range'
       /** The half-open key range `[from, to)`. */
@@ -39,7 +39,7 @@ export interface Row {
   readonly modRevision: number
 }
 
-export type Told =
+export type Response =
   | {
       readonly type: 'range'
       readonly revision: number
@@ -52,10 +52,10 @@ export type Told =
 
 export interface Call {
   readonly via: string
-  readonly request: Ask
+  readonly request: Request
   /** The newest revision that any client had seen when the request was sent. */
   readonly seen: number
-  readonly response: Told
+  readonly response: Response
 }
 
 const encoder = new TextEncoder()

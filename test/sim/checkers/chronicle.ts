@@ -50,7 +50,7 @@ export class Chronicle implements Checker {
     // An entry creates at most one revision. If several are new, the earlier ones were not
     // observed.
     const isWhole = store.revision === this.#revision + 1
-    const changes = this.#look(store, this.#revision + 1)
+    const changes = this.#diff(store, this.#revision + 1)
     this.#revision = store.revision
     this.#index = index
     if (isWhole) this.#changes.set(this.#revision, changes)
@@ -62,13 +62,13 @@ export class Chronicle implements Checker {
   }
 
   /** Returns the keys that are attached to the lease at the newest revision. */
-  hangingOn(lease: string): readonly string[] {
+  attachedTo(lease: string): readonly string[] {
     return Array.from(this.#keys)
       .filter(([, state]) => state.lease === lease)
       .map(([key]) => key)
   }
 
-  #look(store: Store, minModRevision: number): readonly Change[] {
+  #diff(store: Store, minModRevision: number): readonly Change[] {
     const keys = this.#keys
     const changes: Change[] = []
     const found = store.range({ key: FIRST_KEY, rangeEnd: FIRST_KEY, minModRevision })

@@ -79,11 +79,11 @@ export class LeaseTimes implements Checker {
     if (outcome.type === 'leaseRevoke') this.#ended(outcome.id, { term, origin }, view)
   }
 
-  onLease(news: LeaseEvent, view: View): void {
-    if (news.type === 'granting') this.#known.add(news.id)
-    const lease = this.#leases.get(news.id)
+  onLease(event: LeaseEvent, view: View): void {
+    if (event.type === 'granting') this.#known.add(event.id)
+    const lease = this.#leases.get(event.id)
     if (lease === undefined) return
-    switch (news.type) {
+    switch (event.type) {
       case 'revoking':
         lease.isRevoked = true
         return
@@ -95,13 +95,13 @@ export class LeaseTimes implements Checker {
         return
       case 'renewed':
         if (--lease.unansweredCount === 0) lease.renewedUntilMs = view.nowMs
-        lease.sinceMs = Math.max(lease.sinceMs, news.askedMs)
+        lease.sinceMs = Math.max(lease.sinceMs, event.askedMs)
         // A lease that ended while the response was in flight still ended too early.
-        if (lease.endedMs !== undefined) this.#mustHaveLasted(news.id, lease, view)
+        if (lease.endedMs !== undefined) this.#mustHaveLasted(event.id, lease, view)
         return
       default:
         if (lease.isRevoked || lease.endedMs !== undefined) return
-        this.#fail(`lease ${news.id} is said not to exist, and does`)
+        this.#fail(`lease ${event.id} is said not to exist, and does`)
     }
   }
 

@@ -21,7 +21,7 @@ export class LeasedKeys implements Checker {
     const outcome = result?.outcome
     if (outcome?.type !== 'leaseRevoke' || outcome.revision !== this.#chronicle.revision) return
     const { id, revision } = outcome
-    const left = this.#chronicle.hangingOn(id)
+    const left = this.#chronicle.attachedTo(id)
     if (left.length > 0) this.#fail(member, `${left.join()} still hang on lease ${id}, which ended`)
     // A lease without keys makes no revision, so the newest one belongs to an earlier entry.
     if (index !== this.#chronicle.index) return

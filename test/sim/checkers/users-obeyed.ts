@@ -28,7 +28,7 @@ export class UsersObeyed implements Checker {
 
   onState({ store, auth }: State): void {
     const readable = this.#readable.get(store.revision) ?? new Set()
-    for (const right of rightsOf(auth, 'read')) readable.add(right)
+    for (const permission of permissionsOf(auth, 'read')) readable.add(permission)
     this.#readable.set(store.revision, readable)
   }
 
@@ -41,7 +41,7 @@ export class UsersObeyed implements Checker {
       const written = stateMachine.store.get(Buffer.from(key))
       if (written?.modRevision !== outcome.put.revision) continue
       const login = Buffer.from(written.value).toString()
-      if (this.#allows(new Set(rightsOf(stateMachine.auth, 'write')), login, key)) continue
+      if (this.#allows(new Set(permissionsOf(stateMachine.auth, 'write')), login, key)) continue
       throw new CheckFailure(this.name, `entry ${index} lets ${login} put ${key} on ${member.name}`)
     }
   }
@@ -52,15 +52,15 @@ export class UsersObeyed implements Checker {
     throw new CheckFailure(this.name, `${login} is told of ${key} at revision ${revision}`)
   }
 
-  #allows(rights: ReadonlySet<string>, login: string, key: string): boolean {
-    if (rights.has(ANYBODY)) return true
+  #allows(permitted: ReadonlySet<string>, login: string, key: string): boolean {
+    if (permitted.has(ANYBODY)) return true
     this.allowedCount++
-    return rights.has(`${login} ${key}`)
+    return permitted.has(`${login} ${key}`)
   }
 }
 
 /** Yields each permitted `login key` pair, computed from the stored users and roles alone. */
-function* rightsOf({ isEnabled, users, roles }: State['auth'], use: 'read' | 'write') {
+function* permissionsOf({ isEnabled, users, roles }: State['auth'], use: 'read' | 'write') {
   if (!isEnabled) yield ANYBODY
   for (const { name, passwordHash, roles: held } of users.values()) {
     const permissions = held.flatMap((role) => roles.get(role)?.permissions ?? [])

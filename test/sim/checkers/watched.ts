@@ -16,7 +16,7 @@ export interface WatchedRange {
   readonly wantsBefore: boolean
 }
 
-export interface ToldEvent {
+export interface ReceivedEvent {
   readonly key: string
   readonly revision: number
   /** This is undefined for a deletion. */
@@ -33,7 +33,7 @@ export class Watched {
   /** The watcher's name in failure messages. */
   readonly #who: string
   /** The events of a fragmented message that is still incomplete. */
-  #parts: ToldEvent[] = []
+  #parts: ReceivedEvent[] = []
   /** All changes before this revision have been received. */
   nextRevision: number
 
@@ -52,7 +52,7 @@ export class Watched {
   }
 
   /** Checks the events of one message. `revision` is the message's revision, if it has one. */
-  events(events: readonly ToldEvent[], revision: number | undefined, isPart = false): void {
+  events(events: readonly ReceivedEvent[], revision: number | undefined, isPart = false): void {
     const all = [...this.#parts, ...events]
     this.#parts = isPart ? all : []
     if (isPart) return
@@ -84,7 +84,7 @@ export class Watched {
   }
 
   /** Checks that `received` is exactly the changes from `nextRevision` to `revision`. */
-  #mustBeAll(received: readonly ToldEvent[], revision: number): void {
+  #mustBeAll(received: readonly ReceivedEvent[], revision: number): void {
     let next = 0
     for (let at = this.nextRevision; at <= revision; at++) {
       const from = next
@@ -117,7 +117,7 @@ export class Watched {
       )
   }
 
-  #isSame(event: ToldEvent, { key, after, before }: Change, revision: number): boolean {
+  #isSame(event: ReceivedEvent, { key, after, before }: Change, revision: number): boolean {
     if (event.key !== key || event.revision !== revision) return false
     if (!isSameState(event.after, after)) return false
     const isCreation = after !== undefined && after.createRevision === revision
