@@ -16,7 +16,7 @@ class Question implements WaitingLease {
     this.lease = lease
   }
 
-  told(): void {
+  responded(): void {
     this.isAnswered = true
   }
 

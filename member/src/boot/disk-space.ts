@@ -15,7 +15,7 @@ interface DiskSpaceOptions {
   readonly directory: string
   readonly timers: Timers
   /** Never rejects. */
-  readonly look?: (directory: string) => Promise<DiskCapacity | undefined>
+  readonly measure?: (directory: string) => Promise<DiskCapacity | undefined>
 }
 
 export class DiskSpace {
@@ -59,7 +59,7 @@ export class DiskSpace {
   }
 
   async #measure(): Promise<void> {
-    const { directory, look: measure = diskCapacityOf } = this.#options
+    const { directory, measure = diskCapacityOf } = this.#options
     this.#capacity = await measure(directory)
     this.#measuring = undefined
   }

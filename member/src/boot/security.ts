@@ -20,8 +20,8 @@ import { peerSecurity } from '../transport/tls.ts'
 import { planConnections, systemResources } from './connection-plan.ts'
 
 /** The most addresses whose rejection is remembered, so that each is logged once per reason. */
-const COMPLAINTS_MAX = 64
-const COMPLAINT_PERIOD_MS = 600_000
+const REJECTIONS_MAX = 64
+const REJECTION_LOG_PERIOD_MS = 600_000
 
 export interface MemberSecurity {
   readonly peer: PeerSecurity | undefined
@@ -204,7 +204,7 @@ function frontSecurer(
   const cutMessage = 'cut client connections whose certificate was revoked'
   const options = { holder, allowed: use.allowed, clock: systemClock, log, cutMessage }
   const gate = new CertificateGate(options)
-  const complain = complainer(log)
+  const logRejection = rejectionLogger(log)
   const { handshakesMax } = planConnections(config, systemResources())
   return (protocols = ['http/1.1']) =>
     new SecureServer({
@@ -213,10 +213,10 @@ function frontSecurer(
       versions,
       requiresCertificate: use.requiresCertificate,
       ignoresCommonNames: use.ignoresCommonNames,
-      validate: (socket, shown) => gate.validate(socket, shown),
+      validate: (socket, presented) => gate.validate(socket, presented),
       refusalText,
       onRefused: (refusal, { remoteAddress, certificate }) => {
-        complain({ ...refusal, remoteAddress, subject: certificate?.subject })
+        logRejection({ ...refusal, remoteAddress, subject: certificate?.subject })
       },
       clock: systemClock,
       timers: systemTimers,
@@ -225,7 +225,7 @@ function frontSecurer(
     })
 }
 
-interface Complaint {
+interface Rejection {
   readonly reason: string
   readonly detail: string
   readonly got?: string
@@ -234,26 +234,26 @@ interface Complaint {
 }
 
 /** Logs one warning in ten minutes for each address and reason, and not one for each attempt. */
-function complainer(log: Logger): (complaint: Complaint) => void {
-  const saidAtMs = new Map<string, number>()
-  return (complaint) => {
-    const { reason, detail, remoteAddress, subject } = complaint
+function rejectionLogger(log: Logger): (rejection: Rejection) => void {
+  const loggedAtMs = new Map<string, number>()
+  return (rejection) => {
+    const { reason, detail, remoteAddress, subject } = rejection
     const about = [remoteAddress, subject, reason, detail].join(' ')
     const nowMs = systemClock.monotonicMs()
-    const before = saidAtMs.get(about)
+    const before = loggedAtMs.get(about)
     // A client that connects and leaves at once is only probing the port.
-    const isProbe = reason === 'handshake' && complaint.got === 'ECONNRESET'
-    if (isProbe || (before !== undefined && nowMs - before < COMPLAINT_PERIOD_MS)) {
-      log.debug(complaint, 'rejected connection on client endpoint')
+    const isProbe = reason === 'handshake' && rejection.got === 'ECONNRESET'
+    if (isProbe || (before !== undefined && nowMs - before < REJECTION_LOG_PERIOD_MS)) {
+      log.debug(rejection, 'rejected connection on client endpoint')
       return
     }
-    saidAtMs.delete(about)
-    saidAtMs.set(about, nowMs)
-    for (const oldest of saidAtMs.keys()) {
-      if (saidAtMs.size <= COMPLAINTS_MAX) break
-      saidAtMs.delete(oldest)
+    loggedAtMs.delete(about)
+    loggedAtMs.set(about, nowMs)
+    for (const oldest of loggedAtMs.keys()) {
+      if (loggedAtMs.size <= REJECTIONS_MAX) break
+      loggedAtMs.delete(oldest)
     }
-    log.warn(complaint, 'rejected connection on client endpoint')
+    log.warn(rejection, 'rejected connection on client endpoint')
   }
 }
 

@@ -199,7 +199,7 @@ async function openAll(
     },
     close: async () => {
       host.stopping()
-      await host.member?.handOver(SHUTDOWN_TRANSFER_TIMEOUT_MS)
+      await host.member?.transferBeforeStop(SHUTDOWN_TRANSFER_TIMEOUT_MS)
     },
   })
   return { node: host, accept: (call) => grpc.accept(call), clientPorts }
@@ -383,7 +383,7 @@ async function openMember(
       ...PEER_VERSIONS,
       peerUrls: config.advertisePeerUrls,
       get life() {
-        return member?.contacts.directoryId
+        return member?.lostDiskDetector.directoryId
       },
     },
     listen: config.listenPeer,
@@ -396,13 +396,13 @@ async function openMember(
     metrics: metrics.transport,
     isRemoved: (id) => member?.stateMachine.removed.has(id) ?? false,
     hasTakenPart: (id) => member?.hasTakenPart(id) ?? false,
-    evidenceOf: (id) => member?.contacts.evidenceOf(id),
-    onContact: (peer) => member?.contacts.admits(peer) ?? true,
-    onOtherOrigin: (peer) => member?.contacts.onOtherOrigin(peer),
+    evidenceOf: (id) => member?.lostDiskDetector.evidenceOf(id),
+    onContact: (peer) => member?.lostDiskDetector.admits(peer) ?? true,
+    onOtherOrigin: (peer) => member?.lostDiskDetector.onOtherOrigin(peer),
     isBlank: () => member?.isBlank ?? false,
     describeCluster: () => member && describeCluster(member.stateMachine, identity.token),
     isClusterMember: (peer) => isIdOf(identity.token, peer),
-    onRemoved: () => member?.removedBy(),
+    onRemoved: () => member?.onRemovalReported(),
     onFigures: (from, payload) => view.received(from, payload),
   })
   view.useLinks(transport)

@@ -7,10 +7,10 @@ import { OWN_WORK } from './auth-node.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
 import { retryIfFreed } from '../wal/reclaim-space.ts'
 import { Yielder } from './yielder.ts'
-import { Contacts } from './start/lost-disk-detector.ts'
+import { LostDiskDetector } from './start/lost-disk-detector.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
 import { FirstLevel } from './cluster/first-level.ts'
-import { FounderGate, mustAskInitialPeers } from './start/bootstrap-gate.ts'
+import { BootstrapGate, mustAskInitialPeers } from './start/bootstrap-gate.ts'
 import type { MemberOptions } from './member-options.ts'
 import { recordIdentity, recover, type Recovered, restoreState } from './start/recovery.ts'
 import { finalizedLevel } from './requests/outcomes.ts'
@@ -58,7 +58,7 @@ function withSpaceReclaim(
   const reclaimSpace = () => wal.dropHeld()
   return {
     ...directory,
-    bury: () => retryIfFreed(reclaimSpace, () => directory.bury()),
+    markRemoved: () => retryIfFreed(reclaimSpace, () => directory.markRemoved()),
     markCopy: () => retryIfFreed(reclaimSpace, () => directory.markCopy()),
     markDiverged: (evidence) => retryIfFreed(reclaimSpace, () => directory.markDiverged(evidence)),
   }
@@ -171,17 +171,17 @@ export function createAccess(
 /** Creates the checks that sit between the transport and the core. */
 export function createGate(
   options: MemberOptions,
-  { lives: directoryIds }: Recovered,
+  { directoryIds }: Recovered,
   member: {
     readonly driver: Driver
     readonly ticker: Ticker
     readonly stateMachine: () => StateMachine
     readonly onFailure: (error: unknown) => void
   },
-): { readonly contacts: Contacts; readonly gate: FounderGate } {
+): { readonly lostDiskDetector: LostDiskDetector; readonly gate: BootstrapGate } {
   const { driver, ticker, stateMachine, onFailure } = member
   const { transport, timers, log, directory } = options
-  const lostDiskDetector: Contacts = new Contacts({
+  const lostDiskDetector: LostDiskDetector = new LostDiskDetector({
     directoryIds,
     raft: driver.raft,
     transport,
@@ -193,7 +193,7 @@ export function createGate(
     onDiskLost: (knownBy) => gate.onDiskLost(knownBy),
     onFailure: (error) => gate.fail(error),
   })
-  const gate = new FounderGate({
+  const gate = new BootstrapGate({
     member: options,
     core: driver,
     ticker,
@@ -201,7 +201,7 @@ export function createGate(
     record: () => recordIdentity(directory, directoryIds),
     onFailure,
   })
-  return { contacts: lostDiskDetector, gate }
+  return { lostDiskDetector, gate }
 }
 
 export function createSnapshotter(

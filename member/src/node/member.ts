@@ -13,8 +13,8 @@ import { AutoCompactor } from './cluster/auto-compactor.ts'
 import { ClusterChanges } from './cluster/cluster-changes.ts'
 import type { Driver } from './loop/driver.ts'
 import { Exporter } from './snapshots/exporter.ts'
-import type { Contacts } from './start/lost-disk-detector.ts'
-import type { FounderGate } from './start/bootstrap-gate.ts'
+import type { LostDiskDetector } from './start/lost-disk-detector.ts'
+import type { BootstrapGate } from './start/bootstrap-gate.ts'
 import type { FirstLevel } from './cluster/first-level.ts'
 import { LogFeed } from './feed/log-feed.ts'
 import type { LogPage, LogRequest } from './log-page.ts'
@@ -35,7 +35,7 @@ import type {
   PutResult,
   SnapshotExport,
 } from './types.ts'
-import { handOver } from './cluster/shutdown-transfer.ts'
+import { transferBeforeStop } from './cluster/shutdown-transfer.ts'
 import type { MemberOptions } from './member-options.ts'
 import {
   commonLevel,
@@ -90,8 +90,8 @@ export class Member implements MemberView, ServingMember {
   readonly #ticker: Ticker
   readonly #driver: Driver
   /** Exchanges and checks disk evidence whenever a connection to a peer opens. */
-  readonly contacts: Contacts
-  readonly #gate: FounderGate
+  readonly lostDiskDetector: LostDiskDetector
+  readonly #gate: BootstrapGate
   readonly #snapshotter: Snapshotter
   readonly exporter: Exporter
   readonly feed: LogFeed
@@ -147,8 +147,8 @@ export class Member implements MemberView, ServingMember {
     this.requests = new Requests({ ...options, ...parts, wake: () => this.#driver.wake() })
     const proposing = { ...parts, requests: this.requests }
     this.access = createAccess(options, proposing)
-    const { contacts, gate } = createGate(options, recovered, parts)
-    this.contacts = contacts
+    const { lostDiskDetector, gate } = createGate(options, recovered, parts)
+    this.lostDiskDetector = lostDiskDetector
     this.#gate = gate
     this.#snapshotter = createSnapshotter(options, recovered, parts)
     const exporting = { clusterId: identity.clusterId, isBusy: () => this.pendingCount > 0 }
@@ -210,8 +210,8 @@ export class Member implements MemberView, ServingMember {
   }
 
   /** Records in the data directory that this member was removed. */
-  bury(): Promise<void> {
-    return this.#options.directory.bury()
+  markRemoved(): Promise<void> {
+    return this.#options.directory.markRemoved()
   }
 
   /** The number of requests that wait for their outcome. */
@@ -235,7 +235,7 @@ export class Member implements MemberView, ServingMember {
     this.feed.start()
     this.#driver.start()
     this.#gate.start()
-    this.contacts.start()
+    this.lostDiskDetector.start()
     this.#compactor.start()
     this.stateCheck.start()
     this.leases.wake()
@@ -247,8 +247,8 @@ export class Member implements MemberView, ServingMember {
    * Transfers leadership if this member leads and another voter can take over. Resolves at the
    * latest after `timeoutMs`.
    */
-  handOver(timeoutMs: number): Promise<void> {
-    return handOver({
+  transferBeforeStop(timeoutMs: number): Promise<void> {
+    return transferBeforeStop({
       ...this.#options,
       timeoutMs,
       isLeader: () => this.#driver.leader === this.identity.memberId,
@@ -258,7 +258,7 @@ export class Member implements MemberView, ServingMember {
   }
 
   /** Called when a peer reports that this member was removed from the cluster. */
-  removedBy(): void {
+  onRemovalReported(): void {
     this.#onRemoved()
   }
 
@@ -272,7 +272,7 @@ export class Member implements MemberView, ServingMember {
     this.#compactor.stop()
     this.stateCheck.stop()
     this.watching.stop()
-    this.contacts.stop()
+    this.lostDiskDetector.stop()
     this.firstLevel.stop()
     this.feed.stop()
     const error = new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
@@ -285,7 +285,7 @@ export class Member implements MemberView, ServingMember {
     await this.#snapshotter.stop()
     await this.#options.transport.stop(graceMs)
     await this.#recovered.wal.close()
-    await this.#recovered.lives.settled()
+    await this.#recovered.directoryIds.settled()
     await this.stateCheck.settled()
     if (this.#gate.isUnused) await this.#options.directory.clearLog()
     await this.#options.directory.release()
@@ -391,7 +391,7 @@ export class Member implements MemberView, ServingMember {
   hasTakenPart(id: MemberId): boolean {
     const { members, removed } = this.stateMachine
     if (removed.has(id) || (members.get(id)?.version ?? '') !== '') return true
-    return this.contacts.hasHeard(id)
+    return this.lostDiskDetector.hasHeard(id)
   }
 
   /** True if the log is as empty as that of a new cluster. */
@@ -402,7 +402,7 @@ export class Member implements MemberView, ServingMember {
   // Internals
 
   #onSoftState(state: SoftState): void {
-    this.#leaderWatch.saw(state)
+    this.#leaderWatch.onSoftState(state)
     if (state.leader !== undefined && state.leader !== this.#lastLeader) {
       this.#lastLeader = state.leader
       this.#options.metrics?.leaderChanged()

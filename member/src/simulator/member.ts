@@ -10,7 +10,7 @@ import type { FoundCluster } from '../node/start/join-plan.ts'
 import { Member } from '../node/member.ts'
 import type { DataDirectoryStatus } from '../node/types.ts'
 import { MembershipSource } from '../node/start/membership-source.ts'
-import type { Contacts } from '../node/start/lost-disk-detector.ts'
+import type { LostDiskDetector } from '../node/start/lost-disk-detector.ts'
 import type { PeerKnowledge } from '../node/start/bootstrap-decision.ts'
 import { type OpenMemberOptions, type StartObserver, Starter } from '../node/start/starter.ts'
 import type { NodeSettings } from '../node/settings.ts'
@@ -180,7 +180,7 @@ export class SimMember {
     this.state = 'starting'
     this.listensAt = this.peerUrl
     const process = new SimProcess({ world, turnMs, clockRate: this.clockRate })
-    const contacts = (): Contacts | undefined => this.#member?.contacts
+    const contacts = (): LostDiskDetector | undefined => this.#member?.lostDiskDetector
     const transport = new SimTransport({
       self: {
         ...identity,
@@ -197,7 +197,7 @@ export class SimMember {
       isOneOfOurs: ({ memberId, name, incarnation }) =>
         memberId === memberIdOf(identity.token, name, incarnation),
       isRemoved: (peer) => this.#member?.stateMachine.removed.has(peer) === true,
-      onRemoved: () => this.#member?.removedBy(),
+      onRemoved: () => this.#member?.onRemovalReported(),
     })
     this.#process = process
     this.#transport = transport
@@ -280,7 +280,7 @@ export class SimMember {
     this.#options.trace.log(this.name, 'is told to stop')
     const { world } = this.#options
     const run = async (): Promise<void> => {
-      await member.handOver(2000)
+      await member.transferBeforeStop(2000)
       await starter.stop()
       if (!process.isAlive) return
       this.#options.trace.log(this.name, 'stopped')

@@ -47,7 +47,7 @@ test('it is looked at again while the member runs, and not after', async () => {
   const timers = new ManualTimers()
   let looks = 0
   const look = () => Promise.resolve({ ...ROOM, freeBytes: 400 - looks++ })
-  const disk = new DiskSpace({ directory: 'data', timers, look })
+  const disk = new DiskSpace({ directory: 'data', timers, measure: look })
   expect(disk.capacity).toBeUndefined()
   disk.start()
   await Promise.resolve()
@@ -65,7 +65,7 @@ test('a disk that hangs is asked once, and what was seen before is not told for 
   const hanging = Promise.withResolvers<DiskCapacity>()
   const answers = [Promise.resolve(ROOM), hanging.promise, Promise.resolve(ROOM)]
   const left = [...answers]
-  const disk = new DiskSpace({ directory: 'data', timers, look: () => left.shift()! })
+  const disk = new DiskSpace({ directory: 'data', timers, measure: () => left.shift()! })
   disk.start()
   await Promise.resolve()
   timers.advance(15_000)

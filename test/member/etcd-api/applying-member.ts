@@ -187,8 +187,8 @@ export class ApplyingMember {
   async #answer(question: WaitingLease): Promise<void> {
     await this.#confirmation
     const grantedSeconds = this.stateMachine.leases.get(question.lease)
-    if (grantedSeconds === undefined) question.told(undefined)
-    else question.told({ grantedSeconds, remainingMs: 1000 * grantedSeconds })
+    if (grantedSeconds === undefined) question.responded(undefined)
+    else question.responded({ grantedSeconds, remainingMs: 1000 * grantedSeconds })
   }
 
   #catchUp(): void {

@@ -118,7 +118,7 @@ function told({ sent }: Scene): bigint[] {
 function answer({ questions }: Scene, grantedSeconds: number): void {
   for (const question of questions) {
     questions.delete(question)
-    question.told({ grantedSeconds, remainingMs: 1 })
+    question.responded({ grantedSeconds, remainingMs: 1 })
   }
 }
 
@@ -211,7 +211,7 @@ describe('renewals of leases', () => {
     renew(100_000)
     for (const question of [...many.questions].slice(0, 1000)) {
       many.questions.delete(question)
-      question.told({ grantedSeconds: 5, remainingMs: 1 })
+      question.responded({ grantedSeconds: 5, remainingMs: 1 })
     }
     expect(many.sent).toHaveLength(1000)
     renew(1000)

@@ -16,7 +16,7 @@ const LIMITS: AdmissionLimits = {
   readMsMax: 500,
 }
 
-type Fate = 'waits' | 'begun' | NotBegun
+type Outcome = 'waits' | 'begun' | NotBegun
 
 class Scene {
   readonly timers = new ManualTimers()
@@ -36,28 +36,31 @@ class Scene {
   }
 
   /** Submits requests. The returned array tracks the outcome of each. */
-  arrive(count: number, options: { timeoutMs?: number; isAborted?: () => boolean } = {}): Fate[] {
+  arrive(
+    count: number,
+    options: { timeoutMs?: number; isAborted?: () => boolean } = {},
+  ): Outcome[] {
     const { timeoutMs = 5000, isAborted = () => false } = options
-    const fates: Fate[] = []
+    const outcomes: Outcome[] = []
     for (let i = 0; i < count; i++) {
       if (this.admission.maybeEnter()) {
-        fates[i] = 'begun'
+        outcomes[i] = 'begun'
         continue
       }
-      fates[i] = 'waits'
+      outcomes[i] = 'waits'
       this.admission.wait({
         timeoutMs,
         get isAborted() {
           return isAborted()
         },
-        begin: () => (fates[i] = 'begun'),
+        begin: () => (outcomes[i] = 'begun'),
         refuse: (reason) => {
-          fates[i] = reason
+          outcomes[i] = reason
           this.timers.advance(this.refusalMs)
         },
       })
     }
-    return fates
+    return outcomes
   }
 
   /** Advances time in steps, so that finished reads are seen before the next sweep. */
@@ -74,19 +77,19 @@ class Scene {
   }
 }
 
-function counts(fates: readonly Fate[]): Partial<Record<Fate, number>> {
-  const result: Partial<Record<Fate, number>> = {}
-  for (const fate of fates) result[fate] = (result[fate] ?? 0) + 1
+function counts(outcomes: readonly Outcome[]): Partial<Record<Outcome, number>> {
+  const result: Partial<Record<Outcome, number>> = {}
+  for (const outcome of outcomes) result[outcome] = (result[outcome] ?? 0) + 1
   return result
 }
 
 describe('the queue', () => {
   test('requests begin while there are free slots, and then in the order of their arrival', () => {
     const scene = new Scene()
-    const fates = scene.arrive(20)
-    expect(counts(fates)).toEqual({ begun: 16, waits: 4 })
+    const outcomes = scene.arrive(20)
+    expect(counts(outcomes)).toEqual({ begun: 16, waits: 4 })
     scene.leave(3)
-    expect(fates.slice(16)).toEqual(['begun', 'begun', 'begun', 'waits'])
+    expect(outcomes.slice(16)).toEqual(['begun', 'begun', 'begun', 'waits'])
     expect(scene.admission.running).toBe(16)
   })
 
@@ -100,18 +103,18 @@ describe('the queue', () => {
 
   test('a burst may wait for a second, and is then rejected', async () => {
     const scene = new Scene()
-    const fates = scene.arrive(20)
+    const outcomes = scene.arrive(20)
     await scene.pass(980)
-    expect(counts(fates)).toEqual({ begun: 16, waits: 4 })
+    expect(counts(outcomes)).toEqual({ begun: 16, waits: 4 })
     await scene.pass(40)
-    expect(counts(fates)).toEqual({ begun: 16, overloaded: 4 })
+    expect(counts(outcomes)).toEqual({ begun: 16, overloaded: 4 })
     expect(scene.admission.refused).toBe(4)
   })
 
   test('once the queue has stood for a second, no request waits longer than a tenth of that', async () => {
     const scene = new Scene()
     scene.arrive(16)
-    const late: Fate[][] = []
+    const late: Outcome[][] = []
     for (let i = 0; i < 60; i++) {
       late.push(scene.arrive(2))
       scene.leave(1)
@@ -129,17 +132,17 @@ describe('the queue', () => {
     await scene.pass(900)
     scene.leave(17)
     scene.arrive(16)
-    const fates = scene.arrive(1)
+    const outcomes = scene.arrive(1)
     await scene.pass(500)
-    expect(fates).toEqual(['waits'])
+    expect(outcomes).toEqual(['waits'])
   })
 
   test('a request whose own timeout expires first fails with a timeout', async () => {
     const scene = new Scene()
     scene.arrive(16)
-    const fates = scene.arrive(1, { timeoutMs: 200 })
+    const outcomes = scene.arrive(1, { timeoutMs: 200 })
     await scene.pass(240)
-    expect(fates).toEqual(['timeout'])
+    expect(outcomes).toEqual(['timeout'])
   })
 
   test('requests that do not fit into the queue are rejected at once', () => {
@@ -157,9 +160,9 @@ describe('the queue', () => {
   test('an aborted request leaves the queue without being rejected', async () => {
     const scene = new Scene()
     scene.arrive(16)
-    const fates = scene.arrive(3, { isAborted: () => true })
+    const outcomes = scene.arrive(3, { isAborted: () => true })
     await scene.pass(1100)
-    expect(fates).toEqual(['waits', 'waits', 'waits'])
+    expect(outcomes).toEqual(['waits', 'waits', 'waits'])
     expect([scene.admission.waiting, scene.admission.refused]).toEqual([0, 0])
   })
 
@@ -181,23 +184,23 @@ describe('the queue', () => {
     const scene = new Scene()
     scene.refusalMs = 1
     scene.arrive(16)
-    const fates = scene.arrive(100)
+    const outcomes = scene.arrive(100)
     await scene.pass(1020)
-    const soon = counts(fates).overloaded ?? 0
+    const soon = counts(outcomes).overloaded ?? 0
     expect(soon).toBeGreaterThan(0)
     expect(soon).toBeLessThan(10)
     await scene.pass(3000)
-    expect(counts(fates)).toEqual({ overloaded: 100 })
+    expect(counts(outcomes)).toEqual({ overloaded: 100 })
   })
 })
 
 describe('the concurrency limit', () => {
   test('grows up to the maximum while reads are quick and requests wait', async () => {
     const scene = new Scene({ runningMax: 64 })
-    const fates = scene.arrive(100)
+    const outcomes = scene.arrive(100)
     await scene.pass(900)
     expect(scene.admission.runningMax).toBe(64)
-    expect(counts(fates)).toEqual({ begun: 64, waits: 36 })
+    expect(counts(outcomes)).toEqual({ begun: 64, waits: 36 })
   })
 
   test('does not grow while no request waits', async () => {

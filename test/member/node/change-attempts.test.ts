@@ -96,11 +96,11 @@ function scene({ leader = LEADER, learners = [LEARNER], isManaged = false } = {}
   }
   /** Responds to the newest request. */
   const tell = async (
-    verdict: MemberChangeResponse['verdict'],
+    result: MemberChangeResponse['verdict'],
     other: Partial<MemberChangeResponse> = {},
   ): Promise<void> => {
     const { number, to } = asks.at(-1)!
-    changes.onMessage(to, { type: 'MemberTold', origin: ORIGIN, number, verdict, ...other })
+    changes.onMessage(to, { type: 'MemberTold', origin: ORIGIN, number, verdict: result, ...other })
     await pass(200)
   }
   return {
@@ -138,10 +138,10 @@ describe("the leader's coordinator", () => {
     ['again', failure('NO_LEADER')],
   ])(
     'returns %s for a change that fails, however often, and then makes the next change (%#)',
-    async (verdict, error) => {
+    async (result, error) => {
       const { coordinator, world } = scene({ leader: SELF })
       world.make = () => Promise.reject(error)
-      for (let i = 0; i < 70; i++) expect(await coordinator.handle(ASK)).toBe(verdict)
+      for (let i = 0; i < 70; i++) expect(await coordinator.handle(ASK)).toBe(result)
       world.make = () => Promise.resolve()
       expect(await coordinator.handle(ASK)).toBe('done')
     },
@@ -150,8 +150,8 @@ describe("the leader's coordinator", () => {
   test('handles 64 requests at a time, also after it has turned others away', async () => {
     const { coordinator } = scene({ leader: SELF })
     for (let round = 0; round < 2; round++) {
-      const verdicts = await Promise.all(Array.from({ length: 100 }, () => coordinator.handle(ASK)))
-      expect(verdicts.filter((verdict) => verdict === 'done')).toHaveLength(64)
+      const results = await Promise.all(Array.from({ length: 100 }, () => coordinator.handle(ASK)))
+      expect(results.filter((result) => result === 'done')).toHaveLength(64)
     }
   })
 

@@ -4,7 +4,7 @@
 import { beforeEach, expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
-import { Contacts } from '../../../member/src/node/start/lost-disk-detector.ts'
+import { LostDiskDetector } from '../../../member/src/node/start/lost-disk-detector.ts'
 import type { DataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { identityOf, memberIdOf } from '../../../member/src/node/identity.ts'
 import { DirectoryIds } from '../../../member/src/node/start/directory-ids.ts'
@@ -21,7 +21,7 @@ const [OWN, THEIRS, OTHER] = ['1', '2', '3'].map((digit) => digit.repeat(16)) as
   string,
   string,
 ]
-const RECALL_MS = 2000
+const SAVE_WATERMARKS_MS = 2000
 
 /** A member whose log holds two entries, both of term 3. */
 async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
@@ -41,7 +41,7 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
   const forgotten: string[] = []
   const failures: RaftbaseError[] = []
   const { node } = lone({ terms })
-  const contacts = new Contacts({
+  const contacts = new LostDiskDetector({
     directoryIds: lives,
     raft: node,
     transport: { peerStatus: () => ({ life: world.life }) } as unknown as Transport,
@@ -122,7 +122,7 @@ test('a peer is sent the highest watermark of its disk, which also survives a re
   const entries = append({ from: 2, term: 5, prev: [2, 3], terms: [5] })
   node.step({ ...entries, from: PEER })
   expect(contacts.evidenceOf(PEER)).toEqual({ life: THEIRS, term: 5, index: 0 })
-  timers.advance(RECALL_MS)
+  timers.advance(SAVE_WATERMARKS_MS)
   await lives.settled()
   expect((await open()).watermarkOf(PEER)).toEqual({ term: 5, index: 0 })
   contacts.stop()

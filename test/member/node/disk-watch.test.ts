@@ -102,9 +102,9 @@ test.each<readonly [string, Situation, string]>([
   ['that may still return', { stalledMs: HUNG_MS }, 'fine'],
   ['that hangs, of a follower', { stalledMs: HUNG_MS + 1, role: 'follower' }, 'hung'],
 ])('the check assesses a disk %s', (_, situation, expected) => {
-  const verdict = watchOf(situation).check(0)
-  const told = verdict.kind === 'transfer' ? `${verdict.target} ${verdict.reason}` : verdict.kind
-  expect(told).toBe(expected)
+  const health = watchOf(situation).check(0)
+  const summary = health.kind === 'transfer' ? `${health.target} ${health.reason}` : health.kind
+  expect(summary).toBe(expected)
 })
 
 test.each<readonly [string, Situation, string]>([

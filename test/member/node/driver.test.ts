@@ -65,14 +65,14 @@ test('a wait for the local log ends with the fsync that covers its entry, also a
   const [host] = cluster.hosts as [Host]
   const { driver } = host.member!
   const last = driver.raft.status().lastIndex
-  const told: number[] = []
+  const resolved: number[] = []
   for (const more of [1, 2, 3]) {
-    void driver.persistedUpTo(last + more).then(() => told.push(more))
+    void driver.persistedUpTo(last + more).then(() => resolved.push(more))
   }
   for (const more of [1, 2, 3]) {
     put(host, 'a')
     await cluster.pass(5)
-    expect(told.at(-1)).toBe(more)
+    expect(resolved.at(-1)).toBe(more)
   }
 })
 

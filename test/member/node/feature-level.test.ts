@@ -142,7 +142,9 @@ test.each([
   [63, 0],
   [64, 2],
 ])('a restore under a name of %i characters is at level %i', (length, level) => {
-  const founders = initialMembershipOf('token', [{ name: 'n'.repeat(length), peerUrls: [] }])
+  const membership = initialMembershipOf('token', [{ name: 'n'.repeat(length), peerUrls: [] }])
   const old = new StateMachine(initialMembershipOf('token', [{ name: 'n1', peerUrls: [] }]))
-  expect(old.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false }).level).toBe(level)
+  expect(old.forNewCluster({ ...membership, raiseRevisionBy: 0, compacts: false }).level).toBe(
+    level,
+  )
 })

@@ -4,7 +4,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { FounderGate } from '../../../member/src/node/start/bootstrap-gate.ts'
+import { BootstrapGate } from '../../../member/src/node/start/bootstrap-gate.ts'
 import type {
   InitialPeer,
   PeerKnowledge,
@@ -34,7 +34,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
   const record = Promise.withResolvers<void>()
   const failures: unknown[] = []
   const ticker = new Ticker({ clock: timers, tickMs: 10, followerTicksMax: 5 })
-  const gate = new FounderGate({
+  const gate = new BootstrapGate({
     member: {
       directory: { identity: IDENTITY, isInitialized: false, isRestored },
       initialMembers: MEMBERS,
@@ -46,16 +46,16 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
         send: (messages: readonly PeerMessage[]) =>
           void events.push(`greets ${messages.map(({ to }) => nameOf(to)).join()}`),
       },
-      askInitialPeer: (founder: InitialPeer) =>
+      askInitialPeer: (initialPeer: InitialPeer) =>
         new Promise<PeerKnowledge | undefined>((resolve) => {
           const answer = async (changes?: Partial<PeerKnowledge>): Promise<void> => {
             const { clusterId } = IDENTITY
-            const { id: memberId, name } = founder
+            const { id: memberId, name } = initialPeer
             const full = { clusterId, memberId, name, takenPart: false, isBlank: true, ...changes }
             resolve(changes === undefined ? undefined : full)
             await setImmediate()
           }
-          asked.push({ founder, answer })
+          asked.push({ founder: initialPeer, answer })
         }),
       onDiskLost: (knownBy: string) => void events.push(`known by ${knownBy}`),
     } as unknown as MemberOptions,
@@ -73,7 +73,8 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
     },
     onFailure: (error) => failures.push(error),
   })
-  const askedNames = (): string => asked.map(({ founder }) => founder.name).join('')
+  const askedNames = (): string =>
+    asked.map(({ founder: initialPeer }) => initialPeer.name).join('')
   return { timers, events, asked, askedNames, record, failures, ticker, gate, warnings }
 }
 

@@ -17,7 +17,7 @@ import { LocalCluster } from '../../support/local-cluster.ts'
 
 const TESTDATA = join(import.meta.dirname, 'testdata')
 const OPTIONS = { timeoutMs: 10_000 }
-const FOUNDERS = [{ name: 'n1', peerUrls: ['http://n1'] }]
+const INITIAL_MEMBERS = [{ name: 'n1', peerUrls: ['http://n1'] }]
 
 interface Golden {
   readonly facts: Facts
@@ -128,7 +128,7 @@ test.each(directories)('$name is read completely (F55)', async ({ golden }) => {
     name: 'n1',
     dataDir: directory,
     token: 'local',
-    members: FOUNDERS,
+    members: INITIAL_MEMBERS,
   })
   const { applied, revision, hash } = golden.facts
   expect([stored.applied, stored.revision]).toEqual([applied, revision])
@@ -175,7 +175,7 @@ test('a directory of a later format is refused before anything is written (F55)'
   await writeFile(path, `${JSON.stringify({ ...body, checksum }, undefined, 2)}\n`)
   const before = await contentsOf(directory)
   await expect(
-    readStored({ name: 'n1', dataDir: directory, token: 'local', members: FOUNDERS }),
+    readStored({ name: 'n1', dataDir: directory, token: 'local', members: INITIAL_MEMBERS }),
   ).rejects.toMatchObject({ code: 'DATA_DIR_UNUSABLE' })
   expect(await contentsOf(directory)).toEqual(before)
 })

@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { handOver } from '../../../member/src/node/cluster/shutdown-transfer.ts'
+import { transferBeforeStop } from '../../../member/src/node/cluster/shutdown-transfer.ts'
 import { LeaderWatch } from '../../../member/src/node/cluster/leader-watch.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
@@ -25,7 +25,7 @@ async function leave(options: {
   const timers = new ManualTimers()
   const attempts: number[] = []
   const ended: { atMs?: number } = {}
-  const over = handOver({
+  const over = transferBeforeStop({
     timeoutMs: 5000,
     isLeader: () => true,
     hasOthers: () => hasOthers,
@@ -73,9 +73,9 @@ test("a wait for a transfer's target reports who took over, or a timeout, and le
   const watch = new LeaderWatch(timers)
   const taken = watch.waitForLeader(TARGET, { timeoutMs: 100 })
   const missed = watch.waitForLeader(OTHER, { timeoutMs: 100 })
-  watch.saw({ leader: undefined, role: 'follower' })
+  watch.onSoftState({ leader: undefined, role: 'follower' })
   expect(timers.count).toBe(2)
-  watch.saw({ leader: TARGET, role: 'follower' })
+  watch.onSoftState({ leader: TARGET, role: 'follower' })
   await taken
   await expect(missed).rejects.toMatchObject({ code: 'NOT_LEADER', details: { leader: TARGET } })
   expect(timers.count).toBe(0)

@@ -51,7 +51,7 @@ test('a parked member is released, its watchers are notified, and the next membe
   // The host is not notified of anything that the old member still does.
   const write = put(cluster.hosts[0]!, 'a')
   await cluster.until('an answer', () => write.outcome === 'done')
-  member.removedBy()
+  member.onRemovalReported()
   const stopped = member.stop(0)
   await cluster.pass(5)
   await stopped

@@ -25,11 +25,11 @@ function member(
   return { id, name, role: 'voter', peerUrls: [url(name)], hasStarted: true, ...rest }
 }
 
-const FOUNDERS = [member('n1'), member('n2'), member('n3')]
+const INITIAL_MEMBERS = [member('n1'), member('n2'), member('n3')]
 const NEW = member('n4', { role: 'learner', hasStarted: false })
 
 function cluster(changed: Partial<FoundCluster> = {}): FoundCluster {
-  return { clusterId: CLUSTER_ID, epoch: 9, members: [...FOUNDERS, NEW], ...changed }
+  return { clusterId: CLUSTER_ID, epoch: 9, members: [...INITIAL_MEMBERS, NEW], ...changed }
 }
 
 function join(
@@ -72,7 +72,7 @@ test('a member that was added starts under its ID, after asking a majority', () 
 
 test('a member that replaces a lost disk under its name and address takes the incarnation it was added with', () => {
   const next = member('n3', { role: 'learner', hasStarted: false, incarnation: 4 })
-  const plan = join([cluster({ members: [...FOUNDERS, next] })], {
+  const plan = join([cluster({ members: [...INITIAL_MEMBERS, next] })], {
     name: 'n3',
     names: ['n1', 'n2', 'n3'],
   })
@@ -80,14 +80,14 @@ test('a member that replaces a lost disk under its name and address takes the in
 })
 
 test('of several responses, the one with the newest epoch counts', () => {
-  const old = cluster({ epoch: 3, members: FOUNDERS })
+  const old = cluster({ epoch: 3, members: INITIAL_MEMBERS })
   expect(join([old, cluster(), old]).type).toBe('start')
   expect(refusal(join([old]))).toMatch(/^CONFIG_INVALID/)
 })
 
 describe('a member that was added without a name', () => {
   const id = unnamedIdOf(TOKEN, 'voter', 1) as MemberId
-  const waiting = cluster({ members: [...FOUNDERS, { ...NEW, id, name: '' }], token: TOKEN })
+  const waiting = cluster({ members: [...INITIAL_MEMBERS, { ...NEW, id, name: '' }], token: TOKEN })
 
   test.each([TOKEN, 'raftbase'])(
     'starts with the token of the cluster when it is given %s',
@@ -138,7 +138,7 @@ describe('a joining member is refused', () => {
     ],
     [
       'when it was not added',
-      join([cluster({ members: FOUNDERS })]),
+      join([cluster({ members: INITIAL_MEMBERS })]),
       'CONFIG_INVALID: error validating peerURLs n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380: member count is unequal; n4 has not been added: raftbase member add n4',
     ],
     [
@@ -150,7 +150,7 @@ describe('a joining member is refused', () => {
       'when the list has a member under another URL',
       join([
         cluster({
-          members: [member('n1', { peerUrls: ['http://x:1'] }), ...FOUNDERS.slice(1), NEW],
+          members: [member('n1', { peerUrls: ['http://x:1'] }), ...INITIAL_MEMBERS.slice(1), NEW],
         }),
       ]),
       'CONFIG_INVALID: error validating peerURLs n1=http://x:1,n2=http://n2:2380,n3=http://n3:2380,n4=http://n4:2380: PeerURLs: no match found for existing member (n1, http://n1:2380); give -initial-cluster as the cluster has it, or correct that first (raftbase member update)',
@@ -168,13 +168,13 @@ describe('a joining member is refused', () => {
     [
       'when the cluster knows it as a voter',
       join([cluster()], { name: 'n2' }),
-      `AWAITING_REPLACEMENT: member ${FOUNDERS[1]!.id} has already been bootstrapped: ` +
+      `AWAITING_REPLACEMENT: member ${INITIAL_MEMBERS[1]!.id} has already been bootstrapped: ` +
         'the data directory is blank, but the cluster knows n2 as a member; it has to be replaced ' +
         'under a new id, unless its data is elsewhere: check -data-dir',
     ],
     [
       'when it has started before: it has lost its disk',
-      join([cluster({ members: [...FOUNDERS, { ...NEW, hasStarted: true }] })]),
+      join([cluster({ members: [...INITIAL_MEMBERS, { ...NEW, hasStarted: true }] })]),
       `AWAITING_REPLACEMENT: member ${NEW.id} has already been bootstrapped: ` +
         'the data directory is blank, but the cluster knows n4 as a member; it has to be replaced ' +
         'under a new id, unless its data is elsewhere: check -data-dir',

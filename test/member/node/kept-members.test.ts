@@ -13,7 +13,7 @@ import { Survivor } from '../../../member/src/node/start/survivor.ts'
 import { type Host, MemberCluster, put, watch } from '../../support/member-cluster.ts'
 import { fileOf, place, stateOf } from '../../support/snapshot-files.ts'
 
-const FOUNDERS = [{ name: 'n1', peerUrls: ['http://n1:2380'] }]
+const INITIAL_MEMBERS = [{ name: 'n1', peerUrls: ['http://n1:2380'] }]
 const [GONE, LEARNER] = [memberIdOf('story', 'gone', 1), memberIdOf('story', 'learner', 1)]
 
 /** The disk of a member that has added two others, removed one and moved the other. */
@@ -78,10 +78,10 @@ test.each([false, true])(
     const directory = locked.use(locked.found.identity!)
     const { term, lastIndex, lastLogTerm } = before
     expect(await survivor.readLogEnd(directory)).toMatchObject({ term, lastIndex, lastLogTerm })
-    const founders = new StateMachine(initialMembershipOf('story', FOUNDERS))
+    const initialState = new StateMachine(initialMembershipOf('story', INITIAL_MEMBERS))
     await survivor.makeCluster({
       directory,
-      initialState: founders,
+      initialState,
       clusterId: 'f'.repeat(16),
       peerUrl: 'http://new:1',
       isWanted: () => true,
@@ -108,7 +108,7 @@ test('an initial member with a restored snapshot counts as blank until it has a 
     directory: '/data',
     name: 'n1',
     token: 'story',
-    members: FOUNDERS,
+    members: INITIAL_MEMBERS,
     raiseRevisionBy: 0,
     compacts: false,
     freeBytes: () => Promise.resolve(undefined),

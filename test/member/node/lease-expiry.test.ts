@@ -30,7 +30,7 @@ const REFUSED: ApplyOutcome = {
   compactRevision: 0,
 }
 const FAILED_ATTEMPTS = 2
-const LOOK_MS = 100
+const CHECK_MS = 100
 
 type Answer = (outcome: ApplyOutcome) => void
 
@@ -74,14 +74,14 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
     clock: timers,
     timers,
     log: createLogger({ level: 'silent' }),
-    settings: { ...defaultSettings(), publishTimeoutMs: 2 * LOOK_MS },
+    settings: { ...defaultSettings(), publishTimeoutMs: 2 * CHECK_MS },
   })
   onTestFinished(() => leases.close(new RaftbaseError('SHUTTING_DOWN', 'stopping')))
   leases.wake()
   return {
     leases,
     /** With `applied` 0, the leader is still applying an entry that reads must wait for. */
-    async look(afterMs = LOOK_MS, applied = 1): Promise<void> {
+    async look(afterMs = CHECK_MS, applied = 1): Promise<void> {
       state.appliedIndex = applied
       timers.advance(afterMs)
       const context = reads.startRound()
@@ -121,7 +121,7 @@ test('leases that expire together are revoked in batches of 500, with no pause i
   })
   const left: number[] = []
   for (let looks = 0; looks < 50 && held.size > 0; looks++) {
-    await leader.look(left.length === 0 ? LOOK_MS : 0)
+    await leader.look(left.length === 0 ? CHECK_MS : 0)
     if (held.size < ids.length) left.push(held.size)
   }
   expect(left).toEqual([700, 200, 0])
@@ -135,7 +135,7 @@ test('a lease outlives an entry that takes longer to apply than its TTL, if a re
   const note = (answer: unknown): void => void answers.push(answer)
   const waiting = { number: 0, deadlineMs: 0, sentAtMs: undefined, responded: note, failed: note }
   leader.leases.enter({ lease: LEASE, renews: true, ...waiting }, 7000)
-  for (let ms = 0; ms < 4500; ms += LOOK_MS) await leader.look(LOOK_MS, 0)
-  for (let ms = 0; ms < 1200; ms += LOOK_MS) await leader.look()
+  for (let ms = 0; ms < 4500; ms += CHECK_MS) await leader.look(CHECK_MS, 0)
+  for (let ms = 0; ms < 1200; ms += CHECK_MS) await leader.look()
   expect([answers, proposed]).toEqual([[{ remainingMs: 2000, grantedSeconds: 2 }], []])
 })

@@ -23,7 +23,7 @@ const [OWN, FIRST, SECOND] = [1, 2, 3].map((n) => `${n}`.padStart(16, '0')) as [
 const LEASE = '00000000000000aa'
 const ELECTION_MS = 1000
 /** The interval at which requests without a response are checked. */
-const LOOK_MS = 100
+const CHECK_MS = 100
 
 function scene() {
   const timers = new ManualTimers()
@@ -70,7 +70,7 @@ function scene() {
       number: 0,
       deadlineMs: 0,
       sentAtMs: undefined,
-      told: (remaining) => heard.push(remaining),
+      responded: (remaining) => heard.push(remaining),
       failed: (error) => heard.push((error as RaftbaseError).code),
     }
     leases.enter(question, timeoutMs)
@@ -106,7 +106,7 @@ test('the requests of one turn go in one message, and each gets its own response
   leases.abandon(enter())
   await setImmediate()
   expect(asked).toHaveLength(2)
-  timers.advance(LOOK_MS)
+  timers.advance(CHECK_MS)
   // Without leases or requests, no timer runs.
   expect(timers.count).toBe(0)
 })
@@ -118,10 +118,10 @@ test('a request without a response is resent after an election timeout, at once 
   expect(asked).toHaveLength(1)
   await pass(ELECTION_MS)
   world.leader = SECOND
-  await pass(LOOK_MS)
+  await pass(CHECK_MS)
   expect(asked.map(({ leader }) => leader)).toEqual([FIRST, FIRST, SECOND])
   expect(heard).toEqual([])
-  await pass(ELECTION_MS + LOOK_MS)
+  await pass(ELECTION_MS + CHECK_MS)
   expect(heard).toEqual(['TIMEOUT'])
   await pass(5 * ELECTION_MS)
   expect(asked).toHaveLength(3)
@@ -130,17 +130,17 @@ test('a request without a response is resent after an election timeout, at once 
 test.each([
   ['there is no leader', { leader: undefined }],
   ['the leader cannot be reached', { isConnected: false }],
-])('while %s a request waits, and it is sent soon afterwards', async (_, trouble) => {
+])('while %s a request waits, and it is sent soon afterwards', async (_, problem) => {
   const { world, asked, enter, pass } = scene()
   const before = { ...world }
-  Object.assign(world, trouble)
+  Object.assign(world, problem)
   enter()
   await pass(3 * ELECTION_MS)
   expect(asked).toEqual([])
   Object.assign(world, before)
-  await pass(LOOK_MS)
+  await pass(CHECK_MS)
   expect(asked).toHaveLength(1)
-  await pass(LOOK_MS)
+  await pass(CHECK_MS)
   expect(asked).toHaveLength(1)
 })
 

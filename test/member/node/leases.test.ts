@@ -102,7 +102,7 @@ function renewal(heard: unknown[], renews = true): WaitingLease {
     number: 0,
     deadlineMs: 0,
     sentAtMs: undefined,
-    told: (remaining) => void heard.push(remaining),
+    responded: (remaining) => void heard.push(remaining),
     failed: (error) => void heard.push((error as RaftbaseError).code),
   }
 }

@@ -35,15 +35,15 @@ function directoryOf(isInitialized: boolean): {
 
 test("the peers' watermarks survive a power loss and never decrease", async () => {
   const fs = await blankDisk()
-  const lives = await open(fs)
-  await lives.store()
-  lives.recordPeer(PEER, '0000000000000002')
-  lives.raiseWatermarks([
+  const directoryIds = await open(fs)
+  await directoryIds.store()
+  directoryIds.recordPeer(PEER, '0000000000000002')
+  directoryIds.raiseWatermarks([
     [PEER, { term: 3, index: 40 }],
     [STRANGER, { term: 9, index: 9 }],
   ])
-  lives.raiseWatermarks([[PEER, { term: 4, index: 7 }]])
-  await lives.settled()
+  directoryIds.raiseWatermarks([[PEER, { term: 4, index: 7 }]])
+  await directoryIds.settled()
   fs.losePower('none')
   const again = await open(fs, '0000000000000003')
   expect([again.own, again.of(PEER)]).toEqual(['0000000000000001', '0000000000000002'])
@@ -54,15 +54,15 @@ test("the peers' watermarks survive a power loss and never decrease", async () =
 
 test('a change that could not be stored is included in the next write', async () => {
   const fs = await blankDisk()
-  const lives = await open(fs)
-  await lives.store()
+  const directoryIds = await open(fs)
+  await directoryIds.store()
   fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
-  lives.recordPeer(PEER, '0000000000000002')
-  await lives.settled()
+  directoryIds.recordPeer(PEER, '0000000000000002')
+  await directoryIds.settled()
   expect((await open(fs)).of(PEER)).toBeUndefined()
   fs.fault = undefined
-  lives.raiseWatermarks([[PEER, { term: 1, index: 0 }]])
-  await lives.settled()
+  directoryIds.raiseWatermarks([[PEER, { term: 1, index: 0 }]])
+  await directoryIds.settled()
   const again = await open(fs)
   expect([again.of(PEER), again.watermarkOf(PEER).term]).toEqual(['0000000000000002', 1])
 })
@@ -81,9 +81,9 @@ test('a directory of version 0.1.0 starts on a full disk, and has no ID until it
   const fs = await blankDisk()
   fs.capacityBytes = 0
   const { directory } = directoryOf(true)
-  const lives = await open(fs)
-  await recordIdentity(directory, lives)
-  expect(lives.own).toBeUndefined()
+  const directoryIds = await open(fs)
+  await recordIdentity(directory, directoryIds)
+  expect(directoryIds.own).toBeUndefined()
   fs.capacityBytes = Number.POSITIVE_INFINITY
   const next = await open(fs, '0000000000000003')
   await recordIdentity(directory, next)
@@ -91,27 +91,27 @@ test('a directory of version 0.1.0 starts on a full disk, and has no ID until it
 })
 
 test('a member that comes back with another disk does not overwrite its first directory ID', async () => {
-  const lives = await open(await blankDisk())
-  lives.recordPeer(PEER)
-  lives.recordPeer(PEER, '0000000000000002')
-  for (const life of ['0000000000000003', undefined]) lives.recordPeer(PEER, life)
-  expect(lives.of(PEER)).toBe('0000000000000002')
+  const directoryIds = await open(await blankDisk())
+  directoryIds.recordPeer(PEER)
+  directoryIds.recordPeer(PEER, '0000000000000002')
+  for (const life of ['0000000000000003', undefined]) directoryIds.recordPeer(PEER, life)
+  expect(directoryIds.of(PEER)).toBe('0000000000000002')
 })
 
 test('a failing disk is not mistaken for a full one', async () => {
   const fs = await blankDisk()
-  const lives = await open(fs)
+  const directoryIds = await open(fs)
   fs.fault = ({ kind }) => (kind === 'create' ? { type: 'error', code: 'DISK_FAILED' } : undefined)
-  await expect(lives.storeIfSpace()).rejects.toMatchObject({ code: 'DISK_FAILED' })
+  await expect(directoryIds.storeIfSpace()).rejects.toMatchObject({ code: 'DISK_FAILED' })
 })
 
 test('the directory IDs of a thousand members are kept, and further ones evict none of them', async () => {
   const fs = await blankDisk()
-  const lives = await open(fs)
+  const directoryIds = await open(fs)
   const ids = Array.from({ length: 3000 }, (_, i) => String(i + 1).padStart(16, '0') as MemberId)
-  for (const id of ids) lives.recordPeer(id, id)
-  lives.raiseWatermarks(ids.map((id) => [id, { term: 2 ** 50, index: 2 ** 50 }]))
-  await lives.store()
+  for (const id of ids) directoryIds.recordPeer(id, id)
+  directoryIds.raiseWatermarks(ids.map((id) => [id, { term: 2 ** 50, index: 2 ** 50 }]))
+  await directoryIds.store()
   const again = await open(fs)
   expect(ids.filter((id) => again.of(id) === id)).toEqual(ids.slice(0, 1000))
   expect(ids.filter((id) => again.watermarkOf(id).term > 0)).toEqual(ids.slice(0, 1000))

@@ -124,7 +124,7 @@ export class MemberGroup {
       askPeers: (identity, members) =>
         Promise.resolve(this.knownBy ?? this.#answers(identity, members)),
       askForCluster: () => Promise.resolve([]),
-      openMember: ({ directory, plan, ...told }) =>
+      openMember: ({ directory, plan, ...callbacks }) =>
         Member.open({
           directory,
           initialMembers: plan.members,
@@ -138,7 +138,7 @@ export class MemberGroup {
           prng: systemPrng(),
           log,
           origin: randomId(),
-          ...told,
+          ...callbacks,
         }),
       onFailure: (error) => failures.push(error),
       graceMs: 50,

@@ -81,11 +81,11 @@ test('a learner that is behind is not promoted, and the error says how far behin
 test('a learner that has not published its attributes is not promoted, because all members must know that it may have voted', async () => {
   const cluster = new MemberCluster({ count: 4 })
   const learner = cluster.hosts.at(-1)!
-  const founders = cluster.hosts.slice(0, -1).map(({ name }) => {
+  const initialMembers = cluster.hosts.slice(0, -1).map(({ name }) => {
     return { name, peerUrls: [`http://${name}:2380`] }
   })
   cluster.network.lose(({ type }, from) => type === 'Forward' && from === learner.id)
-  for (const host of cluster.hosts) await cluster.start(host, {}, founders)
+  for (const host of cluster.hosts) await cluster.start(host, {}, initialMembers)
   await cluster.until('a leader', () => cluster.running.some(isLeading))
   await cluster.pass(2 * HEARTBEAT_MS)
   const { id, name } = learner
@@ -356,16 +356,18 @@ test('without a majority a change fails with NO_LEADER, and not with a referral 
 
 test('a responsive learner is not promoted while it lacks more than a thousand entries (F50)', async () => {
   const cluster = new MemberCluster({ count: 2 })
-  const [founder, { id, name }] = [cluster.hosts[0]!, cluster.hosts[1]!]
-  const founders = [{ name: founder.name, peerUrls: [`http://${founder.name}:2380`] }]
-  for (const host of cluster.hosts) await cluster.start(host, {}, founders)
+  const [initialMember, { id, name }] = [cluster.hosts[0]!, cluster.hosts[1]!]
+  const initialMembers = [
+    { name: initialMember.name, peerUrls: [`http://${initialMember.name}:2380`] },
+  ]
+  for (const host of cluster.hosts) await cluster.start(host, {}, initialMembers)
   await cluster.until('a leader', () => cluster.running.some(isLeading))
   await cluster.pass(2 * HEARTBEAT_MS)
   await ask(cluster, { type: 'addLearner', id, name, peerUrls: [`http://${name}:2380`] })
   await cluster.pass(20 * HEARTBEAT_MS)
-  const { lastIndex: match } = founder.member!.status()
+  const { lastIndex: match } = initialMember.member!.status()
   cluster.network.lose(({ type }) => type === 'MsgAppResp')
-  const writes = Array.from({ length: 1001 }, () => put(founder, 'k', 'v'))
+  const writes = Array.from({ length: 1001 }, () => put(initialMember, 'k', 'v'))
   await cluster.until('all written', () => writes.every(({ outcome }) => outcome === 'done'))
   await expect(ask(cluster, { type: 'promote', ids: [id] })).rejects.toEqual(
     code('NOT_READY', { match, lastIndex: match + 1001 }),

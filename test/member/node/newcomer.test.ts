@@ -30,25 +30,30 @@ async function outcomeOf<T>(cluster: MemberCluster, request: Promise<T>): Promis
 async function scene() {
   const cluster = new MemberCluster({ count: 2, settings: { raisesNewCluster: true } })
   const [first, second] = cluster.hosts as [Host, Host]
-  const founder = await cluster.start(first, {}, [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
-  await cluster.until('the newest level', () => founder.stateMachine.level > 0)
+  const initialMember = await cluster.start(first, {}, [
+    { name: 'n1', peerUrls: ['http://n1:2380'] },
+  ])
+  await cluster.until('the newest level', () => initialMember.stateMachine.level > 0)
   await outcomeOf(cluster, put(first, 'secret').ended)
   for (const request of TURN_ON) {
     await outcomeOf(
       cluster,
-      founder.requests.propose(request, CALL, () => {}),
+      initialMember.requests.propose(request, CALL, () => {}),
     )
   }
   const newcomer = await cluster.start(second, {}, [])
   const logIn = async (): Promise<string> => {
     const login = { type: 'login', digest: digestOf(LETTERS), ttlSeconds: 300 } as const
-    const caller = { user: 'root', revision: founder.access.revision }
-    const index = founder.requests.propose(login, { ...CALL, caller }, loginIndex)
+    const caller = { user: 'root', revision: initialMember.access.revision }
+    const index = initialMember.requests.propose(login, { ...CALL, caller }, loginIndex)
     return `${LETTERS}.${await outcomeOf(cluster, index)}`
   }
   const add = (): Promise<unknown> => {
     const learner = { id: second.id, name: 'n2', peerUrls: ['http://n2:2380'] }
-    return outcomeOf(cluster, founder.membership.change({ type: 'addLearner', ...learner }, CALL))
+    return outcomeOf(
+      cluster,
+      initialMember.membership.change({ type: 'addLearner', ...learner }, CALL),
+    )
   }
   return { cluster, newcomer, logIn, add }
 }

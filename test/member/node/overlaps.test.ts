@@ -72,20 +72,20 @@ test('a watermark that rises during a write is stored next, and nothing is store
   await fs.makeDirectory('/data')
   const open = (): Promise<DirectoryIds> =>
     DirectoryIds.open({ fs, directory: '/data', fresh: SELF, log })
-  const lives = await open()
-  lives.recordPeer(PEER, PEER)
-  await lives.settled()
+  const ids = await open()
+  ids.recordPeer(PEER, PEER)
+  await ids.settled()
   expect(fs.names('/data')).toEqual([])
-  await lives.store()
+  await ids.store()
 
   const gate = Promise.withResolvers<void>()
   fs.delay = ({ kind }) => (kind === 'rename' ? gate.promise : Promise.resolve())
   for (const index of [1, 2, 3]) {
-    lives.raiseWatermarks([[PEER, { term: 1, index }]])
+    ids.raiseWatermarks([[PEER, { term: 1, index }]])
     await setImmediate()
   }
   gate.resolve()
-  await lives.settled()
+  await ids.settled()
   expect((await open()).watermarkOf(PEER)).toEqual({ term: 1, index: 3 })
 })
 

@@ -87,11 +87,11 @@ test('requests are not forwarded while the connection to the leader has a backlo
 test.each([
   ['the core transfers leadership', { result: { accepted: false, reason: 'transferring' } }],
   ['the disk may be full for a moment only', { disk: 'later' }],
-])('while %s, requests keep their places', (_, trouble) => {
+])('while %s, requests keep their places', (_, problem) => {
   const { world, proposed, carrier, outcomes, add } = scene()
   const before = { ...world }
   for (let i = 0; i < 3; i++) add()
-  Object.assign(world, trouble)
+  Object.assign(world, problem)
   carrier.propose(SELF)
   expect([proposed, outcomes]).toEqual([[], Array(3).fill('pending')])
   Object.assign(world, before)
@@ -104,7 +104,7 @@ test.each([
   ['NO_SPACE', { disk: 'no' }],
 ])(
   'a request that a leader cannot accept fails with %s, unless it may already be in a log',
-  async (code, trouble) => {
+  async (code, problem) => {
     const { world, carried, proposals, carrier, outcomes, add } = scene()
     add()
     world.leader = OTHER
@@ -114,7 +114,7 @@ test.each([
     world.leader = SELF
     proposals.sendAgain(1)
     add()
-    Object.assign(world, trouble)
+    Object.assign(world, problem)
     carrier.propose(SELF)
     await setImmediate()
     expect(outcomes).toEqual(['pending', code])

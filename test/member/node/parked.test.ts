@@ -14,9 +14,9 @@ import type { Survivor } from '../../../member/src/node/start/survivor.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 
-const FOUNDERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
-const of = (name: string) => identityOf({ token: 'parked', name, members: FOUNDERS })
-const MEMBERS = FOUNDERS.map(({ name, peerUrls }, ordinal) => ({
+const INITIAL_MEMBERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
+const of = (name: string) => identityOf({ token: 'parked', name, members: INITIAL_MEMBERS })
+const MEMBERS = INITIAL_MEMBERS.map(({ name, peerUrls }, ordinal) => ({
   name,
   ordinal,
   incarnation: 1,
@@ -58,9 +58,9 @@ async function openMember(world: ReturnType<typeof worldOf>, options: OpenMember
   world.running++
   return {
     identity: directory.identity,
-    stateMachine: { members: new Map(FOUNDERS.map((one) => [of(one.name).memberId, one])) },
+    stateMachine: { members: new Map(INITIAL_MEMBERS.map((one) => [of(one.name).memberId, one])) },
     start: async () => world.onStart(),
-    markRemoved: () => directory.bury(),
+    markRemoved: () => directory.markRemoved(),
     async stop(): Promise<void> {
       await setImmediate()
       await directory.release()
@@ -98,7 +98,7 @@ function scene(changed: object = {}, survivor?: object) {
     configured: {
       name: 'a',
       token,
-      advertisePeerUrls: FOUNDERS[0]!.peerUrls,
+      advertisePeerUrls: INITIAL_MEMBERS[0]!.peerUrls,
       initialCluster: [],
       initialClusterState: 'new',
     },

@@ -244,9 +244,9 @@ describe('a Ready that is not stored is never reported', () => {
   test.each([
     ['the disk has failed', { isBroken: true }],
     ['a write without space was left half done', { isFull: true, isFailed: true }],
-  ])('once %s, neither that Ready nor any later one is reported', async (_, trouble) => {
+  ])('once %s, neither that Ready nor any later one is reported', async (_, problem) => {
     const { wal, timers, persister, persisted, left, failures } = setUp()
-    Object.assign(wal, trouble)
+    Object.assign(wal, problem)
     persister.enqueue(ready(1, { entries: [entry(1, 1)] }))
     await settle()
     wal.finish()

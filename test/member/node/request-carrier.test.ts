@@ -21,7 +21,7 @@ const FORWARD: Forward = {
 /** Returns a leader whose log and disk accept requests according to `state`. */
 function scene() {
   const state = { hasRoom: true, hasSpace: true, isTransferring: false, proposedCount: 0 }
-  const answers: NodeMessage[] = []
+  const responses: NodeMessage[] = []
   const contacts: MemberId[] = []
   const clock = new ManualTimers()
   const raft = {
@@ -41,7 +41,7 @@ function scene() {
     propose: raft.propose as RawNode['propose'],
     disk: { mayPropose: () => (state.hasSpace ? 'yes' : 'no') },
     transport: {
-      sendToNode: (_, message) => answers.push(message) > 0,
+      sendToNode: (_, message) => responses.push(message) > 0,
       peerStatus: () => ({ connected: true, lastHeardMs: 0 }),
     },
     proposals: new Proposals<ApplyResult>({
@@ -52,7 +52,7 @@ function scene() {
     heartbeatMs: 100,
     batchBytesMax: 1000,
   })
-  return { state, answers, contacts, carrier }
+  return { state, answers: responses, contacts, carrier }
 }
 
 test('forwarded requests count as contact with a follower only in the term of the leader', () => {
@@ -67,10 +67,10 @@ test.each([
   ['overloaded', { hasRoom: false }],
   ['noSpace', { hasSpace: false }],
 ])('a request that was refused as %s is not proposed from a later copy', (reason, lack) => {
-  const { state, answers, carrier } = scene()
+  const { state, answers: responses, carrier } = scene()
   Object.assign(state, lack)
   carrier.onForward(PEER, FORWARD)
-  expect(answers).toMatchObject([{ type: 'ForwardRefused', reason, sequences: [7] }])
+  expect(responses).toMatchObject([{ type: 'ForwardRefused', reason, sequences: [7] }])
   Object.assign(state, { hasRoom: true, hasSpace: true })
   carrier.onForward(PEER, FORWARD)
   expect(state.proposedCount).toBe(0)
@@ -79,10 +79,10 @@ test.each([
 })
 
 test('a request that arrived during a failed leadership transfer is proposed when it is resent', () => {
-  const { state, answers, carrier } = scene()
+  const { state, answers: responses, carrier } = scene()
   state.isTransferring = true
   carrier.onForward(PEER, FORWARD)
-  expect(answers).toMatchObject([{ type: 'ForwardRefused', reason: 'transferring' }])
+  expect(responses).toMatchObject([{ type: 'ForwardRefused', reason: 'transferring' }])
   state.isTransferring = false
   carrier.onForward(PEER, FORWARD)
   expect(state.proposedCount).toBe(1)

@@ -108,11 +108,12 @@ test('a transfer that keeps failing is logged once, and so is its success (F27)'
       : undefined
   await cluster.start(behind)
   await cluster.pass(10 * ELECTION_MS)
-  const told = (text: string): number => leader.lines.filter((line) => line.includes(text)).length
-  expect([told('transfer started'), told('transfer failed')]).toEqual([1, 1])
+  const loggedCount = (text: string): number =>
+    leader.lines.filter((line) => line.includes(text)).length
+  expect([loggedCount('transfer started'), loggedCount('transfer failed')]).toEqual([1, 1])
   behind.fs.fault = undefined
   await cluster.until('the snapshot', () => behind.member!.status().keyCount === 150, 5000)
-  expect(told('transfer finished')).toBe(1)
+  expect(loggedCount('transfer finished')).toBe(1)
   expect(behind.failure).toBe(undefined)
 })
 

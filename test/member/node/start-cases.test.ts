@@ -36,20 +36,20 @@ const at = (name: string, ...more: string[]) => ({
   name,
   peerUrls: [name, ...more].map((host) => `http://${host}:2380`),
 })
-const FOUNDERS = [at('a'), at('b')]
-const OWN = identityOf({ token: TOKEN, name: 'a', members: FOUNDERS })
+const INITIAL_MEMBERS = [at('a'), at('b')]
+const OWN = identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS })
 const SETTINGS: ConfiguredStart = {
   name: 'a',
   token: TOKEN,
   advertisePeerUrls: at('a').peerUrls,
-  initialCluster: FOUNDERS,
+  initialCluster: INITIAL_MEMBERS,
   initialClusterState: 'new',
 }
 const BLANK: FoundDirectory = { path: '/data', identity: undefined, isTombstoned: false }
 const unnamed = (role: 'voter' | 'learner', number: number) =>
   unnamedIdOf(TOKEN, role, number) as MemberId
 
-function said(plan: StartPlan): string {
+function summaryOf(plan: StartPlan): string {
   if (plan.type === 'start')
     return `${plan.identity.name} of ${plan.identity.token} asks ${plan.asks}`
   if (plan.type === 'refuse')
@@ -130,9 +130,9 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'DATA_DIR_FOREIGN',
   ],
 ])('a member %s', (_, settings, found, expected) => {
-  expect(said(planStart({ ...SETTINGS, ...settings }, { ...BLANK, ...found }, undefined))).toBe(
-    expected,
-  )
+  expect(
+    summaryOf(planStart({ ...SETTINGS, ...settings }, { ...BLANK, ...found }, undefined)),
+  ).toBe(expected)
 })
 
 test('initial members with several addresses are the same after a restart', () => {
@@ -144,7 +144,7 @@ test('initial members with several addresses are the same after a restart', () =
 })
 
 describe('under a membership file', () => {
-  const members = FOUNDERS.map(({ name, peerUrls }, ordinal) => ({
+  const members = INITIAL_MEMBERS.map(({ name, peerUrls }, ordinal) => ({
     name,
     ordinal,
     incarnation: 1,
@@ -180,7 +180,7 @@ describe('under a membership file', () => {
 
 describe('a member that was added without a name', () => {
   type Found = FoundCluster['members'][number]
-  const founder: Found = { ...at('a'), id: OWN.memberId, role: 'voter', hasStarted: true }
+  const initialMember: Found = { ...at('a'), id: OWN.memberId, role: 'voter', hasStarted: true }
   const waiting = (host: string, id: MemberId): Found => ({
     ...at(host),
     name: '',
@@ -231,7 +231,7 @@ describe('a member that was added without a name', () => {
       'AWAITING_REPLACEMENT',
     ],
   ])('%s', (_, others, settings, expected) => {
-    const members = [founder, ...others]
+    const members = [initialMember, ...others]
     const configured = {
       ...SETTINGS,
       name: 'n',
@@ -244,7 +244,7 @@ describe('a member that was added without a name', () => {
       [{ clusterId: OWN.clusterId, epoch: 1, members, token: TOKEN }],
       '/data',
     )
-    expect([said(plan), plan.type === 'start' ? plan.identity.memberId : own.id]).toEqual([
+    expect([summaryOf(plan), plan.type === 'start' ? plan.identity.memberId : own.id]).toEqual([
       expected,
       own.id,
     ])
@@ -272,7 +272,7 @@ test.each([
     await writeMetadata(
       fs,
       '/top/data',
-      identityOf({ token: TOKEN, name: 'a', members: FOUNDERS, ...other }),
+      identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS, ...other }),
       file,
     )
     // The in-memory disk lists only files.
@@ -304,7 +304,7 @@ test.each([
   ['its term', 3, { term: 3, vote: OWN.memberId }],
   ['a later term', 4, { term: 4, vote: OWN.memberId }],
 ])('after a snapshot, a vote of %s is kept for that term alone (§5.2)', (_, term, expected) => {
-  const stateMachine = new StateMachine(initialMembershipOf(TOKEN, FOUNDERS))
+  const stateMachine = new StateMachine(initialMembershipOf(TOKEN, INITIAL_MEMBERS))
   stateMachine.applyNormal(1, 3, new Uint8Array(0))
   const after = { index: 1, term: 3, confState: stateMachine.confState }
   const tail = new ReplayedTail({

@@ -13,7 +13,7 @@ import {
 } from '../../../member/src/node/start/start-plan.ts'
 
 const TOKEN = 't'
-const FOUNDERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
+const INITIAL_MEMBERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
 const INITIAL_CLUSTER = 'a=http://a:2380,b=http://b:2380,c=http://c:2380'
 const CLUSTER_ID = clusterIdOf(TOKEN, INITIAL_CLUSTER)
 
@@ -22,14 +22,14 @@ function configured(changed: Partial<ConfiguredStart> = {}): ConfiguredStart {
     name: 'a',
     token: TOKEN,
     advertisePeerUrls: ['http://a:2380'],
-    initialCluster: FOUNDERS,
+    initialCluster: INITIAL_MEMBERS,
     initialClusterState: 'new',
     ...changed,
   }
 }
 
 function identity(changed: Partial<Identity> = {}): Identity {
-  return { ...identityOf({ token: TOKEN, name: 'a', members: FOUNDERS }), ...changed }
+  return { ...identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS }), ...changed }
 }
 
 function found(changed: Partial<FoundDirectory> = {}): FoundDirectory {
@@ -65,7 +65,7 @@ function underFile(directory: FoundDirectory, document: MembershipDocument | und
 }
 
 /** The plan in a few words. */
-function said(plan: StartPlan): string {
+function summaryOf(plan: StartPlan): string {
   switch (plan.type) {
     case 'start':
       return `start asking ${plan.asks}`
@@ -96,26 +96,31 @@ describe('without a membership file', () => {
       'data of other initial members',
       used,
       {
-        initialCluster: FOUNDERS.map(({ name }) => ({ name, peerUrls: [`http://other-${name}`] })),
+        initialCluster: INITIAL_MEMBERS.map(({ name }) => ({
+          name,
+          peerUrls: [`http://other-${name}`],
+        })),
       },
       'refuse DATA_DIR_FOREIGN',
     ],
     [
       "data, and today's members as if they were to make the cluster",
       used,
-      { initialCluster: FOUNDERS.slice(0, 2) },
+      { initialCluster: INITIAL_MEMBERS.slice(0, 2) },
       'start asking nobody',
     ],
     [
       'data of the only member, which has moved',
-      found({ identity: identityOf({ token: TOKEN, name: 'a', members: FOUNDERS.slice(0, 1) }) }),
+      found({
+        identity: identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS.slice(0, 1) }),
+      }),
       { initialCluster: [{ name: 'a', peerUrls: ['http://moved:2380'] }] },
       'start asking nobody',
     ],
     [
       "data, and today's members",
       used,
-      { initialClusterState: 'existing', initialCluster: FOUNDERS.slice(0, 1) },
+      { initialClusterState: 'existing', initialCluster: INITIAL_MEMBERS.slice(0, 1) },
       'start asking nobody',
     ],
     [
@@ -125,7 +130,7 @@ describe('without a membership file', () => {
       'refuse MEMBER_REMOVED',
     ],
   ])('a member plans its start for %s', (_what, directory, settings, expected) => {
-    expect(said(planStart(configured(settings), directory, undefined))).toBe(expected)
+    expect(summaryOf(planStart(configured(settings), directory, undefined))).toBe(expected)
   })
 
   test.each<[Partial<ConfiguredStart>, string]>([
@@ -144,17 +149,17 @@ describe('without a membership file', () => {
       },
       '-initial-cluster-state existing',
     ],
-  ])('a refusal names the remedy: %j', (settings, cure) => {
+  ])('a refusal names the remedy: %j', (settings, remedy) => {
     const plan = planStart(configured(settings), used, undefined)
-    expect(plan.type === 'refuse' && plan.error.message).toContain(cure)
+    expect(plan.type === 'refuse' && plan.error.message).toContain(remedy)
   })
 
   test('a log begins with the members recorded beside it, whatever the current settings say', () => {
     const settings = configured({
       initialClusterState: 'existing',
-      initialCluster: FOUNDERS.slice(0, 1),
+      initialCluster: INITIAL_MEMBERS.slice(0, 1),
     })
-    expect(planStart(settings, used, undefined)).toMatchObject({ members: FOUNDERS })
+    expect(planStart(settings, used, undefined)).toMatchObject({ members: INITIAL_MEMBERS })
   })
 })
 
@@ -227,7 +232,7 @@ describe('with a membership file', () => {
       'park Fresh -',
     ],
   ])('a member plans its start for: %s', (_what, directory, document, expected) => {
-    expect(said(underFile(directory, document))).toBe(expected)
+    expect(summaryOf(underFile(directory, document))).toBe(expected)
   })
 
   test('a learner joins under its incarnation, with the current members as its peers', () => {
@@ -249,7 +254,7 @@ describe('with a membership file', () => {
   test('an initial member bootstraps the cluster under the same ID as the others', () => {
     const { clusterId: _, ...withoutId } = file()
     const plan = underFile(found(), withoutId)
-    expect(plan).toMatchObject({ identity: identity(), members: FOUNDERS })
+    expect(plan).toMatchObject({ identity: identity(), members: INITIAL_MEMBERS })
   })
 })
 
@@ -260,7 +265,7 @@ describe('a directory into which a snapshot was restored', () => {
   test('bootstraps the new cluster, after asking its peers whether it did so before', () => {
     const plan = planStart(configured(), directory, undefined)
     expect(plan).toMatchObject({ type: 'start', identity: restored, asks: 'whoeverAnswers' })
-    expect(plan).toMatchObject({ voters: FOUNDERS, members: FOUNDERS })
+    expect(plan).toMatchObject({ voters: INITIAL_MEMBERS, members: INITIAL_MEMBERS })
   })
 
   test('belongs to one member and cluster, like any other directory', () => {
@@ -268,7 +273,7 @@ describe('a directory into which a snapshot was restored', () => {
     expect(plan).toMatchObject({ type: 'refuse', error: { code: 'DATA_DIR_FOREIGN' } })
   })
 
-  const alone = identityOf({ token: TOKEN, name: 'a', members: FOUNDERS.slice(0, 1) })
+  const alone = identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS.slice(0, 1) })
 
   test.each(['new', 'existing'] as const)(
     'for one member does not start among peers, in state %s',
@@ -286,16 +291,16 @@ describe('a directory into which a snapshot was restored', () => {
 
   test('for one member does not start under a membership file that lists peers', () => {
     const plan = underFile(found({ restored: alone }), file({ clusterId: alone.clusterId }))
-    expect(said(plan)).toBe('park ForeignCluster DATA_DIR_FOREIGN')
+    expect(summaryOf(plan)).toBe('park ForeignCluster DATA_DIR_FOREIGN')
   })
 
   test.each([
     [found({ identity: alone }), 'a founded it alone'],
     [directory, `restored with -initial-cluster ${INITIAL_CLUSTER}`],
-  ])('gets no advice that would split the cluster, like any other: %#', (there, cure) => {
+  ])('gets no advice that would split the cluster, like any other: %#', (there, remedy) => {
     const initialCluster = ['a', 'b'].map((name) => ({ name, peerUrls: [`http://new-${name}:1`] }))
     const plan = planStart(configured({ initialCluster }), there, undefined)
-    expect(plan.type === 'refuse' && plan.error.message).toContain(cure)
+    expect(plan.type === 'refuse' && plan.error.message).toContain(remedy)
   })
 
   test('is treated as an ordinary one once the member has a log', () => {

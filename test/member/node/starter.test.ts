@@ -56,7 +56,7 @@ async function setUp(options: {
     membership: undefined,
     askPeers: () => Promise.resolve(options.answers ?? []),
     askForCluster: () => Promise.resolve(options.cluster === undefined ? [] : [options.cluster]),
-    openMember: ({ directory, plan, ...told }) =>
+    openMember: ({ directory, plan, ...callbacks }) =>
       Member.open({
         directory,
         initialMembers: plan.members,
@@ -68,7 +68,7 @@ async function setUp(options: {
         prng: new SeededPrng(1),
         log,
         origin: '1'.repeat(16),
-        ...told,
+        ...callbacks,
       }),
     onFailure: (error) => failures.push(error as RaftbaseError),
     graceMs: 0,

@@ -23,11 +23,11 @@ function apply(machine: StateMachine, request: RequestBody): void {
 }
 
 function filled(peerUrl = 'http://a:1'): StateMachine {
-  const founders = initialMembershipOf('token', [{ name: 'a', peerUrls: [peerUrl] }])
-  const machine = new StateMachine(founders)
+  const membership = initialMembershipOf('token', [{ name: 'a', peerUrls: [peerUrl] }])
+  const machine = new StateMachine(membership)
   const permission = { type: 'read', key: KEY, rangeEnd: new Uint8Array(0) } as const
   const requests: readonly RequestBody[] = [
-    { type: 'memberAttributes', ...founders.members[0]!, peerUrls: [], level: 1 },
+    { type: 'memberAttributes', ...membership.members[0]!, peerUrls: [], level: 1 },
     { type: 'finalize', level: 1, epoch: undefined },
     { type: 'leaseGrant', id: LEASE, ttlSeconds: 5 },
     { type: 'put', key: KEY, value: Buffer.from('old') },

@@ -22,7 +22,7 @@ function askEverything(host: Host, peer: Host): readonly Watched[] {
   const member = host.member!
   const question = new Promise((resolve, reject) => {
     const asked = { lease: LEASE, renews: true, number: 0, deadlineMs: 0, sentAtMs: undefined }
-    const waiting: WaitingLease = { ...asked, told: resolve, failed: reject }
+    const waiting: WaitingLease = { ...asked, responded: resolve, failed: reject }
     member.leases.enter(waiting, CALL.timeoutMs)
   })
   const grant = { type: 'leaseGrant', id: LEASE, ttlSeconds: 60 } as const

@@ -33,8 +33,8 @@ import {
 const [DIRECTORY, TOKEN] = ['/data', 'survivor']
 const NAMES = ['a', 'b', 'c']
 const urlOf = (name: string): string => `http://${name}:2380`
-const FOUNDERS = NAMES.map((name) => ({ name, peerUrls: [urlOf(name)] }))
-const OLD = identityOf({ token: TOKEN, name: 'b', members: FOUNDERS })
+const INITIAL_MEMBERS = NAMES.map((name) => ({ name, peerUrls: [urlOf(name)] }))
+const OLD = identityOf({ token: TOKEN, name: 'b', members: INITIAL_MEMBERS })
 const ORDER = { requestId: 'r1', survivor: 'b', lastLogTerm: 3, lastIndex: 5 }
 const NEW_ID = recoveredClusterIdOf(OLD.clusterId, ORDER)
 const LOG_END = { term: 4, committed: 3, lastIndex: 5, lastLogTerm: 3 }
@@ -69,7 +69,7 @@ async function usedDisk({ hasSnapshot = true, isEmpty = false } = {}): Promise<M
   }
   await wal.close()
   if (hasSnapshot) {
-    const machine = new StateMachine(initialMembershipOf(TOKEN, FOUNDERS))
+    const machine = new StateMachine(initialMembershipOf(TOKEN, INITIAL_MEMBERS))
     for (const { index, term, data } of first.slice(0, 2)) machine.applyNormal(index, term, data)
     const snapshots = await SnapshotStore.open({ fs, directory: `${DIRECTORY}/snap`, clusterId })
     const capture = machine.capture()
@@ -154,7 +154,7 @@ async function stateOn(fs: MemoryFileSystem) {
   const identity = locked.found.identity!
   const { stateMachine, raftInitial, wal } = await recover({
     directory: locked.use(identity),
-    initialMembers: FOUNDERS,
+    initialMembers: INITIAL_MEMBERS,
     settings: { ...defaultSettings(), segmentBytes },
     fs,
     ...times(),

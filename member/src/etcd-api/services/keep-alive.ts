@@ -185,7 +185,7 @@ class Renewal implements WaitingLease {
     this.#onDone = onDone
   }
 
-  told(remaining: Remaining | undefined): void {
+  responded(remaining: Remaining | undefined): void {
     this.ttlSeconds = remaining?.grantedSeconds ?? 0
     this.#onDone(undefined)
   }

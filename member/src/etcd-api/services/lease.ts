@@ -146,7 +146,7 @@ class TimeToLive implements WaitingLease {
     this.#member = member
   }
 
-  told(remaining: Remaining | undefined): void {
+  responded(remaining: Remaining | undefined): void {
     const { store } = this.#member.stateMachine
     const call = this.#call
     const wantsKeys = call.request.keys

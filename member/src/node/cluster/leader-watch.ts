@@ -12,7 +12,7 @@ export class LeaderWatch {
     this.#timers = timers
   }
 
-  saw({ leader }: SoftState): void {
+  onSoftState({ leader }: SoftState): void {
     if (leader === undefined) return
     for (const listener of this.#listeners) listener(leader)
   }

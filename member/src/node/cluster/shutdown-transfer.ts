@@ -21,7 +21,7 @@ interface ShutdownTransferOptions {
 }
 
 /** Resolves at the latest after `timeoutMs`. */
-export async function handOver(options: ShutdownTransferOptions): Promise<void> {
+export async function transferBeforeStop(options: ShutdownTransferOptions): Promise<void> {
   const { timeoutMs, isLeader, hasOthers, transfer, clock, timers, log, settings } = options
   // The core gives one attempt an election timeout. Another voter may have caught up by then.
   const attemptMs = 2 * settings.raft.electionTicks * settings.tickMs

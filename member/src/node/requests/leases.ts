@@ -59,7 +59,7 @@ export interface WaitingLease {
    * Receives the lease's remaining time, or undefined if it does not exist. Must not throw. Either
    * this or `failed` is called, once.
    */
-  told(remaining: Remaining | undefined): void
+  responded(remaining: Remaining | undefined): void
   failed(error: unknown): void
 }
 
@@ -231,7 +231,7 @@ export class Leases {
       const request = this.#waiting.get(number)
       if (request === undefined) continue
       this.#waiting.delete(number)
-      request.told(grantedSeconds === 0 ? undefined : { remainingMs, grantedSeconds })
+      request.responded(grantedSeconds === 0 ? undefined : { remainingMs, grantedSeconds })
     }
   }
 

@@ -52,7 +52,7 @@ export function mustAskInitialPeers(options: MemberOptions): boolean {
   return askInitialPeer !== undefined && !directory.isInitialized && initialMembers.length > 1
 }
 
-export class FounderGate implements TransportHandler {
+export class BootstrapGate implements TransportHandler {
   readonly #options: BootstrapGateOptions
   readonly #others: readonly InitialPeer[]
   /**

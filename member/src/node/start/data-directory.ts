@@ -48,7 +48,7 @@ export interface DataDirectory {
    */
   clearLog(): Promise<void>
   /** Records in the directory that its member was removed. */
-  bury(): Promise<void>
+  markRemoved(): Promise<void>
   /** From now on opening the directory rejects with STATE_DIVERGED. */
   markDiverged(evidence: object): Promise<void>
   /** These two set `isCopy` for later starts. Their calls must not overlap. */
@@ -114,7 +114,7 @@ export class LockedDirectory {
       isCopy,
       initialize: () => writeMetadata(fs, path, identity),
       clearLog: () => Wal.clear(fs, join(path, 'wal')),
-      bury: () => writeTombstone(fs, path, identity.memberId),
+      markRemoved: () => writeTombstone(fs, path, identity.memberId),
       markDiverged: (evidence) => markDiverged(fs, path, evidence),
       markCopy: () => markCopy(fs, path),
       unmarkCopy: () => unmarkCopy(fs, path),

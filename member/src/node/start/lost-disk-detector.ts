@@ -35,7 +35,7 @@ interface LostDiskDetectorOptions {
   readonly onFailure: (error: RaftbaseError) => void
 }
 
-export class Contacts {
+export class LostDiskDetector {
   readonly #options: LostDiskDetectorOptions
   readonly #heard = new Set<MemberId>()
   /** The peers whose changed data directory has already been logged. */

@@ -44,7 +44,7 @@ export interface RecoverOptions {
 }
 
 export interface Recovered {
-  readonly lives: DirectoryIds
+  readonly directoryIds: DirectoryIds
   readonly wal: Wal
   readonly snapshots: SnapshotStore
   /** The index of the newest snapshot on disk, or 0 if there is none. */
@@ -126,7 +126,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     'data directory read',
   )
   return {
-    lives: directoryIds,
+    directoryIds,
     wal: opened.wal,
     snapshots,
     snapshotIndex,

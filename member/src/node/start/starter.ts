@@ -450,7 +450,7 @@ export class Starter {
     const member = this.#member
     if (member === undefined || this.#isStopped) return
     this.#isRemoved = true
-    await member.bury()
+    await member.markRemoved()
     const error = new RaftbaseError('MEMBER_REMOVED', REMOVED_TEXT)
     if (membership === undefined) return onFailure(error)
     const { code, message: detail } = error

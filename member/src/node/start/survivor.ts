@@ -121,8 +121,8 @@ export class Survivor {
     const { hardState, lastIndex } = await this.#readLog(directory, snapshot.meta, () => undefined)
     refuseUsed(directory, hardState !== undefined || lastIndex > snapshot.meta.index)
     const old = await restoreState(snapshots.read(snapshot.path), this.#yielder(), FEATURE_LEVEL)
-    const initialState = initialMembershipOf(identity.token, membersOf(identity.initialCluster))
-    const machine = old.forNewCluster({ ...initialState, raiseRevisionBy: 0, compacts: false })
+    const membership = initialMembershipOf(identity.token, membersOf(identity.initialCluster))
+    const machine = old.forNewCluster({ ...membership, raiseRevisionBy: 0, compacts: false })
     await this.#replace(directory, { machine, identity, isWanted: () => true })
   }
 
