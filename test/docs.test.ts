@@ -12,9 +12,9 @@ import { registerBudgetMetrics } from '../member/src/budget/metrics.ts'
 import { registerProbeMetrics } from '../member/src/client-url/probe-metrics.ts'
 import { registerCallMetrics } from '../member/src/etcd-api/server.ts'
 import { NodeMetrics } from '../member/src/metrics/member-metrics.ts'
-import { registerBackupFigures } from '../operator/src/backup/figures.ts'
+import { registerBackupMetrics } from '../operator/src/backup/figures.ts'
 import { ClusterCounts } from '../operator/src/cluster-counts.ts'
-import { OperatorMetrics, registerOperatorFigures } from '../operator/src/metrics.ts'
+import { OperatorMetrics, registerOperatorGauges } from '../operator/src/metrics.ts'
 import { ConnectionLimit } from '../member/src/listener/connection-limit.ts'
 import { registerExpiry } from '../member/src/boot/security.ts'
 import { registerRestMetrics } from '../member/src/rest/metrics.ts'
@@ -56,8 +56,8 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => {
     new OperatorMetrics(registry, { clock: systemClock, version: '0' }).informer('Pod')
     new ClusterCounts(registry).denied('Quorum')
-    registerBackupFigures(registry, { of: unread })
-    registerOperatorFigures(registry, {
+    registerBackupMetrics(registry, { of: unread })
+    registerOperatorGauges(registry, {
       isLeader: unread,
       queueDepth: unread,
       openStreams: unread,

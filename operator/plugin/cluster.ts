@@ -52,8 +52,8 @@ export async function findCluster(api: KubeApi, given: string | undefined): Prom
   const names = all.map(({ metadata }) => metadata.name).join(', ')
   const where = `namespace ${api.namespace}`
   if (all.length === 0) {
-    const cure = '"kubectl get raftclusters -A" lists all, and -n chooses the namespace'
-    throw new Failure('notFound', `${where} has no RaftCluster${name ? ` ${name}` : ''}: ${cure}`)
+    const remedy = '"kubectl get raftclusters -A" lists all, and -n chooses the namespace'
+    throw new Failure('notFound', `${where} has no RaftCluster${name ? ` ${name}` : ''}: ${remedy}`)
   }
   if (name === undefined)
     throw new Failure('usage', `${where} has several RaftClusters: name one of ${names}`)
@@ -100,14 +100,14 @@ function memberPodOf({ metadata, spec, status }: Pod): MemberPod {
   const has = (flag: string) => hasMemberFlag(member, flag)
   const [detail] = Object.values(container?.state ?? {})
   const restarts = container?.restartCount ?? 0
-  const isEnding = metadata.deletionTimestamp !== undefined
+  const isTerminating = metadata.deletionTimestamp !== undefined
   return {
     name: metadata.name,
     uid: metadata.uid,
     node: spec.nodeName,
     restarts,
     isRunning: container?.state?.['running'] !== undefined,
-    state: isEnding ? 'Terminating' : (detail?.reason ?? status?.phase ?? 'Pending'),
+    state: isTerminating ? 'Terminating' : (detail?.reason ?? status?.phase ?? 'Pending'),
     tls: has('-trusted-ca-file') ? 'mutual' : has('-cert-file') ? 'server' : 'none',
   }
 }

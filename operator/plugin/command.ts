@@ -25,7 +25,7 @@ export interface Command {
   readonly examples: readonly string[]
   readonly flags: readonly Flag[]
   /** The RBAC permissions that the command needs in addition to reading RaftClusters. */
-  readonly rights: string
+  readonly permissions: string
   /** Resolves with the exit code. */
   run(invocation: Invocation): Promise<number>
 }

@@ -3,7 +3,7 @@
 import { EXIT_FAILED, EXIT_USAGE } from '../../lib/process/exit-codes.ts'
 
 /** `status` exits with this if the command succeeded but the cluster needs attention. */
-export const EXIT_NOT_WELL = 3
+export const EXIT_UNHEALTHY = 3
 
 /** `unreachable` means that the request was not sent, and `broken` that it may have arrived. */
 type FailureKind =

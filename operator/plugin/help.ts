@@ -39,14 +39,14 @@ export function helpOf(command: Command): string[] {
     ...flagLines(command.flags),
     '',
     'Required permissions:',
-    ...wrap(rightsOf(command), WIDTH, '  '),
+    ...wrap(permissionsOf(command), WIDTH, '  '),
     '',
     'Use "kubectl raftbase --help" for -n, --context, --kubeconfig and the other flags of kubectl.',
   ]
 }
 
-export function rightsOf({ rights }: Command): string {
-  return `get and list raftclusters; ${rights}`
+export function permissionsOf({ permissions }: Command): string {
+  return `get and list raftclusters; ${permissions}`
 }
 
 function flagLines(flags: readonly Flag[]): string[] {

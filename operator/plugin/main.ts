@@ -20,7 +20,7 @@ import { STATUS } from './commands/status.ts'
 import { TRANSFER_LEADER } from './commands/transfer-leader.ts'
 import { Failure, isFailure } from './failure.ts'
 import { type Flag, parseArguments } from './flags.ts'
-import { helpOf, overviewOf, rightsOf } from './help.ts'
+import { helpOf, overviewOf, permissionsOf } from './help.ts'
 import { KubeApi } from './kube/api.ts'
 import { connect, KUBECTL_FLAGS } from './kube/connection.ts'
 import { Output } from './output.ts'
@@ -86,7 +86,7 @@ async function dispatch(
     const hint =
       error.kind === 'usage'
         ? `See "kubectl raftbase ${command.name} --help".`
-        : `Ask an administrator for what ${command.name} needs: ${rightsOf(command)}.`
+        : `Ask an administrator for what ${command.name} needs: ${permissionsOf(command)}.`
     throw new Failure(error.kind, `${error.message}\n${hint}`)
   }
 }

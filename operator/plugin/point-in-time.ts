@@ -72,12 +72,12 @@ export function archiveOf(
   object: KubeObject | undefined,
   point: PointInTimeSpec,
 ): RestoreSpec {
-  const cure = `name an archive that it has left with --from s3://BUCKET/[PREFIX/]NAMESPACE/${name}/archive`
+  const remedy = `name an archive that it has left with --from s3://BUCKET/[PREFIX/]NAMESPACE/${name}/archive`
   if (object === undefined)
-    throw new Failure('notFound', `there is no RaftCluster ${name}: ${cure}`)
+    throw new Failure('notFound', `there is no RaftCluster ${name}: ${remedy}`)
   const { metadata, spec, status } = clusterOf(object)
   if (spec.backup?.archive === undefined) {
-    throw new Failure('refused', `${name} has no spec.backup.archive: ${cure}`)
+    throw new Failure('refused', `${name} has no spec.backup.archive: ${remedy}`)
   }
   if (point.timeline === undefined && status.archive !== undefined)
     refuseMissing(point, status.archive)

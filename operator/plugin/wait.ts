@@ -40,7 +40,7 @@ export async function waitFor<T>({ api, output }: Invocation, awaited: Awaited<T
   const { type, object, timeoutMs, read, stepOf } = awaited
   const { name, uid } = object.metadata
   const deadlineMs = performance.now() + timeoutMs
-  let told: string | undefined
+  let printed: string | undefined
   for (;;) {
     const found = await orFailure(api.get(type, name))
     if (isFailure(found) && found.kind !== 'broken' && found.kind !== 'notFound') throw found
@@ -49,8 +49,8 @@ export async function waitFor<T>({ api, output }: Invocation, awaited: Awaited<T
     }
     const step = isFailure(found) ? `${found.message}; trying again` : stepOf(read(found))
     if (step === undefined && !isFailure(found)) return read(found)
-    if (step !== told) output.remark(`  ${step}`)
-    told = step
+    if (step !== printed) output.remark(`  ${step}`)
+    printed = step
     if (performance.now() > deadlineMs) {
       const look = `kubectl get ${type.resource} ${name} ${api.where}`
       throw new Failure(

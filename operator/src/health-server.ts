@@ -32,7 +32,7 @@ export class HealthServer {
 
   private constructor(options: HealthServerOptions) {
     this.#server = simpleServer({
-      handle: (question) => answerTo(question, options),
+      handle: (question) => respondTo(question, options),
       failure: text(500, "internal error; see the operator's log\n"),
       log: options.log,
       connectionsMax: CONNECTIONS_MAX,
@@ -67,16 +67,16 @@ export class HealthServer {
   }
 }
 
-async function answerTo(
+async function respondTo(
   { method, path }: SimpleRequest,
   { unhealthy, unready, renderMetrics }: HealthServerOptions,
 ): Promise<ShortResponse> {
   if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET\n')
   switch (path) {
     case '/healthz':
-      return verdict(unhealthy())
+      return healthResponse(unhealthy())
     case '/readyz':
-      return verdict(unready())
+      return healthResponse(unready())
     case '/metrics':
       return text(200, await renderMetrics(), 'text/plain; version=0.0.4; charset=utf-8')
     default:
@@ -84,7 +84,7 @@ async function answerTo(
   }
 }
 
-function verdict(problems: readonly string[]): ShortResponse {
+function healthResponse(problems: readonly string[]): ShortResponse {
   return problems.length === 0 ? text(200, 'ok\n') : text(503, `${problems.join('\n')}\n`)
 }
 

@@ -9,7 +9,7 @@ import type { KubeObject } from './api/kube-object.ts'
 import type { ControllerObserver } from './controller/controller.ts'
 import type { InformerObserver } from './controller/informer.ts'
 import type { WorkQueueObserver } from './controller/work-queue.ts'
-import type { AnsweredRequest } from './kube/client.ts'
+import type { CompletedRequest } from './kube/client.ts'
 
 const SECONDS = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60]
 const CLUSTER_SERIES_MAX = 10_000
@@ -19,7 +19,7 @@ const RESULTS = ['done', 'wait', 'retry', 'error'] as const
  * Callbacks that run at scrape time, because the parts that they read are created after the
  * metrics.
  */
-interface OperatorFigures {
+interface GaugeSources {
   readonly isLeader: () => boolean
   readonly queueDepth: () => number
   readonly openStreams: () => number
@@ -77,7 +77,7 @@ export class OperatorMetrics implements ControllerObserver {
       help: 'Changes that a watch missed and a periodic list found.',
       labelNames: ['kind'],
     })
-    this.#informerFigures(registry)
+    this.#registerInformerGauges(registry)
     const work = registerWork(registry)
     this.#reconciles = work.reconciles
     this.#reconcileSeconds = work.reconcileSeconds
@@ -114,7 +114,7 @@ export class OperatorMetrics implements ControllerObserver {
     this.#reconcileSeconds.observe(durationMs / 1000)
   }
 
-  requested({ verb, code, durationMs }: AnsweredRequest): void {
+  requested({ verb, code, durationMs }: CompletedRequest): void {
     this.#requests.labelled(verb, code).increment()
     this.#requestSeconds.observe(durationMs / 1000)
   }
@@ -123,7 +123,7 @@ export class OperatorMetrics implements ControllerObserver {
     this.#events.labelled(outcome).increment()
   }
 
-  #informerFigures(registry: Registry): void {
+  #registerInformerGauges(registry: Registry): void {
     const nowMs = () => this.#clock.monotonicMs()
     const samples = (read: (state: InformerState) => number) => () =>
       [...this.#informers].map(([kind, state]): Sample => ({ labels: [kind], value: read(state) }))
@@ -178,33 +178,33 @@ function registerWork(registry: Registry) {
 }
 
 /** Registers the gauges that are computed at scrape time. */
-export function registerOperatorFigures(registry: Registry, figures: OperatorFigures): void {
+export function registerOperatorGauges(registry: Registry, sources: GaugeSources): void {
   registry.gaugeFrom(
     { name: 'raftbase_operator_leader', help: 'Whether this operator is the leader.' },
-    () => (figures.isLeader() ? 1 : 0),
+    () => (sources.isLeader() ? 1 : 0),
   )
   registry.gaugeFrom(
     { name: 'raftbase_operator_workqueue_depth', help: 'RaftClusters waiting in the work queue.' },
-    figures.queueDepth,
+    sources.queueDepth,
   )
   registry.gaugeFrom(
     {
       name: 'raftbase_operator_open_status_streams',
       help: 'Status streams of members that are connected.',
     },
-    figures.openStreams,
+    sources.openStreams,
   )
-  registerClusterFigures(registry, figures)
+  registerClusterGauges(registry, sources)
 }
 
 /** Registers the gauges that are read from the cached statuses of RaftClusters. */
-function registerClusterFigures(registry: Registry, figures: OperatorFigures): void {
+function registerClusterGauges(registry: Registry, sources: GaugeSources): void {
   const perCluster: PerCluster = (rest, help, options) => {
     const labelNames = ['namespace', 'name', ...(options.labels ?? [])]
     registry.gaugeFrom(
       { name: `raftbase_operator_${rest}`, help, labelNames, seriesMax: CLUSTER_SERIES_MAX },
       () =>
-        figures.clusters().flatMap((object) => {
+        sources.clusters().flatMap((object) => {
           const { namespace = '', name: cluster } = object.metadata
           return options
             .read(statusOf(object))
@@ -238,7 +238,7 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
     labels: ['type', 'status', 'reason'],
     read: ({ conditions }) =>
       conditions.flatMap(({ type, status, reason }) =>
-        SHOWN_CONDITIONS.has(type) ? [[[type, status, reason], 1] as const] : [],
+        EXPORTED_CONDITIONS.has(type) ? [[[type, status, reason], 1] as const] : [],
       ),
   })
   perCluster(
@@ -249,19 +249,19 @@ function registerClusterFigures(registry: Registry, figures: OperatorFigures): v
       read: ({ operation }) => {
         if (operation === undefined) return []
         const { type, step, sinceMs } = operation
-        return [[[type, step], Math.max(0, (figures.wallMs() - sinceMs) / 1000)]]
+        return [[[type, step], Math.max(0, (sources.wallMs() - sinceMs) / 1000)]]
       },
     },
   )
-  certificateFigures(perCluster)
-  archiveFigures(perCluster)
+  registerCertificateGauges(perCluster)
+  registerArchiveGauges(perCluster)
   perCluster('cluster_out_of_date_pods', 'Pods that do not run the current template yet.', {
     read: ({ podCount, updatedCount }) =>
       podCount === undefined || updatedCount === undefined ? [] : [[[], podCount - updatedCount]],
   })
 }
 
-function certificateFigures(perCluster: PerCluster): void {
+function registerCertificateGauges(perCluster: PerCluster): void {
   perCluster(
     'cluster_certificate_start_timestamp_seconds',
     'Start of the validity period of a certificate.',
@@ -276,7 +276,7 @@ function certificateFigures(perCluster: PerCluster): void {
   })
 }
 
-function archiveFigures(perCluster: PerCluster): void {
+function registerArchiveGauges(perCluster: PerCluster): void {
   const gauge = (name: string, help: string, pick: (archive: StatusFields['archive']) => unknown) =>
     perCluster(name, help, {
       read: ({ archive }) => {
@@ -331,7 +331,7 @@ type PerCluster = (
 ) => void
 
 /** The conditions that are worth alerting on. The others feed into these. */
-const SHOWN_CONDITIONS: ReadonlySet<string> = new Set([
+const EXPORTED_CONDITIONS: ReadonlySet<string> = new Set([
   'Ready',
   'Progressing',
   'TLSReady',

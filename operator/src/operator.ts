@@ -10,7 +10,7 @@ import { randomId, systemPrng } from '../../lib/prng.ts'
 import { registerProcessMetrics } from '../../lib/telemetry/process-metrics.ts'
 import { RAFT_CLUSTERS } from './api/resource-types.ts'
 import type { ObjectKey } from './api/kube-object.ts'
-import { registerBackupFigures } from './backup/figures.ts'
+import { registerBackupMetrics } from './backup/figures.ts'
 import { Timetables } from './backup/cron.ts'
 import { BackupReconciler } from './backup/reconciler.ts'
 import { ClusterCounts } from './cluster-counts.ts'
@@ -34,7 +34,7 @@ import { MembershipClient } from './member-client/membership-client.ts'
 import { StatusClient } from './member-client/status-client.ts'
 import { StatusStreams } from './member-client/status-streams.ts'
 import { MemberTrust } from './member-client/trust.ts'
-import { OperatorMetrics, registerOperatorFigures } from './metrics.ts'
+import { OperatorMetrics, registerOperatorGauges } from './metrics.ts'
 import { ClusterReconciler } from './reconcile/reconciler.ts'
 import { RENDERER_REVISION } from './resources/render.ts'
 import { keepSpread } from './spread.ts'
@@ -44,13 +44,13 @@ import { BACKUP_WATCHES, INDEXED_LABELS, WATCHES } from './watches.ts'
 const SYNC_POLL_MS = 50
 const BACKUPS_POLL_MS = 1000
 /** The initial lists take a moment. A longer wait is logged. */
-const WAIT_TOLD_AFTER_MS = 5000
+const WAIT_LOGGED_AFTER_MS = 5000
 /**
  * The election loop iterates every few seconds, and a reconcile ends within a minute. Beyond these
  * limits, something hangs.
  */
 const ELECTION_ROUND_MS_MAX = 60_000
-const PASS_MS_MAX = 5 * 60_000
+const RECONCILE_MS_MAX = 5 * 60_000
 
 interface RunningOperator extends Running {
   /** The port of /healthz, /readyz and /metrics. */
@@ -152,8 +152,8 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
     log,
     ...backupOptions,
   })
-  registerBackupFigures(registry, caches)
-  registerOperatorFigures(registry, {
+  registerBackupMetrics(registry, caches)
+  registerOperatorGauges(registry, {
     isLeader: () => election.isLeader(),
     queueDepth: () => controller.queue.depth,
     openStreams: () => streams.openCount,
@@ -268,7 +268,7 @@ function startHealthServer(
       ...(election.roundAgeMs > ELECTION_ROUND_MS_MAX
         ? ['the leader election loop is stalled']
         : []),
-      ...(controller.oldestPassMs > PASS_MS_MAX ? ['a reconcile is stuck'] : []),
+      ...(controller.oldestReconcileMs > RECONCILE_MS_MAX ? ['a reconcile is stuck'] : []),
     ],
     unready: () => controller.obstacles,
     renderMetrics: () => registry.render(),
@@ -361,13 +361,13 @@ async function lead(parts: Parts, signal: AbortSignal): Promise<void> {
 async function untilUsable(parts: Parts, signal: AbortSignal): Promise<void> {
   const { controller, backupController, log, timers } = parts
   const startMs = systemClock.monotonicMs()
-  let told = ''
+  let logged = ''
   // A reconcile must not mistake backups that are still being listed for an absence of backups.
   while (!(controller.isUsable && backupController.hasTried) && !signal.aborted) {
     const waitingFor = (controller.isUsable ? backupController : controller).obstacles
-    const isLong = systemClock.monotonicMs() - startMs >= WAIT_TOLD_AFTER_MS
-    if (isLong && waitingFor.join() !== told) {
-      told = waitingFor.join()
+    const isLong = systemClock.monotonicMs() - startMs >= WAIT_LOGGED_AFTER_MS
+    if (isLong && waitingFor.join() !== logged) {
+      logged = waitingFor.join()
       log.warn({ waitingFor }, 'waiting until all resources can be listed')
     }
     await pause(timers, SYNC_POLL_MS, signal)

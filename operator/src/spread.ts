@@ -118,8 +118,10 @@ function isReady(object: KubeObject): boolean {
   const { conditions = [] } = (object['status'] ?? {}) as {
     readonly conditions?: readonly { readonly type?: string; readonly status?: string }[]
   }
-  const isGoing = object.metadata.deletionTimestamp !== undefined
-  return !isGoing && conditions.some(({ type, status }) => type === 'Ready' && status === 'True')
+  const isTerminating = object.metadata.deletionTimestamp !== undefined
+  return (
+    !isTerminating && conditions.some(({ type, status }) => type === 'Ready' && status === 'True')
+  )
 }
 
 /** Checks only what the Node object shows. Capacity and affinities are left to the scheduler. */

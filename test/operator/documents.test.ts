@@ -7,7 +7,7 @@ import { parse } from 'yaml'
 import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { EVENT_REASONS } from '../../operator/src/api/event-reasons.ts'
 import { GATES } from '../../operator/src/api/gates.ts'
-import { pointerTo } from '../../operator/src/api/pointers.ts'
+import { manualLinkFor } from '../../operator/src/api/pointers.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 
 type Schema = Readonly<{ properties?: Record<string, Schema> }>
@@ -83,7 +83,7 @@ describe('docs/operator.md', () => {
     const anchors = headings.map((heading) => heading.toLowerCase().replaceAll(' ', '-'))
     expect(new Set(anchors).size).toBe(anchors.length)
     const missing = [...reasons].filter((reason) => {
-      const [file, anchor] = pointerTo(reason, 'docs').split('#')
+      const [file, anchor] = manualLinkFor(reason, 'docs').split('#')
       return file !== 'docs/operator.md' || !anchors.includes(anchor!)
     })
     expect(missing).toEqual([])

@@ -12,7 +12,7 @@ import {
 import { bytesOf } from '../../operator/src/api/quantity.ts'
 import type { RaftCluster } from '../../operator/src/api/raft-cluster.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'
-import { DISK_ROOM_BYTES } from '../../operator/src/reconcile/status/quota.ts'
+import { DISK_RESERVE_BYTES } from '../../operator/src/reconcile/status/quota.ts'
 import {
   memberShareOf,
   memoryLimitBytes,
@@ -84,7 +84,9 @@ test('the rule and its table agree with what the operator computes', () => {
     const logBytes = Math.max(bytesOf(cluster.spec.raft.snapshotLogSize)!, quota / 2)
     expect(bytesOf(documentedQuota!)).toBe(quota)
     expect(ruleBytes('memory limit', quota)).toBe(neededMemoryBytes(quota))
-    expect(ruleBytes('volume size', quota)).toBeGreaterThan(2 * quota + logBytes + DISK_ROOM_BYTES)
+    expect(ruleBytes('volume size', quota)).toBeGreaterThan(
+      2 * quota + logBytes + DISK_RESERVE_BYTES,
+    )
     expect(bytesOf(size!)).toBeGreaterThanOrEqual(ruleBytes('volume size', quota))
   }
 })

@@ -5,7 +5,7 @@ import { Registry } from '../../lib/telemetry/metrics.ts'
 import { GATES } from '../../operator/src/api/gates.ts'
 import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { ClusterCounts } from '../../operator/src/cluster-counts.ts'
-import { registerOperatorFigures } from '../../operator/src/metrics.ts'
+import { registerOperatorGauges } from '../../operator/src/metrics.ts'
 
 async function scrape(status: object): Promise<readonly string[]> {
   const registry = new Registry()
@@ -15,7 +15,7 @@ async function scrape(status: object): Promise<readonly string[]> {
     metadata: { namespace: 'prod', name: 'demo' },
     status,
   }
-  registerOperatorFigures(registry, {
+  registerOperatorGauges(registry, {
     isLeader: () => true,
     queueDepth: () => 0,
     openStreams: () => 0,

@@ -5,7 +5,7 @@ import { createLogger, type Logger } from '../../lib/telemetry/logger.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../lib/clock.ts'
 import type { KubeObject, ObjectMeta } from '../../operator/src/api/kube-object.ts'
 import type { ClusterAccess } from '../../operator/src/kube/cluster-access.ts'
-import { type AnsweredRequest, KubeClient } from '../../operator/src/kube/client.ts'
+import { type CompletedRequest, KubeClient } from '../../operator/src/kube/client.ts'
 import { RateLimit } from '../../operator/src/kube/rate-limit.ts'
 import type { ApiServer } from '../support/api-server.ts'
 
@@ -38,7 +38,7 @@ export function adminClientOf({ url, token, certificateAuthority }: ApiServer): 
 export function clientOf(
   access: ClusterAccess,
   options: {
-    readonly onRequest?: (request: AnsweredRequest) => void
+    readonly onRequest?: (request: CompletedRequest) => void
     readonly time?: Clock & Timers
   } = {},
 ): KubeClient {

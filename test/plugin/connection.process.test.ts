@@ -15,7 +15,7 @@ import {
   openAccess,
   openKubeconfigAccess,
 } from '../../operator/src/kube/cluster-access.ts'
-import { saidBy } from '../../operator/src/kube/errors.ts'
+import { serverMessageOf } from '../../operator/src/kube/errors.ts'
 import { loadServiceAccount } from '../../operator/src/kube/kubeconfig.ts'
 import { clientOf } from '../operator/support.ts'
 import { ApiServer, hasApiServer } from '../support/api-server.ts'
@@ -68,7 +68,7 @@ async function pluginSays(KUBECONFIG: string, flags = '', env = {}): Promise<str
 function operatorWith(access: ClusterAccess): () => Promise<unknown> {
   const client = clientOf(access)
   onTestFinished(() => client.close())
-  return () => client.list(CONFIG_MAPS, { timeoutMs: 60_000 }).catch(saidBy)
+  return () => client.list(CONFIG_MAPS, { timeoutMs: 60_000 }).catch(serverMessageOf)
 }
 
 async function listen(mock: http.Server): Promise<string> {

@@ -10,7 +10,7 @@ import { redacted, redactedText } from '../../operator/plugin/report/redact.ts'
 import { statementOf, VERB_NAMES } from '../../operator/plugin/shell/statement.ts'
 import { quoted, wordsOf } from '../../operator/plugin/shell/words.ts'
 import { describeRecovery, planRecovery } from '../../operator/plugin/status/recovery.ts'
-import { judge } from '../../operator/plugin/status/verdict.ts'
+import { assessHealth } from '../../operator/plugin/status/verdict.ts'
 import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'
 
@@ -136,7 +136,7 @@ describe('the verdict', () => {
     ],
     ['Unknown NoOperator', `${serves} Ready=True/Healthy`, { checkedAt: '2026-03-01T09:57:00Z' }],
   ])('is %s for %s', (expected, conditions, status) => {
-    const { verdict, findings } = judge({
+    const { verdict, findings } = assessHealth({
       cluster: clusterWith(conditions, status),
       answers: [],
       nowMs,

@@ -43,7 +43,7 @@ export const BACKUP: Command = {
     ...WAIT_FLAGS,
     OUTPUT_FLAG,
   ],
-  rights: 'create and get raftbackups; list raftbackupschedules',
+  permissions: 'create and get raftbackups; list raftbackupschedules',
   run,
 }
 

@@ -6,7 +6,7 @@ import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure } from '../failure.ts'
 import { OUTPUT_FLAG } from '../flags.ts'
-import { LOGIN_FLAGS, MEMBER_RIGHTS } from '../members/login.ts'
+import { LOGIN_FLAGS, MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
 
 export const COMPACT: Command = {
@@ -22,7 +22,7 @@ export const COMPACT: Command = {
     OUTPUT_FLAG,
     ...LOGIN_FLAGS,
   ],
-  rights: MEMBER_RIGHTS,
+  permissions: MEMBER_PERMISSIONS,
   run,
 }
 
@@ -36,10 +36,10 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
   const compactRevision = Math.max(before, revision - keep)
   if (compactRevision > before) {
     const json = { revision: compactRevision }
-    const answer = await members.askAny({ method: 'POST', path: '/v1/compaction', json })
+    const response = await members.requestAny({ method: 'POST', path: '/v1/compaction', json })
     // An automatic compaction may have been faster.
-    const isDone = answer.status < 300 || problemOf(answer).code === 'REVISION_COMPACTED'
-    if (!isDone) throw await members.refusalOf(answer)
+    const isDone = response.status < 300 || problemOf(response).code === 'REVISION_COMPACTED'
+    if (!isDone) throw await members.refusalOf(response)
   }
   const format = flags.text('output')
   const text =

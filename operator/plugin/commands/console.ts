@@ -11,7 +11,7 @@ import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure, messageOf } from '../failure.ts'
 import { readAll } from '../kube/streams.ts'
-import { LOGIN_FLAGS, MEMBER_RIGHTS } from '../members/login.ts'
+import { LOGIN_FLAGS, MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
 
 export const CONSOLE: Command = {
@@ -28,7 +28,7 @@ export const CONSOLE: Command = {
     { name: 'member', value: 'MEMBER', help: 'connect only to this member' },
     ...LOGIN_FLAGS,
   ],
-  rights: MEMBER_RIGHTS,
+  permissions: MEMBER_PERMISSIONS,
   run,
 }
 
@@ -36,7 +36,7 @@ const LOOPBACK = '127.0.0.1'
 const CONNECTIONS_MAX = 256
 /** The paths that the console needs. Membership and snapshots stay out of reach. */
 const SERVED = /^\/(console\/([\w-][\w.-]*)?(\?|$)|v1\/(kv|history|usage)([/?]|$))/
-const PASSED_ON = [
+const FORWARDED_HEADERS = [
   'accept',
   'authorization',
   'content-type',
@@ -44,7 +44,7 @@ const PASSED_ON = [
   'if-none-match',
   'x-requested-with',
 ]
-const OF_CONNECTION = ['connection', 'keep-alive', 'transfer-encoding', 'content-length']
+const HOP_HEADERS = ['connection', 'keep-alive', 'transfer-encoding', 'content-length']
 /** The page's URL is the secret, so no other site may learn it or frame the page. */
 const PRIVATE = {
   'referrer-policy': 'same-origin',
@@ -52,7 +52,7 @@ const PRIVATE = {
   'x-content-type-options': 'nosniff',
 }
 
-interface Door {
+interface ConsoleProxy {
   readonly members: Members
   /** The secret path prefix, `/SECRET`. */
   readonly prefix: string
@@ -63,16 +63,16 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
   const wanted = flags.count('port', 65_535) ?? 0
   const cluster = await findCluster(api, name)
   const members = new Members({ api, cluster, flags, purpose: 'keys' })
-  if ((await members.askAny({ path: '/console/' })).status === 404) {
+  if ((await members.requestAny({ path: '/console/' })).status === 404) {
     throw new Failure(
       'refused',
       'these members have no console: raise spec.version to 0.2.0 or later',
     )
   }
   const prefix = `/${randomBytes(24).toString('base64url')}`
-  const door = { members, prefix, isReadOnly: flags.isSet('read-only') }
+  const proxy = { members, prefix, isReadOnly: flags.isSet('read-only') }
   const server = createServer((request, response) => {
-    serve(request, response, door).catch((error: unknown) => {
+    serve(request, response, proxy).catch((error: unknown) => {
       if (!isFailure(error)) output.remark(`warning: ${messageOf(error)}`)
       if (response.headersSent) response.destroy()
       else refuse(response, 502, messageOf(error))
@@ -93,31 +93,37 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
 async function serve(
   request: IncomingMessage,
   response: ServerResponse,
-  door: Door,
+  proxy: ConsoleProxy,
 ): Promise<void> {
   const { method = 'GET', url = '' } = request
-  const why = whyForeign(request, door.prefix)
+  const why = whyForeign(request, proxy.prefix)
   if (why !== undefined) return refuse(response, 403, why)
-  const path = url.slice(door.prefix.length)
+  const path = url.slice(proxy.prefix.length)
   if (['', '/', '/console'].includes(path)) {
-    response.writeHead(302, { ...PRIVATE, location: `${door.prefix}/console/` }).end()
+    response.writeHead(302, { ...PRIVATE, location: `${proxy.prefix}/console/` }).end()
     return
   }
   if (!SERVED.test(path)) return refuse(response, 404, 'only the console and keys are served here')
   const isRead = method === 'GET' || method === 'HEAD'
-  if (!isRead && door.isReadOnly) {
+  if (!isRead && proxy.isReadOnly) {
     return refuse(response, 403, 'the console was started with --read-only')
   }
-  const headers = Object.entries(request.headers).filter(([name]) => PASSED_ON.includes(name))
+  const headers = Object.entries(request.headers).filter(([name]) =>
+    FORWARDED_HEADERS.includes(name),
+  )
   const body = await readAll(request)
-  const answer = await door.members.askAny({
+  const memberResponse = await proxy.members.requestAny({
     method,
     path,
     headers: Object.fromEntries(headers),
     ...(isRead ? {} : { body }),
   })
-  const kept = Object.entries(answer.headers).filter(([name]) => !OF_CONNECTION.includes(name))
-  response.writeHead(answer.status, { ...Object.fromEntries(kept), ...PRIVATE }).end(answer.body)
+  const kept = Object.entries(memberResponse.headers).filter(
+    ([name]) => !HOP_HEADERS.includes(name),
+  )
+  response
+    .writeHead(memberResponse.status, { ...Object.fromEntries(kept), ...PRIVATE })
+    .end(memberResponse.body)
 }
 
 function whyForeign(

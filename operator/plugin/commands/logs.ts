@@ -13,7 +13,7 @@ import { type Output, plainText, type Style } from '../output.ts'
 const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
 const MEMBER_STYLES: readonly Style[] = ['cyan', 'magenta', 'blue', 'green', 'yellow']
 /** Every member log line has these fields, and the printed prefix already conveys them. */
-const UNSHOWN_FIELDS = ['level', 'ts', 'msg', 'memberId', 'cluster']
+const HIDDEN_FIELDS = ['level', 'ts', 'msg', 'memberId', 'cluster']
 
 export const LOGS: Command = {
   name: 'logs',
@@ -38,7 +38,7 @@ export const LOGS: Command = {
       help: 'json: one object per line',
     },
   ],
-  rights: 'list pods; get pods/log',
+  permissions: 'list pods; get pods/log',
   run,
 }
 
@@ -59,7 +59,7 @@ async function run(invocation: Invocation): Promise<number> {
     first,
     query,
     pods: async () => (await podsOf(api, cluster)).filter(isWanted),
-    open: (member, asked) => openLog(api, member, asked),
+    open: (member, logQuery) => openLog(api, member, logQuery),
     print,
     warn: (message) => output.remark(`warning: ${message}`),
   })
@@ -116,7 +116,7 @@ function render({ member, time, text }: LogLine, flags: Flags, output: Output): 
   if (rank !== -1 && rank < LEVELS.indexOf(flags.text('level') ?? 'trace')) return undefined
   if (flags.text('output') === 'json') return JSON.stringify({ pod: member, level, ...fields })
   const details = Object.entries(fields)
-    .filter(([field]) => !UNSHOWN_FIELDS.includes(field))
+    .filter(([field]) => !HIDDEN_FIELDS.includes(field))
     .map(([field, value]) => {
       const isWord = typeof value === 'string' && /^[^\s"=]+$/.test(value)
       return ` ${field}=${isWord ? value : JSON.stringify(value)}`

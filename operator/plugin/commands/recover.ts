@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import type { RecoverySpec } from '../../src/api/day-two.ts'
 import type { KubeObject } from '../../src/api/kube-object.ts'
-import { plain } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/pointers.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { RAFT_CLUSTERS } from '../../src/api/resource-types.ts'
 import { clusterOf, findCluster, statusHint } from '../cluster.ts'
@@ -35,7 +35,7 @@ export const RECOVER: Command = {
     ...WAIT_FLAGS,
     OUTPUT_FLAG,
   ],
-  rights: 'to perform the recovery, patch raftclusters',
+  permissions: 'to perform the recovery, patch raftclusters',
   run,
 }
 
@@ -60,7 +60,7 @@ async function run(invocation: Invocation): Promise<number> {
     return EXIT_CLEAN
   }
   const requestId = randomUUID()
-  const object = await ask(api, cluster, {
+  const object = await requestRecovery(api, cluster, {
     requestId,
     acceptDataLoss: true,
     survivor: survivor ?? 'auto',
@@ -79,7 +79,7 @@ async function run(invocation: Invocation): Promise<number> {
       if (recovery?.requestId === requestId) {
         return ENDS.includes(recovery.phase)
           ? undefined
-          : `${recovery.phase}: ${plain(recovery.message)}`
+          : `${recovery.phase}: ${withoutManualLink(recovery.message)}`
       }
       if (spec.recovery?.requestId === requestId) return 'waiting for the operator'
       throw new Failure(
@@ -105,11 +105,15 @@ async function run(invocation: Invocation): Promise<number> {
  * The operator may write the status at any time, so a conflict is retried as long as the basis of
  * the decision is unchanged.
  */
-async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Promise<KubeObject> {
-  let seen = shown
+async function requestRecovery(
+  api: KubeApi,
+  displayed: RaftCluster,
+  recovery: RecoverySpec,
+): Promise<KubeObject> {
+  let seen = displayed
   for (
     let attempt = 0;
-    attempt < ATTEMPTS_MAX && groundsOf(seen) === groundsOf(shown);
+    attempt < ATTEMPTS_MAX && decisionBasisOf(seen) === decisionBasisOf(displayed);
     attempt += 1
   ) {
     const { name, resourceVersion } = seen.metadata
@@ -117,7 +121,7 @@ async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Pr
     const object = await orFailure(api.patch<KubeObject>(RAFT_CLUSTERS, name, patch))
     if (!isFailure(object)) return object
     if (object.kind === 'broken') {
-      const doubt = `the recovery may have been requested: ${statusHint(api, shown)}`
+      const doubt = `the recovery may have been requested: ${statusHint(api, displayed)}`
       throw new Failure('broken', `${object.message}; ${doubt}`)
     }
     if (object.kind !== 'conflict') throw object
@@ -129,7 +133,7 @@ async function ask(api: KubeApi, shown: RaftCluster, recovery: RecoverySpec): Pr
   )
 }
 
-function groundsOf({ metadata, status }: RaftCluster): string {
+function decisionBasisOf({ metadata, status }: RaftCluster): string {
   const survivors = status.survivors?.map(({ name, term, index }) => [name, term, index])
   return JSON.stringify([metadata.uid, metadata.generation, survivors])
 }

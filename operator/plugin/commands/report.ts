@@ -9,11 +9,11 @@ import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure } from '../failure.ts'
 import { OUTPUT_FLAG } from '../flags.ts'
-import { MEMBER_RIGHTS } from '../members/login.ts'
+import { MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
 import { counted } from '../output.ts'
 import { Collector } from '../report/collect.ts'
-import { pictureOf } from '../status/picture.ts'
+import { overviewOfCluster } from '../status/picture.ts'
 import { screenOf } from '../status/screen.ts'
 import { archiveOf } from '../tar.ts'
 
@@ -40,7 +40,7 @@ export const REPORT: Command = {
     },
     OUTPUT_FLAG,
   ],
-  rights: `for a complete report also: the role view in both namespaces; ${MEMBER_RIGHTS}`,
+  permissions: `for a complete report also: the role view in both namespaces; ${MEMBER_PERMISSIONS}`,
   run,
 }
 
@@ -56,14 +56,14 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
   await mustBeNew(file)
   const members = new Members({ api, cluster, flags, purpose: 'status' })
   const collector = new Collector(api, cluster)
-  const [picture] = await Promise.all([
-    pictureOf({ cluster, members, advice, nowMs }),
+  const [overview] = await Promise.all([
+    overviewOfCluster({ cluster, members, advice, nowMs }),
     collector.versions(),
     collector.objects(),
   ])
   await collector.operator(flags.text('operator-namespace'))
-  await collector.members(members, picture)
-  const screen = screenOf(picture, {
+  await collector.members(members, overview)
+  const screen = screenOf(overview, {
     cluster,
     nowMs,
     where: `-n ${api.namespace}`,

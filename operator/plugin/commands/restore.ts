@@ -6,7 +6,7 @@ import { isGood, type RaftBackup, readRaftBackup } from '../../src/api/backup.ts
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { RestoreSpec } from '../../src/api/day-two.ts'
 import type { KubeObject } from '../../src/api/kube-object.ts'
-import { plain } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/pointers.ts'
 import type { RaftCluster, RaftClusterSpec } from '../../src/api/raft-cluster.ts'
 import { apiVersionOf, RAFT_BACKUPS, RAFT_CLUSTERS } from '../../src/api/resource-types.ts'
 import { VERSION } from '../../src/version.ts'
@@ -57,7 +57,7 @@ export const RESTORE: Command = {
     ...WAIT_FLAGS,
     OUTPUT_FLAG,
   ],
-  rights: 'create raftclusters; get and list raftbackups',
+  permissions: 'create raftclusters; get and list raftbackups',
   run,
 }
 
@@ -223,16 +223,16 @@ function remarksOn(
   if (backup !== undefined) {
     const { revision, completionTime = '', verified } = backup.status
     const age = spanOf(nowMs - Date.parse(completionTime))
-    const verdict = verified === true ? 'verified' : 'not verified'
+    const verification = verified === true ? 'verified' : 'not verified'
     remarks.push(
-      `From RaftBackup ${backup.metadata.name}: revision ${revision}, ${age} old, ${verdict}.`,
+      `From RaftBackup ${backup.metadata.name}: revision ${revision}, ${age} old, ${verification}.`,
     )
   }
   if (model === undefined) {
-    const cure = 'use --like, or edit what --dry-run prints'
+    const remedy = 'use --like, or edit what --dry-run prints'
     return [
       ...remarks,
-      `warning: the new cluster has the default spec, without TLS and spec.auth; for another ${cure}`,
+      `warning: the new cluster has the default spec, without TLS and spec.auth; for another ${remedy}`,
     ]
   }
   remarks.push(`With the spec of ${model.metadata.name}, except for its Services.`)
@@ -249,7 +249,7 @@ function stepOf(cluster: RaftCluster): string | undefined {
   const { restore, phase, conditions } = cluster.status
   if (restore?.phase === 'Failed' || phase === 'Failed') return undefined
   if (restore !== undefined && restore.phase !== 'Completed')
-    return `${restore.phase}: ${plain(restore.message)}`
+    return `${restore.phase}: ${withoutManualLink(restore.message)}`
   const isReady = conditionOf(conditions, 'Ready')?.status === 'True'
   return isReady ? undefined : whyNotReady(cluster)
 }
@@ -257,6 +257,6 @@ function stepOf(cluster: RaftCluster): string | undefined {
 function whyNotReady({ status }: RaftCluster): string {
   const ready = conditionOf(status.conditions, 'Ready')
   if (ready === undefined) return 'waiting for the operator'
-  if (ready.status !== 'True') return `${ready.reason}: ${plain(ready.message)}`
+  if (ready.status !== 'True') return `${ready.reason}: ${withoutManualLink(ready.message)}`
   return 'the operator has created an EMPTY cluster, because it is too old for restores: upgrade it, and delete this cluster'
 }

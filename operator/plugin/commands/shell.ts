@@ -8,9 +8,9 @@ import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure } from '../failure.ts'
 import type { Flags } from '../flags.ts'
 import { BODY_BYTES_MAX, readAll } from '../kube/streams.ts'
-import { LOGIN_FLAGS, MEMBER_RIGHTS } from '../members/login.ts'
+import { LOGIN_FLAGS, MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
-import { converse } from '../shell/prompt.ts'
+import { runPrompt } from '../shell/prompt.ts'
 import { Session } from '../shell/session.ts'
 import { type Statement, statementOf } from '../shell/statement.ts'
 
@@ -47,7 +47,7 @@ export const SHELL: Command = {
     },
     ...LOGIN_FLAGS,
   ],
-  rights: MEMBER_RIGHTS,
+  permissions: MEMBER_PERMISSIONS,
   run,
 }
 
@@ -71,7 +71,7 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
     output.remark(
       `Connected to ${pod.name}${user === undefined ? '' : ` as ${user}`}. Type "help".`,
     )
-    await converse({ session, output, name: cluster.metadata.name, isReadOnly })
+    await runPrompt({ session, output, name: cluster.metadata.name, isReadOnly })
   }
   for (const { where, statement } of steps ?? []) {
     if (statement.verb === 'quit') break

@@ -3,11 +3,11 @@
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
-import { EXIT_NOT_WELL } from '../failure.ts'
+import { EXIT_UNHEALTHY } from '../failure.ts'
 import { OUTPUT_FLAG } from '../flags.ts'
-import { MEMBER_RIGHTS } from '../members/login.ts'
+import { MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
-import { pictureOf } from '../status/picture.ts'
+import { overviewOfCluster } from '../status/picture.ts'
 import { screenOf } from '../status/screen.ts'
 
 export const STATUS: Command = {
@@ -22,7 +22,7 @@ export const STATUS: Command = {
     { name: 'verbose', short: 'v', help: 'show every problem in full, and every condition' },
     OUTPUT_FLAG,
   ],
-  rights: `to query the members directly, also: ${MEMBER_RIGHTS}`,
+  permissions: `to query the members directly, also: ${MEMBER_PERMISSIONS}`,
   run,
 }
 
@@ -30,13 +30,13 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
   const cluster = await findCluster(api, name)
   const members = new Members({ api, cluster, flags, purpose: 'status' })
   const nowMs = api.nowMs()
-  const picture = await pictureOf({ cluster, members, advice, nowMs })
+  const overview = await overviewOfCluster({ cluster, members, advice, nowMs })
   const format = flags.text('output')
   const isVerbose = flags.isSet('verbose')
-  if (format !== undefined) await output.data(picture, format)
+  if (format !== undefined) await output.data(overview, format)
   else
     await output.paintedLines(
-      screenOf(picture, { cluster, nowMs, where: api.where, isVerbose, output }),
+      screenOf(overview, { cluster, nowMs, where: api.where, isVerbose, output }),
     )
-  return ['Well', 'Busy', 'Hibernated'].includes(picture.verdict) ? EXIT_CLEAN : EXIT_NOT_WELL
+  return ['Well', 'Busy', 'Hibernated'].includes(overview.verdict) ? EXIT_CLEAN : EXIT_UNHEALTHY
 }

@@ -7,8 +7,8 @@ import { findCluster, podNamed } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure } from '../failure.ts'
 import { OUTPUT_FLAG } from '../flags.ts'
-import { LOGIN_FLAGS, MEMBER_RIGHTS } from '../members/login.ts'
-import { Members, noneAnswers } from '../members/members.ts'
+import { LOGIN_FLAGS, MEMBER_PERMISSIONS } from '../members/login.ts'
+import { Members, noMemberResponds } from '../members/members.ts'
 import { plainText } from '../output.ts'
 
 export const TRANSFER_LEADER: Command = {
@@ -23,7 +23,7 @@ export const TRANSFER_LEADER: Command = {
     OUTPUT_FLAG,
     ...LOGIN_FLAGS,
   ],
-  rights: MEMBER_RIGHTS,
+  permissions: MEMBER_PERMISSIONS,
   run,
 }
 
@@ -36,12 +36,12 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
   const leader = leaderAmong([...(await members.statuses(pods)).values()], members.statusHint)
   const result = { previousLeader: leader.name, leader: leader.name }
   if (target !== leader.name) {
-    const answer = await members.ask(podNamed(pods, leader.name, 'to'), {
+    const response = await members.request(podNamed(pods, leader.name, 'to'), {
       method: 'POST',
       path: '/cluster/leader',
       json: { target },
     })
-    const done = await members.json<TransferResult>(answer)
+    const done = await members.json<TransferResult>(response)
     result.leader = done.leaderName ?? done.leader
   }
   const format = flags.text('output')
@@ -52,11 +52,11 @@ async function run({ api, name, flags, output }: Invocation): Promise<number> {
 }
 
 /** A partitioned leader does not know yet that it was replaced, so the highest term wins. */
-function leaderAmong(answers: readonly (Status | Failure)[], hint: string): Status {
-  const statuses = answers.flatMap((one) => (isFailure(one) ? [] : [one]))
+function leaderAmong(responses: readonly (Status | Failure)[], hint: string): Status {
+  const statuses = responses.flatMap((one) => (isFailure(one) ? [] : [one]))
   if (statuses.length === 0)
-    throw noneAnswers(
-      answers.filter((one) => isFailure(one)),
+    throw noMemberResponds(
+      responses.filter((one) => isFailure(one)),
       hint,
     )
   const [leader] = statuses

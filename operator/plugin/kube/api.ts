@@ -133,7 +133,7 @@ export class KubeApi {
       signal: AbortSignal.any(signal ? [signal, late.signal] : [late.signal]),
     }
     // Only reads reuse connections, because only they can be repeated if the server has closed one.
-    const answer = await this.#connections
+    const response = await this.#connections
       .send({ ...request, isLongLived: method !== 'GET' })
       .catch((error: unknown) => {
         if (!isKubeError(error) || error.details['isReused'] !== true) throw error
@@ -141,11 +141,11 @@ export class KubeApi {
       })
       .catch((error: unknown) => failAs('broken')(late.signal.aborted ? this.#late() : error))
       .finally(() => clearTimeout(timer))
-    if (answer.statusCode === 401) this.#access.invalidate()
-    const offsetMs = Date.parse(answer.headers.date ?? '') - Date.now()
+    if (response.statusCode === 401) this.#access.invalidate()
+    const offsetMs = Date.parse(response.headers.date ?? '') - Date.now()
     if (!Number.isNaN(offsetMs)) this.#clockOffsetMs = offsetMs
-    if (answer.statusCode! < 300) return answer
-    throw await refusalOf(answer, path)
+    if (response.statusCode! < 300) return response
+    throw await refusalOf(response, path)
   }
 
   /** Opens a connection to a port of a pod. */
@@ -166,8 +166,8 @@ export class KubeApi {
   }
 
   #late(): Failure {
-    const cure = 'look at the network, or raise --request-timeout'
+    const remedy = 'look at the network, or raise --request-timeout'
     const span = spanOf(this.#timeoutMs)
-    return new Failure('broken', `the API server has not answered within ${span}: ${cure}`)
+    return new Failure('broken', `the API server has not answered within ${span}: ${remedy}`)
   }
 }

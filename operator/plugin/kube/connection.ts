@@ -78,8 +78,8 @@ function targetOf(flags: Flags): Target {
   let target = loadKubeconfig(file ? [file] : listed.filter(existsSync), { context, cluster, user })
   if (!target.cluster.server && !flags.text('server')) {
     if (!KUBERNETES_SERVICE_HOST) {
-      const cure = 'give --context or --kubeconfig, or run "kubectl config use-context NAME"'
-      throw new Failure('refused', `no kubeconfig with a current context is found: ${cure}`)
+      const remedy = 'give --context or --kubeconfig, or run "kubectl config use-context NAME"'
+      throw new Failure('refused', `no kubeconfig with a current context is found: ${remedy}`)
     }
     const pod = loadServiceAccount()
     target = { ...pod, namespace: target.namespace ?? (POD_NAMESPACE || pod.namespace) }

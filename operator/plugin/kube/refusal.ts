@@ -7,14 +7,13 @@ import { objectIn, readAll } from './streams.ts'
 
 const TEXT_LENGTH_MAX = 2000
 
-export async function refusalOf(answer: IncomingMessage, path: string): Promise<Failure> {
-  const text = (await readAll(answer)).toString().trim()
-  const said = objectIn(text)?.['message']
-  const code = answer.statusCode!
-  const message = (typeof said === 'string' ? said : text || `status ${code}`).slice(
-    0,
-    TEXT_LENGTH_MAX,
-  )
+export async function refusalOf(response: IncomingMessage, path: string): Promise<Failure> {
+  const text = (await readAll(response)).toString().trim()
+  const serverMessage = objectIn(text)?.['message']
+  const code = response.statusCode!
+  const message = (
+    typeof serverMessage === 'string' ? serverMessage : text || `status ${code}`
+  ).slice(0, TEXT_LENGTH_MAX)
   if (code === 401) {
     return new Failure('refused', 'the API server does not accept your login: log in again')
   }
@@ -26,8 +25,8 @@ export async function refusalOf(answer: IncomingMessage, path: string): Promise<
     const kind = /^\/apis\/raftbase\.io\/\w+\/namespaces\/[^/]+\/(\w+)/.exec(path)?.[1]
     if (kind === undefined || message.endsWith('" not found'))
       return new Failure('notFound', message)
-    const cure = 'install or upgrade the operator with its CRDs, or choose another --context'
-    return new Failure('notFound', `this Kubernetes cluster knows no ${kind}: ${cure}`)
+    const remedy = 'install or upgrade the operator with its CRDs, or choose another --context'
+    return new Failure('notFound', `this Kubernetes cluster knows no ${kind}: ${remedy}`)
   }
   if (code === 409) return new Failure('conflict', message)
   if (message.includes('unknown field')) {
@@ -35,7 +34,7 @@ export async function refusalOf(answer: IncomingMessage, path: string): Promise<
   }
   if (code < 500) return new Failure('refused', message)
   // A proxy explains in plain text why it got no response.
-  const prefix = said === undefined ? 'no answer through the API server: ' : ''
+  const prefix = serverMessage === undefined ? 'no answer through the API server: ' : ''
   return new Failure('broken', prefix + message)
 }
 

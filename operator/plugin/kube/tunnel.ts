@@ -30,9 +30,9 @@ export function openTunnel(
     socket.on('error', (error) => {
       reject(new Failure('unreachable', `port-forward has failed (${error.message})`))
     })
-    socket.once('unexpected-response', (_request, answer) => {
-      if (answer.statusCode === 401) onUnauthorized()
-      void refusalOf(answer, url.pathname)
+    socket.once('unexpected-response', (_request, response) => {
+      if (response.statusCode === 401) onUnauthorized()
+      void refusalOf(response, url.pathname)
         .then(({ kind, message }) => {
           throw new Failure(kind === 'forbidden' ? kind : 'unreachable', message)
         })

@@ -23,10 +23,10 @@ export async function openLog(
   member: string,
   query: LogQuery,
 ): Promise<AsyncGenerator<LogLine, void>> {
-  const answer = await api.stream(`${api.pathOf(PODS, member)}/log`, {
+  const response = await api.stream(`${api.pathOf(PODS, member)}/log`, {
     query: { container: MEMBER_CONTAINER, timestamps: true, ...query },
   })
-  return stamped(member, linesOf(answer))
+  return stamped(member, linesOf(response))
 }
 
 /**

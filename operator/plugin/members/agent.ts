@@ -22,10 +22,10 @@ export class TunnelAgent extends Agent {
     _options: unknown,
     done?: (error: Error | null, stream: Duplex) => void,
   ): undefined {
-    const tell = done as (error: Error | null, stream?: Duplex) => void
+    const callback = done as (error: Error | null, stream?: Duplex) => void
     this.#open().then(
-      (stream) => tell(null, stream),
-      (error: Error) => tell(error),
+      (stream) => callback(null, stream),
+      (error: Error) => callback(error),
     )
   }
 }

@@ -23,7 +23,7 @@ export const LOGIN_FLAGS: readonly Flag[] = [
   { name: 'tls-secret', value: 'NAME', help: 'Secret with ca.crt, tls.crt and tls.key to use' },
 ]
 
-export const MEMBER_RIGHTS =
+export const MEMBER_PERMISSIONS =
   'list pods; get and create pods/portforward; with TLS or auth, get their Secrets'
 
 /** `status` needs no user, `cluster` the operator's certificate or root, and `keys` a user. */
@@ -44,7 +44,7 @@ export interface Login {
   readonly lack?: Failure
 }
 
-export interface Asker {
+export interface AccessContext {
   readonly api: KubeApi
   readonly cluster: RaftCluster
   readonly flags: Flags
@@ -58,7 +58,7 @@ export async function readCertificates({
   cluster,
   flags,
   purpose,
-}: Asker): Promise<Certificates> {
+}: AccessContext): Promise<Certificates> {
   const own = flags.text('tls-secret')
   const uses: LeafUse[] = purpose === 'cluster' ? ['operator', 'client'] : ['client', 'operator']
   const names = own === undefined ? uses.map((use) => leafName(cluster.metadata.name, use)) : [own]
@@ -93,7 +93,7 @@ export function ownLogin(flags: Flags): Login | undefined {
   throw new Failure('usage', '--login needs a password, in --password-file or RAFTBASE_PASSWORD')
 }
 
-export async function rootLogin({ api, cluster, flags, purpose }: Asker): Promise<Login> {
+export async function rootLogin({ api, cluster, flags, purpose }: AccessContext): Promise<Login> {
   const { auth } = cluster.spec
   const name = auth?.enabled === true ? auth.rootCredentialsSecretRef?.name : undefined
   if (name === undefined || purpose === 'status') return {}

@@ -19,7 +19,7 @@ import { Failure, isFailure, messageOf, orFailure } from '../failure.ts'
 import { BODY_BYTES_MAX } from '../kube/streams.ts'
 import { secured, TunnelAgent } from './agent.ts'
 import {
-  type Asker,
+  type AccessContext,
   type Certificates,
   type Login,
   ownLogin,
@@ -35,42 +35,42 @@ const STATUS_TIMEOUT_MS = 10_000
 const SILENCE_MS_MAX = 30_000
 
 export class Members {
-  readonly #asker: Asker
+  readonly #context: AccessContext
   readonly #ownLogin: Login | undefined
   readonly #agents = new Map<string, TunnelAgent>()
   #certificates: Promise<Certificates> | undefined
   #login: Promise<Login> | undefined
   #serving: Promise<MemberPod> | undefined
 
-  constructor(asker: Asker) {
-    this.#asker = asker
-    this.#ownLogin = ownLogin(asker.flags)
+  constructor(context: AccessContext) {
+    this.#context = context
+    this.#ownLogin = ownLogin(context.flags)
   }
 
   get statusHint(): string {
-    return statusHint(this.#asker.api, this.#asker.cluster)
+    return statusHint(this.#context.api, this.#context.cluster)
   }
 
   pods(): Promise<readonly MemberPod[]> {
-    return podsOf(this.#asker.api, this.#asker.cluster.metadata.name)
+    return podsOf(this.#context.api, this.#context.cluster.metadata.name)
   }
 
   login(): Promise<Login> {
     if (this.#ownLogin !== undefined) return Promise.resolve(this.#ownLogin)
-    return (this.#login ??= rootLogin(this.#asker))
+    return (this.#login ??= rootLogin(this.#context))
   }
 
   async statusOf(pod: MemberPod): Promise<Status> {
     if (!pod.isRunning) throw new Failure('unreachable', `${pod.name}: its pod is ${pod.state}`)
     return this.json<Status>(
-      await this.ask(pod, { path: '/v1/status', timeoutMs: STATUS_TIMEOUT_MS }),
+      await this.request(pod, { path: '/v1/status', timeoutMs: STATUS_TIMEOUT_MS }),
     )
   }
 
   /** Requests the status of all pods concurrently, and returns the results by name. */
   async statuses(pods: readonly MemberPod[]): Promise<ReadonlyMap<string, Status | Failure>> {
-    const ask = async (pod: MemberPod) => [pod.name, await orFailure(this.statusOf(pod))] as const
-    return new Map(await Promise.all(pods.map(ask)))
+    const query = async (pod: MemberPod) => [pod.name, await orFailure(this.statusOf(pod))] as const
+    return new Map(await Promise.all(pods.map(query)))
   }
 
   /**
@@ -90,37 +90,37 @@ export class Members {
     this.#serving = this.#certificates = this.#login = undefined
   }
 
-  async askAny(asked: MemberRequest): Promise<RestResponse> {
-    const isRead = (asked.method ?? 'GET') === 'GET'
-    const first = await orFailure(this.ask(await this.serving(), asked))
+  async requestAny(memberRequest: MemberRequest): Promise<RestResponse> {
+    const isRead = (memberRequest.method ?? 'GET') === 'GET'
+    const first = await orFailure(this.request(await this.serving(), memberRequest))
     if (!isFailure(first)) {
       // Another member may be ready, and the Secret may have another password.
       if (first.status === 401 || first.status >= 500) this.forget()
       return first
     }
     this.forget()
-    if (asked.signal?.aborted === true) throw first
+    if (memberRequest.signal?.aborted === true) throw first
     if (!isRead && first.kind === 'broken') throw first
-    return this.ask(await this.serving(), asked)
+    return this.request(await this.serving(), memberRequest)
   }
 
-  async ask(pod: MemberPod, asked: MemberRequest): Promise<RestResponse> {
-    const { method = 'GET', timeoutMs = REQUEST_TIMEOUT_MS } = asked
+  async request(pod: MemberPod, memberRequest: MemberRequest): Promise<RestResponse> {
+    const { method = 'GET', timeoutMs = REQUEST_TIMEOUT_MS } = memberRequest
     const endMs = performance.now() + timeoutMs
     let isLate = false
     const attempt = async (): Promise<RestResponse> => {
       const connection = await this.#connectionTo(pod)
       const limits = { timeoutMs: Math.max(1, endMs - performance.now()), bytesMax: BODY_BYTES_MAX }
-      return request(connection, { ...asked, ...limits }).catch((error: unknown) => {
+      return request(connection, { ...memberRequest, ...limits }).catch((error: unknown) => {
         isLate = error instanceof RequestError && error.kind === 'timeout'
-        throw failureOf(error, asked.signal)
+        throw failureOf(error, memberRequest.signal)
       })
     }
     try {
       return await attempt().catch((error: unknown) => {
         // A tunnel can break while its member is healthy. A read gets a second tunnel within the
         // same deadline.
-        const isOver = isLate || asked.signal?.aborted === true
+        const isOver = isLate || memberRequest.signal?.aborted === true
         if (method !== 'GET' || isOver || !isFailure(error, 'broken')) throw error
         return attempt()
       })
@@ -138,29 +138,29 @@ export class Members {
     const connection = await this.#connectionTo(await this.serving())
     const times = { timeoutMs: SILENCE_MS_MAX, stallTimeoutMs: SILENCE_MS_MAX }
     try {
-      const answer = await download(connection, {
+      const response = await download(connection, {
         path,
         signal,
         bytesMax: BODY_BYTES_MAX,
         ...times,
       })
-      if ('status' in answer) throw await this.refusalOf(answer)
-      yield* eventsOf(answer.chunks, WATCH_EVENT_BYTES_MAX)
+      if ('status' in response) throw await this.refusalOf(response)
+      yield* eventsOf(response.chunks, WATCH_EVENT_BYTES_MAX)
     } catch (error) {
       throw failureOf(error, signal)
     }
   }
 
-  async json<T>(answer: RestResponse): Promise<T> {
-    if (answer.status >= 300) throw await this.refusalOf(answer)
-    const found = objectOf(answer)
+  async json<T>(response: RestResponse): Promise<T> {
+    if (response.status >= 300) throw await this.refusalOf(response)
+    const found = objectOf(response)
     if (found === undefined) throw new Failure('refused', "the member's response is not JSON")
     return found as T
   }
 
-  async refusalOf(answer: RestResponse): Promise<Failure> {
-    const { status } = answer
-    const problem = problemOf(answer)
+  async refusalOf(response: RestResponse): Promise<Failure> {
+    const { status } = response
+    const problem = problemOf(response)
     const { detail = `the member answers with status ${status}`, code, field, accepted } = problem
     const { user, lack } = status === 401 || status === 403 ? await this.login() : {}
     if (lack !== undefined) {
@@ -168,9 +168,10 @@ export class Members {
       return new Failure(lack.kind, `the members need a user: ${lack.message}; ${other}`)
     }
     // A member's own advice names commands and flags that a RaftCluster's user does not have.
-    const said = code === 'NO_SPACE' ? `the quota or a volume is full: ${this.statusHint}` : detail
+    const explanation =
+      code === 'NO_SPACE' ? `the quota or a volume is full: ${this.statusHint}` : detail
     const parts = [
-      `${said}${code === undefined ? '' : ` (${code})`}`,
+      `${explanation}${code === undefined ? '' : ` (${code})`}`,
       ...(accepted === undefined ? [] : [`${field ?? 'it'} takes ${accepted}`]),
       ...(problem.outcome === 'unknown' ? ['the change may or may not have been made'] : []),
       ...(status !== 401
@@ -181,27 +182,27 @@ export class Members {
   }
 
   async #choose(): Promise<MemberPod> {
-    const wanted = this.#asker.flags.text('member')
+    const wanted = this.#context.flags.text('member')
     const all = await this.pods()
     const pods = wanted === undefined ? all : [podNamed(all, wanted, 'member')]
-    const asked = pods.map(async (pod) => ({ pod, status: await orFailure(this.statusOf(pod)) }))
+    const pending = pods.map(async (pod) => ({ pod, status: await orFailure(this.statusOf(pod)) }))
     // An unresponsive member must not delay the others.
     const ready = Promise.withResolvers<MemberPod>()
-    const heard = asked.map(async (one) => {
+    const settled = pending.map(async (one) => {
       const { pod, status } = await one
       if (!isFailure(status) && status.ready) ready.resolve(pod)
       return { pod, status }
     })
-    const found = await Promise.race([ready.promise, Promise.all(heard)])
+    const found = await Promise.race([ready.promise, Promise.all(settled)])
     if (!Array.isArray(found)) return found
-    const answered = found.flatMap(({ pod, status }) =>
+    const responded = found.flatMap(({ pod, status }) =>
       isFailure(status) ? [] : [{ pod, status }],
     )
-    const best = answered.toSorted(
+    const best = responded.toSorted(
       (a, b) => (b.status.revision ?? -1) - (a.status.revision ?? -1),
     )[0]
     if (best !== undefined) return best.pod
-    throw noneAnswers(
+    throw noMemberResponds(
       found.map(({ status }) => status).filter((one) => isFailure(one)),
       this.statusHint,
     )
@@ -213,15 +214,15 @@ export class Members {
     const key = `${pod.name} ${pod.tls}`
     const agent = this.#agents.get(key) ?? new TunnelAgent(() => this.#connect(pod))
     this.#agents.set(key, agent)
-    const url = new URL(`http://${memberHost(this.#asker.cluster, pod.name)}:${PORTS.api}`)
+    const url = new URL(`http://${memberHost(this.#context.cluster, pod.name)}:${PORTS.api}`)
     return { url, agent, ...(password === undefined ? {} : { auth: `${user}:${password}` }) }
   }
 
   async #connect(pod: MemberPod): Promise<Duplex> {
-    const { api, cluster } = this.#asker
+    const { api, cluster } = this.#context
     const open = () => api.tunnel(api.pathOf(PODS, pod.name), PORTS.api)
     if (pod.tls === 'none') return open()
-    const { ca, ...own } = await (this.#certificates ??= readCertificates(this.#asker))
+    const { ca, ...own } = await (this.#certificates ??= readCertificates(this.#context))
     const servername = memberHost(cluster, pod.name)
     return secured(await open(), { ca, servername, ...(pod.tls === 'mutual' ? own : {}) })
   }
@@ -243,7 +244,7 @@ function failureOf(error: unknown, signal: AbortSignal | undefined): unknown {
  * Combines the members' failures into one. A missing permission is the same for each, so it is
  * reported once.
  */
-export function noneAnswers(failures: readonly Failure[], hint: string): Failure {
+export function noMemberResponds(failures: readonly Failure[], hint: string): Failure {
   const shared = failures.find(({ kind }) => kind !== 'unreachable' && kind !== 'broken')
   if (shared !== undefined) return shared
   const why = failures.map(({ message }) => message).join('; ') || 'there are no pods'

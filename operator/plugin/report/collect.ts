@@ -14,7 +14,7 @@ import type { KubeApi } from '../kube/api.ts'
 import { objectIn } from '../kube/streams.ts'
 import type { Members } from '../members/members.ts'
 import { yamlOf } from '../output.ts'
-import type { Picture } from '../status/picture.ts'
+import type { Overview } from '../status/picture.ts'
 import type { ArchivedFile } from '../tar.ts'
 import { redacted, redactedLogLine, redactedText } from './redact.ts'
 
@@ -106,16 +106,16 @@ export class Collector {
     }
   }
 
-  async members(members: Members, picture: Picture): Promise<void> {
-    this.missing.push(...picture.notes)
-    for (const { name, pod, answer } of picture.members) {
+  async members(members: Members, overview: Overview): Promise<void> {
+    this.missing.push(...overview.notes)
+    for (const { name, pod, answer } of overview.members) {
       if (pod === undefined || answer === undefined) continue
       this.#add(`members/${name}.yaml`, answer)
-      const asked = members.ask(pod, { path: '/metrics' }).then(async (metrics) => {
+      const pending = members.request(pod, { path: '/metrics' }).then(async (metrics) => {
         if (metrics.status !== 200) throw await members.refusalOf(metrics)
         return metrics.body.toString()
       })
-      const metrics = await this.#tried(`the metrics of ${name}`, asked)
+      const metrics = await this.#tried(`the metrics of ${name}`, pending)
       if (metrics !== undefined) this.text(`members/${name}.metrics`, metrics)
     }
   }

@@ -19,7 +19,7 @@ interface PromptOptions {
   readonly isReadOnly: boolean
 }
 
-export async function converse({
+export async function runPrompt({
   session,
   output,
   name,

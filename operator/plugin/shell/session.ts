@@ -62,16 +62,16 @@ export class Session {
   /** Reads one page of keys. */
   async page(query: Readonly<Record<string, string | number | undefined>>, signal: AbortSignal) {
     const path = `/v1/kv${this.#readQuery(query)}`
-    return this.#members.json<KeyList>(await this.#members.askAny({ path, signal }))
+    return this.#members.json<KeyList>(await this.#members.requestAny({ path, signal }))
   }
 
   async #get({ key, number: revision }: Statement, signal: AbortSignal): Promise<void> {
     const { output, isJson } = this.#options
     const path = pathOf(key) + this.#readQuery({ revision })
-    const answer = await this.#members.askAny({ path, signal })
-    if (answer.status === 404) throw new Failure('notFound', `there is no key ${quoted(key)}`)
-    if (answer.status !== 200) throw await this.#members.refusalOf(answer)
-    const { body, headers } = answer
+    const response = await this.#members.requestAny({ path, signal })
+    if (response.status === 404) throw new Failure('notFound', `there is no key ${quoted(key)}`)
+    if (response.status !== 200) throw await this.#members.refusalOf(response)
+    const { body, headers } = response
     if (isJson) {
       const [createRevision, modRevision, version] = [
         'create-revision',
@@ -88,8 +88,8 @@ export class Session {
 
   async #change({ verb, key, value }: Statement, signal: AbortSignal): Promise<void> {
     const how = verb === 'put' ? { method: 'PUT', body: value } : { method: 'DELETE' }
-    const answer = await this.#members.askAny({ ...how, path: pathOf(key), signal })
-    const result = await this.#members.json<PutResult | DeleteResult>(answer)
+    const response = await this.#members.requestAny({ ...how, path: pathOf(key), signal })
+    const result = await this.#members.json<PutResult | DeleteResult>(response)
     const what = 'deleted' in result ? `deleted ${result.deleted}` : 'OK'
     return this.#print(result, `${what}, revision ${result.revision}`)
   }
@@ -106,8 +106,8 @@ export class Session {
       )
       for (const entry of keys) {
         const { value: _text, valueBase64: _bytes, ...bare } = entry
-        const shown = verb === 'keys' ? bare : entry
-        await this.#print(shown, wordsFor(shown))
+        const displayed = verb === 'keys' ? bare : entry
+        await this.#print(displayed, wordsFor(displayed))
       }
       left -= keys.length
       more = next === undefined ? undefined : { after: next, revision: more?.revision ?? revision }
@@ -146,8 +146,8 @@ export class Session {
   }
 
   async #nodes(signal: AbortSignal): Promise<void> {
-    const answer = await this.#members.askAny({ path: '/cluster/nodes', signal })
-    const found = await this.#members.json<Nodes>(answer)
+    const response = await this.#members.requestAny({ path: '/cluster/nodes', signal })
+    const found = await this.#members.json<Nodes>(response)
     const rows = found.nodes.map(({ name, status, version, id }) => [name, status, version, id])
     return this.#print(found, tableOf([['MEMBER', 'ROLE', 'VERSION', 'ID'], ...rows]).join('\n'))
   }

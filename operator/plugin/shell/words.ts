@@ -22,10 +22,10 @@ export function wordsOf(line: string): Buffer[] {
   while (rest !== '') {
     const [whole, single, double, bare] = WORD.exec(rest) ?? []
     if (whole === undefined) {
-      const cure = 'close it, and put a space after it'
+      const remedy = 'close it, and put a space after it'
       throw new Failure(
         'refused',
-        `the quote of word ${words.length + 1} does not end there: ${cure}`,
+        `the quote of word ${words.length + 1} does not end there: ${remedy}`,
       )
     }
     words.push(double === undefined ? Buffer.from(single ?? bare!) : unescaped(double))

@@ -8,9 +8,9 @@ import type { MemberPod } from '../cluster.ts'
 import type { Advice } from '../command.ts'
 import { isFailure, orFailure } from '../failure.ts'
 import type { Members } from '../members/members.ts'
-import { type Judgement, judge } from './verdict.ts'
+import { type Assessment, assessHealth } from './verdict.ts'
 
-export interface MemberPicture {
+export interface MemberOverview {
   readonly name: string
   /** The member as the operator last observed it. */
   readonly observed: MemberStatus | undefined
@@ -19,10 +19,10 @@ export interface MemberPicture {
   readonly answer: Status | undefined
 }
 
-export interface Picture extends Judgement {
+export interface Overview extends Assessment {
   readonly name: string
   readonly namespace: string
-  readonly members: readonly MemberPicture[]
+  readonly members: readonly MemberOverview[]
   readonly notes: readonly string[]
   readonly status: RaftCluster['status']
 }
@@ -34,19 +34,24 @@ interface Sources {
   readonly nowMs: number
 }
 
-export async function pictureOf({ cluster, members, advice, nowMs }: Sources): Promise<Picture> {
+export async function overviewOfCluster({
+  cluster,
+  members,
+  advice,
+  nowMs,
+}: Sources): Promise<Overview> {
   const listed = await orFailure(members.pods())
   const pods = isFailure(listed) ? [] : listed
-  const asked = await members.statuses(pods.filter(({ isRunning }) => isRunning))
-  const failures = [listed, ...asked.values()].filter((one) => isFailure(one))
+  const responses = await members.statuses(pods.filter(({ isRunning }) => isRunning))
+  const failures = [listed, ...responses.values()].filter((one) => isFailure(one))
   const forbidden = failures.find(({ kind }) => kind === 'forbidden')
   const notes =
     forbidden === undefined
       ? [...new Set(failures.map(({ message }) => `Not asked directly: ${message}`))]
       : [`The members were not asked directly: ${forbidden.message}`]
   const observed = cluster.status.members ?? []
-  const pictures = [...new Set([...observed, ...pods].map(({ name }) => name))].map((name) => {
-    const answer = asked.get(name)
+  const overviews = [...new Set([...observed, ...pods].map(({ name }) => name))].map((name) => {
+    const answer = responses.get(name)
     return {
       name,
       observed: observed.find((one) => one.name === name),
@@ -54,8 +59,8 @@ export async function pictureOf({ cluster, members, advice, nowMs }: Sources): P
       answer: isFailure(answer) ? undefined : answer,
     }
   })
-  const answers = pictures.flatMap(({ answer }) => answer ?? [])
+  const answers = overviews.flatMap(({ answer }) => answer ?? [])
   const { name, namespace } = cluster.metadata
-  const judgement = judge({ cluster, answers, nowMs, advice })
-  return { name, namespace, ...judgement, members: pictures, notes, status: cluster.status }
+  const assessment = assessHealth({ cluster, answers, nowMs, advice })
+  return { name, namespace, ...assessment, members: overviews, notes, status: cluster.status }
 }

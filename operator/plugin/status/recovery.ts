@@ -4,7 +4,7 @@
 import type { LastBackup } from '../../src/api/backup-health.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { SurvivorStatus } from '../../src/api/day-two.ts'
-import { plain } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/pointers.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { Failure } from '../failure.ts'
 import { spanOf, tableOf, wrap } from '../output.ts'
@@ -27,14 +27,14 @@ const UNDER_WAY: readonly (string | undefined)[] = ['Fencing', 'Rewriting']
 
 export function planRecovery(
   cluster: RaftCluster,
-  asked: { readonly survivor: string | undefined; readonly nowMs: number },
+  request: { readonly survivor: string | undefined; readonly nowMs: number },
 ): RecoveryPlan {
   const { name } = cluster.metadata
   const { survivors = [], members = [], conditions, lastBackup } = cluster.status
-  const why = whyNot(cluster, asked.nowMs)
+  const why = whyNot(cluster, request.nowMs)
   if (why !== undefined) throw new Failure('refused', why)
   const names = survivors.map((one) => one.name)
-  const survivor = asked.survivor ?? names[0]!
+  const survivor = request.survivor ?? names[0]!
   if (!names.includes(survivor)) {
     throw new Failure(
       'usage',
@@ -60,7 +60,7 @@ function whyNot(cluster: RaftCluster, nowMs: number): string | undefined {
   if (spec.paused) return `${name} is paused: set spec.paused to false first`
   if (spec.replicas === 0) return `${name} is hibernated: set spec.replicas to wake it`
   if (UNDER_WAY.includes(status.recovery?.phase)) {
-    return `a recovery of ${name} is under way: ${plain(status.recovery!.message)}`
+    return `a recovery of ${name} is under way: ${withoutManualLink(status.recovery!.message)}`
   }
   if (status.observedGeneration !== metadata.generation) {
     return `the operator has not seen the newest spec of ${name} yet: try again in a moment`
@@ -68,8 +68,8 @@ function whyNot(cluster: RaftCluster, nowMs: number): string | undefined {
   const quorum = conditionOf(status.conditions, 'QuorumAvailable')
   if (quorum?.status === 'True') return `${name} has a majority: there is nothing to recover`
   if ((status.survivors ?? []).length > 0) return undefined
-  const cure = `bring a member back, or use "kubectl raftbase restore ${name}-restored --latest ${name} -n ${metadata.namespace}"`
-  return `the status of ${name} names no survivor (${quorum?.reason ?? 'no member answers'}): ${cure}`
+  const remedy = `bring a member back, or use "kubectl raftbase restore ${name}-restored --latest ${name} -n ${metadata.namespace}"`
+  return `the status of ${name} names no survivor (${quorum?.reason ?? 'no member answers'}): ${remedy}`
 }
 
 export function survivorTable(survivors: readonly SurvivorStatus[], nowMs: number): string[] {

@@ -2,15 +2,15 @@
 
 import type { ArchiveStatus } from '../../src/api/archive.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
-import { plain } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/pointers.ts'
 import { bytesText } from '../../src/api/quantity.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { counted, type Output, plainText, type Style, spanOf, tableOf, wrap } from '../output.ts'
-import type { MemberPicture, Picture } from './picture.ts'
+import type { MemberOverview, Overview } from './picture.ts'
 import { survivorTable } from './recovery.ts'
-import type { Finding, Verdict } from './verdict.ts'
+import type { Finding, OverallHealth } from './verdict.ts'
 
-const HEADLINES: Readonly<Record<Verdict, readonly [string, Style]>> = {
+const HEADLINES: Readonly<Record<OverallHealth, readonly [string, Style]>> = {
   Well: ['is healthy', 'green'],
   Busy: ['is busy', 'cyan'],
   Hibernated: ['is hibernated', 'blue'],
@@ -30,22 +30,22 @@ interface ScreenOptions {
   readonly output: Pick<Output, 'paint' | 'width'>
 }
 
-export function screenOf(picture: Picture, options: ScreenOptions): string[] {
+export function screenOf(overview: Overview, options: ScreenOptions): string[] {
   const { output, nowMs, isVerbose } = options
-  const { verdict, summary, findings, members, notes, status } = picture
+  const { verdict, summary, findings, members, notes, status } = overview
   const [words, style] = HEADLINES[verdict]
-  const headline = `${picture.name} in namespace ${picture.namespace} ${words}`
+  const headline = `${overview.name} in namespace ${overview.namespace} ${words}`
   const conditions = (status.conditions ?? []).map((one) => [
     one.type,
     one.status,
     one.reason,
-    plain(one.message),
+    withoutManualLink(one.message),
   ])
   const blocks = [
     [`${output.paint('bold', output.paint(style, plainText(headline)))}: ${plainText(summary)}`],
     ...findingBlocks(findings, style, options),
-    nextSteps(picture, options),
-    tableOf(factsOf(picture, options)),
+    nextSteps(overview, options),
+    tableOf(factsOf(overview, options)),
     members.length === 0 ? [] : memberTable(members),
     status.survivors?.length ? survivorTable(status.survivors, nowMs) : [],
     isVerbose ? tableOf([['CONDITION', 'STATUS', 'REASON', 'MESSAGE'], ...conditions]) : [],
@@ -73,15 +73,15 @@ function findingBlocks(
   }
   const whole = findings.slice(0, isVerbose ? undefined : 1).map((finding) => {
     const { advice = '', see } = finding
-    const cure = wrap(`${advice}${see === undefined ? '' : ` (${see})`}`, output.width, '  ')
-    return [...linesOf(finding, MESSAGE_LINES_MAX), ...cure]
+    const remedy = wrap(`${advice}${see === undefined ? '' : ` (${see})`}`, output.width, '  ')
+    return [...linesOf(finding, MESSAGE_LINES_MAX), ...remedy]
   })
   const others = findings.slice(whole.length).flatMap((finding) => linesOf(finding, 1))
   return [...whole, others.length === 0 ? [] : ['Also (--verbose says what to do):', ...others]]
 }
 
 function nextSteps(
-  { name, verdict, members, status }: Picture,
+  { name, verdict, members, status }: Overview,
   { where }: ScreenOptions,
 ): string[] {
   const steps: string[] = []
@@ -91,13 +91,14 @@ function nextSteps(
     )
   }
   if (verdict === 'NeedsAttention' || verdict === 'NotServing') {
-    const ill = members.find(
+    const unhealthy = members.find(
       ({ observed, pod }) => observed?.healthy === false && pod !== undefined,
     )
-    if (ill?.pod?.isRunning === false) steps.push(`kubectl describe pod ${ill.name} ${where}`)
-    if (ill?.pod?.restarts)
-      steps.push(`kubectl raftbase logs ${name} ${where} --previous --member ${ill.name}`)
-    if (ill !== undefined)
+    if (unhealthy?.pod?.isRunning === false)
+      steps.push(`kubectl describe pod ${unhealthy.name} ${where}`)
+    if (unhealthy?.pod?.restarts)
+      steps.push(`kubectl raftbase logs ${name} ${where} --previous --member ${unhealthy.name}`)
+    if (unhealthy !== undefined)
       steps.push(`kubectl raftbase logs ${name} ${where} --level warn --since 1h`)
     if (conditionOf(status.conditions, 'Degraded')?.message.includes('space quota'))
       steps.push(`kubectl raftbase compact ${name} ${where}   # drops the history`)
@@ -111,7 +112,7 @@ function nextSteps(
 }
 
 function factsOf(
-  { status, members }: Picture,
+  { status, members }: Overview,
   { cluster: { spec }, nowMs }: ScreenOptions,
 ): string[][] {
   const ago = (time: string) => spanOf(nowMs - Date.parse(time))
@@ -190,7 +191,7 @@ function securityOf(
   ])
 }
 
-function memberTable(members: readonly MemberPicture[]): string[] {
+function memberTable(members: readonly MemberOverview[]): string[] {
   const rows = members.map(({ name, observed, pod, answer }) => {
     const { diskBytes, diskFreeBytes = 0, role } = answer ?? {}
     const health =

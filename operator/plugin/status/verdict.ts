@@ -4,7 +4,7 @@
 import { faultToleranceOf } from '../../../member/src/console/page/health.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { type Condition, conditionOf } from '../../src/api/conditions.ts'
-import { plain } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/pointers.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import type { Advice } from '../command.ts'
 import { counted, spanOf } from '../output.ts'
@@ -13,7 +13,13 @@ import { counted, spanOf } from '../output.ts'
  * `Busy` means that an operation is making progress, and `Unknown` that no operator confirms the
  * status.
  */
-export type Verdict = 'Well' | 'Busy' | 'Hibernated' | 'NeedsAttention' | 'NotServing' | 'Unknown'
+export type OverallHealth =
+  | 'Well'
+  | 'Busy'
+  | 'Hibernated'
+  | 'NeedsAttention'
+  | 'NotServing'
+  | 'Unknown'
 
 export interface Finding {
   readonly reason: string
@@ -23,8 +29,8 @@ export interface Finding {
   readonly see?: string
 }
 
-export interface Judgement {
-  readonly verdict: Verdict
+export interface Assessment {
+  readonly verdict: OverallHealth
   readonly summary: string
   /** The most important finding comes first. */
   readonly findings: readonly Finding[]
@@ -47,7 +53,7 @@ const BAD_WHEN_TRUE: readonly string[] = ['Degraded', 'RecoveryRequired', 'Confl
  */
 const IN_FLUX: readonly string[] = ['Ready', 'Progressing', 'UpToDate', 'Bootstrapped']
 /** Reasons of other conditions that are False while the operator works on them. */
-const ON_THEIR_WAY: readonly string[] = [
+const IN_PROGRESS_REASONS: readonly string[] = [
   'Issuing',
   'NotInForce',
   'RotationInProgress',
@@ -67,8 +73,8 @@ const ON_THEIR_WAY: readonly string[] = [
 ]
 /** These reasons only point to other conditions. */
 const POINTERS: readonly string[] = ['RedundancyReduced', 'RecoveryRequired', 'NotBootstrapped']
-const OF_QUORUM: readonly string[] = ['QuorumAvailable', 'MembersHealthy', 'Degraded']
-const OF_BACKUPS: readonly string[] = ['BackupHealthy', 'ArchiveHealthy']
+const QUORUM_CONDITIONS: readonly string[] = ['QuorumAvailable', 'MembersHealthy', 'Degraded']
+const BACKUP_CONDITIONS: readonly string[] = ['BackupHealthy', 'ArchiveHealthy']
 const OPERATOR_PODS = 'kubectl get pods -A -l app.kubernetes.io/name=raftbase-operator'
 
 export function whyUnconfirmed({ status }: RaftCluster, nowMs: number): string | undefined {
@@ -79,12 +85,12 @@ export function whyUnconfirmed({ status }: RaftCluster, nowMs: number): string |
     : undefined
 }
 
-export function judge(seen: Seen): Judgement {
+export function assessHealth(seen: Seen): Assessment {
   const { cluster, answers, nowMs } = seen
   const { conditions = [], problem, phase, operation, observedGeneration } = cluster.status
   const unconfirmed = whyUnconfirmed(cluster, nowMs)
   if (unconfirmed !== undefined) {
-    const cure = `Members serve without it, but nothing is healed or backed up. Look at \`${OPERATOR_PODS}\`, and whether it watches this namespace.`
+    const remedy = `Members serve without it, but nothing is healed or backed up. Look at \`${OPERATOR_PODS}\`, and whether it watches this namespace.`
     const ready = counted(answers.filter((one) => one.ready).length, 'member')
     const summary =
       answers.length === 0
@@ -93,7 +99,7 @@ export function judge(seen: Seen): Judgement {
     return {
       verdict: 'Unknown',
       summary,
-      findings: [{ reason: 'NoOperator', message: unconfirmed, advice: cure }],
+      findings: [{ reason: 'NoOperator', message: unconfirmed, advice: remedy }],
     }
   }
   const isUnderWay =
@@ -101,18 +107,21 @@ export function judge(seen: Seen): Judgement {
   const isSound =
     problem === undefined ||
     problem === 'QuotaTooLarge' ||
-    conditions.some(({ type, reason }) => OF_BACKUPS.includes(type) && reason === problem)
+    conditions.some(({ type, reason }) => BACKUP_CONDITIONS.includes(type) && reason === problem)
   const isExpected = isUnderWay && isSound && phase !== 'Failed' && phase !== 'NoQuorum'
-  const troubles = conditions
-    .filter((one) => isTrouble(one, problem) && (!isExpected || OF_BACKUPS.includes(one.type)))
+  const problems = conditions
+    .filter(
+      (one) => isProblem(one, problem) && (!isExpected || BACKUP_CONDITIONS.includes(one.type)),
+    )
     .toSorted((left, right) => Number(right.reason === problem) - Number(left.reason === problem))
     .filter((one, at, all) => all.findIndex(({ reason }) => reason === one.reason) === at)
   // The advice for a quorum that can come back is wrong for one that cannot.
   const isLost = conditionOf(conditions, 'RecoveryRequired')?.status === 'True'
-  const told = troubles.filter(
-    ({ type, reason }) => !POINTERS.includes(reason) && !(isLost && OF_QUORUM.includes(type)),
+  const reported = problems.filter(
+    ({ type, reason }) =>
+      !POINTERS.includes(reason) && !(isLost && QUORUM_CONDITIONS.includes(type)),
   )
-  const findings = (told.length > 0 ? told : troubles).map((one) => findingOf(one, seen))
+  const findings = (reported.length > 0 ? reported : problems).map((one) => findingOf(one, seen))
   const isServing = conditionOf(conditions, 'QuorumAvailable')?.status !== 'False'
   if (findings.length > 0) {
     const isDown = !isServing && phase !== 'Hibernated'
@@ -121,7 +130,7 @@ export function judge(seen: Seen): Judgement {
   }
   if (phase === 'Hibernated') return { verdict: 'Hibernated', summary: marginOf(cluster), findings }
   const ready = conditionOf(conditions, 'Ready')
-  if (ready?.status !== 'True' || cluster.spec.paused) return judgeUnready(seen, isUnderWay)
+  if (ready?.status !== 'True' || cluster.spec.paused) return assessUnready(seen, isUnderWay)
   const late = answers.filter((one) => !one.ready || one.alarms.length > 0).map(lateFindingOf)
   if (late.length > 0)
     return {
@@ -139,7 +148,7 @@ export function judge(seen: Seen): Judgement {
  * Handles a cluster that is not ready although nothing is broken. The operator is either working on
  * it or waiting for the user.
  */
-function judgeUnready(seen: Seen, isUnderWay: boolean): Judgement {
+function assessUnready(seen: Seen, isUnderWay: boolean): Assessment {
   const { cluster } = seen
   const { conditions, operation, phase } = cluster.status
   const [ready, progressing, upToDate] = (['Ready', 'Progressing', 'UpToDate'] as const).map(
@@ -162,14 +171,14 @@ function judgeUnready(seen: Seen, isUnderWay: boolean): Judgement {
   }
   const message = (isUnderWay ? operation?.message : undefined) ?? ready?.message ?? phase ?? ''
   const isDown = conditionOf(conditions, 'QuorumAvailable')?.status === 'False'
-  const summary = `${plain(message)}${isDown ? '; it accepts no writes meanwhile' : ''}`
+  const summary = `${withoutManualLink(message)}${isDown ? '; it accepts no writes meanwhile' : ''}`
   return { verdict: 'Busy', summary, findings: [] }
 }
 
-function isTrouble({ type, status, reason }: Condition, problem: string | undefined): boolean {
+function isProblem({ type, status, reason }: Condition, problem: string | undefined): boolean {
   if (reason === problem) return true
   if (BAD_WHEN_TRUE.includes(type)) return status === 'True'
-  return status === 'False' && !IN_FLUX.includes(type) && !ON_THEIR_WAY.includes(reason)
+  return status === 'False' && !IN_FLUX.includes(type) && !IN_PROGRESS_REASONS.includes(reason)
 }
 
 function findingOf({ reason, message }: Condition, { advice, cluster }: Seen): Finding {
@@ -179,7 +188,7 @@ function findingOf({ reason, message }: Condition, { advice, cluster }: Seen): F
   const filled = (text: string) =>
     text.replaceAll('NAMESPACE', namespace).replaceAll(/\bNAME\b/g, name)
   const more = known === undefined ? {} : { advice: filled(known.text), see: link ?? known.page }
-  return { reason, message: plain(message), ...more }
+  return { reason, message: withoutManualLink(message), ...more }
 }
 
 function lateFindingOf({ name, notReadyReason, alarms }: Status): Finding {

@@ -18,7 +18,7 @@ export interface CertificateFacts {
   readonly notAfter: string
 }
 
-export interface AuthorityFacts {
+export interface CaFacts {
   readonly current: CertificateFacts
   /** This CA is trusted, but does not sign yet. */
   readonly next?: CertificateFacts
@@ -43,7 +43,7 @@ export interface LeafFacts {
 export type LeafUse = 'peer' | 'server' | 'client' | 'operator'
 
 /** The member certificate in a user's Secret. If there is a problem, none of it is used. */
-export interface GivenLeafFacts {
+export interface ProvidedLeafFacts {
   /** The name of the Secret. */
   readonly secret: string
   readonly certificate?: CertificateFacts
@@ -53,7 +53,7 @@ export interface GivenLeafFacts {
 }
 
 /** The requirements for a user-provided certificate. */
-export interface GivenNeed {
+export interface ProvidedNeed {
   readonly use: 'peer' | 'server'
   /** The name of the Secret. */
   readonly secret: string
@@ -72,7 +72,7 @@ export interface LeafOrder {
   readonly lifeMs: number
 }
 
-export function authorityName(cluster: string): string {
+export function caSecretName(cluster: string): string {
   return `${cluster}-ca`
 }
 
@@ -85,7 +85,7 @@ function sourceOf({ spec }: RaftCluster) {
 /**
  * Names the provided Secret that may hold the CA. Returns undefined if the operator creates the CA.
  */
-export function givenAuthority(cluster: RaftCluster): string | undefined {
+export function providedCaSecret(cluster: RaftCluster): string | undefined {
   if (issuerOf(cluster) !== undefined) return requestName(cluster.metadata.name)
   return sourceOf(cluster)?.secretRef?.name
 }
@@ -139,15 +139,15 @@ export function leavesOf(cluster: RaftCluster): readonly LeafOrder[] {
     const lifeMs = hoursOf(client.duration)
     const server = ['server'] as const
     orders.push({ use: 'server', commonName: `${name}-server`, usages: server, hosts, lifeMs })
-    const shown = { usages: ['client'] as const, hosts: [], lifeMs }
-    orders.push({ use: 'client', commonName: `${name}-client`, ...shown })
-    orders.push({ use: 'operator', commonName: 'raftbase-operator', ...shown })
+    const clientOrder = { usages: ['client'] as const, hosts: [], lifeMs }
+    orders.push({ use: 'client', commonName: `${name}-client`, ...clientOrder })
+    orders.push({ use: 'operator', commonName: 'raftbase-operator', ...clientOrder })
   }
   return orders
 }
 
 /** Lists what each Secret of `source: Secret` must hold, unless it holds a CA. */
-export function givenNeeds(cluster: RaftCluster): readonly GivenNeed[] {
+export function providedNeeds(cluster: RaftCluster): readonly ProvidedNeed[] {
   const { peer, client } = cluster.spec.tls ?? {}
   const { name, namespace } = cluster.metadata
   // Members that are about to be removed still need their names.
@@ -157,7 +157,7 @@ export function givenNeeds(cluster: RaftCluster): readonly GivenNeed[] {
     pattern: memberHost(cluster, '*'),
     names: members.map((member) => memberHost(cluster, member)),
   }
-  const needs: GivenNeed[] = []
+  const needs: ProvidedNeed[] = []
   if (peer?.secretRef !== undefined) {
     const usages = ['server', 'client'] as const
     needs.push({ use: 'peer', secret: peer.secretRef.name, usages, hosts: [full] })

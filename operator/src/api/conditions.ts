@@ -2,7 +2,7 @@
 // last transition time, so that the status is written only when something has changed.
 // docs/operator.md lists every type and reason, and a test checks that.
 
-import { pointing } from './pointers.ts'
+import { withManualLink } from './pointers.ts'
 
 export const CONDITION_TYPES = [
   'Ready',
@@ -264,7 +264,7 @@ export function withHistory(
         observedGeneration: stamp.generation,
         lastTransitionTime: isSame ? old.lastTransitionTime : stamp.now,
         reason: finding.reason,
-        message: pointing(cut(finding.message), finding.reason, stamp.docsUrl),
+        message: withManualLink(cut(finding.message), finding.reason, stamp.docsUrl),
       }
     })
 }

@@ -143,22 +143,22 @@ function joined(path: string, key: string): string {
 }
 
 /** More fields or longer values would not help a reader. */
-const SHOWN = { fields: 3, letters: 80 } as const
+const DISPLAY_LIMITS = { fields: 3, letters: 80 } as const
 
 /** Returns text such as `spec.replicas is 5 instead of 3`. */
 export function describeDifferences(found: readonly Difference[]): string {
-  const shown = found
-    .slice(0, SHOWN.fields)
+  const displayed = found
+    .slice(0, DISPLAY_LIMITS.fields)
     .map(
       ({ path, live, desired }) =>
-        `${path} is ${shownValue(live)} instead of ${shownValue(desired)}`,
+        `${path} is ${displayValue(live)} instead of ${displayValue(desired)}`,
     )
-  const more = found.length - shown.length
-  return [...shown, ...(more > 0 ? [`${more} more`] : [])].join(', ')
+  const more = found.length - displayed.length
+  return [...displayed, ...(more > 0 ? [`${more} more`] : [])].join(', ')
 }
 
-function shownValue(value: unknown): string {
+function displayValue(value: unknown): string {
   if (isAbsent(value)) return 'absent'
   const text = typeof value === 'string' ? value : JSON.stringify(value)
-  return text.length > SHOWN.letters ? `${text.slice(0, SHOWN.letters)}…` : text
+  return text.length > DISPLAY_LIMITS.letters ? `${text.slice(0, DISPLAY_LIMITS.letters)}…` : text
 }

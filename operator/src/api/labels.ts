@@ -33,7 +33,7 @@ export const TAKEN_FROM_ANNOTATION = 'raftbase.io/taken-from'
  * On pods: identifies the certificates of which the kubelet was last notified. A kubelet syncs a
  * changed pod at once.
  */
-export const CERTIFICATES_TOLD_ANNOTATION = 'raftbase.io/certificates'
+export const CERTIFICATES_NOTIFIED_ANNOTATION = 'raftbase.io/certificates'
 /** On a RaftCluster: approves the replacement of `MEMBER@INCARNATION`, regardless of `selfHeal`. */
 export const REPLACE_ANNOTATION = 'raftbase.io/replace'
 /**

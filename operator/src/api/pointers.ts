@@ -2,22 +2,26 @@
 // each reason, and a test checks that.
 
 /** Returns the URL of the entry for `reason` in the manual at `docsUrl`. */
-export function pointerTo(reason: string, docsUrl: string): string {
+export function manualLinkFor(reason: string, docsUrl: string): string {
   return `${docsUrl}/operator.md#${reason.toLowerCase()}`
 }
 
-const POINTER = / \(see \S+\/operator\.md#[a-z]+\)$/
+const MANUAL_LINK = / \(see \S+\/operator\.md#[a-z]+\)$/
 
 /** Returns `message` without its link, because events append their own. */
-export function plain(message: string): string {
-  return message.replace(POINTER, '')
+export function withoutManualLink(message: string): string {
+  return message.replace(MANUAL_LINK, '')
 }
 
 /**
  * Returns `message` with the link for `reason` in place of any other, or with no link if there is
  * no `docsUrl`.
  */
-export function pointing(message: string, reason: string, docsUrl: string | undefined): string {
-  const text = plain(message)
-  return docsUrl === undefined ? text : `${text} (see ${pointerTo(reason, docsUrl)})`
+export function withManualLink(
+  message: string,
+  reason: string,
+  docsUrl: string | undefined,
+): string {
+  const text = withoutManualLink(message)
+  return docsUrl === undefined ? text : `${text} (see ${manualLinkFor(reason, docsUrl)})`
 }

@@ -11,12 +11,12 @@ import { type Action, type BackupEvent, conditionSince, timeText } from './model
 
 const MESSAGE_LENGTH_MAX = 2000
 
-export interface Verdict {
+export interface BackupResult {
   readonly verdict: string
   readonly message: string
 }
 
-type Change = RaftBackupStatus & Verdict & { readonly phase: BackupPhase }
+type Change = RaftBackupStatus & BackupResult & { readonly phase: BackupPhase }
 
 /**
  * Returns the action that merges `change` into the status and emits `events`, or none if the status
@@ -50,8 +50,8 @@ export function completing(
   const message = `revision ${taken.revision}, ${facts.size}, is stored at ${backup.status.url}`
   const events: BackupEvent[] = [{ type: 'Normal', reason: 'BackupCompleted', message }]
   if (taken.verified) {
-    const said = 'the stored file was read back and restored'
-    events.push({ type: 'Normal', reason: 'BackupVerified', message: said })
+    const note = 'the stored file was read back and restored'
+    events.push({ type: 'Normal', reason: 'BackupVerified', message: note })
   }
   const verdict = taken.verified ? 'Verified' : 'Unverified'
   return changing(backup, { ...facts, phase: 'Completed', verdict, message }, { nowMs, events })
@@ -60,7 +60,7 @@ export function completing(
 /** `stored` describes a file that was left behind and must not be trusted. */
 export function failing(
   backup: RaftBackup,
-  { stored, ...failure }: Verdict & { readonly stored?: BackupTaken | undefined },
+  { stored, ...failure }: BackupResult & { readonly stored?: BackupTaken | undefined },
   nowMs: number,
 ): readonly Action[] {
   const facts = stored === undefined ? {} : { ...factsOf(stored), verified: false }
@@ -73,7 +73,10 @@ export function failing(
 }
 
 /** Explains why the newest pod of a Job failed. */
-export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stored?: BackupTaken } {
+export function failureOf({
+  name,
+  ending,
+}: JobFacts): BackupResult & { readonly stored?: BackupTaken } {
   if (ending === undefined) {
     const message = `Job ${name} failed and has left no pod that says why: see its events`
     return { verdict: 'JobFailed', message }
@@ -87,8 +90,8 @@ export function failureOf({ name, ending }: JobFacts): Verdict & { readonly stor
     const cure = 'raise spec.resources.limits.memory, or set spec.verify to false'
     return { verdict: 'OOMKilled', message: `Job ${name} ran out of memory: ${cure}` }
   }
-  const said = ending.text === '' ? '' : `: ${ending.text.slice(-500)}`
-  return { verdict: 'JobFailed', message: `Job ${name} exited with code ${ending.exitCode}${said}` }
+  const note = ending.text === '' ? '' : `: ${ending.text.slice(-500)}`
+  return { verdict: 'JobFailed', message: `Job ${name} exited with code ${ending.exitCode}${note}` }
 }
 
 /** The command's remedy names flags, but users of the operator set fields. */

@@ -14,7 +14,7 @@ interface Problem {
 
 /** At these sizes, a cache is cleared and then refilled on demand. */
 const TIMETABLES_MAX = 256
-const ANSWERS_MAX = 64
+const RESULTS_MAX = 64
 
 /**
  * Caches timetables and their results, which depend only on the arguments. Every reconcile repeats
@@ -40,16 +40,16 @@ function timetableOf({ schedule, timeZone }: Fields): Timetable | Problem {
     const field = parsed.field === 'timeZone' ? 'spec.timeZone' : 'spec.schedule'
     return { problem: `${field} ${parsed.problem}` }
   }
-  return { after: remembering(parsed.after), upTo: remembering(parsed.upTo) }
+  return { after: memoized(parsed.after), upTo: memoized(parsed.upTo) }
 }
 
-function remembering(find: Timetable['after']): Timetable['after'] {
-  const answers = new Map<number, number | undefined>()
+function memoized(find: Timetable['after']): Timetable['after'] {
+  const results = new Map<number, number | undefined>()
   return (ms) => {
-    if (!answers.has(ms)) {
-      if (answers.size >= ANSWERS_MAX) answers.clear()
-      answers.set(ms, find(ms))
+    if (!results.has(ms)) {
+      if (results.size >= RESULTS_MAX) results.clear()
+      results.set(ms, find(ms))
     }
-    return answers.get(ms)
+    return results.get(ms)
   }
 }

@@ -29,7 +29,7 @@ type Gauge = (
   read: (cluster: OfCluster) => Series,
 ) => void
 
-export function registerBackupFigures(registry: Registry, caches: CacheSet): void {
+export function registerBackupMetrics(registry: Registry, caches: CacheSet): void {
   const gauge: Gauge = ({ name, help, labels = [] }, read) => {
     const labelNames = ['namespace', 'name', ...labels]
     registry.gaugeFrom({ name, help, labelNames, seriesMax: SERIES_MAX }, () =>

@@ -20,10 +20,10 @@ const FAILED_JOBS_MAX = 5
 const REFUSED_RETRY_MS = 60_000
 
 export function planDiscards(observed: Observed): Plan {
-  const going = observed.backups.filter(
+  const discarded = observed.backups.filter(
     (backup) => isDiscarded(backup) || backup.status.phase === 'Discarding',
   )
-  const all = newestFirst(going).toReversed()
+  const all = newestFirst(discarded).toReversed()
   const jobOf = (backup: RaftBackup) =>
     observed.jobs.find(
       ({ name, ownerUid }) => name === discardJobName(backup) && ownerUid === backup.metadata.uid,
@@ -77,8 +77,8 @@ function follow(
   // The backup never reported a file. Such records would otherwise pile up while the storage
   // rejects every request.
   if (sha256 === undefined) return [{ type: 'deleteBackup', of: backup, events: warning(message) }]
-  const isTold = verdict === 'DiscardFailed' && job.ending === undefined
-  return isTold ? [] : failed(backup, message, observed)
+  const isReported = verdict === 'DiscardFailed' && job.ending === undefined
+  return isReported ? [] : failed(backup, message, observed)
 }
 
 function makeJob(backup: RaftBackup, observed: Observed): readonly Action[] {

@@ -39,14 +39,17 @@ const SLOW_POLL_MS = 30_000
 /** The tolerated clock difference between two operator processes. */
 const SKEW_MS_MAX = 5 * 60_000
 /** No backup is due in these states. */
-const RESTING: ReadonlySet<string | undefined> = new Set(['SchedulePaused', 'ClusterHibernated'])
+const INACTIVE_REASONS: ReadonlySet<string | undefined> = new Set([
+  'SchedulePaused',
+  'ClusterHibernated',
+])
 
 type Finding = Omit<BackupFinding, 'reason'> & {
   readonly reason: BackupFinding['reason'] | 'ClusterHibernated'
 }
 
 /** The outcome of planning a schedule, before its status is written. */
-interface Course {
+interface SchedulePlan {
   readonly finding: Finding
   readonly lastMs: number | undefined
   readonly nextMs?: number | undefined
@@ -60,35 +63,35 @@ interface Course {
 export function planSchedule(schedule: RaftBackupSchedule, observed: Observed): Plan {
   const { metadata, status: before } = schedule
   const own = newestFirst(observed.backups.filter((backup) => isMadeBy(backup, schedule)))
-  const course = courseOf(schedule, own, observed)
+  const schedulePlan = schedulePlanOf(schedule, own, observed)
   const good = own.filter(isGood)
   const observedGeneration = metadata.generation ?? 0
-  const healthy = { type: 'Healthy', observedGeneration, ...course.finding }
+  const healthy = { type: 'Healthy', observedGeneration, ...schedulePlan.finding }
   const status = defined({
     observedGeneration,
-    verdict: course.finding.reason,
-    lastScheduleTime: timeOf(course.lastMs),
-    nextScheduleTime: timeOf(course.nextMs),
-    owedSince: timeOf(course.owedMs),
-    activeSince: timeOf(course.activeMs),
+    verdict: schedulePlan.finding.reason,
+    lastScheduleTime: timeOf(schedulePlan.lastMs),
+    nextScheduleTime: timeOf(schedulePlan.nextMs),
+    owedSince: timeOf(schedulePlan.owedMs),
+    activeSince: timeOf(schedulePlan.activeMs),
     lastSuccessfulTime: good[0]?.status.completionTime,
     lastSuccessfulBackup: good[0]?.metadata.name,
     backups: good.length,
     conditions: [conditionSince(healthy, before.conditions, observed.nowMs)],
   })
-  const events = [...(course.events ?? []), ...eventsOf(course.finding, before.verdict)]
-  const actions = [...(course.actions ?? [])]
+  const events = [...(schedulePlan.events ?? []), ...eventsOf(schedulePlan.finding, before.verdict)]
+  const actions = [...(schedulePlan.actions ?? [])]
   if (!isSameJson(status, before)) {
     actions.push({ type: 'writeSchedule', of: schedule, status, events })
   }
-  return { actions, afterMs: course.afterMs }
+  return { actions, afterMs: schedulePlan.afterMs }
 }
 
-function courseOf(
+function schedulePlanOf(
   schedule: RaftBackupSchedule,
   own: readonly RaftBackup[],
   observed: Observed,
-): Course {
+): SchedulePlan {
   const { spec, status } = schedule
   const runs = [msOf(status.lastScheduleTime), ...own.map(runMsOf)].filter((ms) =>
     isPast(ms, observed.nowMs),
@@ -108,7 +111,7 @@ function courseOf(
     const finding = { status: 'Unknown', reason: 'ClusterHibernated', message } as const
     return { lastMs, finding, afterMs: SLOW_POLL_MS }
   }
-  return activeCourse({ schedule, own, timetable, lastMs }, observed)
+  return activeSchedulePlan({ schedule, own, timetable, lastMs }, observed)
 }
 
 interface Active {
@@ -119,12 +122,12 @@ interface Active {
   readonly lastMs: number | undefined
 }
 
-function activeCourse(active: Active, observed: Observed): Course {
+function activeSchedulePlan(active: Active, observed: Observed): SchedulePlan {
   const { schedule, own, timetable } = active
   const { nowMs } = observed
   const activeMs = activeSince(schedule, nowMs)
   const due = dueOf(active, { nowMs, activeMs })
-  const answers = answersTo(active, observed)
+  const answers = satisfyingBackups(active, observed)
   const owedMs = owedSince(active, { due, answers, nowMs })
   const lateMs = Math.max(owedMs ?? Infinity, activeMs ?? 0) + schedule.spec.timeoutSeconds * 1000
   const isBusy = own.some(isUnderWay)
@@ -176,7 +179,7 @@ function dueOf(
  * Returns the backups that can satisfy a run: the schedule's own, and other usable ones in the same
  * location. After a repair, the user then need not wait for the next run.
  */
-function answersTo({ schedule, own }: Active, observed: Observed): readonly RaftBackup[] {
+function satisfyingBackups({ schedule, own }: Active, observed: Observed): readonly RaftBackup[] {
   const { location = locationOf(observed.cluster?.spec.backup), verify } = schedule.spec
   const others = observed.backups.filter(
     (backup) =>
@@ -194,7 +197,8 @@ function answersTo({ schedule, own }: Active, observed: Observed): readonly Raft
  */
 function activeSince({ metadata, status }: RaftBackupSchedule, nowMs: number): number | undefined {
   if (status.observedGeneration === undefined) return undefined
-  const isNew = RESTING.has(status.verdict) || status.observedGeneration !== metadata.generation
+  const isNew =
+    INACTIVE_REASONS.has(status.verdict) || status.observedGeneration !== metadata.generation
   if (isNew) return nowMs - (nowMs % 1000)
   return [msOf(status.activeSince)].find((ms) => isPast(ms, nowMs))
 }
@@ -212,12 +216,12 @@ function owedSince(
   const begun = own.filter(isUnderWay).map(runMsOf)
   const runs = [msOf(schedule.status.owedSince), ...begun, due?.oldestMs, due?.newestMs]
   // Run times follow the operator's clock, and backup times follow the API server's.
-  const answeredMs = answers
+  const satisfiedMs = answers
     .filter(isGood)
     .flatMap((one) => [takenMs(one), runMsOf(one)])
     .filter((ms) => isPast(ms, nowMs))
     .reduce((newest, ms) => Math.max(newest, ms), 0)
-  return runs.find((ms) => isPast(ms, nowMs) && ms > answeredMs)
+  return runs.find((ms) => isPast(ms, nowMs) && ms > satisfiedMs)
 }
 
 function findingOf(seen: {

@@ -21,7 +21,7 @@ import {
   destinationOf,
   failing,
   failureOf,
-  type Verdict,
+  type BackupResult,
 } from './backup-status.ts'
 import type { JobFacts } from './job-facts.ts'
 import { buildRunJob, runJobName, sourcesOf } from './jobs.ts'
@@ -66,7 +66,7 @@ interface Start {
 }
 
 /** Returns what the backup needs to start, or why it cannot. */
-function startOf({ spec }: RaftBackup, { cluster, clusterNames }: Observed): Start | Verdict {
+function startOf({ spec }: RaftBackup, { cluster, clusterNames }: Observed): Start | BackupResult {
   const { name } = spec.clusterRef
   if (cluster === undefined) {
     const message = `there is no RaftCluster ${name} in this namespace: check spec.clusterRef`
@@ -88,7 +88,7 @@ function startOf({ spec }: RaftBackup, { cluster, clusterNames }: Observed): Sta
   return unavailable(cluster) ?? { cluster, location }
 }
 
-function unavailable(cluster: RaftCluster): Verdict | undefined {
+function unavailable(cluster: RaftCluster): BackupResult | undefined {
   const { conditions, phase = 'Pending' } = cluster.status
   const isAvailable =
     conditionOf(conditions, 'QuorumAvailable')?.status === 'True' &&
@@ -102,12 +102,12 @@ function unavailable(cluster: RaftCluster): Verdict | undefined {
   return { verdict: 'ClusterUnavailable', message }
 }
 
-function userMissing({ metadata }: RaftCluster): Verdict {
+function userMissing({ metadata }: RaftCluster): BackupResult {
   const message = `the operator's user cannot log in to RaftCluster ${metadata.name} yet: see its condition AuthReady`
   return { verdict: 'ClusterUnavailable', message }
 }
 
-function wait(backup: RaftBackup, why: Verdict, observed: Observed): readonly Action[] {
+function wait(backup: RaftBackup, why: BackupResult, observed: Observed): readonly Action[] {
   const { phase = 'Pending' } = backup.status
   const isOver = observed.nowMs >= startMs(backup) + backup.spec.timeoutSeconds * 1000
   if (isOver) return failing(backup, why, observed.nowMs)
@@ -160,7 +160,7 @@ function follow(backup: RaftBackup, observed: Observed): readonly Action[] {
   }
   if (job.state === 'deleting') return []
   if (job.lingering !== undefined) return [{ type: 'stopPod', of: backup, pod: job.lingering }]
-  if (job.state === 'complete') return askAgain(backup, job, observed)
+  if (job.state === 'complete') return rerunJob(backup, job, observed)
   if (job.state === 'failed') {
     return (
       afterDenial(backup, job, observed) ??
@@ -196,14 +196,14 @@ function afterDenial(
   return wait(backup, userMissing(cluster), observed)
 }
 
-function progress({ status }: RaftBackup, job: JobFacts): Verdict {
+function progress({ status }: RaftBackup, job: JobFacts): BackupResult {
   if (job.refusal !== undefined) return { verdict: 'JobRefused', message: job.refusal }
   if (job.ending !== undefined) return { verdict: 'Retrying', message: failureOf(job).message }
   if (job.waitsFor !== undefined) return { verdict: 'Starting', message: job.waitsFor }
   return { verdict: 'Running', message: `Job ${job.name} writes ${status.url}` }
 }
 
-function overdue({ spec, status }: RaftBackup): Verdict {
+function overdue({ spec, status }: RaftBackup): BackupResult {
   const last = status.verdict === 'Running' ? 'raise it for a cluster of this size' : status.message
   const message = `it did not finish within spec.timeoutSeconds (${spec.timeoutSeconds}): ${last}`
   return { verdict: 'TimedOut', message }
@@ -213,7 +213,7 @@ function overdue({ spec, status }: RaftBackup): Verdict {
  * The Job's pod is gone, or was stopped before it started. A new Job takes the backup, or finds the
  * file and reports the result again.
  */
-function askAgain(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
+function rerunJob(backup: RaftBackup, job: JobFacts, { nowMs }: Observed): readonly Action[] {
   const isInTime = nowMs < startMs(backup) + 2 * backup.spec.timeoutSeconds * 1000
   if (job.ending?.message === undefined && isInTime) return [{ type: 'deleteJob', of: backup, job }]
   const message = `Job ${job.name} finished without a result: take another backup`

@@ -26,7 +26,7 @@ import {
 import { readRaftCluster } from '../api/validate.ts'
 import type { CacheSet } from '../controller/cache.ts'
 import type { ReconcileContext, Reconciler, ReconcileResult } from '../controller/reconciler.ts'
-import { isKubeError, saidBy } from '../kube/errors.ts'
+import { isKubeError, serverMessageOf } from '../kube/errors.ts'
 import type { EventRecorder } from '../kube/event-recorder.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import { jobObstacles } from '../kube/obstacles.ts'
@@ -147,7 +147,7 @@ export class BackupReconciler implements Reconciler {
     for (const action of actions) {
       if (action.type === 'deleteJob' && unwritten.has(action.of.metadata.uid)) continue
       try {
-        if (await this.#carryOut(action, signal)) this.#tell(action, observed.cluster)
+        if (await this.#execute(action, signal)) this.#emitEvents(action, observed.cluster)
       } catch (error) {
         if (!isKubeError(error) || isKubeError(error, 'aborted', 'notLeading')) throw error
         if (action.type === 'writeBackup') unwritten.add(action.of.metadata.uid)
@@ -156,7 +156,7 @@ export class BackupReconciler implements Reconciler {
           const { name } = action.object.metadata
           refusals.set(
             refusalKey(kind, name),
-            `${kind} ${name} cannot be created: ${saidBy(error)}`,
+            `${kind} ${name} cannot be created: ${serverMessageOf(error)}`,
           )
         } else if ('object' in action || !isKubeError(error, 'conflict', 'notFound')) {
           failures.push(error)
@@ -169,7 +169,7 @@ export class BackupReconciler implements Reconciler {
   }
 
   /** Returns false if the object has changed since it was read. */
-  async #carryOut(action: Action, signal: AbortSignal): Promise<boolean> {
+  async #execute(action: Action, signal: AbortSignal): Promise<boolean> {
     const { api } = this.#options
     const { apiVersion, kind } = action.of
     const { name, namespace, uid, resourceVersion = '' } = action.of.metadata
@@ -223,7 +223,7 @@ export class BackupReconciler implements Reconciler {
   }
 
   /** Warnings are also emitted on the RaftCluster, where users look first. */
-  #tell({ of, events = [] }: Action, cluster: RaftCluster | undefined): void {
+  #emitEvents({ of, events = [] }: Action, cluster: RaftCluster | undefined): void {
     const { recorder, log, docsUrl } = this.#options
     const { namespace, name } = of.metadata
     for (const event of events) {
@@ -232,14 +232,14 @@ export class BackupReconciler implements Reconciler {
       log[isWarning ? 'warn' : 'info'](fields, 'backup event')
       const pointer =
         isWarning && docsUrl !== undefined ? `${docsUrl}/backups.md#verdicts` : undefined
-      const told = { ...event, action: 'Backup', pointer }
-      recorder.record({ ...told, regarding: { ...of } })
+      const recorded = { ...event, action: 'Backup', pointer }
+      recorder.record({ ...recorded, regarding: { ...of } })
       // A schedule repeats the failure of its backup, which would give the cluster the same event
       // twice.
       const isRepeated = of.kind !== RAFT_BACKUPS.kind && event.reason === 'BackupFailed'
       if (cluster === undefined || !isWarning || isRepeated) continue
       const message = `${of.kind} ${name}: ${event.message}`
-      recorder.record({ ...told, message, regarding: { ...cluster }, member: name })
+      recorder.record({ ...recorded, message, regarding: { ...cluster }, member: name })
     }
   }
 }

@@ -19,7 +19,7 @@ import { WorkQueue, type WorkQueueObserver } from './work-queue.ts'
 
 const WORKERS_DEFAULT = 4
 /** A reconcile is aborted after this time. Each of its requests has a much shorter deadline. */
-const PASS_MS_MAX = 60_000
+const RECONCILE_MS_MAX = 60_000
 const RESYNC_MS = 10 * 60_000
 /** The delay before retrying a cluster whose namespace cannot be read completely. */
 const INCOMPLETE_MS = 2000
@@ -54,7 +54,7 @@ interface ControllerOptions {
   readonly log: Logger
   readonly observer: ControllerObserver
   readonly workerCount?: number | undefined
-  readonly passMsMax?: number | undefined
+  readonly reconcileMsMax?: number | undefined
   readonly informerTimes?: InformerTimes | undefined
   /** Called for each cluster that a change of a watched object wakes. */
   readonly onChange?: ((key: ObjectKey) => void) | undefined
@@ -66,9 +66,9 @@ export class Controller {
   readonly #stores = new Map<ResourceType, ObjectStore>()
   readonly #informers: Informer[] = []
   /** The start times of the running reconciles, by key. */
-  readonly #passes = new Map<string, number>()
+  readonly #running = new Map<string, number>()
   /** The last failure of each key, so that a repeated failure is logged only once. */
-  readonly #complaints = new Map<string, string>()
+  readonly #lastFailures = new Map<string, string>()
 
   constructor(options: ControllerOptions) {
     const { clock, timers, prng, observer } = options
@@ -111,9 +111,9 @@ export class Controller {
   }
 
   /** The age of the oldest running reconcile, or 0 if there is none. */
-  get oldestPassMs(): number {
+  get oldestReconcileMs(): number {
     const nowMs = this.#options.clock.monotonicMs()
-    return Math.max(0, ...[...this.#passes.values()].map((startMs) => nowMs - startMs))
+    return Math.max(0, ...[...this.#running.values()].map((startMs) => nowMs - startMs))
   }
 
   /** Queues a reconcile of the cluster. */
@@ -190,7 +190,7 @@ export class Controller {
       const key = await this.queue.get()
       if (key === undefined) return
       try {
-        if (this.#isComplete(key)) await this.#pass(key, reconciler, signal)
+        if (this.#isComplete(key)) await this.#reconcile(key, reconciler, signal)
         else this.queue.addAfter(key, INCOMPLETE_MS)
       } finally {
         this.queue.done(key)
@@ -206,13 +206,13 @@ export class Controller {
     )
   }
 
-  async #pass(key: string, reconciler: Reconciler, signal: AbortSignal): Promise<void> {
-    const { clock, timers, observer, passMsMax = PASS_MS_MAX } = this.#options
+  async #reconcile(key: string, reconciler: Reconciler, signal: AbortSignal): Promise<void> {
+    const { clock, timers, observer, reconcileMsMax = RECONCILE_MS_MAX } = this.#options
     const startMs = clock.monotonicMs()
     const [namespace = '', name = ''] = key.split('/')
     const reconcileId = randomId()
-    this.#passes.set(key, startMs)
-    const deadline = new Deadline({ timers, timeoutMs: passMsMax, signal })
+    this.#running.set(key, startMs)
+    const deadline = new Deadline({ timers, timeoutMs: reconcileMsMax, signal })
     let result: ReconcileResult | { readonly kind: 'error'; readonly cause: unknown }
     try {
       result = await reconciler.reconcile(
@@ -223,7 +223,7 @@ export class Controller {
       result = { kind: 'error', cause }
     } finally {
       deadline.cancel()
-      this.#passes.delete(key)
+      this.#running.delete(key)
     }
     observer.reconciled(result.kind, clock.monotonicMs() - startMs)
     // After an abort nothing is requeued, because the next leader reconciles every cluster anyway.
@@ -237,13 +237,13 @@ export class Controller {
     const { prng } = this.#options
     if (result.kind === 'retry' || result.kind === 'error') {
       const cause = result.cause
-      const askedMs = isKubeError(cause) ? (cause.retryAfterMs ?? 0) : 0
-      const retryInMs = this.queue.addRateLimited(key, askedMs)
-      this.#complain(key, { result, retryInMs })
+      const requestedMs = isKubeError(cause) ? (cause.retryAfterMs ?? 0) : 0
+      const retryInMs = this.queue.addRateLimited(key, requestedMs)
+      this.#logFailure(key, { result, retryInMs })
       return
     }
     this.queue.forget(key)
-    if (this.#complaints.delete(key)) {
+    if (this.#lastFailures.delete(key)) {
       this.#options.log.info({ cluster: key }, 'reconciled again')
     }
     // The jitter spreads out clusters that were reconciled together, as all are after a restart.
@@ -251,7 +251,7 @@ export class Controller {
     this.queue.addAfter(key, afterMs * (1 + fraction(prng) / 10))
   }
 
-  #complain(
+  #logFailure(
     key: string,
     failure: {
       readonly result: {
@@ -265,13 +265,13 @@ export class Controller {
     const { result, retryInMs } = failure
     const { cause, reason } = result
     const code = isKubeError(cause) ? cause.code : cause instanceof Error ? cause.name : ''
-    const complaint = `${reason ?? ''} ${code}`
+    const signature = `${reason ?? ''} ${code}`
     const fields = { err: cause, cluster: key, reason, retryInMs }
-    if (this.#complaints.get(key) === complaint) {
+    if (this.#lastFailures.get(key) === signature) {
       this.#options.log.debug(fields, 'reconcile failed again')
       return
     }
-    this.#complaints.set(key, complaint)
+    this.#lastFailures.set(key, signature)
     // An API error is handled by retrying. Anything else is a bug that needs attention.
     const isBug = result.kind === 'error' && !isKubeError(cause)
     if (isBug) this.#options.log.error(fields, 'reconcile failed')

@@ -150,7 +150,7 @@ export class Informer {
         await this.#watch(signal, relistAtMs)
         this.#restarted(this.#nowMs() >= relistAtMs ? 'relist' : 'ended')
         const isHealthy = this.#nowMs() - startMs >= HEALTHY_WATCH_MS
-        if (isHealthy) this.#heard()
+        if (isHealthy) this.#recordActivity()
         else await pause(this.#options.timers, this.#backoff.nextMs(), signal)
       } catch (error) {
         if (signal.aborted) break
@@ -192,7 +192,7 @@ export class Informer {
     this.#failure = undefined
     observer?.heard()
     // Deltas come before "synced", so that a caller waiting for the sync finds every key enqueued.
-    for (const delta of deltas) this.#tell(delta)
+    for (const delta of deltas) this.#notify(delta)
     if (!this.#hasSynced) {
       this.#hasSynced = true
       observer?.synced(true)
@@ -232,7 +232,7 @@ export class Informer {
   }
 
   #take(event: WatchEvent): void {
-    this.#heard()
+    this.#recordActivity()
     if (event.type === 'bookmark') {
       this.#position = event.resourceVersion
       return
@@ -241,7 +241,7 @@ export class Informer {
     const object = this.#lean(event.object)
     const deltas = event.type === 'deleted' ? store.remove(keyOf(object)) : store.put(object)
     this.#position = object.metadata.resourceVersion ?? this.#position
-    for (const delta of deltas) this.#tell(delta)
+    for (const delta of deltas) this.#notify(delta)
   }
 
   #lean(object: KubeObject): KubeObject {
@@ -286,7 +286,7 @@ export class Informer {
     }
   }
 
-  #heard(): void {
+  #recordActivity(): void {
     this.#backoff.reset()
     if (this.#lastReason !== '') {
       this.#log.info({ after: this.#lastReason }, 'watching again')
@@ -295,7 +295,7 @@ export class Informer {
     this.#options.observer?.heard()
   }
 
-  #tell(delta: Delta): void {
+  #notify(delta: Delta): void {
     try {
       this.#options.onDelta(delta)
     } catch (err) {

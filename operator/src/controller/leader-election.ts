@@ -58,7 +58,7 @@ export class LeaderElection {
   readonly #times: ElectionTimes
   #observed: Observed | undefined
   /** When the last read of the Lease was sent. */
-  #lookedAtMs: number | undefined
+  #readAtMs: number | undefined
   /**
    * When the last successful renewal was sent. Undefined if this process does not hold the Lease.
    */
@@ -108,7 +108,7 @@ export class LeaderElection {
   async acquire(signal: AbortSignal): Promise<boolean> {
     while (!signal.aborted) {
       if (await this.#round(signal)) return true
-      await pause(this.#options.timers, this.#untilNextLookMs(), signal)
+      await pause(this.#options.timers, this.#untilNextReadMs(), signal)
     }
     return false
   }
@@ -157,7 +157,7 @@ export class LeaderElection {
       } catch (error) {
         if (!isKubeError(error, 'conflict')) throw error
         // A renewal may have succeeded after its request was abandoned.
-        this.#look(await this.#read(request))
+        this.#recordRead(await this.#read(request))
         const current = this.#observed
         if (current === undefined || current.record.holder !== this.#options.identity) throw error
         await give(current)
@@ -203,7 +203,7 @@ export class LeaderElection {
     // The response to a leader's last write is current unless another writer interfered, which
     // causes a conflict.
     const isRenewal = this.#renewedAtMs !== undefined && this.holder === identity
-    if (!isRenewal) this.#look(await this.#read(request))
+    if (!isRenewal) this.#recordRead(await this.#read(request))
     const observed = this.#observed
     const sentAtMs = this.#nowMs()
     if (observed === undefined) {
@@ -216,7 +216,7 @@ export class LeaderElection {
       try {
         this.#note(await api.replace(LEASES, lease, request), sentAtMs)
       } catch (error) {
-        if (isKubeError(error, 'conflict', 'notFound')) this.#look(await this.#read(request))
+        if (isKubeError(error, 'conflict', 'notFound')) this.#recordRead(await this.#read(request))
         throw error
       }
     }
@@ -225,7 +225,7 @@ export class LeaderElection {
     return true
   }
 
-  async #read(request: { readonly signal: AbortSignal }): Promise<SentLook> {
+  async #read(request: { readonly signal: AbortSignal }): Promise<LeaseRead> {
     const { api, namespace, name } = this.#options
     const sentAtMs = this.#nowMs()
     return { object: await api.get(LEASES, { namespace, name }, request), sentAtMs }
@@ -236,9 +236,9 @@ export class LeaderElection {
    * its age counts from then. A longer gap than the usual interval proves nothing, and is not
    * counted.
    */
-  #look({ object, sentAtMs }: SentLook): void {
-    const previousLookMs = this.#lookedAtMs
-    this.#lookedAtMs = sentAtMs
+  #recordRead({ object, sentAtMs }: LeaseRead): void {
+    const previousReadMs = this.#readAtMs
+    this.#readAtMs = sentAtMs
     if (object === undefined) {
       this.#observed = undefined
       return
@@ -246,7 +246,7 @@ export class LeaderElection {
     if (object.metadata.resourceVersion === this.#observed?.object.metadata.resourceVersion) return
     const nowMs = this.#nowMs()
     const earliestMs = nowMs - this.#times.retryMs
-    this.#note(object, previousLookMs === undefined ? nowMs : Math.max(previousLookMs, earliestMs))
+    this.#note(object, previousReadMs === undefined ? nowMs : Math.max(previousReadMs, earliestMs))
   }
 
   #note(object: KubeObject, sinceMs: number): void {
@@ -267,7 +267,7 @@ export class LeaderElection {
     return Math.max(this.#times.leaseMs, durationSeconds * 1000)
   }
 
-  #untilNextLookMs(): number {
+  #untilNextReadMs(): number {
     const observed = this.#observed
     if (observed === undefined || observed.record.holder === '') return this.#times.retryMs
     const staleInMs = observed.sinceMs + this.#staleAfterMs(observed.record) - this.#nowMs()
@@ -309,7 +309,7 @@ export class LeaderElection {
 }
 
 /** The result of reading the Lease, with the time at which the request was sent. */
-interface SentLook {
+interface LeaseRead {
   readonly object: KubeObject | undefined
   readonly sentAtMs: number
 }

@@ -1,6 +1,6 @@
 // Classifies why a list or watch had to be restarted, as a metric label and as a message.
 
-import { isKubeError, saidBy } from '../kube/errors.ts'
+import { isKubeError, serverMessageOf } from '../kube/errors.ts'
 
 export type RestartReason = 'ended' | 'relist' | 'expired' | 'silent' | 'broken' | 'refused'
 
@@ -15,7 +15,7 @@ export function whyNotListed(failure: unknown): string {
   if (failure.code === 'notFound') {
     return 'the API server does not know this kind: install its CustomResourceDefinition'
   }
-  return `${failure.code}, ${saidBy(failure)}`
+  return `${failure.code}, ${serverMessageOf(failure)}`
 }
 
 export function reasonOf(error: unknown): RestartReason {

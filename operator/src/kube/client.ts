@@ -9,7 +9,7 @@ import { Deadline } from '../deadline.ts'
 import { failureOf, readListPage, readObject } from './answer.ts'
 import type { ClusterAccess } from './cluster-access.ts'
 import { isKubeError, KubeError } from './errors.ts'
-import { type HttpAnswer, HttpConnections, type HttpRequest, readBody } from './http.ts'
+import { type HttpResponse, HttpConnections, type HttpRequest, readBody } from './http.ts'
 import type {
   ApplyOptions,
   DeleteOptions,
@@ -42,10 +42,10 @@ interface KubeClientOptions {
    * Called once for each request. `code` is the HTTP status, or the KubeError code if there was no
    * response.
    */
-  readonly onRequest?: ((request: AnsweredRequest) => void) | undefined
+  readonly onRequest?: ((request: CompletedRequest) => void) | undefined
 }
 
-export interface AnsweredRequest {
+export interface CompletedRequest {
   readonly verb: Verb
   readonly code: string
   readonly durationMs: number
@@ -75,7 +75,7 @@ export class KubeClient implements KubeApi {
   ): Promise<KubeObject | undefined> {
     try {
       return readObject(
-        await this.#ask({ verb: 'get', method: 'GET', url: this.#url(type, key) }, options),
+        await this.#request({ verb: 'get', method: 'GET', url: this.#url(type, key) }, options),
       )
     } catch (error) {
       if (isKubeError(error, 'notFound')) return undefined
@@ -93,7 +93,7 @@ export class KubeClient implements KubeApi {
     )
     if (continueToken !== undefined) url.searchParams.set('continue', continueToken)
     else if (resourceVersion !== undefined) url.searchParams.set('resourceVersion', resourceVersion)
-    return readListPage(await this.#ask({ verb: 'list', method: 'GET', url }, options), type)
+    return readListPage(await this.#request({ verb: 'list', method: 'GET', url }, options), type)
   }
 
   async *watch(type: ResourceType, options: WatchOptions): AsyncIterable<WatchEvent> {
@@ -113,12 +113,12 @@ export class KubeClient implements KubeApi {
     try {
       if (options.signal.aborted)
         throw new KubeError('aborted', 'request was aborted before it was sent')
-      const answer = await this.#open(
+      const response = await this.#open(
         { verb: 'watch', method: 'GET', url },
         { signal: ending.signal },
       )
       starting.cancel()
-      yield* readWatch(answer, { timers, inactivityMs })
+      yield* readWatch(response, { timers, inactivityMs })
     } catch (error) {
       throw whyEnded(error, options.signal, starting)
     } finally {
@@ -135,7 +135,7 @@ export class KubeClient implements KubeApi {
   ): Promise<KubeObject> {
     const url = this.#url(type, { namespace: object.metadata.namespace ?? '', name: '' })
     return readObject(
-      await this.#ask({ verb: 'create', method: 'POST', url, body: object }, options),
+      await this.#request({ verb: 'create', method: 'POST', url, body: object }, options),
     )
   }
 
@@ -146,7 +146,7 @@ export class KubeClient implements KubeApi {
   ): Promise<void> {
     const collection = { namespace: object.metadata.namespace ?? '', name: '' }
     const url = this.#url(type, collection, { dryRun: 'All' })
-    await this.#ask({ verb: 'create', method: 'POST', url, body: object }, options)
+    await this.#request({ verb: 'create', method: 'POST', url, body: object }, options)
   }
 
   async replace(
@@ -156,7 +156,7 @@ export class KubeClient implements KubeApi {
   ): Promise<KubeObject> {
     const url = this.#url(type, keyOf(object))
     return readObject(
-      await this.#ask({ verb: 'replace', method: 'PUT', url, body: object }, options),
+      await this.#request({ verb: 'replace', method: 'PUT', url, body: object }, options),
     )
   }
 
@@ -182,7 +182,7 @@ export class KubeClient implements KubeApi {
       contentType: 'application/merge-patch+json',
       body: withPreconditions(patch, options),
     } as const
-    return readObject(await this.#ask(exchange, options))
+    return readObject(await this.#request(exchange, options))
   }
 
   async delete(
@@ -197,7 +197,7 @@ export class KubeClient implements KubeApi {
       ...defined({ preconditions, propagationPolicy: propagation }),
     }
     try {
-      await this.#ask(
+      await this.#request(
         { verb: 'delete', method: 'DELETE', url: this.#url(type, key), body },
         options,
       )
@@ -229,7 +229,7 @@ export class KubeClient implements KubeApi {
       contentType: 'application/apply-patch+yaml',
       body: object,
     } as const
-    return readObject(await this.#ask(exchange, options))
+    return readObject(await this.#request(exchange, options))
   }
 
   #url(
@@ -241,7 +241,7 @@ export class KubeClient implements KubeApi {
   }
 
   /** Returns the body of a successful response within the deadline, or throws. */
-  async #ask(exchange: Exchange, options: RequestOptions): Promise<string> {
+  async #request(exchange: Exchange, options: RequestOptions): Promise<string> {
     const { signal, timeoutMs = TIMEOUT_MS_DEFAULT } = options
     const deadline = new Deadline({ timers: this.#options.timers, timeoutMs, signal })
     try {
@@ -257,7 +257,7 @@ export class KubeClient implements KubeApi {
   async #open(
     exchange: Exchange,
     options: RequestOptions & { readonly signal: AbortSignal },
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const { signal, priority = 'normal', guard } = options
     let hasRenewed = false
     let hasRepeated = false
@@ -284,7 +284,7 @@ export class KubeClient implements KubeApi {
   async #send(
     exchange: Exchange,
     { signal, guard }: { readonly signal: AbortSignal; readonly guard: RequestOptions['guard'] },
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const { verb, method, url, body, contentType = 'application/json' } = exchange
     const { access, clock, userAgent, onRequest } = this.#options
     const startMs = clock.monotonicMs()
@@ -292,7 +292,7 @@ export class KubeClient implements KubeApi {
     try {
       const { headers, tls, proxy } = await access.credentials()
       guard?.()
-      const answer = await this.#connections.send({
+      const response = await this.#connections.send({
         method,
         url,
         headers: {
@@ -307,10 +307,10 @@ export class KubeClient implements KubeApi {
         signal,
         isLongLived: verb === 'watch',
       })
-      const status = answer.statusCode ?? 0
+      const status = response.statusCode ?? 0
       code = String(status)
-      if (status >= 200 && status < 300) return answer
-      throw failureOf(status, await readBody(answer), answer.headers['retry-after'])
+      if (status >= 200 && status < 300) return response
+      throw failureOf(status, await readBody(response), response.headers['retry-after'])
     } catch (error) {
       if (code === 'unknown' && isKubeError(error)) code = error.code
       throw error

@@ -5,7 +5,10 @@ import { dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/validation.ts'
 
 /** Returns one sentence about the address, or undefined if only the system error code is known. */
-export function troubleWith({ host, hostname, protocol }: URL, error: unknown): string | undefined {
+export function describeConnectionError(
+  { host, hostname, protocol }: URL,
+  error: unknown,
+): string | undefined {
   const refusal = refusalOf(error)
   switch (refusal?.reason) {
     case undefined:
@@ -18,8 +21,8 @@ export function troubleWith({ host, hostname, protocol }: URL, error: unknown): 
     default:
       return `${refusal?.detail} (${host}): name its CA in the kubeconfig (certificate-authority)`
   }
-  const trouble = dialProblem(error)
-  if (trouble !== undefined) return `${host}: ${trouble}`
+  const problem = dialProblem(error)
+  if (problem !== undefined) return `${host}: ${problem}`
   switch ((error as { readonly code?: unknown } | undefined)?.code) {
     case 'ECONNREFUSED':
       return `nothing listens at ${host}: start the API server, or correct its address`

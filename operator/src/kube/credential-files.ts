@@ -17,7 +17,7 @@ export async function withCheckedFiles({ path, cluster, user }: Target) {
   try {
     const ca = await open('certificate-authority', cluster.caData, cluster.caFile)
     return {
-      cluster: { ...cluster, caFile: '', caData: ca ? btoa(authoritiesOf(ca)) : '' },
+      cluster: { ...cluster, caFile: '', caData: ca ? btoa(caPemOf(ca)) : '' },
       user: { ...user, ...token, certFile: '', keyFile: '', ...(await readKeyPair(user)) },
     }
   } catch (error) {
@@ -83,7 +83,7 @@ async function open(
   return { label, file: readCredentials(bytes, path) }
 }
 
-function authoritiesOf({ label, file }: Opened): string {
+function caPemOf({ label, file }: Opened): string {
   const reason = whyWithout('certificate', file)
   if (reason !== undefined) throw new UnreadableFile(`${label} ${reason}`)
   return pemOf(file.certificates)

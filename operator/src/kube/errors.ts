@@ -114,7 +114,7 @@ export function isKubeError(
 }
 
 /** Returns the API server's own message if it responded, and otherwise why it did not. */
-export function saidBy({ details, message }: KubeError): string {
-  const said = details['serverMessage'] ?? details['why']
-  return typeof said === 'string' ? said : message
+export function serverMessageOf({ details, message }: KubeError): string {
+  const text = details['serverMessage'] ?? details['why']
+  return typeof text === 'string' ? text : message
 }

@@ -36,7 +36,7 @@ export class EventWriter implements EventRecorder {
   readonly #options: EventWriterOptions
   readonly #waiting = new BoundedQueue<KubeObject>(WAITING_MAX)
   /** When each distinct event was last recorded. */
-  readonly #told = new Map<string, number>()
+  readonly #recordedAtMs = new Map<string, number>()
   #writing: Promise<void> | undefined
   #failureCode = ''
 
@@ -48,11 +48,12 @@ export class EventWriter implements EventRecorder {
     const { uid = '' } = event.regarding.metadata
     const same = [uid, event.reason, event.member ?? ''].join('\u0000')
     const nowMs = this.#options.clock.monotonicMs()
-    const toldAtMs = this.#told.get(same)
-    if (toldAtMs !== undefined && nowMs - toldAtMs < REPEAT_MS) return
-    this.#told.delete(same)
-    this.#told.set(same, nowMs)
-    if (this.#told.size > REMEMBERED_MAX) this.#told.delete(this.#told.keys().next().value!)
+    const lastRecordedMs = this.#recordedAtMs.get(same)
+    if (lastRecordedMs !== undefined && nowMs - lastRecordedMs < REPEAT_MS) return
+    this.#recordedAtMs.delete(same)
+    this.#recordedAtMs.set(same, nowMs)
+    if (this.#recordedAtMs.size > REMEMBERED_MAX)
+      this.#recordedAtMs.delete(this.#recordedAtMs.keys().next().value!)
     if (!this.#waiting.maybePush(this.#objectOf(event))) {
       this.#options.onOutcome?.('dropped')
       return
@@ -125,9 +126,9 @@ function eventName(name: string): string {
 
 function noteOf({ message, pointer }: RecordedEvent): string {
   const end = pointer === undefined ? '' : ` (see ${pointer})`
-  const room = NOTE_BYTES_MAX - Buffer.byteLength(end)
-  if (Buffer.byteLength(message) <= room) return message + end
-  return startOf(message, room - Buffer.byteLength(ELLIPSIS)) + ELLIPSIS + end
+  const freeBytes = NOTE_BYTES_MAX - Buffer.byteLength(end)
+  if (Buffer.byteLength(message) <= freeBytes) return message + end
+  return startOf(message, freeBytes - Buffer.byteLength(ELLIPSIS)) + ELLIPSIS + end
 }
 
 /** Returns the longest prefix of whole characters that fits into `bytesMax` bytes. */

@@ -4,11 +4,11 @@
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import type { Credentials } from './cluster-access.ts'
-import { troubleWith } from './connection-trouble.ts'
+import { describeConnectionError } from './connection-trouble.ts'
 import { KubeError } from './errors.ts'
 
 /** A larger response is rejected. This allows 500 objects of more than 100 KiB each. */
-export const ANSWER_BYTES_MAX = 64 * 1024 * 1024
+export const RESPONSE_BYTES_MAX = 64 * 1024 * 1024
 const SOCKETS_MAX = 32
 const TCP_KEEP_ALIVE_MS = 15_000
 /**
@@ -27,7 +27,7 @@ export interface HttpRequest extends Credentials {
 }
 
 /** A response whose headers have arrived. The caller must consume or destroy it. */
-export type HttpAnswer = IncomingMessage
+export type HttpResponse = IncomingMessage
 
 /**
  * The agent of @kubernetes/client-node makes a TLS handshake for each request, so it only serves
@@ -38,7 +38,7 @@ export class HttpConnections {
   readonly #secure = new https.Agent(agentOptions())
 
   /** Sends a request, and resolves when the response headers arrive. */
-  send(request: HttpRequest): Promise<HttpAnswer> {
+  send(request: HttpRequest): Promise<HttpResponse> {
     const { method, url, headers, body, tls, proxy, signal, isLongLived } = request
     const isSecure = url.protocol === 'https:'
     const agent = proxy ?? (isLongLived ? false : isSecure ? this.#secure : this.#plain)
@@ -59,7 +59,7 @@ export class HttpConnections {
       signal.addEventListener('abort', onAbort, { once: true })
       sent.once('close', () => signal.removeEventListener('abort', onAbort))
       sent.once('socket', (socket) => socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS))
-      sent.on('error', (cause) => reject(notAnswered(cause, request, sent.reusedSocket)))
+      sent.on('error', (cause) => reject(connectionError(cause, request, sent.reusedSocket)))
       sent.once('response', resolve)
       sent.end(body)
     })
@@ -72,13 +72,13 @@ export class HttpConnections {
 }
 
 /** Reads the whole body as text. */
-export async function readBody(answer: HttpAnswer): Promise<string> {
+export async function readBody(response: HttpResponse): Promise<string> {
   const chunks: Buffer[] = []
   let size = 0
   try {
-    for await (const chunk of answer as AsyncIterable<Buffer>) {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
       size += chunk.length
-      if (size > ANSWER_BYTES_MAX) {
+      if (size > RESPONSE_BYTES_MAX) {
         throw new KubeError('malformed', 'response is too large', { details: { size } })
       }
       chunks.push(chunk)
@@ -95,10 +95,12 @@ export function broken(cause: unknown): KubeError {
 }
 
 /** `isReused` marks a kept-alive connection that the server had closed: that says nothing about its address. */
-function notAnswered(cause: Error, { url, proxy }: HttpRequest, isReused: boolean): KubeError {
+function connectionError(cause: Error, { url, proxy }: HttpRequest, isReused: boolean): KubeError {
   if (cause instanceof KubeError) return cause
   if (isReused) return lost(cause, { isReused })
-  const why = proxy ? `${url.host} through its proxy: ${cause.message}` : troubleWith(url, cause)
+  const why = proxy
+    ? `${url.host} through its proxy: ${cause.message}`
+    : describeConnectionError(url, cause)
   if (why === undefined) return lost(cause, {})
   const details = { systemCode: systemCodeOf(cause), why }
   return new KubeError('unavailable', 'API server cannot be reached', { details })

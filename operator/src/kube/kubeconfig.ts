@@ -91,8 +91,8 @@ export function loadKubeconfig(paths: readonly string[], choice?: Choice): Targe
   const clusters = files.flatMap((file) => file.clusters)
   const users = files.flatMap((file) => file.users)
   if (context === undefined && choice === undefined) {
-    const cure = `choose one with "kubectl config use-context NAME" (${namesOf(contexts)})`
-    throw refusal(`has no current context: ${cure}`)
+    const remedy = `choose one with "kubectl config use-context NAME" (${namesOf(contexts)})`
+    throw refusal(`has no current context: ${remedy}`)
   }
   const names = find('context', contexts, context)?.context
   return {
@@ -200,8 +200,8 @@ function whyNotYaml(text: string, line: number): string {
     return `cannot be understood: line ${space + 1} has a non-breaking space: type an ordinary one there`
   }
   const isTab = /^ *\t/.test(lines[line] ?? '')
-  const cure = isTab
+  const remedy = isTab
     ? 'begins with a tab: put spaces there'
     : 'or the one before it is not valid YAML'
-  return `cannot be understood: line ${line + 1} ${cure}`
+  return `cannot be understood: line ${line + 1} ${remedy}`
 }

@@ -5,7 +5,7 @@
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { readWatchEvent } from './answer.ts'
 import { KubeError } from './errors.ts'
-import { broken, type HttpAnswer } from './http.ts'
+import { broken, type HttpResponse } from './http.ts'
 import type { WatchEvent } from './kube-api.ts'
 
 /**
@@ -16,7 +16,7 @@ const LINE_BYTES_MAX = 16 * 1024 * 1024
 const NEWLINE = 10
 
 export async function* readWatch(
-  answer: HttpAnswer,
+  response: HttpResponse,
   options: { readonly timers: Timers; readonly inactivityMs: number },
 ): AsyncIterable<WatchEvent> {
   const { timers, inactivityMs } = options
@@ -24,13 +24,15 @@ export async function* readWatch(
   const restart = () => {
     silence?.cancel()
     silence = timers.after(inactivityMs, () =>
-      answer.destroy(new KubeError('timeout', 'watch fell silent', { details: { inactivityMs } })),
+      response.destroy(
+        new KubeError('timeout', 'watch fell silent', { details: { inactivityMs } }),
+      ),
     )
   }
   const lines = new LineSplitter()
   try {
     restart()
-    for await (const chunk of answer as AsyncIterable<Buffer>) {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
       // While the consumer handles these events the connection is paused, so its inactivity means
       // nothing.
       silence?.cancel()
@@ -41,7 +43,7 @@ export async function* readWatch(
     throw broken(cause)
   } finally {
     silence?.cancel()
-    answer.destroy()
+    response.destroy()
   }
 }
 

@@ -10,8 +10,8 @@ import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import { CODES } from '../../../member/src/grpc/status.ts'
 import * as wire from '../../../member/src/wire/auth.gen.ts'
 import { Deadline } from '../deadline.ts'
-import { ANSWER_BYTES_MAX, silenceOf } from './connections.ts'
-import type { AuthAnswer, AuthCaller, AuthRefusal, AuthRequest } from './member-client.ts'
+import { RESPONSE_BYTES_MAX, noResponseOf } from './connections.ts'
+import type { AuthResponse, AuthCaller, AuthRefusal, AuthRequest } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
 /** This is short because a reconcile waits for it, as it does for a member's status. */
@@ -56,7 +56,7 @@ export class AuthClient implements AuthCaller {
     baseUrl: string,
     request: AuthRequest,
     { token, signal }: Parameters<AuthCaller['call']>[2],
-  ): Promise<AuthAnswer> {
+  ): Promise<AuthResponse> {
     const usualMs = request.type === 'status' ? STATUS_TIMEOUT_MS : TIMEOUT_MS
     const { timers, mustLead, timeoutMs = usualMs } = this.#options
     const [method, message] = callOf(request)
@@ -71,10 +71,10 @@ export class AuthClient implements AuthCaller {
       const reply = await channel.call(`/etcdserverpb.Auth/${method}`, message, { token })
       signal.throwIfAborted()
       if (deadline.hasPassed) return { kind: 'unknown', detail: 'no answer in time' }
-      return answerOf(request, reply)
+      return responseOf(request, reply)
     } catch (error) {
       if (signal.aborted) throw error
-      return { kind: 'unknown', detail: silenceOf(error).detail }
+      return { kind: 'unknown', detail: noResponseOf(error).detail }
     } finally {
       deadline.cancel()
       channel?.close()
@@ -90,7 +90,7 @@ export class AuthClient implements AuthCaller {
       credentials: url.protocol === 'https:' ? trust.of(url) : {},
       timers,
       requiresLeader: false,
-      messageBytesMax: ANSWER_BYTES_MAX,
+      messageBytesMax: RESPONSE_BYTES_MAX,
     })
   }
 }
@@ -127,8 +127,8 @@ function accountOf({ user, password }: Extract<AuthRequest, { password: string }
 }
 
 /** Throws when the message cannot be decoded. */
-function answerOf({ type }: AuthRequest, { status, message, cause }: Reply): AuthAnswer {
-  if (cause !== undefined) return { kind: 'unknown', detail: silenceOf(cause).detail }
+function responseOf({ type }: AuthRequest, { status, message, cause }: Reply): AuthResponse {
+  if (cause !== undefined) return { kind: 'unknown', detail: noResponseOf(cause).detail }
   if (status.code !== CODES.ok) {
     const detail = status.message || 'it gave no reason'
     if (UNKNOWN_STATUSES.has(status.code)) return { kind: 'unknown', detail }

@@ -6,11 +6,11 @@ import https from 'node:https'
 import { codeOf } from '../../../lib/net/connection-reason.ts'
 import { RequestError } from '../../../member/src/rest-client/request-error.ts'
 import type { Connection } from '../../../member/src/rest-client/request.ts'
-import type { MemberAnswer } from './member-client.ts'
+import type { MemberResponse } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
 /** The status of nine members with all their URLs takes a few kilobytes. */
-export const ANSWER_BYTES_MAX = 256 * 1024
+export const RESPONSE_BYTES_MAX = 256 * 1024
 
 /** Idle sockets outlast the steady poll, which comes every ten seconds. */
 const POOL = { keepAlive: true, maxSockets: 2, maxFreeSockets: 512, timeout: 30_000 } as const
@@ -40,7 +40,7 @@ export class ConnectionPool {
 }
 
 /** Explains why a request got no response. */
-export function silenceOf(error: unknown): Extract<MemberAnswer, { kind: 'silent' }> {
+export function noResponseOf(error: unknown): Extract<MemberResponse, { kind: 'silent' }> {
   const { kind, cause } = RequestError.from(error, 'connecting')
   if (kind === 'timeout') return { kind: 'silent', reason: 'timeout', detail: 'no answer in time' }
   if (kind === 'tooLarge') {

@@ -4,16 +4,16 @@
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 
-export type ArchiverAnswer =
+export type ArchiverResponse =
   | { readonly kind: 'answered'; readonly report: ArchiveReport }
   | { readonly kind: 'silent'; readonly detail: string }
 
 export interface ArchiverClient {
   /** Resolves within a few seconds, and never rejects. */
-  archive(baseUrl: string): Promise<ArchiverAnswer>
+  archive(baseUrl: string): Promise<ArchiverResponse>
 }
 
-export type MemberAnswer =
+export type MemberResponse =
   | { readonly kind: 'answered'; readonly status: Status }
   /**
    * `refused` means that nothing listens there, `timeout` that no response came in time, and
@@ -30,7 +30,7 @@ export interface MemberClient {
    * Requests `GET /v1/status` below `baseUrl`, and returns `silent` without a response in two
    * seconds. Rejects only if `signal` is aborted.
    */
-  status(baseUrl: string, options: { readonly signal: AbortSignal }): Promise<MemberAnswer>
+  status(baseUrl: string, options: { readonly signal: AbortSignal }): Promise<MemberResponse>
 }
 
 /** One member whose status stream is held open. */
@@ -71,7 +71,7 @@ export type ChangeRequest =
   /** Transfers leadership to the member with this name. */
   | { readonly type: 'transfer'; readonly target: string }
 
-export type ChangeAnswer =
+export type ChangeResponse =
   /** The change has taken effect. */
   | { readonly kind: 'done' }
   /** The change has not happened and never will. */
@@ -92,7 +92,7 @@ export interface ChangeOptions {
 
 export interface MembershipCaller {
   /** Fails only when `signal` is aborted, or when this process does not lead. */
-  change(baseUrl: string, request: ChangeRequest, options: ChangeOptions): Promise<ChangeAnswer>
+  change(baseUrl: string, request: ChangeRequest, options: ChangeOptions): Promise<ChangeResponse>
 }
 
 /** A call of etcd's Auth service. */
@@ -110,7 +110,7 @@ export type AuthRequest =
 /** The rejections on which the operator branches. */
 export type AuthRefusal = 'exists' | 'noUser' | 'wrongPassword' | 'noPassword'
 
-export type AuthAnswer =
+export type AuthResponse =
   | {
       readonly kind: 'done'
       /** This field and the next are set for `status`. */
@@ -134,5 +134,5 @@ export interface AuthCaller {
     baseUrl: string,
     request: AuthRequest,
     options: { readonly token?: string | undefined; readonly signal: AbortSignal },
-  ): Promise<AuthAnswer>
+  ): Promise<AuthResponse>
 }

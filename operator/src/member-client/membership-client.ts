@@ -9,9 +9,9 @@ import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import { problemOf, type RestResponse } from '../../../member/src/rest-client/body.ts'
 import { request as send, type RestRequest } from '../../../member/src/rest-client/request.ts'
-import { ANSWER_BYTES_MAX, ConnectionPool, silenceOf } from './connections.ts'
+import { RESPONSE_BYTES_MAX, ConnectionPool, noResponseOf } from './connections.ts'
 import type {
-  ChangeAnswer,
+  ChangeResponse,
   ChangeOptions,
   ChangeRequest,
   MembershipCaller,
@@ -45,19 +45,19 @@ export class MembershipClient implements MembershipCaller {
     baseUrl: string,
     request: ChangeRequest,
     { expectedEpoch, signal }: ChangeOptions,
-  ): Promise<ChangeAnswer> {
+  ): Promise<ChangeResponse> {
     const { timers, trust, timeoutMs = TIMEOUT_MS, mustLead } = this.#options
     const route = routeOf(request)
     const hasEpoch = request.type !== 'transfer' && request.type !== 'activate'
     const epoch = hasEpoch ? `&expectedEpoch=${expectedEpoch}` : ''
     const path = `${route.path}?timeout=${MEMBER_TIMEOUT}${epoch}`
-    const asked = { ...route, path, bytesMax: ANSWER_BYTES_MAX, timers, timeoutMs, signal }
+    const restRequest = { ...route, path, bytesMax: RESPONSE_BYTES_MAX, timers, timeoutMs, signal }
     mustLead()
     try {
-      return readAnswer(await send(this.#pool.to(baseUrl, trust), asked))
+      return readResponse(await send(this.#pool.to(baseUrl, trust), restRequest))
     } catch (error) {
       if (signal.aborted) throw error
-      const { reason, detail } = silenceOf(error)
+      const { reason, detail } = noResponseOf(error)
       return { kind: 'unknown', detail: reason === 'malformed' ? detail : `${reason}, ${detail}` }
     }
   }
@@ -99,11 +99,11 @@ function routeOf(request: ChangeRequest): Pick<RestRequest, 'method' | 'path' | 
 }
 
 /** The problem document says whether the change may have happened. */
-function readAnswer(answer: RestResponse): ChangeAnswer {
-  if (answer.status >= 200 && answer.status < 300) return { kind: 'done' }
-  const { code, detail = 'it gave no reason', outcome, reason } = problemOf(answer)
+function readResponse(response: RestResponse): ChangeResponse {
+  if (response.status >= 200 && response.status < 300) return { kind: 'done' }
+  const { code, detail = 'it gave no reason', outcome, reason } = problemOf(response)
   if (code === undefined || outcome === 'unknown') {
-    return { kind: 'unknown', detail: `${code ?? `HTTP ${answer.status}`}: ${detail}` }
+    return { kind: 'unknown', detail: `${code ?? `HTTP ${response.status}`}: ${detail}` }
   }
   return { kind: 'refused', code, detail, ...defined({ reason }) }
 }

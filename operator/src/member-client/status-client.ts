@@ -5,9 +5,14 @@ import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { request } from '../../../member/src/rest-client/request.ts'
-import { ANSWER_BYTES_MAX, ConnectionPool, silenceOf } from './connections.ts'
+import { RESPONSE_BYTES_MAX, ConnectionPool, noResponseOf } from './connections.ts'
 import type { MemberTrust } from './trust.ts'
-import type { ArchiverAnswer, ArchiverClient, MemberAnswer, MemberClient } from './member-client.ts'
+import type {
+  ArchiverResponse,
+  ArchiverClient,
+  MemberResponse,
+  MemberClient,
+} from './member-client.ts'
 
 const STATUS_TIMEOUT_MS = 2000
 
@@ -28,30 +33,38 @@ export class StatusClient implements MemberClient, ArchiverClient {
   async status(
     baseUrl: string,
     { signal }: { readonly signal: AbortSignal },
-  ): Promise<MemberAnswer> {
+  ): Promise<MemberResponse> {
     const { timers, trust, timeoutMs = STATUS_TIMEOUT_MS } = this.#options
-    const asked = { path: '/v1/status', bytesMax: ANSWER_BYTES_MAX, timers, timeoutMs, signal }
+    const restRequest = {
+      path: '/v1/status',
+      bytesMax: RESPONSE_BYTES_MAX,
+      timers,
+      timeoutMs,
+      signal,
+    }
     try {
-      const { status, body } = await request(this.#pool.to(baseUrl, trust), asked)
+      const { status, body } = await request(this.#pool.to(baseUrl, trust), restRequest)
       return status === 200 ? readStatus(body.toString()) : malformed(`it answers ${status}`)
     } catch (error) {
       if (signal.aborted) throw error
-      return silenceOf(error)
+      return noResponseOf(error)
     }
   }
 
-  async archive(baseUrl: string): Promise<ArchiverAnswer> {
+  async archive(baseUrl: string): Promise<ArchiverResponse> {
     const { timers, trust, timeoutMs = STATUS_TIMEOUT_MS } = this.#options
-    const asked = { path: '/status', bytesMax: ANSWER_BYTES_MAX, timers, timeoutMs }
+    const restRequest = { path: '/status', bytesMax: RESPONSE_BYTES_MAX, timers, timeoutMs }
     try {
-      const { status, body } = await request(this.#pool.to(baseUrl, trust), asked)
+      const { status, body } = await request(this.#pool.to(baseUrl, trust), restRequest)
       if (status !== 200) return malformed(`it answers ${status}`)
       const content: unknown = JSON.parse(body.toString())
       const problem = problemOf(content, ARCHIVE_FIELDS)
       if (problem !== undefined) return malformed(problem)
       return { kind: 'answered', report: content as ArchiveReport }
     } catch (error) {
-      return error instanceof SyntaxError ? malformed('its response is not JSON') : silenceOf(error)
+      return error instanceof SyntaxError
+        ? malformed('its response is not JSON')
+        : noResponseOf(error)
     }
   }
 
@@ -60,7 +73,7 @@ export class StatusClient implements MemberClient, ArchiverClient {
   }
 }
 
-function readStatus(text: string): MemberAnswer {
+function readStatus(text: string): MemberResponse {
   let content: unknown
   try {
     content = JSON.parse(text)
@@ -180,6 +193,6 @@ function hasFields(item: object, fields: Readonly<Record<string, Check>>): boole
   return Object.entries(fields).every(([field, check]) => check(record[field]))
 }
 
-function malformed(detail: string): Extract<MemberAnswer, { kind: 'silent' }> {
+function malformed(detail: string): Extract<MemberResponse, { kind: 'silent' }> {
   return { kind: 'silent', reason: 'malformed', detail }
 }

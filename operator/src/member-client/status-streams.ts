@@ -11,7 +11,7 @@ import type { ObjectKey } from '../api/kube-object.ts'
 import { DecorrelatedBackoff } from '../controller/backoff.ts'
 import type { Enqueue } from '../controller/reconciler.ts'
 import { pause } from '../deadline.ts'
-import { ANSWER_BYTES_MAX, connectionTo } from './connections.ts'
+import { RESPONSE_BYTES_MAX, connectionTo } from './connections.ts'
 import type { FollowedMember, MemberStreams } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 
@@ -131,19 +131,19 @@ export class StatusStreams implements MemberStreams {
     const { timers, trust, inactivityMs = INACTIVITY_MS, log } = this.#options
     let isOpen = false
     try {
-      const answer = await download(connectionTo(baseUrl, trust), {
+      const response = await download(connectionTo(baseUrl, trust), {
         path: '/v1/status/stream',
         headers: { accept: 'text/event-stream' },
         timeoutMs: CONNECT_TIMEOUT_MS,
         stallTimeoutMs: inactivityMs,
-        bytesMax: ANSWER_BYTES_MAX,
+        bytesMax: RESPONSE_BYTES_MAX,
         timers,
         signal,
       })
-      if ('status' in answer) return false
+      if ('status' in response) return false
       isOpen = true
       this.#openCount++
-      for await (const { event } of eventsOf(answer.chunks, EVENT_BYTES_MAX)) {
+      for await (const { event } of eventsOf(response.chunks, EVENT_BYTES_MAX)) {
         if (event === 'status') onEvent()
       }
     } catch (err) {

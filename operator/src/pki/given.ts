@@ -9,26 +9,26 @@ import { contextTag, objectIdentifier, readInside, readOne, TAG } from '../../..
 import { type Pair, pemOf, readPair as readPairOf, whyWithout } from '../../../lib/pki/pair.ts'
 import { contextProblem } from '../../../lib/tls/context-problem.ts'
 import { isValidFor } from '../../../lib/tls/validation.ts'
-import type { CertificateFacts, GivenLeafFacts, GivenNeed } from '../api/certificates.ts'
+import type { CertificateFacts, ProvidedLeafFacts, ProvidedNeed } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { factsOf, fingerprintOf, parsePair, readCertificates, readField } from './secret-data.ts'
 
-interface GivenAuthority {
+interface ProvidedCa {
   /** The name of the Secret. */
   readonly secret: string
   readonly certificate?: CertificateFacts
   readonly problem?: string
 }
 
-export interface Given {
+export interface Provided {
   /** The result of reading the Secret as a CA. */
-  readonly authority: GivenAuthority
+  readonly authority: ProvidedCa
   /** Present if the Secrets hold member certificates. */
-  readonly leaves?: Readonly<Partial<Record<'peer' | 'server', GivenLeafFacts>>>
+  readonly leaves?: Readonly<Partial<Record<'peer' | 'server', ProvidedLeafFacts>>>
 }
 
-interface GivenSecret {
-  readonly need: GivenNeed
+interface ProvidedSecret {
+  readonly need: ProvidedNeed
   /** Undefined if the Secret does not exist. */
   readonly secret: KubeObject | undefined
 }
@@ -42,27 +42,27 @@ const DIGITAL_SIGNATURE = 0x80
 /** The limit on intermediates. It exceeds any real chain, and ends any cycle. */
 const CHAIN_MAX = 8
 /** Every member reads all trusted CAs in each handshake. */
-const AUTHORITIES_MAX = 64
+const TRUSTED_CAS_MAX = 64
 
 /** Reads the one or two Secrets from which a cluster's certificates come. */
-export function readGivenSecrets(secrets: readonly GivenSecret[], nowMs: number): Given {
+export function readProvidedSecrets(secrets: readonly ProvidedSecret[], nowMs: number): Provided {
   const kinds = secrets.map(({ secret }) => kindOf(secret))
-  const authorities = secrets.map(({ need, secret }) => readGivenAuthority(need.secret, secret))
+  const cas = secrets.map(({ need, secret }) => readProvidedCa(need.secret, secret))
   if (kinds.includes('leaf')) {
-    const leaves = secrets.map((one) => [one.need.use, readGivenLeaf(one, nowMs)] as const)
-    return { authority: authorities[0]!, leaves: Object.fromEntries(leaves) }
+    const leaves = secrets.map((one) => [one.need.use, readProvidedLeaf(one, nowMs)] as const)
+    return { authority: cas[0]!, leaves: Object.fromEntries(leaves) }
   }
-  const [one, other] = authorities
-  if (other !== undefined && one!.secret !== other.secret && kinds.every(isAuthority)) {
+  const [one, other] = cas
+  if (other !== undefined && one!.secret !== other.secret && kinds.every(isCa)) {
     const problem = `it holds a CA, and so does ${other.secret}: name one of them for both`
     return { authority: { secret: one!.secret, problem } }
   }
-  return { authority: authorities.find(({ problem }) => problem !== undefined) ?? one! }
+  return { authority: cas.find(({ problem }) => problem !== undefined) ?? one! }
 }
 
 type Kind = 'authority' | 'leaf' | 'unknown'
 
-function isAuthority(kind: Kind): boolean {
+function isCa(kind: Kind): boolean {
   return kind === 'authority'
 }
 
@@ -74,10 +74,7 @@ function kindOf(secret: KubeObject | undefined): Kind {
 }
 
 /** Reads a provided CA, or describes what is wrong with it. */
-export function readGivenAuthority(
-  secretName: string,
-  secret: KubeObject | undefined,
-): GivenAuthority {
+export function readProvidedCa(secretName: string, secret: KubeObject | undefined): ProvidedCa {
   const name = { secret: secretName }
   if (secret === undefined) return { ...name, problem: MISSING }
   const read = readTls(secret)
@@ -94,27 +91,27 @@ export function readGivenAuthority(
 const MISSING = 'there is no such Secret'
 
 /** Reports all problems at once, so that the user needs only one correction. */
-function readGivenLeaf({ need, secret }: GivenSecret, nowMs: number): GivenLeafFacts {
+function readProvidedLeaf({ need, secret }: ProvidedSecret, nowMs: number): ProvidedLeafFacts {
   const name = { secret: need.secret, trusts: [] }
   if (secret === undefined) return { ...name, problem: MISSING }
   const ca = readField(secret, 'ca.crt')
   const { pair, shown, problems: unreadable } = readTls(secret)
   const trusted = ca?.certificates ?? []
-  const distrust = troubleOfTrust(ca)
-  if (shown === undefined || distrust.length > 0) {
-    return { ...name, problem: [...unreadable, ...distrust].join('; ') }
+  const bundleProblems = trustProblems(ca)
+  if (shown === undefined || bundleProblems.length > 0) {
+    return { ...name, problem: [...unreadable, ...bundleProblems].join('; ') }
   }
-  const [certificate, ...behind] = shown
+  const [certificate, ...intermediates] = shown
   const problems = [
     ...unreadable,
-    ...troubleOf(certificate, { need, nowMs }),
-    ...troubleOfChain({ certificate, behind, trusted, nowMs }),
+    ...certificateProblems(certificate, { need, nowMs }),
+    ...chainProblems({ certificate, behind: intermediates, trusted, nowMs }),
   ]
   if (problems.length === 0 && pair !== undefined) {
     // OpenSSL itself rejects some material, such as a short key or an outdated digest.
     const material = { cert: pemOf(pair.chain), key: pair.keyPem, ca: pemOf(trusted) }
-    const trouble = contextProblem(material)
-    if (trouble !== undefined) problems.push(`tls.crt ${trouble}`)
+    const opensslProblem = contextProblem(material)
+    if (opensslProblem !== undefined) problems.push(`tls.crt ${opensslProblem}`)
   }
   if (problems.length > 0) return { ...name, problem: problems.join('; ') }
   return {
@@ -155,30 +152,30 @@ function readTls(secret: KubeObject): TlsFields {
 }
 
 /** True if the Secret still holds what was validated. */
-export function isAsJudged(secret: KubeObject, judged: GivenLeafFacts): boolean {
+export function isAsValidated(secret: KubeObject, validated: ProvidedLeafFacts): boolean {
   const pair = parsePair(secret, 'tls')
-  if (pair === undefined || fingerprintOf(pair.chain[0]) !== judged.certificate?.sha256) {
+  if (pair === undefined || fingerprintOf(pair.chain[0]) !== validated.certificate?.sha256) {
     return false
   }
-  return trustsOf(readCertificates(secret, 'ca.crt')).join() === judged.trusts.join()
+  return trustsOf(readCertificates(secret, 'ca.crt')).join() === validated.trusts.join()
 }
 
 function trustsOf(certificates: readonly X509Certificate[]): readonly string[] {
   return [...new Set(certificates.map(fingerprintOf))]
 }
 
-function troubleOfTrust(ca: CredentialFile | undefined): readonly string[] {
+function trustProblems(ca: CredentialFile | undefined): readonly string[] {
   if (ca === undefined) return ['ca.crt is missing: add the certificate of the issuing CA']
   const reason = whyWithout('certificate', ca)
   if (reason !== undefined) return [`ca.crt ${reason}`]
-  const isTooLong = ca.certificates.length > AUTHORITIES_MAX
-  return isTooLong ? [`ca.crt has more than ${AUTHORITIES_MAX} certificates`] : []
+  const isTooLong = ca.certificates.length > TRUSTED_CAS_MAX
+  return isTooLong ? [`ca.crt has more than ${TRUSTED_CAS_MAX} certificates`] : []
 }
 
 /** Lists the problems of the certificate itself. */
-function troubleOf(
+function certificateProblems(
   certificate: X509Certificate,
-  { need, nowMs }: { readonly need: GivenNeed; readonly nowMs: number },
+  { need, nowMs }: { readonly need: ProvidedNeed; readonly nowMs: number },
 ): string[] {
   const problems: string[] = []
   if (certificate.ca) problems.push('tls.crt is a CA certificate, not a member certificate')
@@ -208,16 +205,16 @@ function troubleOf(
  * Checks that the certificate chains to a trusted CA. Like the members, it follows OpenSSL's rules
  * for a partial chain.
  */
-function troubleOfChain(chain: {
+function chainProblems(chain: {
   readonly certificate: X509Certificate
   readonly behind: readonly X509Certificate[]
   readonly trusted: readonly X509Certificate[]
   readonly nowMs: number
 }): string[] {
-  const { certificate, behind, trusted, nowMs } = chain
+  const { certificate, behind: intermediates, trusted, nowMs } = chain
   const isNow = ({ validFromDate, validToDate }: X509Certificate): boolean =>
     validFromDate.getTime() <= nowMs && nowMs < validToDate.getTime()
-  const usable = behind.filter((one) => one.ca && isNow(one))
+  const usable = intermediates.filter((one) => one.ca && isNow(one))
   const anchors = trusted.filter(isNow)
   const reached = new Set([certificate])
   for (let length = 0; length <= CHAIN_MAX; length += 1) {

@@ -11,21 +11,21 @@ import { encode } from './secret-data.ts'
 
 /** bcrypt ignores any further bytes. */
 const PASSWORD_BYTES_MAX = 72
-const KEYS_SHOWN_MAX = 8
+const KEYS_LISTED_MAX = 8
 
 const ROOT_KEY = 'root-fingerprint'
 const CHANGING = 'changing'
 
 type RecordData = Readonly<Record<string, string | null>>
 
-export type GivenPassword =
+export type ProvidedPassword =
   | { readonly password: string; readonly problem?: undefined }
   | { readonly password?: undefined; readonly problem: PasswordProblem }
 
 export function readRootPassword(
   { name, namespace }: ObjectKey,
   secret: KubeObject | undefined,
-): GivenPassword {
+): ProvidedPassword {
   if (secret === undefined) {
     const message =
       `Secret ${name} of spec.auth.rootCredentialsSecretRef does not exist in this namespace: write ` +
@@ -35,7 +35,7 @@ export function readRootPassword(
   }
   const bytes = bytesOf(secret, PASSWORD_KEY)
   if (bytes === undefined || bytes.length === 0) {
-    const keys = Object.keys(dataOf(secret)).toSorted().slice(0, KEYS_SHOWN_MAX)
+    const keys = Object.keys(dataOf(secret)).toSorted().slice(0, KEYS_LISTED_MAX)
     const others = keys.length === 0 ? '' : `, only ${keys.join(', ')}`
     const what =
       bytes === undefined

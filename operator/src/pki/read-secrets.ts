@@ -3,19 +3,19 @@
 // Secret unchanged.
 
 import type { X509Certificate } from 'node:crypto'
-import type { AuthorityFacts, LeafFacts } from '../api/certificates.ts'
+import type { CaFacts, LeafFacts } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
-import { connectWith, readAuthority, readLeaf, trustedBy } from './secrets.ts'
+import { connectWith, readCa, readLeaf, trustedBy } from './secrets.ts'
 
-export class ReadSecrets {
-  readonly #authority = new LastResult<AuthorityFacts | undefined>()
+export class ParsedSecrets {
+  readonly #ca = new LastResult<CaFacts | undefined>()
   readonly #signers = new LastResult<readonly X509Certificate[]>()
   readonly #credentials = new LastResult<ReturnType<typeof connectWith>>()
   /** Keyed by Secret name. A cluster has at most four. */
   readonly #leaves = new Map<string, LastResult<LeafFacts>>()
 
-  authority(secret: KubeObject): AuthorityFacts | undefined {
-    return this.#authority.of([secret], () => readAuthority(secret))
+  authority(secret: KubeObject): CaFacts | undefined {
+    return this.#ca.of([secret], () => readCa(secret))
   }
 
   /** `authority` is the Secret of the CA that may have signed the certificate. */

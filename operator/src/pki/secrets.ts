@@ -12,7 +12,7 @@ import {
 } from '../../../lib/pki/certificate.ts'
 import { hasSigned } from '../../../lib/pki/chain.ts'
 import { pemOf } from '../../../lib/pki/pair.ts'
-import type { AuthorityFacts, LeafFacts, LeafOrder } from '../api/certificates.ts'
+import type { CaFacts, LeafFacts, LeafOrder } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
   encode,
@@ -28,12 +28,12 @@ import {
 /** The values are base64, as in a Secret. A null removes the field. */
 export type SecretData = Readonly<Record<string, string | null>>
 
-const AUTHORITY_LIFE_MS = 5 * 365 * 24 * 3_600_000
+const CA_LIFETIME_MS = 5 * 365 * 24 * 3_600_000
 /** Other clocks may be behind the operator's. */
 const BACKDATE_MS = 300_000
 
 /** Returns undefined if the Secret does not hold a usable CA. */
-export function readAuthority(secret: KubeObject): AuthorityFacts | undefined {
+export function readCa(secret: KubeObject): CaFacts | undefined {
   const current = parsePair(secret, 'tls')?.chain[0]
   if (current?.ca !== true) return undefined
   const next = parsePair(secret, 'next')?.chain[0]
@@ -61,36 +61,32 @@ export function readLeaf(secret: KubeObject, signers: readonly X509Certificate[]
 }
 
 /** Generates a CA, or copies it from `given`. */
-export function newAuthority(cluster: string, nowMs: number, given?: KubeObject): SecretData {
-  return authorityFields('tls', takenOrMade(cluster, nowMs, given))
+export function newCa(cluster: string, nowMs: number, provided?: KubeObject): SecretData {
+  return pairFields('tls', copiedOrGenerated(cluster, nowMs, provided))
 }
 
-export function nextAuthority(cluster: string, nowMs: number, given?: KubeObject): SecretData {
-  return authorityFields('next', takenOrMade(cluster, nowMs, given))
+export function nextCa(cluster: string, nowMs: number, provided?: KubeObject): SecretData {
+  return pairFields('next', copiedOrGenerated(cluster, nowMs, provided))
 }
 
 /** Makes the next CA the signing one. The previous CA stays trusted. */
-export function promotedAuthority(authority: KubeObject): SecretData {
-  const next = mustReadPair(authority, 'next')
+export function promotedCa(caSecret: KubeObject): SecretData {
+  const next = mustReadPair(caSecret, 'next')
   return {
-    ...authorityFields('tls', next),
-    'previous.crt': encode(mustReadPair(authority, 'tls').certificate),
+    ...pairFields('tls', next),
+    'previous.crt': encode(mustReadPair(caSecret, 'tls').certificate),
     'next.crt': null,
     'next.key': null,
   }
 }
 
 /** The validity only grows, so the CA stays usable if it is the operator's clock that is wrong. */
-export function redatedAuthority(
-  secret: KubeObject,
-  field: 'tls' | 'next',
-  nowMs: number,
-): SecretData {
+export function redatedCa(secret: KubeObject, field: 'tls' | 'next', nowMs: number): SecretData {
   const pair = mustReadPair(secret, field)
   const { validFromDate, validToDate } = new X509Certificate(pair.certificate)
   const notBeforeMs = Math.min(validFromDate.getTime(), nowMs - BACKDATE_MS)
-  const notAfterMs = Math.max(validToDate.getTime(), nowMs + AUTHORITY_LIFE_MS)
-  return authorityFields(field, redateCa(pair, { notBeforeMs, notAfterMs }))
+  const notAfterMs = Math.max(validToDate.getTime(), nowMs + CA_LIFETIME_MS)
+  return pairFields(field, redateCa(pair, { notBeforeMs, notAfterMs }))
 }
 
 export function withoutPrevious(): SecretData {
@@ -98,31 +94,31 @@ export function withoutPrevious(): SecretData {
 }
 
 /** Issues a certificate and its key, without the trust bundle. */
-export function newLeaf(authority: KubeObject, order: LeafOrder, nowMs: number): SecretData {
+export function newLeaf(caSecret: KubeObject, order: LeafOrder, nowMs: number): SecretData {
   const { commonName, usages, hosts, lifeMs } = order
-  const signer = mustReadPair(authority, 'tls')
+  const signer = mustReadPair(caSecret, 'tls')
   const pair = issueCertificate(
     { commonName, usages, hosts, notBeforeMs: nowMs - BACKDATE_MS, notAfterMs: nowMs + lifeMs },
     signer,
   )
-  return authorityFields('tls', pair)
+  return pairFields('tls', pair)
 }
 
 /** Copies the user's certificate, key and chain. */
-export function leafOf(given: KubeObject): SecretData {
-  return authorityFields('tls', mustReadPair(given, 'tls'))
+export function leafOf(provided: KubeObject): SecretData {
+  return pairFields('tls', mustReadPair(provided, 'tls'))
 }
 
 /** Builds a trust bundle from the CAs in the CA's Secret and those that `beside` already trusts. */
-export function trustOf(authority: KubeObject, beside?: KubeObject): SecretData {
-  return trustIn(trustedBy(authority), beside)
+export function trustOf(caSecret: KubeObject, beside?: KubeObject): SecretData {
+  return trustIn(trustedBy(caSecret), beside)
 }
 
 /**
  * Builds a trust bundle from the CAs in the user's Secret and those that `beside` already trusts.
  */
-export function givenTrustOf(given: KubeObject, beside?: KubeObject): SecretData {
-  return trustIn(readCertificates(given, 'ca.crt'), beside)
+export function providedTrustOf(provided: KubeObject, beside?: KubeObject): SecretData {
+  return trustIn(readCertificates(provided, 'ca.crt'), beside)
 }
 
 /** Each CA appears only once in the bundle. */
@@ -147,28 +143,28 @@ export function connectWith(
     : { ca: pemOf(trusted), cert: pair.certificate, key: pair.key }
 }
 
-function takenOrMade(cluster: string, nowMs: number, given?: KubeObject): CertificatePair {
-  if (given === undefined) return makeAuthority(cluster, nowMs)
-  const { certificate, key } = mustReadPair(given, 'tls')
+function copiedOrGenerated(cluster: string, nowMs: number, provided?: KubeObject): CertificatePair {
+  if (provided === undefined) return generateCa(cluster, nowMs)
+  const { certificate, key } = mustReadPair(provided, 'tls')
   // The field may also hold the chain up to the root, which must not be trusted here.
   return { certificate: new X509Certificate(certificate).toString(), key }
 }
 
-function makeAuthority(cluster: string, nowMs: number): CertificatePair {
+function generateCa(cluster: string, nowMs: number): CertificatePair {
   return createCa({
     commonName: `raftbase ${cluster}`,
     notBeforeMs: nowMs - BACKDATE_MS,
-    notAfterMs: nowMs + AUTHORITY_LIFE_MS,
+    notAfterMs: nowMs + CA_LIFETIME_MS,
   })
 }
 
-function authorityFields(prefix: 'tls' | 'next', pair: CertificatePair): SecretData {
+function pairFields(prefix: 'tls' | 'next', pair: CertificatePair): SecretData {
   return { [`${prefix}.crt`]: encode(pair.certificate), [`${prefix}.key`]: encode(pair.key) }
 }
 
 /** Returns the current, next and previous CA. */
-export function trustedBy(authority: KubeObject): readonly X509Certificate[] {
+export function trustedBy(caSecret: KubeObject): readonly X509Certificate[] {
   return ['tls.crt', 'next.crt', 'previous.crt'].flatMap((field) =>
-    readCertificates(authority, field).slice(0, 1),
+    readCertificates(caSecret, field).slice(0, 1),
   )
 }

@@ -4,7 +4,7 @@
 
 import { unreachable } from '../../../lib/assert.ts'
 import { OPERATOR_USER, type RecordState, ROOT_USER } from '../api/auth.ts'
-import type { GivenLeafFacts, LeafOrder } from '../api/certificates.ts'
+import type { ProvidedLeafFacts, LeafOrder } from '../api/certificates.ts'
 import type { EventReason } from '../api/event-reasons.ts'
 import type { Gate } from '../api/gates.ts'
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
@@ -168,8 +168,8 @@ type CertificateOrder =
    * Copies what the user provides. `given` identifies the Secret, certificate and CAs that were
    * validated.
    */
-  | { readonly kind: 'givenLeaf'; readonly given: GivenLeafFacts; readonly beside?: string }
-  | { readonly kind: 'givenTrust'; readonly given: GivenLeafFacts; readonly beside?: string }
+  | { readonly kind: 'givenLeaf'; readonly given: ProvidedLeafFacts; readonly beside?: string }
+  | { readonly kind: 'givenTrust'; readonly given: ProvidedLeafFacts; readonly beside?: string }
 
 /** IDs identify the members. Names are only for messages. */
 export type MembershipChange =
@@ -248,12 +248,12 @@ export function stop(seconds: number, reason: string, actions: readonly Action[]
 export const NOTHING: StepResult = { actions: [] }
 
 /** The title that {@link heldBy} returns for pod labels and annotations. */
-export const POD_MARKS = 'labels of pods'
+export const POD_METADATA = 'labels of pods'
 /**
  * The titles for the status annotation on the StatefulSet, and for the owners and contents of
  * Secrets.
  */
-export const STATUS_NOTE = 'note of the status'
+export const STATUS_ANNOTATION = 'note of the status'
 export const SECRET_OWNERS = 'owners of Secrets'
 export const CERTIFICATE_SECRETS = 'certificates'
 export const VOLUME_SIZES = 'sizes of volumes'
@@ -268,9 +268,9 @@ export function heldBy(action: Action): string | undefined {
   switch (action.type) {
     case 'labelPod':
     case 'annotatePod':
-      return POD_MARKS
+      return POD_METADATA
     case 'remember':
-      return STATUS_NOTE
+      return STATUS_ANNOTATION
     case 'setOwner':
       return SECRET_OWNERS
     case 'writeCertificate':

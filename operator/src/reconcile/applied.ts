@@ -15,7 +15,7 @@ import type { AppliedFacts } from './observed.ts'
 const REWRITES_MAX = 3
 const CONTEST_MS = 10 * 60_000
 /** How long a contested object is left alone before the next attempt. */
-const REST_MS = 5 * 60_000
+const CONTESTED_PAUSE_MS = 5 * 60_000
 
 type Apply = Extract<Action, { type: 'apply' }>
 
@@ -24,7 +24,7 @@ interface Entry {
   readonly stored: unknown
   readonly resourceVersion: string | undefined
   /** The paths of the fields that the API server stored differently, as last reported. */
-  readonly told: string
+  readonly reportedPaths: string
   /** How often another writer has changed the object since its desired state last changed. */
   readonly rewrites: number
   readonly atMs: number
@@ -44,7 +44,7 @@ export class AppliedObjects {
     const nowMs = this.#clock.monotonicMs()
     return new Map(
       [...(this.#entries.get(uid) ?? [])].map(([title, { mark, stored, rewrites, atMs }]) => {
-        const isContested = rewrites >= REWRITES_MAX && nowMs - atMs < REST_MS
+        const isContested = rewrites >= REWRITES_MAX && nowMs - atMs < CONTESTED_PAUSE_MS
         return [title, { mark, stored, isContested }]
       }),
     )
@@ -79,23 +79,24 @@ export class AppliedObjects {
     const left = differences(stored, wanted)
     const atMs = this.#clock.monotonicMs()
     const isAgain = known !== undefined && known.mark === mark && why !== 'create' && isWritten
-    const isLately = isAgain && atMs - known.atMs < CONTEST_MS
-    const rewrites = isAgain ? (isLately ? known.rewrites : 0) + 1 : 0
+    const isRecent = isAgain && atMs - known.atMs < CONTEST_MS
+    const rewrites = isAgain ? (isRecent ? known.rewrites : 0) + 1 : 0
     const told = left.map(({ path }) => path).join()
     entries.set(title, {
       mark,
       stored: kept,
       resourceVersion,
-      told,
+      reportedPaths: told,
       rewrites,
       atMs,
     })
-    const isNews = (isWritten || known !== undefined) && told !== '' && told !== known?.told
+    const shouldReport =
+      (isWritten || known !== undefined) && told !== '' && told !== known?.reportedPaths
     return [
       ...(why === 'drift' && isWritten && before !== undefined
         ? reverted(action, differences(before, wanted), { left, isLast: rewrites >= REWRITES_MAX })
         : []),
-      ...(isNews ? [overridden(action, left)] : []),
+      ...(shouldReport ? [overridden(action, left)] : []),
     ]
   }
 }

@@ -10,23 +10,23 @@ import { TEMPLATE_ANNOTATION } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { DEPLOYMENTS, PODS } from '../api/resource-types.ts'
-import { isKubeError, saidBy } from '../kube/errors.ts'
+import { isKubeError, serverMessageOf } from '../kube/errors.ts'
 import { type EventQuery, warningAbout } from '../kube/obstacles.ts'
-import type { ArchiverAnswer, ArchiverClient } from '../member-client/member-client.ts'
+import type { ArchiverResponse, ArchiverClient } from '../member-client/member-client.ts'
 import type { ArchiverObserved } from './observed.ts'
 import { readJobPod } from './pod-facts.ts'
 
 const PODS_MAX = 100
 /** Reconciles run every ten seconds, so an older response means that some have been missed. */
-const ANSWER_AGE_MS_MAX = 45_000
+const RESPONSE_AGE_MS_MAX = 45_000
 /** A refused write is repeated after this time, or at once when the spec changes. */
 const RETRY_MS = 60_000
 
 interface Contact {
   /** When the archiver last responded, or when it was first observed. */
-  heardAtMs: number
+  respondedAtMs: number
   request?: Promise<void> | undefined
-  last?: { readonly podUid: string | undefined; readonly answer: ArchiverAnswer }
+  last?: { readonly podUid: string | undefined; readonly answer: ArchiverResponse }
 }
 
 interface Deployment {
@@ -56,7 +56,7 @@ export class Archivers {
   }
 
   /** Makes no request for a cluster that neither wants an archiver nor may still have one. */
-  async look(cluster: RaftCluster, query: EventQuery): Promise<ArchiverObserved | undefined> {
+  async observe(cluster: RaftCluster, query: EventQuery): Promise<ArchiverObserved | undefined> {
     const { metadata, spec, status } = cluster
     if (spec.backup?.archive === undefined && status.archive === undefined) return undefined
     const found = await this.#find(cluster, query)
@@ -81,7 +81,7 @@ export class Archivers {
     try {
       deployment = await api.get(DEPLOYMENTS, { namespace, name: archiverName(name) }, { signal })
     } catch (error) {
-      if (isKubeError(error, 'forbidden')) return { forbidden: saidBy(error) }
+      if (isKubeError(error, 'forbidden')) return { forbidden: serverMessageOf(error) }
       throw error
     }
     if (deployment === undefined) {
@@ -91,20 +91,20 @@ export class Archivers {
     const labelSelector = `${ARCHIVER_LABEL}=${name}`
     const { items } = await api.list(PODS, { namespace, labelSelector, limit: PODS_MAX, signal })
     const pod = items.find((one) => isCurrent(one, deployment as Deployment))
-    const contact = this.#contacts.get(uid) ?? { heardAtMs: this.#clock.monotonicMs() }
+    const contact = this.#contacts.get(uid) ?? { respondedAtMs: this.#clock.monotonicMs() }
     this.#contacts.set(uid, contact)
-    const silentMs = this.#clock.monotonicMs() - contact.heardAtMs
+    const silentMs = this.#clock.monotonicMs() - contact.respondedAtMs
     const found = { deployment, silentSeconds: silentMs / 1000 }
     if (pod === undefined) return { ...found, problem: whyNoPod(deployment as Deployment) }
     const problem = await podProblemOf(pod, query)
     if (problem !== undefined) return { ...found, problem }
     const answer = contact.last?.podUid === pod.metadata.uid ? contact.last?.answer : undefined
-    this.#ask(pod, contact)
+    this.#requestReport(pod, contact)
     if (answer?.kind === 'silent') {
-      const cure = `network policies must let the operator reach its port ${ARCHIVER_PORT}`
-      return { ...found, problem: `its pod does not answer (${answer.detail}), and ${cure}` }
+      const remedy = `network policies must let the operator reach its port ${ARCHIVER_PORT}`
+      return { ...found, problem: `its pod does not answer (${answer.detail}), and ${remedy}` }
     }
-    return silentMs > ANSWER_AGE_MS_MAX ? found : defined({ ...found, report: answer?.report })
+    return silentMs > RESPONSE_AGE_MS_MAX ? found : defined({ ...found, report: answer?.report })
   }
 
   forget(uid: string): void {
@@ -112,14 +112,14 @@ export class Archivers {
     this.#refusals.delete(uid)
   }
 
-  #ask(pod: KubeObject, contact: Contact): void {
+  #requestReport(pod: KubeObject, contact: Contact): void {
     const ip = statusOf(pod).podIP
     const url = memberBaseUrl({ ...defined({ ip }), container: 'running' }, ARCHIVER_PORT)
     if (url === undefined) return
     const ask = async () => {
       const answer = await this.#client.archive(url)
       contact.last = { podUid: pod.metadata.uid, answer }
-      if (answer.kind === 'answered') contact.heardAtMs = this.#clock.monotonicMs()
+      if (answer.kind === 'answered') contact.respondedAtMs = this.#clock.monotonicMs()
       contact.request = undefined
     }
     contact.request ??= ask()

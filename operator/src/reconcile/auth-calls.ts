@@ -6,7 +6,7 @@ import { invariant, unreachable } from '../../../lib/assert.ts'
 import { defined } from '../../../lib/defined.ts'
 import { OPERATOR_USER, ROOT_USER } from '../api/auth.ts'
 import type {
-  AuthAnswer,
+  AuthResponse,
   AuthCaller,
   AuthRefusal,
   AuthRequest,
@@ -16,7 +16,7 @@ import type { AuthReport } from './observed.ts'
 
 export type Passwords = Readonly<Partial<Record<AuthUser, string>>>
 
-interface Asking {
+interface CallContext {
   readonly caller: AuthCaller
   readonly baseUrl: string
   readonly passwords: Passwords
@@ -24,7 +24,7 @@ interface Asking {
 }
 
 /** Why a request got no usable response. */
-interface Silence {
+interface NoResponse {
   readonly silence: string
 }
 
@@ -33,50 +33,53 @@ interface Silence {
  * a log entry, so the results in `before`, which used the same passwords, are reused as long as no
  * user has changed.
  */
-export async function askAbout(
-  asking: Asking,
+export async function queryAuth(
+  context: CallContext,
   before: AuthReport | undefined,
-): Promise<AuthReport | Silence> {
-  const status = await call(asking, { type: 'status' })
+): Promise<AuthReport | NoResponse> {
+  const status = await call(context, { type: 'status' })
   if (status.kind !== 'done') return { silence: status.detail }
   const { isEnabled = false, revision = 0 } = status
   if (!isEnabled) return { isEnabled, revision }
-  const isComplete = before?.root !== undefined || asking.passwords.root === undefined
+  const isComplete = before?.root !== undefined || context.passwords.root === undefined
   if (before?.isEnabled === true && before.revision === revision && isComplete) return before
-  const [operator, root] = await Promise.all([tryOperator(asking), tryRoot(asking)])
+  const [operator, root] = await Promise.all([tryOperator(context), tryRoot(context)])
   if (typeof operator === 'object') return operator
   if (typeof root === 'object') return root
   return { isEnabled, revision, ...defined({ operator, root }) }
 }
 
-async function tryRoot(asking: Asking): Promise<AuthReport['root'] | Silence> {
-  if (asking.passwords.root === undefined) return undefined
-  const answer = await login(asking, 'root')
-  if (answer.kind === 'done') return 'accepted'
-  if (reasonOf(answer) === 'wrongPassword') return 'rejected'
-  return reasonOf(answer) === 'noPassword' ? 'noPassword' : { silence: answer.detail }
+async function tryRoot(context: CallContext): Promise<AuthReport['root'] | NoResponse> {
+  if (context.passwords.root === undefined) return undefined
+  const response = await login(context, 'root')
+  if (response.kind === 'done') return 'accepted'
+  if (reasonOf(response) === 'wrongPassword') return 'rejected'
+  return reasonOf(response) === 'noPassword' ? 'noPassword' : { silence: response.detail }
 }
 
-async function tryOperator(asking: Asking): Promise<AuthReport['operator'] | Silence> {
-  if (asking.passwords.operator === undefined) return undefined
-  const answer = await login(asking, 'operator')
-  if (answer.kind !== 'done') {
-    return reasonOf(answer) === undefined ? { silence: answer.detail } : 'rejected'
+async function tryOperator(context: CallContext): Promise<AuthReport['operator'] | NoResponse> {
+  if (context.passwords.operator === undefined) return undefined
+  const response = await login(context, 'operator')
+  if (response.kind !== 'done') {
+    return reasonOf(response) === undefined ? { silence: response.detail } : 'rejected'
   }
-  const user = await call(asking, { type: 'getUser', user: OPERATOR_USER }, answer.token)
+  const user = await call(context, { type: 'getUser', user: OPERATOR_USER }, response.token)
   if (user.kind !== 'done') return { silence: user.detail }
   return user.roles?.includes(ROOT_USER) === true ? 'accepted' : 'rejected'
 }
 
 /** Returns undefined on success, and otherwise why the change failed or its outcome is unknown. */
-export async function changeAuth(action: AuthAction, asking: Asking): Promise<string | undefined> {
-  for (const [request, harmless] of requestsOf(action, asking.passwords)) {
+export async function changeAuth(
+  action: AuthAction,
+  context: CallContext,
+): Promise<string | undefined> {
+  for (const [request, harmless] of requestsOf(action, context.passwords)) {
     // Log in for each request, because changing a user may invalidate earlier tokens.
-    const session = action.as === undefined ? undefined : await login(asking, action.as)
+    const session = action.as === undefined ? undefined : await login(context, action.as)
     if (session !== undefined && session.kind !== 'done') return session.detail
-    const answer = await call(asking, request, session?.token)
-    const isDone = harmless !== undefined && reasonOf(answer) === harmless
-    if (answer.kind !== 'done' && !isDone) return answer.detail
+    const response = await call(context, request, session?.token)
+    const isDone = harmless !== undefined && reasonOf(response) === harmless
+    if (response.kind !== 'done' && !isDone) return response.detail
   }
   return undefined
 }
@@ -121,16 +124,16 @@ export function passwordOf(passwords: Passwords, user: AuthUser): string {
   return password
 }
 
-function login(asking: Asking, user: AuthUser): Promise<AuthAnswer> {
-  const password = passwordOf(asking.passwords, user)
-  return call(asking, { type: 'login', user: USER_NAMES[user], password })
+function login(context: CallContext, user: AuthUser): Promise<AuthResponse> {
+  const password = passwordOf(context.passwords, user)
+  return call(context, { type: 'login', user: USER_NAMES[user], password })
 }
 
-function call(asking: Asking, request: AuthRequest, token?: string): Promise<AuthAnswer> {
-  const { caller, baseUrl, signal } = asking
+function call(context: CallContext, request: AuthRequest, token?: string): Promise<AuthResponse> {
+  const { caller, baseUrl, signal } = context
   return caller.call(baseUrl, request, { token, signal })
 }
 
-function reasonOf(answer: AuthAnswer): AuthRefusal | undefined {
-  return answer.kind === 'refused' ? answer.reason : undefined
+function reasonOf(response: AuthResponse): AuthRefusal | undefined {
+  return response.kind === 'refused' ? response.reason : undefined
 }

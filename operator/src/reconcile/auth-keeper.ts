@@ -25,7 +25,7 @@ import {
   rootRecordIn,
 } from '../pki/passwords.ts'
 import { type Action, type AuthAction, describeAction } from './actions.ts'
-import { askAbout, changeAuth, passwordOf, type Passwords } from './auth-calls.ts'
+import { queryAuth, changeAuth, passwordOf, type Passwords } from './auth-calls.ts'
 import { headOf, withoutNulls } from './certificates.ts'
 import type { AuthObserved, Observed, PodFacts, Refusal } from './observed.ts'
 
@@ -39,10 +39,10 @@ const READ_SILENT_MS = 10_000
 /**
  * How long the last report substitutes for a missing one. An election does not change the users.
  */
-const REPORT_LIFE_MS = 90_000
+const REPORT_TTL_MS = 90_000
 /** After a rejection, auth changes pause for this long so that other work can proceed. */
 const HELD_MS = 5000
-const REFUSAL_LIFE_MS = 60_000
+const REFUSAL_TTL_MS = 60_000
 
 type Seen = Pick<Observed, 'cluster' | 'pods' | 'statusCache'>
 
@@ -51,9 +51,9 @@ interface Found {
   readonly passwords: Passwords
 }
 
-interface Remembered extends Found {
+interface CacheEntry extends Found {
   /** The serialized `spec.auth` for which this was read. */
-  readonly wish: string
+  readonly specKey: string
   readonly untilMs: number
   /** When a member sent `facts.report`. Undefined once this process has made a change. */
   readonly reportedAtMs: number | undefined
@@ -65,22 +65,22 @@ interface AuthSecrets {
   /** `USER:PASSWORD` for the REST API. Without it, the operator relies on its certificate. */
   readonly login: string | undefined
   /** The cached observation of an earlier reconcile, if nothing had to be read. */
-  readonly remembered: Remembered | undefined
+  readonly remembered: CacheEntry | undefined
 }
 
-interface AuthKeeperOptions {
+interface AuthManagerOptions {
   readonly api: KubeApi
   readonly caller: AuthCaller
   readonly clock: Clock
 }
 
-export class AuthKeeper {
-  readonly #options: AuthKeeperOptions
+export class AuthManager {
+  readonly #options: AuthManagerOptions
   /** Both maps are keyed by the UID of the RaftCluster. */
-  readonly #remembered = new Map<string, Remembered>()
+  readonly #cache = new Map<string, CacheEntry>()
   readonly #refusals = new Map<string, Refusal & { readonly atMs: number }>()
 
-  constructor(options: AuthKeeperOptions) {
+  constructor(options: AuthManagerOptions) {
     this.#options = options
   }
 
@@ -95,23 +95,23 @@ export class AuthKeeper {
       this.forget(uid)
       return undefined
     }
-    const known = this.#remembered.get(uid)
-    const isFresh = known?.wish === wishOf(cluster) && this.#nowMs() < known.untilMs
+    const known = this.#cache.get(uid)
+    const isFresh = known?.specKey === specKeyOf(cluster) && this.#nowMs() < known.untilMs
     const found = isFresh ? known : await this.#readIfAllowed(cluster, signal)
     const { operator } = found.passwords
     const login = operator === undefined ? undefined : `${OPERATOR_USER}:${operator}`
     return { found, login, remembered: isFresh ? known : undefined }
   }
 
-  async look(secrets: AuthSecrets, seen: Seen, signal: AbortSignal): Promise<AuthObserved> {
+  async observe(secrets: AuthSecrets, seen: Seen, signal: AbortSignal): Promise<AuthObserved> {
     const { cluster } = seen
     const { uid } = cluster.metadata
     let known = secrets.remembered
     if (known === undefined) {
       const found = await this.#withReport(secrets.found, seen, signal)
-      const untilMs = this.#nowMs() + shelfLifeOf(cluster, found.facts)
-      known = { ...found, wish: wishOf(cluster), untilMs }
-      this.#remembered.set(uid, known)
+      const untilMs = this.#nowMs() + cacheTtlOf(cluster, found.facts)
+      known = { ...found, specKey: specKeyOf(cluster), untilMs }
+      this.#cache.set(uid, known)
     }
     return { ...known.facts, ...defined({ refusal: this.#refusalOf(uid) }) }
   }
@@ -123,7 +123,7 @@ export class AuthKeeper {
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { caller } = this.#options
-    const passwords = this.outdate(uid)
+    const passwords = this.invalidate(uid)
     const message = await changeAuth(action, { caller, baseUrl: action.baseUrl, passwords, signal })
     if (message === undefined) this.#refusals.delete(uid)
     else this.#refusals.set(uid, { what: describeAction(action), message, atMs: this.#nowMs() })
@@ -138,7 +138,7 @@ export class AuthKeeper {
   ): Promise<void> {
     const { api } = this.#options
     const { namespace, uid } = cluster.metadata
-    const data = recordOf(state, this.outdate(uid))
+    const data = recordOf(state, this.invalidate(uid))
     if (over !== undefined) {
       const options = { fieldManager: FIELD_MANAGER, preconditions: over, signal }
       await api.patch(SECRETS, { namespace, name }, { data }, options)
@@ -154,15 +154,15 @@ export class AuthKeeper {
    * Invalidates the cache for the next reconcile, and returns the passwords for which the current
    * plan was made.
    */
-  outdate(uid: string): Passwords {
-    const known = this.#remembered.get(uid)
+  invalidate(uid: string): Passwords {
+    const known = this.#cache.get(uid)
     if (known === undefined) return {}
-    this.#remembered.set(uid, { ...known, untilMs: -Infinity, reportedAtMs: undefined })
+    this.#cache.set(uid, { ...known, untilMs: -Infinity, reportedAtMs: undefined })
     return known.passwords
   }
 
   forget(uid: string): void {
-    this.#remembered.delete(uid)
+    this.#cache.delete(uid)
     this.#refusals.delete(uid)
   }
 
@@ -203,9 +203,9 @@ export class AuthKeeper {
     { facts, passwords }: Found,
     seen: Seen,
     signal: AbortSignal,
-  ): Promise<Found & Pick<Remembered, 'reportedAtMs'>> {
+  ): Promise<Found & Pick<CacheEntry, 'reportedAtMs'>> {
     const { spec, metadata } = seen.cluster
-    const known = this.#remembered.get(metadata.uid)
+    const known = this.#cache.get(metadata.uid)
     const isNeeded = spec.auth?.enabled === true || facts.record?.isBegun === true
     const pod = isNeeded ? leaderOf(seen) : undefined
     const baseUrl = pod === undefined ? undefined : memberBaseUrl(pod, PORTS.client)
@@ -218,19 +218,19 @@ export class AuthKeeper {
       // The root password is never sent without TLS.
       const sent = pod.isSecure === true ? passwords : defined({ operator: passwords.operator })
       const { caller } = this.#options
-      const answer = await askAbout({ caller, baseUrl, passwords: sent, signal }, before)
-      if ('isEnabled' in answer) {
-        const told = { ...facts, asked: pod.name, report: answer }
-        return { facts: told, passwords, reportedAtMs: this.#nowMs() }
+      const response = await queryAuth({ caller, baseUrl, passwords: sent, signal }, before)
+      if ('isEnabled' in response) {
+        const withReport = { ...facts, asked: pod.name, report: response }
+        return { facts: withReport, passwords, reportedAtMs: this.#nowMs() }
       }
-      silence = `${pod.name}: ${answer.silence}`
+      silence = `${pod.name}: ${response.silence}`
     }
-    const isStanding = reportedAtMs !== undefined && this.#nowMs() - reportedAtMs < REPORT_LIFE_MS
-    const report = isStanding ? before : undefined
+    const isReusable = reportedAtMs !== undefined && this.#nowMs() - reportedAtMs < REPORT_TTL_MS
+    const report = isReusable ? before : undefined
     return {
       facts: { ...facts, ...defined({ report, silence }) },
       passwords,
-      reportedAtMs: isStanding ? reportedAtMs : undefined,
+      reportedAtMs: isReusable ? reportedAtMs : undefined,
     }
   }
 
@@ -239,7 +239,7 @@ export class AuthKeeper {
     if (refusal === undefined) return undefined
     const { what, message, atMs } = refusal
     const ageMs = this.#nowMs() - atMs
-    return ageMs < REFUSAL_LIFE_MS ? { what, message, isRecent: ageMs < HELD_MS } : undefined
+    return ageMs < REFUSAL_TTL_MS ? { what, message, isRecent: ageMs < HELD_MS } : undefined
   }
 
   #nowMs(): number {
@@ -247,7 +247,7 @@ export class AuthKeeper {
   }
 }
 
-function wishOf({ spec }: RaftCluster): string {
+function specKeyOf({ spec }: RaftCluster): string {
   return JSON.stringify(spec.auth ?? {})
 }
 
@@ -262,7 +262,7 @@ function leaderOf({ pods, statusCache }: Seen): PodFacts | undefined {
   return pods.find(({ name }) => name === leading[0]?.name)
 }
 
-function shelfLifeOf({ spec }: RaftCluster, { record, report, silence }: AuthObserved): number {
+function cacheTtlOf({ spec }: RaftCluster, { record, report, silence }: AuthObserved): number {
   if (silence !== undefined) return READ_SILENT_MS
   const isAsWanted =
     spec.auth?.enabled === true

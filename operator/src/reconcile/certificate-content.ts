@@ -11,16 +11,16 @@ import {
 } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { KubeError } from '../kube/errors.ts'
-import { isAsJudged, readGivenAuthority } from '../pki/given.ts'
+import { isAsValidated, readProvidedCa } from '../pki/given.ts'
 import {
-  givenTrustOf,
+  providedTrustOf,
   leafOf,
-  newAuthority,
+  newCa,
   newLeaf,
-  nextAuthority,
-  promotedAuthority,
-  readAuthority,
-  redatedAuthority,
+  nextCa,
+  promotedCa,
+  readCa,
+  redatedCa,
   type SecretData,
   trustOf,
   withoutPrevious,
@@ -71,15 +71,15 @@ export function isOutdated(action: CertificateAction, found: FoundSecrets): bool
     const { uid, resourceVersion } = basis?.metadata ?? {}
     if (uid !== over?.uid || resourceVersion !== over?.resourceVersion) return true
   }
-  if ('given' in order) return given === undefined || !isAsJudged(given, order.given)
+  if ('given' in order) return given === undefined || !isAsValidated(given, order.given)
   const from = sourceOf(action)
-  return from !== undefined && readGivenAuthority(from, given).certificate === undefined
+  return from !== undefined && readProvidedCa(from, given).certificate === undefined
 }
 
 export function contentOf({ order }: CertificateAction, found: FoundSecrets): Written {
   const { cluster, authority, given, basis, nowMs } = found
-  const { namespace, name, annotations: wishes } = cluster.metadata
-  const whose = `${namespace}/${name}`
+  const { namespace, name, annotations: clusterAnnotations } = cluster.metadata
+  const clusterName = `${namespace}/${name}`
   const since = {
     [CERTIFICATES_SINCE_ANNOTATION]: `${new Date(nowMs).toISOString().slice(0, 19)}Z`,
   }
@@ -87,18 +87,18 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
   const beside = isBeside ? basis : undefined
   if (order.kind === 'newAuthority') {
     // A new CA satisfies any rotation request that predates it.
-    const wish = wishes?.[ROTATE_ANNOTATION]
+    const wish = clusterAnnotations?.[ROTATE_ANNOTATION]
     const rotated = wish === undefined ? {} : { [ROTATE_ANNOTATION]: wish }
     const annotations = { ...since, ...rotated, ...markOf(order.from) }
-    return { data: newAuthority(whose, nowMs, given), annotations }
+    return { data: newCa(clusterName, nowMs, given), annotations }
   }
   if (order.kind === 'givenLeaf' || order.kind === 'givenTrust') {
     if (given === undefined) throw new KubeError('conflict', 'the provided certificate is missing')
     const leaf = order.kind === 'givenLeaf' ? leafOf(given) : {}
     const annotations = { ...since, ...markOf(order.given.secret) }
-    return { data: { ...leaf, ...givenTrustOf(given, beside) }, annotations }
+    return { data: { ...leaf, ...providedTrustOf(given, beside) }, annotations }
   }
-  if (authority === undefined || readAuthority(authority) === undefined) {
+  if (authority === undefined || readCa(authority) === undefined) {
     throw new KubeError('conflict', "the cluster's CA is missing")
   }
   switch (order.kind) {
@@ -106,16 +106,16 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
       const rotated = order.wish === undefined ? {} : { [ROTATE_ANNOTATION]: order.wish }
       const mark = order.from === undefined ? UNMARKED : markOf(order.from)
       return {
-        data: nextAuthority(whose, nowMs, given),
+        data: nextCa(clusterName, nowMs, given),
         annotations: { ...since, ...rotated, ...mark },
       }
     }
     case 'promoteAuthority':
-      return { data: promotedAuthority(authority), annotations: since }
+      return { data: promotedCa(authority), annotations: since }
     case 'forgetPrevious':
       return { data: withoutPrevious(), annotations: since }
     case 'redateAuthority':
-      return { data: redatedAuthority(authority, order.field, nowMs), annotations: since }
+      return { data: redatedCa(authority, order.field, nowMs), annotations: since }
     case 'leaf':
     case 'trust': {
       const leaf = order.kind === 'leaf' ? newLeaf(authority, order.leaf, nowMs) : {}

@@ -2,7 +2,7 @@
 // clear who must act. This module only reads.
 
 import { defined } from '../../../lib/defined.ts'
-import { givenAuthority, issuerOf, requestName } from '../api/certificates.ts'
+import { providedCaSecret, issuerOf, requestName } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { belongsTo, isControlledBy, TAKEN_FROM_ANNOTATION } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
@@ -11,19 +11,19 @@ import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { RequestFacts } from './observed.ts'
 
-interface Look {
+interface ReadContext {
   readonly api: KubeApi
   readonly signal: AbortSignal
 }
 
 /** Returns undefined for a cluster that does not use cert-manager. */
-export async function lookAtRequest(
+export async function observeRequest(
   cluster: RaftCluster,
-  look: Look,
+  context: ReadContext,
 ): Promise<RequestFacts | undefined> {
   if (issuerOf(cluster) === undefined) return undefined
   const { namespace, name } = cluster.metadata
-  const { api, signal } = look
+  const { api, signal } = context
   try {
     const live = await api.get(CERTIFICATES, { namespace, name: requestName(name) }, { signal })
     // Either the object or its kind is missing, and only a list request can tell which.
@@ -32,7 +32,7 @@ export async function lookAtRequest(
       const problem = `Certificate ${requestName(name)} does not belong to this RaftCluster`
       return { problem, isBlocked: true }
     }
-    const problem = await troubleOf(cluster, live, look)
+    const problem = await certificateProblemOf(cluster, live, context)
     return {
       ...defined({ live, problem }),
       isBlocked: false,
@@ -52,19 +52,19 @@ export async function lookAtRequest(
  * Returns the leftover Certificate of a cluster whose CA used to come from cert-manager. Only such
  * a cluster costs a request. The Certificate is kept if the spec names the Secret that it produces.
  */
-export async function lookAtFormerRequest(
+export async function observeFormerRequest(
   cluster: RaftCluster,
   authority: KubeObject | undefined,
-  { api, signal }: Look,
+  { api, signal }: ReadContext,
 ): Promise<RequestFacts['live']> {
   const { namespace, name, uid } = cluster.metadata
   const request = requestName(name)
   const takenFrom = authority?.metadata.annotations?.[TAKEN_FROM_ANNOTATION]
-  if (takenFrom !== request || givenAuthority(cluster) === request) return undefined
+  if (takenFrom !== request || providedCaSecret(cluster) === request) return undefined
   try {
     const live = await api.get(CERTIFICATES, { namespace, name: request }, { signal })
-    const isGoing = live?.metadata.deletionTimestamp !== undefined
-    return live === undefined || isGoing || !isControlledBy(live, uid) ? undefined : live
+    const isDeleting = live?.metadata.deletionTimestamp !== undefined
+    return live === undefined || isDeleting || !isControlledBy(live, uid) ? undefined : live
   } catch (error) {
     // Without the permission, the Certificate stays until it is garbage-collected with the
     // RaftCluster.
@@ -74,22 +74,22 @@ export async function lookAtFormerRequest(
 }
 
 /** Returns why the Certificate is not ready, preferring a problem with its issuer. */
-async function troubleOf(
+async function certificateProblemOf(
   cluster: RaftCluster,
   live: KubeObject | undefined,
-  look: Look,
+  context: ReadContext,
 ): Promise<string | undefined> {
   if (live !== undefined && readinessOf(live)?.status === 'True') return undefined
-  const issuer = await issuerTrouble(cluster, look)
+  const issuer = await issuerProblemOf(cluster, context)
   if (issuer !== undefined) return issuer
   if (live === undefined) return undefined
-  const said = readinessOf(live)?.message ?? 'cert-manager has not processed it yet'
-  return `Certificate ${live.metadata.name} is not ready: ${said}`
+  const detail = readinessOf(live)?.message ?? 'cert-manager has not processed it yet'
+  return `Certificate ${live.metadata.name} is not ready: ${detail}`
 }
 
-async function issuerTrouble(
+async function issuerProblemOf(
   cluster: RaftCluster,
-  { api, signal }: Look,
+  { api, signal }: ReadContext,
 ): Promise<string | undefined> {
   const { name, kind } = issuerOf(cluster)!
   const [type, namespace] =

@@ -5,9 +5,9 @@
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import {
-  authorityName,
-  givenAuthority,
-  givenNeeds,
+  caSecretName,
+  providedCaSecret,
+  providedNeeds,
   issuerOf,
   leafName,
   leavesOf,
@@ -28,8 +28,8 @@ import type { RaftCluster } from '../api/raft-cluster.ts'
 import { SECRETS } from '../api/resource-types.ts'
 import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
-import { readGivenAuthority, readGivenSecrets } from '../pki/given.ts'
-import { ReadSecrets } from '../pki/read-secrets.ts'
+import { readProvidedCa, readProvidedSecrets } from '../pki/given.ts'
+import { ParsedSecrets } from '../pki/read-secrets.ts'
 import type { PlannedEvent } from './actions.ts'
 import {
   basisOf,
@@ -40,14 +40,14 @@ import {
   sourceOf,
   type Written,
 } from './certificate-content.ts'
-import { lookAtFormerRequest, lookAtRequest } from './certificate-request.ts'
+import { observeFormerRequest, observeRequest } from './certificate-request.ts'
 import type { SecretFacts, TlsObserved } from './observed.ts'
 
 const READ_AGAIN_MS = 30_000
 /** The cache lifetime while the operator waits for the user or cert-manager. */
 const READ_WAITING_MS = 3000
 
-interface Remembered {
+interface CacheEntry {
   readonly atMs: number
   /** Identifies the Secrets that were read, because a changed spec may need others. */
   readonly names: string
@@ -77,40 +77,40 @@ interface CertificatesOptions {
 export class Certificates {
   readonly #options: CertificatesOptions
   /** Keyed by the UID of the RaftCluster. */
-  readonly #remembered = new Map<string, Remembered>()
+  readonly #cache = new Map<string, CacheEntry>()
   /** Keyed by the UID of the RaftCluster. */
-  readonly #parsed = new Map<string, ReadSecrets>()
+  readonly #parsed = new Map<string, ParsedSecrets>()
 
   constructor(options: CertificatesOptions) {
     this.#options = options
   }
 
   /** Returns undefined for a cluster without certificates. */
-  async look(
+  async observe(
     cluster: RaftCluster,
     options: {
       /**
        * True if any pod uses TLS. The operator then needs its certificate, whatever the spec says
        * now.
        */
-      readonly isAsked: boolean
+      readonly hasTlsPods: boolean
       readonly signal: AbortSignal
     },
   ): Promise<CertificatesFound | undefined> {
     const uses = usesOf(cluster, options)
     const { uid } = cluster.metadata
     if (uses.length === 0) return undefined
-    const known = this.#remembered.get(uid)
-    const isNew = known !== undefined && this.#nowMs() - known.atMs < shelfLifeOf(known.found)
+    const known = this.#cache.get(uid)
+    const isNew = known !== undefined && this.#nowMs() - known.atMs < cacheTtlOf(known.found)
     const isSame = known?.names === namesOf(cluster, uses)
     if (isNew && isSame) return known.found
     const found = await this.#readIfAllowed(cluster, uses, options.signal)
-    this.#remembered.set(uid, { atMs: this.#nowMs(), names: namesOf(cluster, uses), found })
+    this.#cache.set(uid, { atMs: this.#nowMs(), names: namesOf(cluster, uses), found })
     return found
   }
 
   forget(uid: string): void {
-    this.#remembered.delete(uid)
+    this.#cache.delete(uid)
     this.#parsed.delete(uid)
   }
 
@@ -122,9 +122,9 @@ export class Certificates {
   ): Promise<readonly PlannedEvent[]> {
     const { clock } = this.#options
     const { namespace, name, uid } = cluster.metadata
-    this.#remembered.delete(uid)
+    this.#cache.delete(uid)
     // The basis is often the CA's Secret. It is read once, so that the version that is checked is the one that is used.
-    const names = [authorityName(name), sourceOf(action), basisOf(action)]
+    const names = [caSecretName(name), sourceOf(action), basisOf(action)]
     const distinct = [...new Set(names)].filter((secret) => secret !== undefined)
     const secrets = await this.#readEach(namespace, distinct, signal)
     const [authority, given, basis] = names.map((secret) =>
@@ -197,38 +197,37 @@ export class Certificates {
     const { namespace, name, uid } = cluster.metadata
     const { api, clock } = this.#options
     const get = (secret: string) => this.#get(namespace, secret, signal)
-    const needs = givenNeeds(cluster)
-    const wanted = issuerOf(cluster) === undefined ? undefined : givenAuthority(cluster)
-    const [request, authority, asked, secrets, ...leaves] = await Promise.all([
-      lookAtRequest(cluster, { api, signal }),
-      get(authorityName(name)),
+    const needs = providedNeeds(cluster)
+    const wanted = issuerOf(cluster) === undefined ? undefined : providedCaSecret(cluster)
+    const [request, authority, issued, secrets, ...leaves] = await Promise.all([
+      observeRequest(cluster, { api, signal }),
+      get(caSecretName(name)),
       wanted === undefined ? undefined : get(wanted),
       this.#readEach(namespace, [...new Set(needs.map(({ secret }) => secret))], signal),
       ...uses.map(async (use) => [use, await get(leafName(name, use))] as const),
     ])
-    const former = await lookAtFormerRequest(cluster, authority, { api, signal })
+    const former = await observeFormerRequest(cluster, authority, { api, signal })
     const given =
       needs.length === 0
         ? undefined
-        : readGivenSecrets(
+        : readProvidedSecrets(
             needs.map((need) => ({ need, secret: secrets.get(need.secret) })),
             clock.wallMs(),
           )
-    const authorityGiven =
-      wanted === undefined ? given?.authority : readGivenAuthority(wanted, asked)
-    const there = leaves.flatMap(([use, secret]) =>
+    const providedCa = wanted === undefined ? given?.authority : readProvidedCa(wanted, issued)
+    const existing = leaves.flatMap(([use, secret]) =>
       secret === undefined ? [] : [[use, secret] as const],
     )
-    const own = there.find(([use]) => use === 'operator')?.[1]
-    const parsed = this.#parsed.get(uid) ?? new ReadSecrets()
+    const own = existing.find(([use]) => use === 'operator')?.[1]
+    const parsed = this.#parsed.get(uid) ?? new ParsedSecrets()
     this.#parsed.set(uid, parsed)
     return {
       facts: {
-        ...(authority === undefined ? {} : { authority: authorityOf(authority, cluster, parsed) }),
-        ...defined({ request, formerRequest: former, given: authorityGiven }),
+        ...(authority === undefined ? {} : { authority: caFactsOf(authority, cluster, parsed) }),
+        ...defined({ request, formerRequest: former, given: providedCa }),
         ...(given?.leaves === undefined ? {} : { givenLeaves: given.leaves }),
         leaves: Object.fromEntries(
-          there.map(([use, secret]) => [
+          existing.map(([use, secret]) => [
             use,
             {
               ...headOf(secret, cluster),
@@ -266,26 +265,26 @@ export class Certificates {
  * Lists the certificates to read. Pods can outlive a spec with TLS, and the operator then reaches
  * them with its existing certificate.
  */
-function usesOf(cluster: RaftCluster, { isAsked }: { readonly isAsked: boolean }) {
+function usesOf(cluster: RaftCluster, { hasTlsPods }: { readonly hasTlsPods: boolean }) {
   const uses = leavesOf(cluster).map(({ use }) => use)
-  return isAsked && !uses.includes('operator') ? [...uses, 'operator' as const] : uses
+  return hasTlsPods && !uses.includes('operator') ? [...uses, 'operator' as const] : uses
 }
 
-function shelfLifeOf({ facts }: CertificatesFound): number {
+function cacheTtlOf({ facts }: CertificatesFound): number {
   const { forbidden, given, givenLeaves = {}, request } = facts
   const leaf = Object.values(givenLeaves).find(({ problem }) => problem !== undefined)
-  const trouble = forbidden ?? (facts.givenLeaves ? leaf : given)?.problem ?? request?.problem
-  return trouble === undefined ? READ_AGAIN_MS : READ_WAITING_MS
+  const anyProblem = forbidden ?? (facts.givenLeaves ? leaf : given)?.problem ?? request?.problem
+  return anyProblem === undefined ? READ_AGAIN_MS : READ_WAITING_MS
 }
 
 function namesOf(cluster: RaftCluster, uses: readonly LeafUse[]): string {
-  return JSON.stringify([givenNeeds(cluster), issuerOf(cluster), uses])
+  return JSON.stringify([providedNeeds(cluster), issuerOf(cluster), uses])
 }
 
-function authorityOf(
+function caFactsOf(
   secret: KubeObject,
   cluster: RaftCluster,
-  parsed: ReadSecrets,
+  parsed: ParsedSecrets,
 ): NonNullable<TlsObserved['authority']> {
   const facts = parsed.authority(secret)
   const { annotations } = secret.metadata

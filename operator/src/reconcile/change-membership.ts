@@ -2,7 +2,7 @@
 // result, not thrown, because the next reconcile observes the cluster again.
 
 import { unreachable } from '../../../lib/assert.ts'
-import type { ChangeAnswer, MembershipCaller } from '../member-client/member-client.ts'
+import type { ChangeResponse, MembershipCaller } from '../member-client/member-client.ts'
 import { type Action, describeChange, type MembershipChange, type PlannedEvent } from './actions.ts'
 
 type Change = Extract<Action, { type: 'changeMembership' }>
@@ -22,15 +22,15 @@ export async function changeMembership(
 ): Promise<ChangeOutcome> {
   const { baseUrl, change, expectedEpoch } = action
   const options = { expectedEpoch, signal }
-  const answer =
+  const response =
     change.type === 'add'
       ? await addUnused(change, (incarnation) =>
           caller.change(baseUrl, { ...change, incarnation }, options),
         )
       : await caller.change(baseUrl, change, options)
-  if (answer.kind === 'done') return { events: [eventOf(action)] }
-  const what = answer.kind === 'refused' ? `refused, ${answer.code}: ` : ''
-  return { events: [], refusal: `${what}${answer.detail}` }
+  if (response.kind === 'done') return { events: [eventOf(action)] }
+  const what = response.kind === 'refused' ? `refused, ${response.code}: ` : ''
+  return { events: [], refusal: `${what}${response.detail}` }
 }
 
 /**
@@ -39,13 +39,13 @@ export async function changeMembership(
  */
 async function addUnused(
   change: Extract<MembershipChange, { type: 'add' }>,
-  ask: (incarnation: number) => Promise<ChangeAnswer>,
-): Promise<ChangeAnswer> {
+  send: (incarnation: number) => Promise<ChangeResponse>,
+): Promise<ChangeResponse> {
   const end = change.incarnation + INCARNATIONS_TRIED_MAX
   for (let incarnation = change.incarnation; incarnation < end; incarnation += 1) {
-    const answer = await ask(incarnation)
-    const isUsedUp = answer.kind === 'refused' && answer.reason === 'removed'
-    if (!isUsedUp) return answer
+    const response = await send(incarnation)
+    const isUsedUp = response.kind === 'refused' && response.reason === 'removed'
+    if (!isUsedUp) return response
   }
   return { kind: 'refused', code: 'MEMBERSHIP_CONFLICT', detail: 'no incarnation is left' }
 }

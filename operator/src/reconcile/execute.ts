@@ -16,7 +16,7 @@ import { STOP_POD_PATCH } from '../api/job-pod.ts'
 import type { ResourceType } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { PODS, RAFT_CLUSTERS, STATEFUL_SETS, VOLUME_CLAIMS } from '../api/resource-types.ts'
-import { isKubeError, KubeError, saidBy } from '../kube/errors.ts'
+import { isKubeError, KubeError, serverMessageOf } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedObjects } from './applied.ts'
@@ -130,7 +130,8 @@ async function growClaim(
       spec: { resources: { requests: { storage: action.size } } },
     })
   } catch (error) {
-    if (!isKubeError(error, 'forbidden') || !/must support resize/.test(saidBy(error))) throw error
+    if (!isKubeError(error, 'forbidden') || !/must support resize/.test(serverMessageOf(error)))
+      throw error
     const annotations = { [NOT_EXPANDABLE_ANNOTATION]: 'true' }
     await patchNamed(context, VOLUME_CLAIMS, action, { metadata: { annotations } })
   }
@@ -140,10 +141,10 @@ async function growClaim(
 async function patchNamed(
   { api, cluster, signal }: ExecuteContext,
   type: ResourceType,
-  meant: { readonly name: string; readonly uid: string; readonly resourceVersion?: string },
+  target: { readonly name: string; readonly uid: string; readonly resourceVersion?: string },
   patch: Readonly<Record<string, unknown>>,
 ): Promise<void> {
-  const { name, uid, resourceVersion } = meant
+  const { name, uid, resourceVersion } = target
   const preconditions = { uid, ...defined({ resourceVersion }) }
   const { namespace } = cluster.metadata
   const options = { fieldManager: FIELD_MANAGER, preconditions, signal }

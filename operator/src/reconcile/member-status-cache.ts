@@ -6,7 +6,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
-import type { MemberAnswer, MemberClient } from '../member-client/member-client.ts'
+import type { MemberResponse, MemberClient } from '../member-client/member-client.ts'
 import type { MemberReport, MemberObservation, PodFacts, StorageReport } from './observed.ts'
 
 /**
@@ -14,9 +14,9 @@ import type { MemberReport, MemberObservation, PodFacts, StorageReport } from '.
  * others' reports, especially the name of a new leader. Its response is still cached when it
  * arrives.
  */
-const PATIENCE_MS = 500
+const RESPONSE_WAIT_MS = 500
 
-interface Remembered {
+interface CacheEntry {
   readonly podUid: string
   readonly report: MemberReport
   readonly seenAtMs: number
@@ -28,7 +28,7 @@ type MembershipFileReport = NonNullable<MemberReport['membershipFile']>
 type ConfigFileReport = NonNullable<MemberReport['configFile']>
 type PeerReport = MemberReport['peers'][number]
 
-type Answer =
+type QueryResult =
   | { readonly kind: 'answered'; readonly report: MemberReport }
   /** `gone` means that the member is not listening there, so its earlier report is discarded. */
   | { readonly kind: 'silent' | 'gone'; readonly silence: string }
@@ -45,49 +45,49 @@ export class MemberStatusCache {
    * Keyed by the UID of the RaftCluster, then by member name. The number of members bounds its
    * size.
    */
-  readonly #remembered = new Map<string, Map<string, Remembered>>()
+  readonly #cache = new Map<string, Map<string, CacheEntry>>()
 
   constructor(options: MemberStatusCacheOptions) {
     this.#options = options
   }
 
-  async look(
+  async observe(
     clusterUid: string,
     pods: readonly PodFacts[],
     signal: AbortSignal,
   ): Promise<readonly MemberObservation[]> {
-    const remembered = this.#remembered.get(clusterUid) ?? new Map<string, Remembered>()
-    this.#remembered.set(clusterUid, remembered)
-    for (const [name, { podUid }] of remembered) {
-      if (!pods.some((pod) => pod.name === name && pod.uid === podUid)) remembered.delete(name)
+    const cache = this.#cache.get(clusterUid) ?? new Map<string, CacheEntry>()
+    this.#cache.set(clusterUid, cache)
+    for (const [name, { podUid }] of cache) {
+      if (!pods.some((pod) => pod.name === name && pod.uid === podUid)) cache.delete(name)
     }
-    return await Promise.all(pods.map((pod) => this.#lookAt(pod, remembered, signal)))
+    return await Promise.all(pods.map((pod) => this.#observePod(pod, cache, signal)))
   }
 
   forget(clusterUid: string): void {
-    this.#remembered.delete(clusterUid)
+    this.#cache.delete(clusterUid)
   }
 
-  async #lookAt(
+  async #observePod(
     pod: PodFacts,
-    remembered: Map<string, Remembered>,
+    cache: Map<string, CacheEntry>,
     signal: AbortSignal,
   ): Promise<MemberObservation> {
     const { name, uid } = pod
     const askedAtMs = this.#options.clock.monotonicMs()
-    const asking = this.#ask(pod, signal).then((answer) => {
-      if (answer.kind === 'answered') {
+    const pending = this.#query(pod, signal).then((response) => {
+      if (response.kind === 'answered') {
         const seenAtMs = this.#options.clock.monotonicMs()
-        remembered.set(name, { podUid: uid, report: answer.report, seenAtMs })
-      } else if (answer.kind === 'gone') {
-        remembered.delete(name)
+        cache.set(name, { podUid: uid, report: response.report, seenAtMs })
+      } else if (response.kind === 'gone') {
+        cache.delete(name)
       }
-      return answer
+      return response
     })
-    const answer = remembered.has(name) ? await this.#soon(asking) : await asking
-    if (answer.kind === 'answered') return { name, report: answer.report, ageSeconds: 0 }
-    const { silence } = answer
-    const known = remembered.get(name)
+    const response = cache.has(name) ? await this.#withShortTimeout(pending) : await pending
+    if (response.kind === 'answered') return { name, report: response.report, ageSeconds: 0 }
+    const { silence } = response
+    const known = cache.get(name)
     if (known === undefined) return { name, ageSeconds: 0, silence }
     const nowMs = this.#options.clock.monotonicMs()
     known.silentSinceMs ??= askedAtMs
@@ -96,44 +96,44 @@ export class MemberStatusCache {
     return { name, report: known.report, ageSeconds, silentSeconds, silence }
   }
 
-  async #soon(asking: Promise<Answer>): Promise<Answer> {
-    const { promise, resolve } = Promise.withResolvers<Answer>()
-    const timer = this.#options.timers.after(PATIENCE_MS, () => {
+  async #withShortTimeout(pending: Promise<QueryResult>): Promise<QueryResult> {
+    const { promise, resolve } = Promise.withResolvers<QueryResult>()
+    const timer = this.#options.timers.after(RESPONSE_WAIT_MS, () => {
       resolve({ kind: 'silent', silence: 'no answer yet' })
     })
     try {
-      return await Promise.race([asking, promise])
+      return await Promise.race([pending, promise])
     } finally {
       timer.cancel()
     }
   }
 
-  async #ask(pod: PodFacts, signal: AbortSignal): Promise<Answer> {
+  async #query(pod: PodFacts, signal: AbortSignal): Promise<QueryResult> {
     const baseUrl = memberBaseUrl(pod)
     if (baseUrl === undefined) return { kind: 'gone', silence: 'its pod has no address' }
     const { client } = this.#options
     const first = await client.status(baseUrl, { signal })
     // A keep-alive connection breaks when the process exits, but also after being idle too long.
     const isBroken = first.kind === 'silent' && first.reason === 'failed'
-    return answerOf(pod, isBroken ? await client.status(baseUrl, { signal }) : first)
+    return resultOf(pod, isBroken ? await client.status(baseUrl, { signal }) : first)
   }
 }
 
-function answerOf(pod: PodFacts, answer: MemberAnswer): Answer {
-  if (answer.kind === 'answered') {
-    if (answer.status.name === pod.name) {
-      return { kind: 'answered', report: reportOf(answer.status) }
+function resultOf(pod: PodFacts, response: MemberResponse): QueryResult {
+  if (response.kind === 'answered') {
+    if (response.status.name === pod.name) {
+      return { kind: 'answered', report: reportOf(response.status) }
     }
     return {
       kind: 'gone',
-      silence: `another member, ${answer.status.name}, responds at its address`,
+      silence: `another member, ${response.status.name}, responds at its address`,
     }
   }
-  const isGone = answer.reason === 'refused' || answer.reason === 'failed'
-  return { kind: isGone ? 'gone' : 'silent', silence: SILENCES[answer.reason](answer.detail) }
+  const isGone = response.reason === 'refused' || response.reason === 'failed'
+  return { kind: isGone ? 'gone' : 'silent', silence: SILENCES[response.reason](response.detail) }
 }
 
-type Silence = Extract<MemberAnswer, { kind: 'silent' }>['reason']
+type Silence = Extract<MemberResponse, { kind: 'silent' }>['reason']
 
 /** `detail` is a system error code or a description. */
 const SILENCES: Readonly<Record<Silence, (detail: string) => string>> = {

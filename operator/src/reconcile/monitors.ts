@@ -8,7 +8,7 @@ import { conditionOf } from '../api/conditions.ts'
 import type { ResourceType } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { POD_MONITORS, PROMETHEUS_RULES } from '../api/resource-types.ts'
-import { isKubeError, saidBy } from '../kube/errors.ts'
+import { isKubeError, serverMessageOf } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { MonitorFacts, MonitorsObserved } from './observed.ts'
 
@@ -41,7 +41,7 @@ interface Refused {
   readonly unread?: Found
 }
 
-interface Remembered {
+interface CacheEntry {
   readonly atMs: number
   readonly generation: number
   readonly found: Found
@@ -50,7 +50,7 @@ interface Remembered {
 export class Monitors {
   readonly #options: { readonly api: KubeApi; readonly clock: Clock }
   /** Keyed by the UID of the RaftCluster and the kind. */
-  readonly #remembered = new Map<string, Remembered>()
+  readonly #cache = new Map<string, CacheEntry>()
   /** Keyed by the UID of the RaftCluster and the kind. */
   readonly #refused = new Map<string, Refused>()
   /** Keyed by kind, or by namespace and kind. */
@@ -61,11 +61,11 @@ export class Monitors {
   }
 
   /** Returns undefined for a cluster that neither has nor requests monitors. */
-  async look(cluster: RaftCluster, signal: AbortSignal): Promise<MonitorsObserved | undefined> {
+  async observe(cluster: RaftCluster, signal: AbortSignal): Promise<MonitorsObserved | undefined> {
     const { podMonitor, prometheusRule } = cluster.spec.monitoring
     const isWanted = podMonitor.enabled || prometheusRule.enabled
-    const isTold = conditionOf(cluster.status.conditions, 'MonitoringReady') !== undefined
-    if (!isWanted && !isTold) {
+    const hasCondition = conditionOf(cluster.status.conditions, 'MonitoringReady') !== undefined
+    if (!isWanted && !hasCondition) {
       this.forget(cluster.metadata.uid)
       return undefined
     }
@@ -78,14 +78,14 @@ export class Monitors {
   /** Call this when the cluster is gone or has no monitors. */
   forget(uid: string): void {
     for (const type of [POD_MONITORS, PROMETHEUS_RULES]) {
-      this.#remembered.delete(entryOf(uid, type))
+      this.#cache.delete(entryOf(uid, type))
       this.#refused.delete(entryOf(uid, type))
     }
   }
 
   /** Drops the cached copy after the object was written or deleted, or after a write conflict. */
   written({ metadata: { uid } }: RaftCluster, type: ResourceType): void {
-    this.#remembered.delete(entryOf(uid, type))
+    this.#cache.delete(entryOf(uid, type))
     this.#refused.delete(entryOf(uid, type))
   }
 
@@ -117,7 +117,7 @@ export class Monitors {
     const problem = this.#missingOf(type.kind) ?? this.#missingOf(entryOf(namespace, type))
     if (problem !== undefined) return { problem }
     const entry = entryOf(uid, type)
-    const [known, refused] = [this.#remembered.get(entry), this.#refused.get(entry)]
+    const [known, refused] = [this.#cache.get(entry), this.#refused.get(entry)]
     if (known?.generation === generation && this.#isWithin(READ_AGAIN_MS, known.atMs)) {
       return known.found
     }
@@ -127,18 +127,18 @@ export class Monitors {
     const atMs = this.#options.clock.monotonicMs()
     try {
       const found = await this.#read(cluster, type, signal)
-      this.#remembered.set(entry, { atMs, generation, found })
+      this.#cache.set(entry, { atMs, generation, found })
       if (refused?.unread !== undefined) this.#refused.delete(entry)
       return found
     } catch (error) {
-      this.#remembered.delete(entry)
-      if (isKubeError(error, 'notFound')) return this.#misses(type.kind, 'NotInstalled')
+      this.#cache.delete(entry)
+      if (isKubeError(error, 'notFound')) return this.#recordMissing(type.kind, 'NotInstalled')
       if (isKubeError(error, 'forbidden')) {
-        return this.#misses(entryOf(namespace, type), 'Forbidden')
+        return this.#recordMissing(entryOf(namespace, type), 'Forbidden')
       }
       if (!isKubeError(error) || error.code === 'aborted') throw error
       const unread = known?.found ?? refused?.unread ?? {}
-      this.#refused.set(entry, { message: saidBy(error), atMs, generation, unread })
+      this.#refused.set(entry, { message: serverMessageOf(error), atMs, generation, unread })
       return unread
     }
   }
@@ -163,7 +163,7 @@ export class Monitors {
       : undefined
   }
 
-  #misses(entry: string, problem: Problem): Found {
+  #recordMissing(entry: string, problem: Problem): Found {
     for (const [other, { atMs }] of this.#missing) {
       if (!this.#isWithin(MISSING_AGAIN_MS, atMs)) this.#missing.delete(other)
     }

@@ -36,14 +36,14 @@ import { readJobPod } from './pod-facts.ts'
 /** Far more pods than a Job creates. */
 const PODS_MAX = 100
 
-interface Look extends EventQuery {
+interface ReadContext extends EventQuery {
   readonly caches: CacheSet
 }
 
 export async function observeData(
   cluster: RaftCluster,
   found: { readonly statefulSet: KubeObject | undefined; readonly claims: readonly ClaimFacts[] },
-  look: Look,
+  context: ReadContext,
 ): Promise<Pick<Observed, 'backups' | 'restore' | 'isClassMissing'>> {
   const { spec, status } = cluster
   const running = versionIn(found.statefulSet) ?? status.operation?.version
@@ -53,17 +53,20 @@ export async function observeData(
       : !isSameJson(releaseOf(spec), releaseIn(found.statefulSet))
   const isUpgrade = spec.backup !== undefined && isChange
   const beforeUpgrade = isUpgrade
-    ? await backupNamed(upgradeBackupName(cluster), cluster, look)
+    ? await backupNamed(upgradeBackupName(cluster), cluster, context)
     : undefined
-  const restore = await observeRestore(cluster, look)
+  const restore = await observeRestore(cluster, context)
   return {
-    backups: defined({ health: healthOf(cluster, look), beforeUpgrade }),
+    backups: defined({ health: healthOf(cluster, context), beforeUpgrade }),
     ...defined({ restore }),
-    ...((await isClassMissing(cluster, found.claims, look)) ? { isClassMissing: true } : {}),
+    ...((await isClassMissing(cluster, found.claims, context)) ? { isClassMissing: true } : {}),
   }
 }
 
-function healthOf({ metadata, status }: RaftCluster, { caches }: Look): BackupHealth | undefined {
+function healthOf(
+  { metadata, status }: RaftCluster,
+  { caches }: ReadContext,
+): BackupHealth | undefined {
   const [backups, schedules] = [caches.of(RAFT_BACKUPS), caches.of(RAFT_BACKUP_SCHEDULES)]
   if (!backups.hasSynced || !schedules.hasSynced) return undefined
   const isOurs = (object: KubeObject): boolean =>
@@ -78,7 +81,7 @@ function healthOf({ metadata, status }: RaftCluster, { caches }: Look): BackupHe
 async function backupNamed(
   name: string,
   { metadata }: RaftCluster,
-  { api, signal }: Look,
+  { api, signal }: ReadContext,
 ): Promise<RaftBackup | undefined> {
   const object = await api.get(RAFT_BACKUPS, { namespace: metadata.namespace, name }, { signal })
   return object === undefined ? undefined : readRaftBackup(object)
@@ -86,24 +89,24 @@ async function backupNamed(
 
 async function observeRestore(
   cluster: RaftCluster,
-  look: Look,
+  context: ReadContext,
 ): Promise<RestoreObserved | undefined> {
   const { spec, status, metadata } = cluster
-  const isComing = spec.bootstrap?.restore !== undefined && status.clusterId === undefined
-  if (!isComing && (status.restore?.phase ?? 'Completed') === 'Completed') return undefined
-  const name = isComing ? spec.bootstrap?.restore?.backupRef?.name : undefined
-  const backup = name === undefined ? undefined : await backupNamed(name, cluster, look)
+  const isPending = spec.bootstrap?.restore !== undefined && status.clusterId === undefined
+  if (!isPending && (status.restore?.phase ?? 'Completed') === 'Completed') return undefined
+  const name = isPending ? spec.bootstrap?.restore?.backupRef?.name : undefined
+  const backup = name === undefined ? undefined : await backupNamed(name, cluster, context)
   const names = [restoreCheckName(metadata.name), restoreJobName(metadata.name)]
-  const jobs = await Promise.all(names.map((job) => jobNamed(job, cluster, look)))
+  const jobs = await Promise.all(names.map((job) => jobNamed(job, cluster, context)))
   return { ...defined({ backup }), jobs: jobs.filter((job) => job !== undefined) }
 }
 
 async function jobNamed(
   name: string,
   { metadata }: RaftCluster,
-  look: Look,
+  context: ReadContext,
 ): Promise<JobFacts | undefined> {
-  const { api, namespace, signal } = look
+  const { api, namespace, signal } = context
   const job = await api.get(JOBS, { namespace, name }, { signal })
   if (job === undefined) return undefined
   const { uid = '', labels, annotations } = job.metadata
@@ -116,7 +119,7 @@ async function jobNamed(
   const results = pods.flatMap(({ said }) => parseBackupMessage(said) ?? [])
   const result = results.find((one) => one.result !== 'failed') ?? results[0]
   const state = stateOf(job)
-  const { refusal, warning } = state === 'Active' ? await jobObstacles(uid, items, look) : {}
+  const { refusal, warning } = state === 'Active' ? await jobObstacles(uid, items, context) : {}
   const problem = warning ?? pods[0]?.problem
   return {
     name,
@@ -150,7 +153,7 @@ function stateOf(job: KubeObject): JobFacts['state'] {
 async function isClassMissing(
   { spec }: RaftCluster,
   claims: readonly ClaimFacts[],
-  { api, signal }: Look,
+  { api, signal }: ReadContext,
 ): Promise<boolean> {
   const name = spec.storage.storageClassName
   const mayMove = claims.some(

@@ -11,7 +11,7 @@ import type { ClaimFacts, MemberObservation, NodeFacts, PodFacts } from './obser
 const HOST_LABEL = 'kubernetes.io/hostname'
 const LABEL_VALUE = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/
 
-interface Look {
+interface ReadContext {
   readonly api: KubeApi
   readonly signal: AbortSignal
 }
@@ -20,7 +20,7 @@ interface Look {
 export async function observeNodes(
   pods: readonly PodFacts[],
   statusCache: readonly MemberObservation[],
-  look: Look,
+  context: ReadContext,
 ): Promise<readonly NodeFacts[]> {
   const silent = pods.filter(
     (pod) =>
@@ -29,10 +29,10 @@ export async function observeNodes(
       statusCache.some(({ name, silence }) => name === pod.name && silence !== undefined),
   )
   const names = new Set(silent.flatMap(({ node }) => node ?? []))
-  return await Promise.all([...names].toSorted().map((name) => nodeOf(name, look)))
+  return await Promise.all([...names].toSorted().map((name) => nodeOf(name, context)))
 }
 
-async function nodeOf(name: string, { api, signal }: Look): Promise<NodeFacts> {
+async function nodeOf(name: string, { api, signal }: ReadContext): Promise<NodeFacts> {
   const node = await api.get(NODES, { namespace: '', name }, { signal })
   if (node === undefined) return { name, state: 'Gone' }
   const { conditions } = (node['status'] ?? {}) as {
@@ -56,26 +56,26 @@ async function nodeOf(name: string, { api, signal }: Look): Promise<NodeFacts> {
 export async function withStranded(
   claims: readonly ClaimFacts[],
   pods: readonly PodFacts[],
-  look: Look,
+  context: ReadContext,
 ): Promise<readonly ClaimFacts[]> {
   return await Promise.all(
     claims.map(async (claim) => {
       const pod = pods.find(({ ordinal }) => ordinal === claim.ordinal)
       const isWaiting = pod === undefined || pod.node === undefined
       if (claim.phase !== 'Bound' || claim.volume === undefined || !isWaiting) return claim
-      const volume = await look.api.get(
+      const volume = await context.api.get(
         VOLUMES,
         { namespace: '', name: claim.volume },
-        { signal: look.signal },
+        { signal: context.signal },
       )
       const hosts = volume === undefined ? [] : hostsOf(volume)
-      if (hosts.length === 0 || (await anyExists(hosts, look))) return claim
+      if (hosts.length === 0 || (await anyExists(hosts, context))) return claim
       return { ...claim, stranded: hosts.join(', ') }
     }),
   )
 }
 
-async function anyExists(hosts: readonly string[], { api, signal }: Look): Promise<boolean> {
+async function anyExists(hosts: readonly string[], { api, signal }: ReadContext): Promise<boolean> {
   const pages = await Promise.all(
     hosts.map((host) =>
       api.list(NODES, { labelSelector: `${HOST_LABEL}=${host}`, limit: 1, signal }),

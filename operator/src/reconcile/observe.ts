@@ -24,7 +24,7 @@ import {
 } from '../resources/children.ts'
 import type { RenderOptions } from '../resources/render.ts'
 import type { Archivers } from './archivers.ts'
-import type { AuthKeeper } from './auth-keeper.ts'
+import type { AuthManager } from './auth-keeper.ts'
 import type { Certificates } from './certificates.ts'
 import { hasOldDomain } from './facts/domain.ts'
 import type { Monitors } from './monitors.ts'
@@ -48,7 +48,7 @@ export interface ObserveOptions {
   readonly clock: Clock
   readonly render: RenderOptions
   readonly certificates: Certificates
-  readonly auth: AuthKeeper
+  readonly auth: AuthManager
   readonly monitors: Monitors
   readonly archivers: Archivers
   /** True if the operator may read nodes and PersistentVolumes. */
@@ -65,7 +65,7 @@ export async function observeCluster(
 ): Promise<RaftCluster | undefined> {
   const cached = caches.of(RAFT_CLUSTERS).get(key)
   const known = cached === undefined ? undefined : readRaftCluster(cached)
-  if (known !== undefined && !needsCare(known)) return known
+  if (known !== undefined && !needsFreshReads(known)) return known
   const fresh = await api.get(RAFT_CLUSTERS, key, { signal })
   return fresh === undefined ? undefined : readRaftCluster(fresh)
 }
@@ -73,23 +73,23 @@ export async function observeCluster(
 export async function observe(
   cluster: RaftCluster,
   options: ObserveOptions,
-  pass: {
+  context: {
     readonly signal: AbortSignal
     readonly rejection: Rejection | undefined
     readonly refusal: Refusal | undefined
     readonly electingSeconds: number | undefined
   },
 ): Promise<Observed> {
-  const careful = needsCare(cluster)
-  const { signal, rejection, refusal, electingSeconds } = pass
+  const careful = needsFreshReads(cluster)
+  const { signal, rejection, refusal, electingSeconds } = context
   // Read in reverse order of creation: claims, then the StatefulSet, then the membership file. A
   // cluster that another operator process is creating right now must not look as if it had lost its
   // earlier objects.
   const [pods, bound] = await Promise.all([
-    observePods(cluster, options, { careful, signal }),
-    observeClaims(cluster, options, { careful, signal }),
+    observePods(cluster, options, { bypassCache: careful, signal }),
+    observeClaims(cluster, options, { bypassCache: careful, signal }),
   ])
-  const children = await observeChildren(cluster, options, { careful, signal })
+  const children = await observeChildren(cluster, options, { bypassCache: careful, signal })
   const { uid, namespace } = cluster.metadata
   const statefulSet = children.get(STATEFUL_SET.title)
   const query = { api: options.api, namespace, nowMs: options.clock.wallMs(), signal }
@@ -97,10 +97,11 @@ export async function observe(
   const obstacles = await observeObstacles(statefulSet, { pods, claims: bound }, query)
   const secrets = await options.auth.read(cluster, signal)
   const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
-  const monitors = await options.monitors.look(cluster, signal)
-  const archiver = await options.archivers.look(cluster, query)
-  const statusCache = await options.statusCache.look(uid, pods, signal)
-  const auth = secrets && (await options.auth.look(secrets, { cluster, pods, statusCache }, signal))
+  const monitors = await options.monitors.observe(cluster, signal)
+  const archiver = await options.archivers.observe(cluster, query)
+  const statusCache = await options.statusCache.observe(uid, pods, signal)
+  const auth =
+    secrets && (await options.auth.observe(secrets, { cluster, pods, statusCache }, signal))
   const { api, caches, readsNodes } = options
   const nodes = readsNodes ? await observeNodes(pods, statusCache, { api, signal }) : []
   const claims = readsNodes ? await withStranded(bound, pods, { api, signal }) : bound
@@ -157,7 +158,7 @@ async function observeTls(
   { login, signal }: { readonly login: string | undefined; readonly signal: AbortSignal },
 ): Promise<TlsObserved | undefined> {
   const isAsked = pods.some(({ isSecure }) => isSecure === true)
-  const found = await certificates.look(cluster, { isAsked, signal })
+  const found = await certificates.observe(cluster, { hasTlsPods: isAsked, signal })
   for (const pod of pods) {
     const { ip, name, isSecure } = pod
     if (ip === undefined || isSecure !== true || found?.credentials === undefined) continue
@@ -170,7 +171,7 @@ async function observeTls(
 }
 
 /** True if a decision based on a stale cache could destroy something. */
-function needsCare({ metadata, status }: RaftCluster): boolean {
+function needsFreshReads({ metadata, status }: RaftCluster): boolean {
   const isUnderWay =
     status.clusterId === undefined ||
     status.operation !== undefined ||
@@ -178,8 +179,8 @@ function needsCare({ metadata, status }: RaftCluster): boolean {
   return isUnderWay || metadata.deletionTimestamp !== undefined
 }
 
-interface Look {
-  readonly careful: boolean
+interface ReadMode {
+  readonly bypassCache: boolean
   readonly signal: AbortSignal
 }
 
@@ -190,35 +191,37 @@ interface Look {
 async function observeChildren(
   cluster: RaftCluster,
   { api, caches, render: { newestRenderer } }: ObserveOptions,
-  { careful, signal }: Look,
+  { bypassCache, signal }: ReadMode,
 ): Promise<ReadonlyMap<string, KubeObject>> {
   const { name, namespace } = cluster.metadata
   const renderer = cluster.status.rendererRevision ?? newestRenderer
   const size = { voters: cluster.spec.replicas, renderer }
-  const look = async (kind: ChildKind): Promise<readonly (readonly [string, KubeObject])[]> => {
+  const readChild = async (
+    kind: ChildKind,
+  ): Promise<readonly (readonly [string, KubeObject])[]> => {
     const key = { namespace, name: kind.nameOf(name) }
     const isWitness = kind === SERVICE_ACCOUNT && cluster.metadata.deletionTimestamp !== undefined
     const decides = kind === STATEFUL_SET || kind === MEMBERSHIP || isWitness
-    const cached = careful && decides ? undefined : caches.of(kind.type).get(key)
+    const cached = bypassCache && decides ? undefined : caches.of(kind.type).get(key)
     if (cached !== undefined) return [[kind.title, cached]]
     if (!kind.isWanted(cluster, size)) return []
     const live = await api.get(kind.type, key, { signal })
     return live === undefined ? [] : [[kind.title, live]]
   }
-  const last = await look(STATEFUL_SET)
-  const others = await Promise.all(CHILDREN.filter((kind) => kind !== STATEFUL_SET).map(look))
+  const last = await readChild(STATEFUL_SET)
+  const others = await Promise.all(CHILDREN.filter((kind) => kind !== STATEFUL_SET).map(readChild))
   return new Map([...others.flat(), ...last])
 }
 
 async function observePods(
   cluster: RaftCluster,
   options: ObserveOptions,
-  look: Look,
+  mode: ReadMode,
 ): Promise<readonly PodFacts[]> {
   const { name } = cluster.metadata
-  const objects = await listOf(PODS, cluster, options, look)
+  const objects = await listOf(PODS, cluster, options, mode)
   return objects
-    .filter((object) => !isOfAnother(object))
+    .filter((object) => !hasOtherController(object))
     .flatMap((object) => readPod(name, object) ?? [])
     .toSorted((left, right) => left.ordinal - right.ordinal)
 }
@@ -226,7 +229,7 @@ async function observePods(
 /**
  * True if the pod's controller is not a StatefulSet, so that it merely carries the cluster's label.
  */
-function isOfAnother(pod: KubeObject): boolean {
+function hasOtherController(pod: KubeObject): boolean {
   const owner = pod.metadata.ownerReferences?.find(({ controller }) => controller === true)
   return owner !== undefined && owner.kind !== 'StatefulSet'
 }
@@ -235,19 +238,19 @@ function isOfAnother(pod: KubeObject): boolean {
 async function observeClaims(
   cluster: RaftCluster,
   options: ObserveOptions,
-  look: Look,
+  mode: ReadMode,
 ): Promise<readonly ClaimFacts[]> {
   const { name, namespace } = cluster.metadata
-  const listed = await listOf(VOLUME_CLAIMS, cluster, options, look)
+  const listed = await listOf(VOLUME_CLAIMS, cluster, options, mode)
   const known = new Set(listed.map((claim) => claim.metadata.name))
-  const missing = look.careful
+  const missing = mode.bypassCache
     ? Array.from({ length: cluster.spec.replicas }, (_, ordinal) =>
         claimName(name, ordinal),
       ).filter((claim) => !known.has(claim))
     : []
   const found = await Promise.all(
     missing.map((claim) =>
-      options.api.get(VOLUME_CLAIMS, { namespace, name: claim }, { signal: look.signal }),
+      options.api.get(VOLUME_CLAIMS, { namespace, name: claim }, { signal: mode.signal }),
     ),
   )
   return [...listed, ...found.filter((claim) => claim !== undefined)]
@@ -259,10 +262,10 @@ async function listOf(
   type: ResourceType,
   cluster: RaftCluster,
   { api, caches }: ObserveOptions,
-  { careful, signal }: Look,
+  { bypassCache, signal }: ReadMode,
 ): Promise<readonly KubeObject[]> {
   const { name, namespace } = cluster.metadata
-  if (!careful) return caches.of(type).byLabel({ namespace, label: CLUSTER_LABEL, value: name })
+  if (!bypassCache) return caches.of(type).byLabel({ namespace, label: CLUSTER_LABEL, value: name })
   const labelSelector = `${CLUSTER_LABEL}=${name}`
   const page = await api.list(type, { namespace, labelSelector, limit: LIST_LIMIT, signal })
   return page.items

@@ -9,9 +9,9 @@ import type { RaftBackup } from '../api/backup.ts'
 import type { BackupHealth } from '../api/backup-health.ts'
 import type { PasswordProblem, RootRecord } from '../api/auth.ts'
 import type {
-  AuthorityFacts,
+  CaFacts,
   CertificateFacts,
-  GivenLeafFacts,
+  ProvidedLeafFacts,
   LeafFacts,
   LeafUse,
 } from '../api/certificates.ts'
@@ -276,7 +276,7 @@ export interface Refusal {
 /** The Secrets with certificates. Only a cluster with TLS has these. */
 export interface TlsObserved {
   readonly authority?: SecretFacts & {
-    readonly facts?: AuthorityFacts
+    readonly facts?: CaFacts
     /** The value of the user's rotation annotation for which the CA was last rotated. */
     readonly rotatedFor?: string
     /** The Secret from which the CA was last copied. */
@@ -295,7 +295,7 @@ export interface TlsObserved {
     readonly problem?: string
   }
   /** The contents of the provided Secrets, if they hold member certificates instead of a CA. */
-  readonly givenLeaves?: Readonly<Partial<Record<'peer' | 'server', GivenLeafFacts>>>
+  readonly givenLeaves?: Readonly<Partial<Record<'peer' | 'server', ProvidedLeafFacts>>>
   readonly leaves: Readonly<Partial<Record<LeafUse, LeafSecretFacts>>>
 }
 

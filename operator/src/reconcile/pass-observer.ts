@@ -4,7 +4,7 @@ import type { Gate } from '../api/gates.ts'
 import type { ObjectKey } from '../api/kube-object.ts'
 import type { RaftClusterStatus } from '../api/raft-cluster.ts'
 
-export interface PassObserver {
+export interface ReconcileObserver {
   /** The cluster has a leader. `isChange` is true if the leader or its term has changed. */
   led(key: ObjectKey, options: { readonly isChange: boolean }): void
   /** The status `after` has been written over `before`. */

@@ -15,7 +15,7 @@ import { eventsOf } from './status/events.ts'
 import { planFinalize } from './operations/finalize.ts'
 import { planFoundations, planJobAccount } from './steps/foundations.ts'
 import { buildModel, type Model } from './steps/model.ts'
-import { planMemory, recalled } from './status/memory.ts'
+import { planStatusAnnotation, withRestoredStatus } from './status/memory.ts'
 import { planMonitoring } from './steps/monitoring.ts'
 import { planOperation } from './operations/operation.ts'
 import { planOwners } from './steps/owners.ts'
@@ -68,7 +68,7 @@ const STEADY_SECONDS = 10
 const UNSETTLED_SECONDS = 2
 
 export function plan(observed: Observed): Plan {
-  const model = buildModel(recalled(observed))
+  const model = buildModel(withRestoredStatus(observed))
   const status = deriveStatus(model)
   const isHealthy =
     status.phase === 'Healthy' && !model.isElecting && model.members.every(({ isFresh }) => isFresh)
@@ -76,8 +76,8 @@ export function plan(observed: Observed): Plan {
   const isSettled = (isHealthy && !isStarting) || status.phase === 'Hibernated'
   const { actions, next } = runSteps(model, { isSettled, status })
   const { denied } = model.work
-  const told = { status, events: eventsOf(model, status), actions, next }
-  return denied === undefined ? told : { ...told, denied }
+  const planned = { status, events: eventsOf(model, status), actions, next }
+  return denied === undefined ? planned : { ...planned, denied }
 }
 
 function runSteps(
@@ -89,7 +89,11 @@ function runSteps(
   const worked = runThrough(WORK, model)
   // These come last, so that a waiting cluster is still monitored, but never waits for its
   // monitoring.
-  const last = [...planMemory(model, status), ...planMonitoring(model), ...planArchive(model)]
+  const last = [
+    ...planStatusAnnotation(model, status),
+    ...planMonitoring(model),
+    ...planArchive(model),
+  ]
   const actions = [...admitted.actions, ...worked.actions, ...last]
   if (worked.stop !== undefined) return { actions, next: worked.stop }
   const next: Next = isSettled

@@ -7,7 +7,7 @@ import type { TerminationMessage } from '../../../lib/process/termination-messag
 import { causeIn } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
-  CERTIFICATES_TOLD_ANNOTATION,
+  CERTIFICATES_NOTIFIED_ANNOTATION,
   CLUSTER_UID_ANNOTATION,
   CONFIG_EPOCH_ANNOTATION,
   GROWS_TO_ANNOTATION,
@@ -67,7 +67,7 @@ interface RawPodSpec {
   })[]
 }
 
-type Trouble = Pick<PodFacts, 'reason' | 'message'>
+type ContainerProblem = Pick<PodFacts, 'reason' | 'message'>
 
 /** Returns undefined if the pod's name is not that of a member of this cluster. */
 export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined {
@@ -89,7 +89,7 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
   const limit = own?.resources?.limits?.['memory']
   const memoryLimit = limit === undefined ? undefined : bytesOf(limit)
   const killedAt = killedForMemoryAt(container)
-  const certificatesNotified = annotations?.[CERTIFICATES_TOLD_ANNOTATION]
+  const certificatesNotified = annotations?.[CERTIFICATES_NOTIFIED_ANNOTATION]
   return {
     name,
     uid,
@@ -146,7 +146,7 @@ function stateOf(
 function containerProblemOf(
   status: RawPodStatus,
   container: RawContainerStatus | undefined,
-): Trouble {
+): ContainerProblem {
   const { waiting, running, terminated } = container?.state ?? {}
   if (running !== undefined && status.phase === 'Running') return {}
   if (status.phase === 'Failed') {
@@ -199,7 +199,7 @@ function killedForMemoryAt(container: RawContainerStatus | undefined): string | 
   return last?.reason === OOM_KILLED ? last.finishedAt : undefined
 }
 
-function problem(reason: string, message: string | undefined): Trouble {
+function problem(reason: string, message: string | undefined): ContainerProblem {
   return message === undefined || message === '' ? { reason } : { reason, message: message.trim() }
 }
 
@@ -207,7 +207,7 @@ function exitText(state: RawState | undefined): string | undefined {
   if (state === undefined) return undefined
   const last = causeIn(state.message ?? '')
   const how = state.reason === undefined || state.reason === 'Error' ? '' : ` (${state.reason})`
-  const why = last === '' ? '' : `: ${lastWords(last)}`
+  const why = last === '' ? '' : `: ${describeTermination(last)}`
   return `it exited with code ${state.exitCode ?? '?'}${how}${why}`
 }
 
@@ -215,7 +215,7 @@ function exitText(state: RawState | undefined): string | undefined {
  * A member reports why it exits as JSON (lib/process/termination-message.ts). Any other text is the
  * last line of a log.
  */
-function lastWords(line: string): string {
+function describeTermination(line: string): string {
   try {
     const { code, detail, details } = JSON.parse(line) as Partial<TerminationMessage>
     if (code === undefined) return line

@@ -9,7 +9,7 @@ import { conditionOf } from '../api/conditions.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { STATUS_FIELD_MANAGER } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
-import { pointerTo } from '../api/pointers.ts'
+import { manualLinkFor } from '../api/pointers.ts'
 import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
 import {
   CERTIFICATES,
@@ -21,7 +21,12 @@ import {
 import { readRaftCluster } from '../api/validate.ts'
 import type { CacheSet } from '../controller/cache.ts'
 import type { ReconcileContext, Reconciler, ReconcileResult } from '../controller/reconciler.ts'
-import { isKubeError, isNamespaceTerminating, type KubeError, saidBy } from '../kube/errors.ts'
+import {
+  isKubeError,
+  isNamespaceTerminating,
+  type KubeError,
+  serverMessageOf,
+} from '../kube/errors.ts'
 import type { EventRecorder } from '../kube/event-recorder.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type {
@@ -36,7 +41,7 @@ import type { RenderOptions } from '../resources/render.ts'
 import { type Action, describeAction, heldBy, type Plan, type PlannedEvent } from './actions.ts'
 import { AppliedObjects } from './applied.ts'
 import { Archivers } from './archivers.ts'
-import { AuthKeeper } from './auth-keeper.ts'
+import { AuthManager } from './auth-keeper.ts'
 import { Certificates } from './certificates.ts'
 import { changeMembership } from './change-membership.ts'
 import { execute } from './execute.ts'
@@ -44,12 +49,12 @@ import { observe, observeCluster, type ObserveOptions } from './observe.ts'
 import { isLeftBehind } from './left-behind.ts'
 import { Monitors } from './monitors.ts'
 import type { Observed, Refusal, Rejection } from './observed.ts'
-import type { PassObserver } from './pass-observer.ts'
+import type { ReconcileObserver } from './pass-observer.ts'
 import { plan } from './plan.ts'
 import { describeRefusal } from './refusals.ts'
 import { MemberStatusCache } from './member-status-cache.ts'
 import { authEvents } from './steps/auth.ts'
-import { statusToWrite, type Told } from './status-renewal.ts'
+import { statusToWrite, type WrittenStatus } from './status-renewal.ts'
 
 /** The delay after a write conflict. The watch delivers the newer object within this time. */
 const CONFLICT_WAIT_MS = 250
@@ -75,7 +80,7 @@ interface ClusterReconcilerOptions {
   readonly log: Logger
   readonly render: RenderOptions
   /** Receives what happens, for the metrics. */
-  readonly counts: PassObserver
+  readonly counts: ReconcileObserver
   /** True if the operator may read nodes and PersistentVolumes. */
   readonly readsNodes: boolean
 }
@@ -84,14 +89,14 @@ interface ClusterReconcilerOptions {
  * The state kept for a cluster between reconciles. None of it is essential: after a restart, the
  * operator observes again.
  */
-interface Memory {
+interface ClusterMemory {
   readonly uid: string
   /**
    * The RaftCluster that this process last wrote, and the version that it replaced, which the cache
    * may still show.
    */
   written?: { readonly over: string | undefined; readonly cluster: RaftCluster }
-  told?: Told
+  lastStatus?: WrittenStatus
   rejection?: Rejection & {
     readonly generation: number
     /** The number of attempts so far, and the time until which the write is held back. */
@@ -111,17 +116,17 @@ export class ClusterReconciler implements Reconciler {
   readonly #observing: ObserveOptions
   readonly #statusCache: MemberStatusCache
   readonly #certificates: Certificates
-  readonly #auth: AuthKeeper
+  readonly #auth: AuthManager
   readonly #monitors: Monitors
   readonly #applied: AppliedObjects
-  readonly #memories = new Map<string, Memory>()
+  readonly #memories = new Map<string, ClusterMemory>()
 
   constructor(options: ClusterReconcilerOptions) {
     const { api, caches, clock, timers, members, render, trust, readsNodes } = options
     this.#options = options
     this.#statusCache = new MemberStatusCache({ client: members, clock, timers })
     this.#certificates = new Certificates({ api, clock })
-    this.#auth = new AuthKeeper({ api, clock, caller: options.auth })
+    this.#auth = new AuthManager({ api, clock, caller: options.auth })
     this.#monitors = new Monitors({ api, clock })
     this.#applied = new AppliedObjects(clock)
     this.#observing = {
@@ -150,17 +155,17 @@ export class ClusterReconciler implements Reconciler {
     const cluster = newest(found, memory)
     const rejection = rejectionFor(memory, cluster, this.#options.clock.monotonicMs())
     const electingSeconds = secondsSince(memory.electingSinceMs, this.#options.clock)
-    const pass = { signal, rejection, refusal: memory.refusal, electingSeconds }
+    const state = { signal, rejection, refusal: memory.refusal, electingSeconds }
     try {
       const applied = this.#applied.of(cluster.metadata.uid)
-      const observed = { ...(await observe(cluster, this.#observing, pass)), applied }
+      const observed = { ...(await observe(cluster, this.#observing, state)), applied }
       this.#follow(observed)
       const planned = plan(observed)
       const quorum = conditionOf(planned.status.conditions, 'QuorumAvailable')?.reason
       if (quorum === 'Electing') memory.electingSinceMs ??= this.#options.clock.monotonicMs()
       else if (quorum === 'Available') delete memory.electingSinceMs
       this.#count(key, planned, memory)
-      return await this.#carryOut(planned, observed, memory, context)
+      return await this.#executePlan(planned, observed, memory, context)
     } catch (error) {
       const { api } = this.#options
       if (!(await isLeftBehind(error, cluster, { api, signal })))
@@ -171,33 +176,33 @@ export class ClusterReconciler implements Reconciler {
     }
   }
 
-  async #carryOut(
+  async #executePlan(
     planned: Plan,
     observed: Observed,
-    memory: Memory,
+    memory: ClusterMemory,
     context: ReconcileContext,
   ): Promise<ReconcileResult> {
     const { signal, reconcileId } = context
     const cluster = await this.#writeStatus(observed.cluster, planned.status, memory, signal)
-    this.#tell(observed, planned.events)
+    this.#emitEvents(observed, planned.events)
     const log = this.#logFor(cluster, reconcileId)
-    if (planned.actions.some(isWeighty) && !(await this.#isCurrent(cluster, signal))) {
+    if (planned.actions.some(needsCurrentCluster) && !(await this.#isCurrent(cluster, signal))) {
       return { kind: 'wait', afterMs: CONFLICT_WAIT_MS, reason: 'Outdated' }
     }
     for (const action of planned.actions) {
       try {
         if (action.type === 'changeMembership' || action.type === 'changeAuth') {
-          const refusal = await this.#ask(action, { observed, cluster, memory, signal })
+          const refusal = await this.#requestChange(action, { observed, cluster, memory, signal })
           log.info({ action: describeAction(action), refusal }, 'asked a member')
           if (refusal === undefined) continue
           return { kind: 'wait', afterMs: REFUSED_WAIT_MS, reason: 'Refused' }
         }
-        const told = await this.#write(action, cluster, signal)
+        const events = await this.#write(action, cluster, signal)
         this.#forgetWritten(action, cluster)
         log.info({ action: describeAction(action) }, 'carried out')
-        this.#tell(observed, told)
+        this.#emitEvents(observed, events)
       } catch (error) {
-        if (isKubeError(error) && this.#isOfMonitor(action, error, cluster, log)) continue
+        if (isKubeError(error) && this.#handleMonitorError(action, error, cluster, log)) continue
         if (!isKubeError(error) || !isRefusal(error)) throw error
         log.warn({ err: error, action: describeAction(action) }, 'refused')
         if ('title' in action && action.resource === DEPLOYMENTS) {
@@ -234,7 +239,7 @@ export class ClusterReconciler implements Reconciler {
   /** Drops the cached copy of what was just written. */
   #forgetWritten(action: Action, cluster: RaftCluster): void {
     if (action.type === 'setOwner') {
-      this.#auth.outdate(cluster.metadata.uid)
+      this.#auth.invalidate(cluster.metadata.uid)
       this.#certificates.forget(cluster.metadata.uid)
       if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
     }
@@ -248,13 +253,13 @@ export class ClusterReconciler implements Reconciler {
    * Handles a failed write of a monitoring object, and returns whether it was one. The cluster
    * never waits for its monitoring, so the error is reported and the reconcile continues.
    */
-  #isOfMonitor(action: Action, err: KubeError, cluster: RaftCluster, log: Logger): boolean {
+  #handleMonitorError(action: Action, err: KubeError, cluster: RaftCluster, log: Logger): boolean {
     if (action.type !== 'apply' && action.type !== 'deleteChild') return false
     if (!MONITORS.has(action.resource) || isKubeError(err, 'aborted', 'notLeading')) return false
     // Another writer changed the object first, so it is read again.
     if (isKubeError(err, 'conflict')) this.#monitors.written(cluster, action.resource)
     else {
-      this.#monitors.refused(cluster, action.resource, saidBy(err))
+      this.#monitors.refused(cluster, action.resource, serverMessageOf(err))
       log.warn(
         { err, action: describeAction(action) },
         'optional resource was rejected, continuing without it',
@@ -264,19 +269,19 @@ export class ClusterReconciler implements Reconciler {
   }
 
   /** Returns undefined on success, and otherwise why the request failed. */
-  async #ask(
+  async #requestChange(
     action: MemberAction,
-    { observed, cluster, memory, signal }: Pass,
+    { observed, cluster, memory, signal }: ReconcileState,
   ): Promise<string | undefined> {
     if (action.type === 'changeAuth') {
       const failure = await this.#auth.change(action, cluster, signal)
       const occasion = String(observed.auth?.report?.revision)
-      if (failure === undefined) this.#tell(observed, authEvents(action, occasion))
+      if (failure === undefined) this.#emitEvents(observed, authEvents(action, occasion))
       return failure
     }
     const { membership: caller } = this.#options
     const { events, refusal } = await changeMembership(action, { caller, signal })
-    this.#tell(observed, events)
+    this.#emitEvents(observed, events)
     if (refusal === undefined) delete memory.refusal
     else memory.refusal = { what: describeAction(action), message: refusal }
     return refusal
@@ -300,9 +305,9 @@ export class ClusterReconciler implements Reconciler {
   async #rejected(
     action: Action,
     error: KubeError,
-    pass: Omit<Pass, 'signal'> & { readonly context: ReconcileContext },
+    state: Omit<ReconcileState, 'signal'> & { readonly context: ReconcileContext },
   ): Promise<ReconcileResult> {
-    const { observed, cluster, memory, context } = pass
+    const { observed, cluster, memory, context } = state
     // A terminating namespace accepts no new objects, and the RaftCluster is deleted with it.
     if (isNamespaceTerminating(error)) {
       return { kind: 'wait', afterMs: 5000, reason: 'NamespaceTerminating' }
@@ -326,22 +331,22 @@ export class ClusterReconciler implements Reconciler {
     memory.rejection = { ...rejection, generation, tries, heldUntilMs }
     const found = { ...observed, cluster, rejection }
     const second = plan(found)
-    if (title !== undefined) return await this.#carryOut(second, found, memory, context)
+    if (title !== undefined) return await this.#executePlan(second, found, memory, context)
     await this.#writeStatus(cluster, second.status, memory, context.signal)
-    this.#tell(observed, second.events)
+    this.#emitEvents(observed, second.events)
     return { kind: 'retry', reason: 'Rejected', cause: error }
   }
 
   /** Clears an earlier rejection after all actions have succeeded. */
-  async #accepted(pass: Pass & { readonly isOver: boolean }): Promise<void> {
-    const { observed, cluster, memory, signal, isOver } = pass
+  async #accepted(state: ReconcileState & { readonly isOver: boolean }): Promise<void> {
+    const { observed, cluster, memory, signal, isOver } = state
     if (memory.rejection === undefined || observed.rejection?.held !== undefined) return
     delete memory.rejection
     if (isOver) return
     const { rejection: _, ...rest } = observed
     const second = plan({ ...rest, cluster })
     await this.#writeStatus(cluster, second.status, memory, signal)
-    this.#tell(observed, second.events)
+    this.#emitEvents(observed, second.events)
   }
 
   /**
@@ -351,11 +356,11 @@ export class ClusterReconciler implements Reconciler {
   async #writeStatus(
     cluster: RaftCluster,
     status: RaftClusterStatus,
-    memory: Memory,
+    memory: ClusterMemory,
     signal: AbortSignal,
   ): Promise<RaftCluster> {
     const { clock } = this.#options
-    const next = statusToWrite(cluster, status, { told: memory.told, clock })
+    const next = statusToWrite(cluster, status, { lastStatus: memory.lastStatus, clock })
     if (next === undefined) return cluster
     const { name, namespace, uid, resourceVersion } = cluster.metadata
     const object: KubeObject = {
@@ -375,7 +380,7 @@ export class ClusterReconciler implements Reconciler {
     )
     if (written === undefined) return cluster
     memory.written = { over: resourceVersion, cluster: written }
-    memory.told = {
+    memory.lastStatus = {
       status,
       resourceVersion: written.metadata.resourceVersion,
       atMs: clock.monotonicMs(),
@@ -384,7 +389,7 @@ export class ClusterReconciler implements Reconciler {
     return written
   }
 
-  #count(key: ObjectKey, { status, denied }: Plan, memory: Memory): void {
+  #count(key: ObjectKey, { status, denied }: Plan, memory: ClusterMemory): void {
     const { counts } = this.#options
     if (denied !== undefined) counts.denied(denied)
     if (status.leader === undefined) return
@@ -406,20 +411,20 @@ export class ClusterReconciler implements Reconciler {
   }
 
   /** Emits each event on the RaftCluster, and also on the pod if it concerns a member. */
-  #tell(observed: Observed, events: readonly PlannedEvent[]): void {
+  #emitEvents(observed: Observed, events: readonly PlannedEvent[]): void {
     const { recorder } = this.#options
     // The recorder expects the raw object, whose identifying fields a parsed RaftCluster shares.
     const { apiVersion, kind, metadata } = observed.cluster
     const { namespace } = metadata
     const { docsUrl } = this.#options.render
     for (const { member, occasion = '', ...event } of events) {
-      const pointer = docsUrl === undefined ? undefined : pointerTo(event.reason, docsUrl)
-      const told = { ...event, pointer, member: `${member ?? ''}/${occasion}` }
-      recorder.record({ ...told, regarding: { apiVersion, kind, metadata } })
+      const pointer = docsUrl === undefined ? undefined : manualLinkFor(event.reason, docsUrl)
+      const recorded = { ...event, pointer, member: `${member ?? ''}/${occasion}` }
+      recorder.record({ ...recorded, regarding: { apiVersion, kind, metadata } })
       const pod = observed.pods.find(({ name }) => name === member)
       if (pod === undefined) continue
       const head = { name: pod.name, namespace, uid: pod.uid }
-      recorder.record({ ...told, regarding: { apiVersion: 'v1', kind: 'Pod', metadata: head } })
+      recorder.record({ ...recorded, regarding: { apiVersion: 'v1', kind: 'Pod', metadata: head } })
     }
   }
 
@@ -432,13 +437,13 @@ export class ClusterReconciler implements Reconciler {
     this.#options.streams.follow({ namespace, name }, members)
   }
 
-  #memoryOf(key: ObjectKey, cluster: RaftCluster): Memory {
+  #memoryOf(key: ObjectKey, cluster: RaftCluster): ClusterMemory {
     const at = `${key.namespace}/${key.name}`
     const known = this.#memories.get(at)
     if (known?.uid === cluster.metadata.uid) return known
     if (known !== undefined) this.#forgetMembers(known.uid)
     this.#options.counts.forget(key)
-    const memory: Memory = { uid: cluster.metadata.uid }
+    const memory: ClusterMemory = { uid: cluster.metadata.uid }
     this.#memories.set(at, memory)
     return memory
   }
@@ -474,11 +479,11 @@ export class ClusterReconciler implements Reconciler {
 /** The actions that are requests to a member. */
 type MemberAction = Extract<Action, { type: 'changeMembership' | 'changeAuth' }>
 
-interface Pass {
+interface ReconcileState {
   readonly observed: Observed
   /** The RaftCluster after the status was written. */
   readonly cluster: RaftCluster
-  readonly memory: Memory
+  readonly memory: ClusterMemory
   readonly signal: AbortSignal
 }
 
@@ -488,7 +493,7 @@ const MONITORS: ReadonlySet<ResourceType> = new Set([POD_MONITORS, PROMETHEUS_RU
  * Labels and annotations may be briefly wrong, but creating, changing or deleting an object
  * requires a current RaftCluster.
  */
-function isWeighty({ type }: Action): boolean {
+function needsCurrentCluster({ type }: Action): boolean {
   return type !== 'labelPod' && type !== 'annotatePod' && type !== 'remember'
 }
 
@@ -503,7 +508,7 @@ function isRefusal({ code, status }: KubeError): boolean {
 /**
  * Returns the last written RaftCluster while the cache still shows the version that it replaced.
  */
-function newest(found: RaftCluster, { written }: Memory): RaftCluster {
+function newest(found: RaftCluster, { written }: ClusterMemory): RaftCluster {
   const isBehind = written !== undefined && found.metadata.resourceVersion === written.over
   return isBehind ? written.cluster : found
 }
@@ -514,7 +519,7 @@ function secondsSince(atMs: number | undefined, clock: Clock): number | undefine
 
 /** A new generation clears the rejection, so that the write is retried. */
 function rejectionFor(
-  { rejection }: Memory,
+  { rejection }: ClusterMemory,
   cluster: RaftCluster,
   nowMs: number,
 ): Rejection | undefined {

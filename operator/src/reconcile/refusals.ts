@@ -1,11 +1,11 @@
 // Turns a rejection by the API server into an actionable message: the server's own text, plus the
 // RaftCluster field or setting that caused it.
 
-import { isKubeError, type KubeError, saidBy } from '../kube/errors.ts'
+import { isKubeError, type KubeError, serverMessageOf } from '../kube/errors.ts'
 import type { Action } from './actions.ts'
 
 /** Some validation errors include the whole invalid object. */
-const SAID_LENGTH_MAX = 700
+const SERVER_MESSAGE_LENGTH_MAX = 700
 
 /**
  * Maps fields of the child objects, as API server messages name them, to the spec fields that they
@@ -37,34 +37,37 @@ const ORIGINS: readonly (readonly [RegExp, string])[] = [
 
 /** Returns the API server's message, truncated, with a hint at the remedy if one is known. */
 export function describeRefusal(action: Action, error: KubeError): string {
-  const words = saidBy(error)
-  const said = words.length > SAID_LENGTH_MAX ? `${words.slice(0, SAID_LENGTH_MAX)}…` : words
+  const words = serverMessageOf(error)
+  const serverText =
+    words.length > SERVER_MESSAGE_LENGTH_MAX
+      ? `${words.slice(0, SERVER_MESSAGE_LENGTH_MAX)}…`
+      : words
   const hint = hintFor(action, error, words)
-  return hint === undefined ? said : `${said}; ${hint}`
+  return hint === undefined ? serverText : `${serverText}; ${hint}`
 }
 
-function hintFor(action: Action, error: KubeError, said: string): string | undefined {
-  if (/failed calling webhook/.test(said)) {
+function hintFor(action: Action, error: KubeError, serverText: string): string | undefined {
+  if (/failed calling webhook/.test(serverText)) {
     return 'the webhook does not answer: have it repaired, or its configuration deleted'
   }
-  if (isKubeError(error, 'forbidden') && /cannot \w+ resource/.test(said)) {
+  if (isKubeError(error, 'forbidden') && /cannot \w+ resource/.test(serverText)) {
     return 'the operator lacks this permission: install its chart again, with the rbac values that the spec needs'
   }
-  if (/exceeded quota/.test(said)) {
+  if (/exceeded quota/.test(serverText)) {
     return 'raise the ResourceQuota of the namespace, or ask for less in spec.resources or spec.storage'
   }
-  if (/immutable when `immutable` is set/.test(said)) return immutableHint(action)
+  if (/immutable when `immutable` is set/.test(serverText)) return immutableHint(action)
   if (action.type !== 'apply') return undefined
   if (
-    /^metadata\.annotations|\bmetadata\.annotations/.test(said) &&
+    /^metadata\.annotations|\bmetadata\.annotations/.test(serverText) &&
     action.title === 'client Service'
   ) {
     return 'correct spec.services.client.annotations of the RaftCluster'
   }
-  if (/\bmetadata\.annotations/.test(said) && action.title === 'ServiceAccount') {
+  if (/\bmetadata\.annotations/.test(serverText) && action.title === 'ServiceAccount') {
     return 'correct spec.serviceAccount.annotations of the RaftCluster'
   }
-  const origin = ORIGINS.find(([field]) => field.test(said))?.[1]
+  const origin = ORIGINS.find(([field]) => field.test(serverText))?.[1]
   return origin === undefined ? undefined : `correct ${origin} of the RaftCluster`
 }
 
@@ -73,8 +76,8 @@ function hintFor(action: Action, error: KubeError, said: string): string | undef
  * members trust.
  */
 function immutableHint(action: Action): string {
-  const isAuthority = action.type === 'writeCertificate' && action.secret.endsWith('-ca')
-  return isAuthority
+  const isCa = action.type === 'writeCertificate' && action.secret.endsWith('-ca')
+  return isCa
     ? 'it is marked immutable: put a copy without that mark in its place'
     : 'it is marked immutable: delete it, and the operator recreates it'
 }

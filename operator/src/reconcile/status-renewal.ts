@@ -10,7 +10,7 @@ import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
 const RENEWAL_MS = 60_000
 
 /** The status that this process last wrote for a cluster. */
-export interface Told {
+export interface WrittenStatus {
   readonly status: RaftClusterStatus
   /** The resource version that the write produced. */
   readonly resourceVersion: string | undefined
@@ -24,17 +24,17 @@ export interface Told {
 export function statusToWrite(
   { status: stored, metadata }: RaftCluster,
   status: RaftClusterStatus,
-  { told, clock }: { readonly told: Told | undefined; readonly clock: Clock },
+  { lastStatus, clock }: { readonly lastStatus: WrittenStatus | undefined; readonly clock: Clock },
 ): RaftClusterStatus | undefined {
   const { checkedAt, ...before } = stored
   // An API server with an older CRD drops unknown fields, so the stored status would never match.
-  const isTold =
-    told !== undefined &&
-    told.resourceVersion === metadata.resourceVersion &&
-    isSameJson(told.status, status)
-  const isRecent = told !== undefined && clock.monotonicMs() - told.atMs < RENEWAL_MS
+  const isWritten =
+    lastStatus !== undefined &&
+    lastStatus.resourceVersion === metadata.resourceVersion &&
+    isSameJson(lastStatus.status, status)
+  const isRecent = lastStatus !== undefined && clock.monotonicMs() - lastStatus.atMs < RENEWAL_MS
   const isConfirmed = isRecent || isYoung(checkedAt, clock.wallMs())
-  if (isConfirmed && (isTold || isSameJson(before, status))) return undefined
+  if (isConfirmed && (isWritten || isSameJson(before, status))) return undefined
   return { ...status, checkedAt: `${new Date(clock.wallMs()).toISOString().slice(0, 19)}Z` }
 }
 

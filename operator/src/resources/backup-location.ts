@@ -9,7 +9,7 @@ type Json = Readonly<Record<string, unknown>>
 
 const VOLUME_DIRECTORY = '/backups'
 const CREDENTIALS_DIRECTORY = '/etc/raftbase/storage-credentials'
-const AUTHORITY_DIRECTORY = '/etc/raftbase/storage-ca'
+const CA_DIRECTORY = '/etc/raftbase/storage-ca'
 const KEY_DIRECTORY = '/etc/raftbase/archive-key'
 /** Its value is a fingerprint, because the name of a claim may be too long for a label. */
 const CLAIM_LABEL = 'raftbase.io/backup-claim'
@@ -109,7 +109,7 @@ function bucketAccess(s3: S3Location, key: string): LocationAccess {
         ]),
     ...(caSecretRef === undefined
       ? []
-      : [{ name: 'storage-ca', mountPath: AUTHORITY_DIRECTORY, of: caSecretRef }]),
+      : [{ name: 'storage-ca', mountPath: CA_DIRECTORY, of: caSecretRef }]),
   ]
   return {
     args: [
@@ -124,7 +124,7 @@ function bucketAccess(s3: S3Location, key: string): LocationAccess {
         : [`--s3-addressing=${forcePathStyle ? 'path' : 'virtual'}`]),
       ...(caSecretRef === undefined
         ? []
-        : [`--storage-cacert=${AUTHORITY_DIRECTORY}/${caSecretRef.key ?? 'ca.crt'}`]),
+        : [`--storage-cacert=${CA_DIRECTORY}/${caSecretRef.key ?? 'ca.crt'}`]),
     ],
     // A pod without an identity of its own must not fall back on the role of its node.
     ...(credentialsSecretRef === undefined

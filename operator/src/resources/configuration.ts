@@ -56,8 +56,8 @@ export function settingsOf(
   currentQuota = 0,
 ): Configuration['settings'] {
   const { raft, server } = cluster.spec
-  const asked = server.quotaBackendBytes
-  const wanted = asked === undefined ? undefined : bytesOf(asked)
+  const requested = server.quotaBackendBytes
+  const wanted = requested === undefined ? undefined : bytesOf(requested)
   // A quota above the default stays, because lowering it could stop the writes of a running cluster.
   const running = limits.length === 0 ? [memoryLimitBytes(cluster)] : limits
   const smallest = Math.min(...running.map((limit) => limit ?? Infinity))

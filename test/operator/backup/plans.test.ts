@@ -7,7 +7,7 @@ import { stringify } from 'yaml'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { EVENTS, JOBS, RAFT_CLUSTERS } from '../../../operator/src/api/resource-types.ts'
 import { Timetables } from '../../../operator/src/backup/cron.ts'
-import { registerBackupFigures } from '../../../operator/src/backup/figures.ts'
+import { registerBackupMetrics } from '../../../operator/src/backup/figures.ts'
 import { BACKUP_EVENT_REASONS } from '../../../operator/src/backup/model.ts'
 import { SimCaches } from '../crash/sim-caches.ts'
 import { STORIES } from './stories.ts'
@@ -78,7 +78,7 @@ test('the metrics tell of the last good backup, and of a failure after it', asyn
   world.at('2027-01-03T02:30:00Z')
   await world.run({ take: 'damaged' })
   const registry = new Registry()
-  registerBackupFigures(registry, new SimCaches(world.store))
+  registerBackupMetrics(registry, new SimCaches(world.store))
   const lines = (await registry.render()).split('\n').filter((line) => line.startsWith('raftbase_'))
   const short = lines.map((line) =>
     line.replaceAll(/raftbase_operator_cluster_|namespace="prod",name="demo",?/g, ''),

@@ -1,7 +1,7 @@
 // The users of a cluster, by etcd's rules as far as the operator meets them. auth.process.test.ts asks real members the same.
 
 import type {
-  AuthAnswer,
+  AuthResponse,
   AuthRefusal,
   AuthRequest,
 } from '../../../operator/src/member-client/member-client.ts'
@@ -29,7 +29,7 @@ export class SimAuth {
     if (answer.kind !== 'done') throw new Error(answer.detail)
   }
 
-  call(request: AuthRequest, token: string | undefined): AuthAnswer {
+  call(request: AuthRequest, token: string | undefined): AuthResponse {
     const { isEnabled } = this
     if (request.type === 'status') return { ...DONE, isEnabled, revision: this.#revision }
     if (request.type === 'login') return this.#login(request.user, request.password)
@@ -42,7 +42,7 @@ export class SimAuth {
     return this.#change(request)
   }
 
-  #login(name: string, password: string): AuthAnswer {
+  #login(name: string, password: string): AuthResponse {
     if (!this.isEnabled) return refused('authentication is not enabled')
     this.loginCount += 1
     if (this.users.get(name)?.password !== password) return refused('failed', 'wrongPassword')
@@ -51,7 +51,7 @@ export class SimAuth {
     return { ...DONE, token }
   }
 
-  #change(request: AuthRequest): AuthAnswer {
+  #change(request: AuthRequest): AuthResponse {
     if (request.type === 'enable') {
       if (this.users.get('root')?.isRoot !== true) return refused('root user does not exist')
       this.isEnabled = true
@@ -71,7 +71,7 @@ export class SimAuth {
     return DONE
   }
 
-  #changeUser(request: Extract<AuthRequest, { user: string }>): AuthAnswer | undefined {
+  #changeUser(request: Extract<AuthRequest, { user: string }>): AuthResponse | undefined {
     const user = this.users.get(request.user)
     if (request.type === 'addUser') {
       if (user !== undefined) return refused('user name already exists', 'exists')
@@ -91,6 +91,6 @@ export class SimAuth {
   }
 }
 
-function refused(detail: string, reason?: AuthRefusal): AuthAnswer {
+function refused(detail: string, reason?: AuthRefusal): AuthResponse {
   return { kind: 'refused', detail, ...(reason === undefined ? {} : { reason }) }
 }

@@ -4,7 +4,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { Status } from '../../../member/src/rest/contract.ts'
-import type { MemberAnswer } from '../../../operator/src/member-client/member-client.ts'
+import type { MemberResponse } from '../../../operator/src/member-client/member-client.ts'
 import type { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
 import { isRunning, type SimKubernetes } from './sim-kubernetes.ts'
@@ -149,7 +149,7 @@ export class SimCertificates {
   }
 
   /** A request of the operator: refused as the member's listener would, or the operator itself. */
-  refusalOf(baseUrl: string, trust: MemberTrust, nowMs: number): MemberAnswer | undefined {
+  refusalOf(baseUrl: string, trust: MemberTrust, nowMs: number): MemberResponse | undefined {
     const url = new URL(baseUrl)
     const pod = this.#kubernetes.pods().find((one) => addressOf(one) === url.hostname)
     if (pod === undefined) return undefined
@@ -293,7 +293,7 @@ export class SimCertificates {
   }
 }
 
-function refused(detail: string): MemberAnswer {
+function refused(detail: string): MemberResponse {
   return { kind: 'silent', reason: 'failed', detail }
 }
 

@@ -5,9 +5,9 @@
 import { type ParsedMembership, parseMembership } from '../../../lib/contracts/membership-file.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type {
-  ChangeAnswer,
+  ChangeResponse,
   ChangeRequest,
-  MemberAnswer,
+  MemberResponse,
   MemberClient,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { FakeApiStore } from '../../support/fake-api-store.ts'
@@ -160,7 +160,7 @@ export class SimMembers implements MemberClient {
     return this.#volumes.get(this.#claimOf(name) ?? '')?.id
   }
 
-  status(baseUrl: string): Promise<MemberAnswer> {
+  status(baseUrl: string): Promise<MemberResponse> {
     const process = this.#at(baseUrl)
     if (process === undefined || this.silent.has(process.name)) {
       return Promise.resolve({ kind: 'silent', reason: 'timeout', detail: 'no answer in 2 s' })
@@ -168,7 +168,7 @@ export class SimMembers implements MemberClient {
     return Promise.resolve(this.programs.answer(this.#statusOf(process)))
   }
 
-  change(baseUrl: string, request: ChangeRequest, epoch: number): ChangeAnswer {
+  change(baseUrl: string, request: ChangeRequest, epoch: number): ChangeResponse {
     const process = this.#at(baseUrl)
     const { raft } = this
     if (process?.volume.id === undefined || raft === undefined) {

@@ -2,8 +2,8 @@
 // behaves: a number is the newest version of the rules that it knows.
 
 import type {
-  ChangeAnswer,
-  MemberAnswer,
+  ChangeResponse,
+  MemberResponse,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { type SimKubernetes, tagOf } from './sim-kubernetes.ts'
@@ -16,13 +16,13 @@ export class SimPrograms {
     this.#kubernetes = kubernetes
   }
 
-  activate(version: number): ChangeAnswer {
+  activate(version: number): ChangeResponse {
     this.activeVersion = Math.max(this.activeVersion, version)
     return { kind: 'done' }
   }
 
   /** Adds the program's part to the status of its member. */
-  answer(status: Status): MemberAnswer {
+  answer(status: Status): MemberResponse {
     const pod = this.#kubernetes.pods().find(({ metadata }) => metadata.name === status.name)
     const annotations = (pod?.metadata['annotations'] ?? {}) as object
     if (pod === undefined || !('raftbase.io/version' in annotations))

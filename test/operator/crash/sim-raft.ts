@@ -5,7 +5,7 @@
 import { unreachable } from '../../../lib/assert.ts'
 import { memberIdOf } from '../../../lib/contracts/identity.ts'
 import type {
-  ChangeAnswer,
+  ChangeResponse,
   ChangeRequest,
 } from '../../../operator/src/member-client/member-client.ts'
 
@@ -134,7 +134,7 @@ export class SimRaft {
   change(
     request: RaftRequest,
     options: { readonly asked: string; readonly epoch: number; readonly running: readonly Disk[] },
-  ): ChangeAnswer {
+  ): ChangeResponse {
     const { asked, epoch, running } = options
     if (this.leader === undefined || this.leader !== asked) return refused('NOT_LEADER')
     if (request.type === 'transfer') return this.#transfer(request.target, running)
@@ -163,7 +163,7 @@ export class SimRaft {
     }
   }
 
-  #transfer(target: string, running: readonly Disk[]): ChangeAnswer {
+  #transfer(target: string, running: readonly Disk[]): ChangeResponse {
     const heir = running.find((disk) => disk.name === target && this.voters.includes(disk.id ?? ''))
     if (heir === undefined || heir.holds < this.committed - 1) return refused('NOT_READY')
     this.leader = heir.id
@@ -175,7 +175,7 @@ export class SimRaft {
   #finalize(
     level: number,
     { epoch, running }: { readonly epoch: number; readonly running: readonly Disk[] },
-  ): ChangeAnswer {
+  ): ChangeResponse {
     if (level <= this.level) return { kind: 'done' }
     if (epoch !== this.configuration.epoch) return refused('MEMBERSHIP_CONFLICT')
     const able = running.filter((disk) => this.#isMember(disk) && disk.knownLevel >= level)
@@ -204,7 +204,7 @@ export class SimRaft {
     request: Reconfiguration,
     next: Map<string, { readonly name: string; readonly role: 'voter' | 'learner' }>,
     running: readonly Disk[],
-  ): ChangeAnswer | undefined {
+  ): ChangeResponse | undefined {
     if (request.type === 'add') {
       const id = memberIdOf(this.#token, request.name, request.incarnation)
       if (this.removed.has(id)) return refused('MEMBERSHIP_CONFLICT', 'removed')
@@ -232,6 +232,6 @@ export class SimRaft {
   }
 }
 
-function refused(code: string, reason?: string): ChangeAnswer {
+function refused(code: string, reason?: string): ChangeResponse {
   return { kind: 'refused', code, detail: code, ...(reason === undefined ? {} : { reason }) }
 }

@@ -10,11 +10,11 @@ import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { ClusterCounts } from '../../../operator/src/cluster-counts.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import type {
-  AuthAnswer,
+  AuthResponse,
   AuthRequest,
-  ChangeAnswer,
+  ChangeResponse,
   ChangeRequest,
-  MemberAnswer,
+  MemberResponse,
 } from '../../../operator/src/member-client/member-client.ts'
 import { isKubeError, KubeError } from '../../../operator/src/kube/errors.ts'
 import type { RecordedEvent } from '../../../operator/src/kube/event-recorder.ts'
@@ -354,7 +354,7 @@ export class World implements Gate, Scene {
     }
   }
 
-  #ask(url: string, trust: MemberTrust): Promise<MemberAnswer> {
+  #ask(url: string, trust: MemberTrust): Promise<MemberResponse> {
     const refusal = this.certificates.refusalOf(url, trust, this.nowMs)
     if (refusal === undefined) return this.members.status(url)
     this.invariants.truth.note('hidden')
@@ -372,7 +372,7 @@ export class World implements Gate, Scene {
     url: string,
     request: AuthRequest,
     { token, trust }: { readonly token: string | undefined; readonly trust: MemberTrust },
-  ): Promise<AuthAnswer> {
+  ): Promise<AuthResponse> {
     await this.travel()
     const silence = { kind: 'unknown', detail: 'no answer in time' } as const
     const isReached = this.certificates.refusalOf(url, trust, this.nowMs) === undefined
@@ -392,7 +392,7 @@ export class World implements Gate, Scene {
     url: string,
     request: ChangeRequest,
     { expectedEpoch }: { readonly expectedEpoch: number },
-  ): Promise<ChangeAnswer> {
+  ): Promise<ChangeResponse> {
     await this.travel()
     const { type: name } = request
     const effect = {

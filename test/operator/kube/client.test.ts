@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CONFIG_MAPS } from '../../../operator/src/api/resource-types.ts'
 import type { Credentials } from '../../../operator/src/kube/cluster-access.ts'
-import type { AnsweredRequest, KubeClient } from '../../../operator/src/kube/client.ts'
+import type { CompletedRequest, KubeClient } from '../../../operator/src/kube/client.ts'
 import { isKubeError, type KubeError } from '../../../operator/src/kube/errors.ts'
 import { FencedApi } from '../../../operator/src/kube/fenced-api.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -17,7 +17,7 @@ const KEY = { namespace: 'default', name: 'a' }
 
 let server: FakeApiServer
 let client: KubeClient
-let answered: AnsweredRequest[]
+let answered: CompletedRequest[]
 
 beforeEach(async () => {
   server = await FakeApiServer.start()

@@ -1,7 +1,7 @@
 // What the operator says of an API server that it cannot reach, by the codes that Node.js gives.
 
 import { expect, test } from 'vitest'
-import { troubleWith } from '../../../operator/src/kube/connection-trouble.ts'
+import { describeConnectionError } from '../../../operator/src/kube/connection-trouble.ts'
 
 test.each<[string, string, object, string | undefined]>([
   [
@@ -40,5 +40,5 @@ test.each<[string, string, object, string | undefined]>([
   ],
   ['a broken connection', 'https://10.0.0.1:6443', { code: 'ECONNRESET' }, undefined],
 ])('%s', (_what, url, error, sentence) => {
-  expect(troubleWith(new URL(url), error)).toBe(sentence)
+  expect(describeConnectionError(new URL(url), error)).toBe(sentence)
 })

@@ -6,10 +6,10 @@ import type { AddressInfo } from 'node:net'
 import { connect, createSecureContext, createServer, type TLSSocket } from 'node:tls'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { type GivenNeed, givenNeeds } from '../../../operator/src/api/certificates.ts'
+import { type ProvidedNeed, providedNeeds } from '../../../operator/src/api/certificates.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import { readGivenSecrets } from '../../../operator/src/pki/given.ts'
-import { givenTrustOf, leafOf } from '../../../operator/src/pki/secrets.ts'
+import { readProvidedSecrets } from '../../../operator/src/pki/given.ts'
+import { providedTrustOf, leafOf } from '../../../operator/src/pki/secrets.ts'
 import { makeChain, makeShortKeyed } from '../../support/openssl.ts'
 import { hasPrograms } from '../../support/tools.ts'
 import {
@@ -29,9 +29,9 @@ const CA = company()
 const OTHER = company('other')
 const GIVEN = { source: 'Secret', secretRef: { name: 'members' } }
 
-function needOf(use: 'peer' | 'server', spec: object = {}): GivenNeed {
+function needOf(use: 'peer' | 'server', spec: object = {}): ProvidedNeed {
   const tls = { peer: GIVEN, client: GIVEN, ...spec }
-  return givenNeeds(observationOf({ story: '', spec: { tls } }).cluster).find(
+  return providedNeeds(observationOf({ story: '', spec: { tls } }).cluster).find(
     (need) => need.use === use,
   )!
 }
@@ -43,10 +43,10 @@ function secretOf(data: Readonly<Record<string, string>>): KubeObject {
 
 function judge(
   data: Readonly<Record<string, string>> | undefined,
-  need: GivenNeed = needOf('peer'),
+  need: ProvidedNeed = needOf('peer'),
 ): string | undefined {
   const secret = data === undefined ? undefined : secretOf(data)
-  const { leaves, authority } = readGivenSecrets([{ need, secret }], Date.now())
+  const { leaves, authority } = readProvidedSecrets([{ need, secret }], Date.now())
   return (leaves?.[need.use] ?? authority).problem
 }
 
@@ -192,7 +192,7 @@ describe('a Secret with a certificate of members', () => {
     const data = { 'tls.crt': encode(windows), 'tls.key': utf16, 'ca.crt': encode(joined) }
     expect(judge(data)).toBeUndefined()
     const given = secretOf(data)
-    const copy = { ...leafOf(given), ...givenTrustOf(given) } as Record<string, string>
+    const copy = { ...leafOf(given), ...providedTrustOf(given) } as Record<string, string>
     expect(judge(copy)).toBeUndefined()
     expect(await meet(copy)).toEqual([])
   })
@@ -268,7 +268,7 @@ describe('two Secrets', () => {
   const [peer, server] = [needOf('peer'), { ...needOf('server'), secret: 'servers' }]
 
   test('are judged each for its own', () => {
-    const read = readGivenSecrets(
+    const read = readProvidedSecrets(
       [
         { need: peer, secret: secretOf(givenData(memberLeaf(CA), [CA])) },
         { need: server, secret: secretOf(givenData(memberLeaf(OTHER), [CA])) },
@@ -284,7 +284,7 @@ describe('two Secrets', () => {
       { need: peer, secret: secretOf(givenData(memberLeaf(CA), [CA])) },
       { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
     ]
-    expect(readGivenSecrets(secrets, Date.now()).leaves?.server?.problem).toMatch(
+    expect(readProvidedSecrets(secrets, Date.now()).leaves?.server?.problem).toMatch(
       /tls\.crt is a CA certificate, not a member certificate/,
     )
   })
@@ -294,7 +294,7 @@ describe('two Secrets', () => {
       { need: peer, secret: secretOf(givenData(CA, [CA])) },
       { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
     ]
-    const { authority, leaves } = readGivenSecrets(secrets, Date.now())
+    const { authority, leaves } = readProvidedSecrets(secrets, Date.now())
     expect(leaves).toBeUndefined()
     expect(authority.problem).toMatch(/it holds a CA, and so does servers/)
   })
@@ -302,7 +302,7 @@ describe('two Secrets', () => {
 
 test('an authority whose time is over signs nothing', () => {
   const old = company('old')
-  const { leaves } = readGivenSecrets(
+  const { leaves } = readProvidedSecrets(
     [
       {
         need: needOf('peer'),

@@ -18,7 +18,7 @@ import {
   STATEFUL_SETS,
 } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
-import { isKubeError, saidBy } from '../../../operator/src/kube/errors.ts'
+import { isKubeError, serverMessageOf } from '../../../operator/src/kube/errors.ts'
 import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
 import { adminClientOf } from '../support.ts'
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
@@ -108,7 +108,7 @@ export function randomSpecCases(started: () => ApiServer): void {
       return await settlesAs(spec, { namespace, seed })
     } catch (error) {
       if (!isKubeError(error)) throw error
-      throw new Error(`${saidBy(error)}\n${JSON.stringify(spec)}`, { cause: error })
+      throw new Error(`${serverMessageOf(error)}\n${JSON.stringify(spec)}`, { cause: error })
     }
   }
 

@@ -9,7 +9,7 @@ import { APPLIED_ANNOTATION, CLUSTER_LABEL } from '../../../operator/src/api/lab
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import { KubeError } from '../../../operator/src/kube/errors.ts'
 import type { KubeApi } from '../../../operator/src/kube/kube-api.ts'
-import type { ArchiverAnswer } from '../../../operator/src/member-client/member-client.ts'
+import type { ArchiverResponse } from '../../../operator/src/member-client/member-client.ts'
 import { describeAction } from '../../../operator/src/reconcile/actions.ts'
 import { Archivers } from '../../../operator/src/reconcile/archivers.ts'
 import type { JobFacts } from '../../../operator/src/reconcile/observed.ts'
@@ -57,7 +57,7 @@ class Life {
 
   newObserver(): Archivers {
     const archive = () =>
-      new Promise<ArchiverAnswer>((resolve) => {
+      new Promise<ArchiverResponse>((resolve) => {
         if (this.report !== undefined) resolve({ kind: 'answered', report: this.report })
       })
     return new Archivers({ archive }, { wallMs: () => this.#nowMs, monotonicMs: () => this.#nowMs })
@@ -79,7 +79,7 @@ class Life {
       const nowMs = (this.#nowMs += 10_000)
       const cluster = { ...seen.cluster, status: this.status ?? seen.cluster.status }
       const query = { api, namespace: 'prod', nowMs, signal: new AbortController().signal }
-      const archiver = await this.archivers.look(cluster, query)
+      const archiver = await this.archivers.observe(cluster, query)
       const planned = plan({
         ...seen,
         cluster,

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type {
-  MemberAnswer,
+  MemberResponse,
   MemberClient,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { PodFacts } from '../../../operator/src/reconcile/observed.ts'
@@ -21,7 +21,7 @@ const POD: PodFacts = {
   restarts: 0,
 }
 
-function answered(term: number, name = 'demo-0'): MemberAnswer {
+function answered(term: number, name = 'demo-0'): MemberResponse {
   const status: Status = {
     name,
     version: '0.1.0',
@@ -40,31 +40,31 @@ function answered(term: number, name = 'demo-0'): MemberAnswer {
   return { kind: 'answered', status }
 }
 
-const TIMEOUT: MemberAnswer = { kind: 'silent', reason: 'timeout', detail: 'no answer in time' }
-const REFUSED: MemberAnswer = { kind: 'silent', reason: 'refused', detail: 'ECONNREFUSED' }
-const BROKEN: MemberAnswer = { kind: 'silent', reason: 'failed', detail: 'ECONNRESET' }
+const TIMEOUT: MemberResponse = { kind: 'silent', reason: 'timeout', detail: 'no answer in time' }
+const REFUSED: MemberResponse = { kind: 'silent', reason: 'refused', detail: 'ECONNREFUSED' }
+const BROKEN: MemberResponse = { kind: 'silent', reason: 'failed', detail: 'ECONNRESET' }
 
 /** Answers in the order they are given; one that is a promise comes when it does. */
 class ScriptedMember implements MemberClient {
   readonly urls: string[] = []
-  readonly #answers: (MemberAnswer | Promise<MemberAnswer>)[]
+  readonly #answers: (MemberResponse | Promise<MemberResponse>)[]
 
-  constructor(answers: readonly (MemberAnswer | Promise<MemberAnswer>)[]) {
+  constructor(answers: readonly (MemberResponse | Promise<MemberResponse>)[]) {
     this.#answers = [...answers]
   }
 
-  status(baseUrl: string): Promise<MemberAnswer> {
+  status(baseUrl: string): Promise<MemberResponse> {
     this.urls.push(baseUrl)
     return Promise.resolve(this.#answers.shift() ?? TIMEOUT)
   }
 }
 
-function scene(...answers: readonly (MemberAnswer | Promise<MemberAnswer>)[]) {
+function scene(...answers: readonly (MemberResponse | Promise<MemberResponse>)[]) {
   const time = new ManualTimers()
   const client = new ScriptedMember(answers)
   const statusCache = new MemberStatusCache({ client, clock: time, timers: time })
   const { signal } = new AbortController()
-  const look = async (pod: PodFacts = POD) => (await statusCache.look('uid', [pod], signal))[0]!
+  const look = async (pod: PodFacts = POD) => (await statusCache.observe('uid', [pod], signal))[0]!
   return { time, client, look }
 }
 
@@ -81,7 +81,7 @@ describe('a member', () => {
   })
 
   test('that hangs holds a pass up for half a second, and its late answer counts in the next', async () => {
-    const late = Promise.withResolvers<MemberAnswer>()
+    const late = Promise.withResolvers<MemberResponse>()
     const { time, look } = scene(answered(3), late.promise, TIMEOUT)
     await look()
     const looking = look()
@@ -96,7 +96,7 @@ describe('a member', () => {
   })
 
   test('that was never heard is given all the time it may take', async () => {
-    const late = Promise.withResolvers<MemberAnswer>()
+    const late = Promise.withResolvers<MemberResponse>()
     const { time, look } = scene(late.promise)
     const looking = look()
     time.advance(1900)

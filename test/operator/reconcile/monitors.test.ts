@@ -43,7 +43,7 @@ class Server {
   }
 
   look(cluster: RaftCluster) {
-    return this.monitors.look(cluster, SIGNAL)
+    return this.monitors.observe(cluster, SIGNAL)
   }
 
   #answer(namespace: string): void {

@@ -7,7 +7,7 @@ import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { Archivers } from '../../../operator/src/reconcile/archivers.ts'
-import { AuthKeeper } from '../../../operator/src/reconcile/auth-keeper.ts'
+import { AuthManager } from '../../../operator/src/reconcile/auth-keeper.ts'
 import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import { Monitors } from '../../../operator/src/reconcile/monitors.ts'
 import { observe, observeCluster } from '../../../operator/src/reconcile/observe.ts'
@@ -48,7 +48,7 @@ function scene(onRequest: () => void) {
     clock,
     render: { memberRepository: 'raftbase/member', newestRenderer: 1 },
     certificates: new Certificates({ api, clock }),
-    auth: new AuthKeeper({
+    auth: new AuthManager({
       api,
       clock,
       caller: { call: () => Promise.reject(new Error('no users')) },

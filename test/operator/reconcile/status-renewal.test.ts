@@ -2,7 +2,10 @@
 
 import { describe, expect, test } from 'vitest'
 import type { RaftCluster, RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
-import { statusToWrite, type Told } from '../../../operator/src/reconcile/status-renewal.ts'
+import {
+  statusToWrite,
+  type WrittenStatus,
+} from '../../../operator/src/reconcile/status-renewal.ts'
 import { NOW, observationOf } from '../support/observation.ts'
 
 const START_MS = Date.parse(NOW)
@@ -13,7 +16,7 @@ class Writer {
   writes = 0
   cluster: RaftCluster = observationOf({ story: '' }).cluster
   readonly #unknown: readonly string[]
-  #told: Told | undefined
+  #told: WrittenStatus | undefined
 
   constructor(unknown: readonly string[] = []) {
     this.#unknown = unknown
@@ -21,7 +24,7 @@ class Writer {
 
   pass(status: RaftClusterStatus): void {
     const clock = { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs - START_MS }
-    const next = statusToWrite(this.cluster, status, { told: this.#told, clock })
+    const next = statusToWrite(this.cluster, status, { lastStatus: this.#told, clock })
     if (next === undefined) return
     this.writes += 1
     const kept = Object.entries(next).filter(([field]) => !this.#unknown.includes(field))

@@ -176,7 +176,7 @@ export class Scene {
   async observe(): Promise<Observed> {
     const base = observationOf({ story: '', spec: this.spec, annotations: this.annotations })
     const cluster = base.cluster
-    const tls = await this.#certificates.look(cluster, { isAsked: false, signal: SIGNAL })
+    const tls = await this.#certificates.observe(cluster, { hasTlsPods: false, signal: SIGNAL })
     const statusCache = base.statusCache.map((observation, ordinal) => {
       const stuck = this.stuck.has(ordinal) ? this.#stuckWith.get(ordinal) : undefined
       const own = this.said.get(ordinal) ?? stuck ?? this.#inForce

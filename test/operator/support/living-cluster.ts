@@ -7,7 +7,7 @@ import { withDefaults } from '../../../operator/src/api/defaults.ts'
 import { PORTS } from '../../../operator/src/api/names.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import type {
-  ChangeAnswer,
+  ChangeResponse,
   ChangeRequest,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { Json } from '../../support/fake-api-json.ts'
@@ -25,7 +25,7 @@ const PODS = 'v1/pods'
 export interface AskedChange {
   readonly request: ChangeRequest
   readonly epoch: number
-  readonly answer: ChangeAnswer
+  readonly answer: ChangeResponse
 }
 
 /** Of all calls; each has the fields it needs. */

@@ -25,7 +25,7 @@ import type {
   RestoreObserved,
 } from '../../../operator/src/reconcile/observed.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
-import { memoryText } from '../../../operator/src/reconcile/status/memory.ts'
+import { statusAnnotationOf } from '../../../operator/src/reconcile/status/memory.ts'
 import { CHILDREN, desired, STATEFUL_SET } from '../../../operator/src/resources/children.ts'
 import { FIRST_EPOCHS } from '../../../operator/src/resources/config-map.ts'
 import { memoryLimitBytes, settingsOf } from '../../../operator/src/resources/configuration.ts'
@@ -257,7 +257,7 @@ function childrenOf(scene: Scene, render: RenderContext): ReadonlyMap<string, Ku
     const made = liveObject(desired(kind, render), kind === STATEFUL_SET)
     const noted = scene.noted ?? (scene.status === 'none' ? undefined : render.cluster.status)
     if (kind === STATEFUL_SET && noted !== undefined) {
-      const memory = memoryText(render.cluster, noted)
+      const memory = statusAnnotationOf(render.cluster, noted)
       Object.assign(made.metadata.annotations ?? {}, { [MEMORY_ANNOTATION]: memory })
     }
     if (special === 'foreign' || special === 'ownerless') {

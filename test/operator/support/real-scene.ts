@@ -29,7 +29,7 @@ import { KubeError } from '../../../operator/src/kube/errors.ts'
 import type { RecordedEvent } from '../../../operator/src/kube/event-recorder.ts'
 import { FencedApi } from '../../../operator/src/kube/fenced-api.ts'
 import type {
-  MemberAnswer,
+  MemberResponse,
   MemberClient,
 } from '../../../operator/src/member-client/member-client.ts'
 import { ClusterReconciler } from '../../../operator/src/reconcile/reconciler.ts'
@@ -75,7 +75,7 @@ export class PlayedMembers implements MemberClient {
   /** The feature level that they know, and have. */
   level = 0
 
-  status(baseUrl: string): Promise<MemberAnswer> {
+  status(baseUrl: string): Promise<MemberResponse> {
     const ordinal = Number(/10\.1\.0\.(\d+)/.exec(baseUrl)?.[1])
     const read = this.cluster === undefined ? undefined : readRaftCluster(this.cluster)
     if (read === undefined || this.leader === undefined) {

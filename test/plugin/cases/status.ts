@@ -1,7 +1,7 @@
 // `status`, `transfer-leader` and `compact`, with real members.
 
 import { expect, test } from 'vitest'
-import type { Picture } from '../../../operator/plugin/status/picture.ts'
+import type { Overview } from '../../../operator/plugin/status/picture.ts'
 import { VERSION } from '../../../operator/src/version.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Scene, WAIT } from '../support/scene.ts'
@@ -44,7 +44,7 @@ export function statusCases(scene: Scene): void {
   test('as JSON has the answer of a member that demands a certificate', async () => {
     const picture = JSON.parse(
       await succeeds(scene, 'status raftcluster/demo -nsecure -ojson'),
-    ) as Picture
+    ) as Overview
     expect(picture).toMatchObject({
       verdict: 'Well',
       notes: [],

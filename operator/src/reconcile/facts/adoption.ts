@@ -25,12 +25,12 @@ export function tokenOf(
 ): string {
   const { statefulSet, recorded } = found
   const { status, metadata } = observed.cluster
-  const known = status.bootstrap?.token ?? markOfVolumes(statefulSet) ?? recorded?.token
-  return known ?? keptToken(observed) ?? metadata.uid
+  const known = status.bootstrap?.token ?? claimTemplateToken(statefulSet) ?? recorded?.token
+  return known ?? retainedToken(observed) ?? metadata.uid
 }
 
 /** Returns the token of the volumes to adopt, or undefined unless they all agree. */
-function keptToken({ cluster, claims }: Observed): string | undefined {
+function retainedToken({ cluster, claims }: Observed): string | undefined {
   if (cluster.spec.bootstrap?.adopt === undefined) return undefined
   const tokens = new Set(claims.map(({ clusterUid }) => clusterUid))
   const isWhole = claims.every(({ isTerminating }) => !isTerminating)
@@ -43,7 +43,7 @@ function keptToken({ cluster, claims }: Observed): string | undefined {
  */
 export function whyNothingToAdopt(observed: Observed): string | undefined {
   const { cluster, claims } = observed
-  if (cluster.spec.bootstrap?.adopt === undefined || keptToken(observed) !== undefined)
+  if (cluster.spec.bootstrap?.adopt === undefined || retainedToken(observed) !== undefined)
     return undefined
   if (claims.length === 0) {
     return (
@@ -72,7 +72,7 @@ export function idsOnVolumes(reports: readonly (MemberReport | undefined)[]): re
  * One running member is enough. Parked members must all agree, so that a volume from before a
  * recovery cannot bring its old cluster back.
  */
-export function toldClusterId(
+export function reportedClusterId(
   { metadata, spec }: RaftCluster,
   found: {
     readonly claims: readonly ClaimFacts[]
@@ -92,7 +92,7 @@ export function toldClusterId(
     : undefined
 }
 
-function markOfVolumes(statefulSet: KubeObject | undefined): string | undefined {
+function claimTemplateToken(statefulSet: KubeObject | undefined): string | undefined {
   const spec = statefulSet?.['spec'] as
     | { readonly volumeClaimTemplates?: readonly Partial<KubeObject>[] }
     | undefined

@@ -3,12 +3,12 @@
 
 import type { MachineStatus } from '../../api/application.ts'
 import type { MemberView } from './members.ts'
-import type { Trouble } from './trouble.ts'
+import type { MemberProblem } from './trouble.ts'
 
 const MACHINES_MAX = 100
 
 /** Returns undefined for a plain member, and for one that does not respond. */
-export function applicationTrouble(member: MemberView): Trouble | undefined {
+export function applicationProblem(member: MemberView): MemberProblem | undefined {
   const notReady = member.report?.application?.notReady
   const failure = applicationFailure(member)
   if (failure !== undefined || notReady === undefined) return failure
@@ -16,7 +16,7 @@ export function applicationTrouble(member: MemberView): Trouble | undefined {
 }
 
 /** Returns a fault that waiting does not fix. */
-export function applicationFailure({ pod, report }: MemberView): Trouble | undefined {
+export function applicationFailure({ pod, report }: MemberView): MemberProblem | undefined {
   const declared = pod?.applicationVersion
   if (declared === undefined || report === undefined) return undefined
   if (minorOf(report.version) !== minorOf(declared)) {

@@ -13,10 +13,15 @@ const ELECTION_SECONDS = 5
  * The time counts from the first reconcile that found no leader, because the last one that found a
  * leader may be ten seconds old.
  */
-export function isElecting(observed: Observed, { serves, heard, quorum }: Electorate): boolean {
+export function isElecting(
+  observed: Observed,
+  { serves, responding, quorum }: Electorate,
+): boolean {
   const before = conditionOf(observed.cluster.status.conditions, 'QuorumAvailable')
   const wasOut = before?.status !== 'True' && before?.reason !== 'NotBootstrapped'
-  return !serves && heard >= quorum && !wasOut && (observed.electingSeconds ?? 0) < ELECTION_SECONDS
+  return (
+    !serves && responding >= quorum && !wasOut && (observed.electingSeconds ?? 0) < ELECTION_SECONDS
+  )
 }
 
 /** A member that was healthy stays so while it only waits for the result of an election. */

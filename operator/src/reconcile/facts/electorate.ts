@@ -16,7 +16,7 @@ export interface Electorate {
   readonly voters: number
   readonly quorum: number
   /** The number of voters with a recent report. */
-  readonly heard: number
+  readonly responding: number
   readonly healthy: number
   /**
    * The leader that a majority of the voters names in the highest such term, if it also claims to
@@ -38,18 +38,18 @@ export function electorateOf(
 ): Electorate {
   const voters = new Set(votersOf(roster).map(({ raftId }) => raftId))
   const quorum = quorumOf(voters.size)
-  const speaking = members.filter(
+  const reporting = members.filter(
     ({ report }) => report?.state === 'running' && isOf(voters, report.memberId),
   )
-  const leader = leaderOf(speaking, quorum)
-  const formed = speaking.filter(({ report }) => report?.clusterId === clusterId)
+  const leader = leaderOf(reporting, quorum)
+  const formed = reporting.filter(({ report }) => report?.clusterId === clusterId)
   return {
     voters: voters.size,
     quorum,
-    heard: speaking.length,
-    healthy: speaking.filter(({ healthy }) => healthy).length,
+    responding: reporting.length,
+    healthy: reporting.filter(({ healthy }) => healthy).length,
     leader,
-    serves: leader !== undefined && speaking.some(({ healthy }) => healthy),
+    serves: leader !== undefined && reporting.some(({ healthy }) => healthy),
     hasFormed:
       formed.length >= quorum && leader !== undefined && (leader.member.report?.committed ?? 0) > 0,
   }
@@ -63,9 +63,9 @@ function isOf(voters: ReadonlySet<string>, id: string | undefined): boolean {
  * A leader that was replaced while paused still claims its old term, but the majority is in a newer
  * one. A leader that has just lost its majority is not confirmed by the others.
  */
-function leaderOf(speaking: readonly MemberView[], quorum: number): Leadership | undefined {
+function leaderOf(reporting: readonly MemberView[], quorum: number): Leadership | undefined {
   const votes = new Map<string, { term: number; id: string; count: number }>()
-  for (const { report } of speaking) {
+  for (const { report } of reporting) {
     if (report?.leader === undefined || report.term === undefined) continue
     const key = `${report.term}/${report.leader}`
     const entry = votes.get(key) ?? { term: report.term, id: report.leader, count: 0 }
@@ -76,7 +76,7 @@ function leaderOf(speaking: readonly MemberView[], quorum: number): Leadership |
     .filter(({ count }) => count >= quorum)
     .toSorted((left, right) => right.term - left.term)[0]
   if (confirmed === undefined) return undefined
-  const member = speaking.find(
+  const member = reporting.find(
     ({ report }) =>
       report?.memberId === confirmed.id &&
       report.role === 'leader' &&

@@ -15,7 +15,7 @@ import { CHILDREN, MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
 import { MEMBERSHIP_FILE } from '../../resources/config-map.ts'
 import type { MembershipPhase } from '../../resources/render.ts'
 import type { ClaimFacts, MemberReport, Observed } from '../observed.ts'
-import { tokenOf, toldClusterId, whyNotAdopted, whyNothingToAdopt } from './adoption.ts'
+import { tokenOf, reportedClusterId, whyNotAdopted, whyNothingToAdopt } from './adoption.ts'
 import { isDomainCorrected } from './domain.ts'
 import { duringElection, isElecting } from './election.ts'
 import { isFenced, withSurvivor } from './fence.ts'
@@ -96,9 +96,9 @@ export function gatherFacts(observed: Observed): Facts {
   const ours = new Map(
     [...observed.children].filter(([, object]) => belongsTo(object, cluster.metadata)),
   )
-  const told = recordedMembership(ours.get(MEMBERSHIP.title))
+  const membershipFile = recordedMembership(ours.get(MEMBERSHIP.title))
   const statefulSet = ours.get(STATEFUL_SET.title)
-  const recorded = told && withSurvivor(cluster, told.document)
+  const recorded = membershipFile && withSurvivor(cluster, membershipFile.document)
   const reports = reportsOf(observed)
   const identity = identityOf(observed, { statefulSet, recorded, reports })
   const { token, initialCount, clusterId, isIdKnown } = identity
@@ -117,7 +117,7 @@ export function gatherFacts(observed: Observed): Facts {
     hasFormed,
     isLatched: cluster.status.bootstrap !== undefined,
     hasStatefulSet: statefulSet !== undefined,
-    recordedPhase: told?.phase,
+    recordedPhase: membershipFile?.phase,
     hasClaims: hasUsedClaims(observed, token),
   })
   const hasEverybodyData = members.every(
@@ -130,7 +130,11 @@ export function gatherFacts(observed: Observed): Facts {
     history,
     phase: isFenced(cluster)
       ? 'Recovering'
-      : phaseOf(history, { recordedPhase: told?.phase, hasEverybodyData, isIdKnown }),
+      : phaseOf(history, {
+          recordedPhase: membershipFile?.phase,
+          allHaveData: hasEverybodyData,
+          isIdKnown,
+        }),
     nothingToAdopt: history === 'none' ? whyNothingToAdopt(observed) : undefined,
     hasFormed,
     conflicts: conflictsOf(observed, ours, {
@@ -189,7 +193,7 @@ function identityOf(
   const known =
     cluster.status.clusterId ??
     (isDomainCorrected(cluster, recorded) ? expected : recorded?.clusterId) ??
-    (mayDiffer ? toldClusterId(cluster, { claims, reports }) : expected)
+    (mayDiffer ? reportedClusterId(cluster, { claims, reports }) : expected)
   return { token, initialCount, clusterId: known ?? expected, isIdKnown: known !== undefined }
 }
 
@@ -270,7 +274,7 @@ function phaseOf(
   history: History,
   known: {
     readonly recordedPhase: MembershipPhase | undefined
-    readonly hasEverybodyData: boolean
+    readonly allHaveData: boolean
     readonly isIdKnown: boolean
   },
 ): MembershipPhase {
@@ -278,8 +282,9 @@ function phaseOf(
   if (!known.isIdKnown) return 'Recovering'
   // A member that has not started yet is slow or unscheduled, and must not be mistaken for one that
   // lost its disk.
-  const isMaking = known.recordedPhase === 'Bootstrapping' || known.recordedPhase === 'Completing'
-  if (isMaking && !known.hasEverybodyData) return 'Completing'
+  const isBootstrapping =
+    known.recordedPhase === 'Bootstrapping' || known.recordedPhase === 'Completing'
+  if (isBootstrapping && !known.allHaveData) return 'Completing'
   return 'Running'
 }
 

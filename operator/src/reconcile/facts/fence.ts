@@ -44,7 +44,7 @@ export function withSurvivor(
 }
 
 /** Returns the entries, including the survivor's while it has a recovery order. */
-export function withOrdered(
+export function withOrderedSurvivor(
   cluster: RaftCluster,
   token: string,
   entries: readonly MembershipEntry[],

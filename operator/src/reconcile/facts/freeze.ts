@@ -38,13 +38,13 @@ export function freezeOf(
         message: `${name} calls itself ${id}, which is not its identity in this cluster`,
       }
     }
-    const stranger = report.configuration.find(
+    const unknownVoter = report.configuration.find(
       (other) => other.role === 'voter' && other.name !== '' && !isOurs(other, known),
     )
-    if (stranger !== undefined) {
+    if (unknownVoter !== undefined) {
       return {
         reason: 'UnknownVoter',
-        message: `${name} counts a voter ${stranger.name} (${stranger.id}) that does not belong to this cluster`,
+        message: `${name} counts a voter ${unknownVoter.name} (${unknownVoter.id}) that does not belong to this cluster`,
       }
     }
   }

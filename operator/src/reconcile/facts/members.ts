@@ -11,7 +11,7 @@ import type {
   PodFacts,
 } from '../observed.ts'
 import type { Roster, RosterEntry } from './roster.ts'
-import { troubleOf } from './trouble.ts'
+import { diagnoseMember } from './trouble.ts'
 
 /**
  * A member that lags by at most this many entries has caught up, since replication always causes
@@ -29,7 +29,7 @@ const REPORT_FRESH_SECONDS = 15
 const SILENCE_SECONDS = 3
 
 /** The reasons of members that are running and will become ready on their own. */
-export const COMING_REASONS: ReadonlySet<string | undefined> = new Set(['NotReady', 'Starting'])
+export const STARTING_REASONS: ReadonlySet<string | undefined> = new Set(['NotReady', 'Starting'])
 
 export interface MemberView {
   readonly name: string
@@ -78,7 +78,7 @@ export function viewMembers(
     const claim = observed.claims.find((candidate) => candidate.ordinal === ordinal)
     const own = known.roster.entries.filter((entry) => entry.name === name)
     const { clusterId, roster } = known
-    const trouble = troubleOf(observed, {
+    const problem = diagnoseMember(observed, {
       name,
       pod,
       claim,
@@ -97,9 +97,9 @@ export function viewMembers(
       report,
       isFresh: report !== undefined && observation?.ageSeconds === 0,
       role: roleOf(report, hasStartedBefore || pod?.hasStarted === true),
-      healthy: trouble === undefined,
-      reason: trouble?.reason,
-      message: trouble?.message,
+      healthy: problem === undefined,
+      reason: problem?.reason,
+      message: problem?.message,
     }
   })
 }

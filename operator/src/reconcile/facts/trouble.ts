@@ -11,12 +11,12 @@ import type {
 } from '../observed.ts'
 import type { Roster } from './roster.ts'
 
-export interface Trouble {
+export interface MemberProblem {
   readonly reason: string
   readonly message: string
 }
 
-interface Circumstances {
+interface MemberEvidence {
   readonly name: string
   readonly pod: PodFacts | undefined
   readonly claim: ClaimFacts | undefined
@@ -35,14 +35,17 @@ const KILLED_RECENTLY_SECONDS = 600
 const ENDED_SECONDS = 30
 
 /** Returns undefined if the member is serving. */
-export function troubleOf(observed: Observed, found: Circumstances): Trouble | undefined {
+export function diagnoseMember(
+  observed: Observed,
+  found: MemberEvidence,
+): MemberProblem | undefined {
   return (
-    nodeTrouble(observed, found) ?? podTrouble(observed, found) ?? memberTrouble(observed, found)
+    nodeProblem(observed, found) ?? podProblem(observed, found) ?? processProblem(observed, found)
   )
 }
 
 /** Reports a node that is gone, or has been unready for so long that it counts as dead. */
-function nodeTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
+function nodeProblem(observed: Observed, found: MemberEvidence): MemberProblem | undefined {
   const { pod, claim, report } = found
   if (report !== undefined && pod?.isTerminating !== true) return undefined
   const reason = 'NodeDead'
@@ -68,7 +71,7 @@ function nodeOf({ nodes }: Observed, pod: PodFacts | undefined) {
 }
 
 /** Reports what keeps the member's process from running. */
-function podTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
+function podProblem(observed: Observed, found: MemberEvidence): MemberProblem | undefined {
   const { name, pod, claim } = found
   const obstacle = observed.obstacles?.get(name)
   if (pod === undefined) {
@@ -76,10 +79,10 @@ function podTrouble(observed: Observed, found: Circumstances): Trouble | undefin
       ? { reason: 'PodMissing', message: 'its pod does not exist' }
       : { reason: 'PodRefused', message: `Kubernetes refused its pod: ${obstacle}` }
   }
-  if (pod.isTerminating) return { reason: 'Terminating', message: endingText(observed, pod) }
+  if (pod.isTerminating) return { reason: 'Terminating', message: terminatingText(observed, pod) }
   if (pod.container === 'running') return undefined
   if (pod.killedForMemoryAt !== undefined && pod.reason === 'OOMKilled') {
-    return { reason: 'OOMKilled', message: memoryText(pod) }
+    return { reason: 'OOMKilled', message: oomText(pod) }
   }
   const unbound = claim && observed.obstacles?.get(claim.name)
   const message = unbound ?? obstacle ?? pod.message ?? 'its container does not run yet'
@@ -87,11 +90,11 @@ function podTrouble(observed: Observed, found: Circumstances): Trouble | undefin
 }
 
 /** A pod is terminated by its node, so without the node it stays forever. */
-function endingText(observed: Observed, pod: PodFacts): string {
+function terminatingText(observed: Observed, pod: PodFacts): string {
   const message = withNode(observed, pod, 'its pod is terminating')
   const { endsBy, node } = pod
   if (nodeOf(observed, pod) !== undefined || node === undefined) return message
-  if (!hasOutlivedItsEnd(observed, pod)) return message
+  if (!isPastGracePeriod(observed, pod)) return message
   return (
     `its pod should have terminated by ${endsBy}, but its node ${node} has not confirmed that: check ` +
     `the node (\`kubectl get node ${node}\`)`
@@ -99,13 +102,13 @@ function endingText(observed: Observed, pod: PodFacts): string {
 }
 
 /** True if the pod still exists well after its grace period. */
-function hasOutlivedItsEnd(observed: Observed, { endsBy }: PodFacts): boolean {
+function isPastGracePeriod(observed: Observed, { endsBy }: PodFacts): boolean {
   return endsBy !== undefined && secondsSince(endsBy, observed) >= ENDED_SECONDS
 }
 
 /** True if the pod's node cannot terminate or start it. */
 export function isStuck(observed: Observed, pod: PodFacts): boolean {
-  return nodeOf(observed, pod) !== undefined || hasOutlivedItsEnd(observed, pod)
+  return nodeOf(observed, pod) !== undefined || isPastGracePeriod(observed, pod)
 }
 
 function withNode(observed: Observed, pod: PodFacts, message: string): string {
@@ -115,7 +118,7 @@ function withNode(observed: Observed, pod: PodFacts, message: string): string {
 }
 
 /** Describes an OOM kill. Events use this text too. */
-export function memoryText({ memoryLimit }: PodFacts): string {
+export function oomText({ memoryLimit }: PodFacts): string {
   if (memoryLimit === undefined) {
     return (
       'it was killed because its node had no memory left: set spec.resources.requests.memory and ' +
@@ -129,12 +132,12 @@ export function memoryText({ memoryLimit }: PodFacts): string {
 }
 
 /** Reports the problem that the member's process states, or that it does not respond. */
-function memberTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
-  const trouble = ownTrouble(observed, found)
+function processProblem(observed: Observed, found: MemberEvidence): MemberProblem | undefined {
+  const problem = reportedProblem(observed, found)
   const { pod } = found
-  if (trouble === undefined || pod === undefined || !wasKilledRecently(observed, pod))
-    return trouble
-  const message = `${memoryText(pod)}; it has been started again: ${trouble.message}`
+  if (problem === undefined || pod === undefined || !wasKilledRecently(observed, pod))
+    return problem
+  const message = `${oomText(pod)}; it has been started again: ${problem.message}`
   return { reason: 'OOMKilled', message }
 }
 
@@ -145,7 +148,7 @@ export function wasKilledRecently(observed: Observed, { killedForMemoryAt }: Pod
   )
 }
 
-function ownTrouble(observed: Observed, found: Circumstances): Trouble | undefined {
+function reportedProblem(observed: Observed, found: MemberEvidence): MemberProblem | undefined {
   const { pod, observation, report, clusterId, roster } = found
   if (report === undefined) {
     const hint = pod?.applicationVersion === undefined ? '' : `; ${START_MEMBER_HINT}`

@@ -108,7 +108,7 @@ export function isUnbound({ phase, volume }: ClaimFacts): boolean {
 }
 
 /** True if the claim is waiting for a volume that the spec no longer requests. */
-export function waitsInVain(facts: Facts, claim: ClaimFacts): boolean {
+export function isObsoletePendingClaim(facts: Facts, claim: ClaimFacts): boolean {
   const { size, storageClassName = claim.storageClassName } = facts.cluster.spec.storage
   if (!isUnbound(claim) || claim.clusterUid !== facts.token || claim.request === undefined)
     return false

@@ -42,7 +42,7 @@ export const DONE: Advance = { step: 'Done', message: 'done', actions: [], isDon
  * Returns a request to the leader that is valid only for the membership confirmed in this
  * reconcile. Returns undefined if no leader has confirmed one.
  */
-export function askLeader(facts: Facts, change: MembershipChange): Action | undefined {
+export function leaderRequest(facts: Facts, change: MembershipChange): Action | undefined {
   const leader = facts.electorate.leader?.member
   const epoch = facts.roster.epoch
   if (leader?.pod === undefined || epoch === undefined || !facts.isRosterCurrent) return undefined
@@ -52,7 +52,7 @@ export function askLeader(facts: Facts, change: MembershipChange): Action | unde
 }
 
 /** Returns `step` with the change as its action, or a wait if there is no confirmed leader. */
-export function asking(
+export function requesting(
   facts: Facts,
   options: {
     readonly step: string
@@ -61,7 +61,7 @@ export function asking(
     readonly change: MembershipChange
   },
 ): Advance {
-  const action = askLeader(facts, options.change)
+  const action = leaderRequest(facts, options.change)
   if (action !== undefined) {
     return acting(options.step, options.message, options.member, action)
   }

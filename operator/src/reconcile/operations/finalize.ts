@@ -7,11 +7,11 @@
 
 import { isSameJson } from '../../api/canonical.ts'
 import { type MembershipChange, NOTHING, stop, type StepResult } from '../actions.ts'
-import { askLeader } from './advance.ts'
+import { leaderRequest } from './advance.ts'
 import { commonMachines } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import { mayDisrupt } from './gate.ts'
-import { waitsForPeople, type Work } from './operation.ts'
+import { isOnHold, type Work } from './operation.ts'
 import { releaseIn } from './release.ts'
 import { hasPassedTrial } from './trial.ts'
 import { updateRevision, type Versions } from './revision.ts'
@@ -21,7 +21,7 @@ import { learnersOf, votersOf } from '../facts/roster.ts'
 const RAISED_SECONDS = 0.25
 
 /** Returns the versions, with the rollback window closed if it is no longer needed. */
-export function withoutWayBack(
+export function closeRollbackWindow(
   facts: Facts,
   { work, versions }: { readonly work: Work; readonly versions: Versions },
 ): Versions {
@@ -46,7 +46,7 @@ function isProven(
   { work, versions }: { readonly work: Work; readonly versions: Versions },
 ): boolean {
   const { cluster, roster, members, statefulSet, hasFormed, isDeleting } = facts
-  if (!hasFormed || isDeleting || waitsForPeople(facts)) return false
+  if (!hasFormed || isDeleting || isOnHold(facts)) return false
   if (work.operation !== undefined || work.ended !== undefined) return false
   if (versions.failed !== undefined) return false
   const release = versions.releases?.wanted ?? { version: versions.wanted }
@@ -75,7 +75,7 @@ function isFirstRelease({ cluster, observed }: Facts, { releases }: Versions): b
  * Returns the highest feature level that all members support. Returns undefined if it is already in
  * effect, or if a member has not reported.
  */
-function levelOwed({ members, electorate }: Facts): number | undefined {
+function pendingLevel({ members, electorate }: Facts): number | undefined {
   const known = members.map(({ report }) => report?.knownFeatureLevel)
   const inForce = electorate.leader?.member.report?.featureLevel
   if (inForce === undefined || known.length === 0) return undefined
@@ -84,8 +84,8 @@ function levelOwed({ members, electorate }: Facts): number | undefined {
 }
 
 /** The level comes first, because a machine's new rules may need it. */
-function changeOwed(facts: Facts): MembershipChange | undefined {
-  const level = levelOwed(facts)
+function pendingChange(facts: Facts): MembershipChange | undefined {
+  const level = pendingLevel(facts)
   if (level !== undefined) return { type: 'finalize', level }
   const machine = commonMachines(facts.members).find((one) => one.knownVersion > one.activeVersion)
   return machine && { type: 'activate', name: machine.name, version: machine.knownVersion }
@@ -99,8 +99,8 @@ export function planFinalize(
   model: Facts & { readonly work: Work; readonly versions: Versions },
 ): StepResult {
   if (model.versions.rollback !== undefined) return NOTHING
-  const change = changeOwed(model)
+  const change = pendingChange(model)
   if (change === undefined || !isProven(model, model)) return NOTHING
-  const action = askLeader(model, change)
+  const action = leaderRequest(model, change)
   return action === undefined ? NOTHING : stop(RAISED_SECONDS, 'Finalize', [action])
 }

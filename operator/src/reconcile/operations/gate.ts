@@ -42,8 +42,9 @@ export function mayDisrupt(facts: Facts, disruption: Disruption): Blocker | unde
     return blocker('LeaderNotConfirmed', message)
   }
   const others = views.filter(({ name, isVoter }) => isVoter && name !== subject)
-  const ending = others.find(({ pod }) => pod?.isTerminating === true)
-  if (ending !== undefined) return blocker('MemberEnding', `${ending.name} is terminating`)
+  const terminating = others.find(({ pod }) => pod?.isTerminating === true)
+  if (terminating !== undefined)
+    return blocker('MemberEnding', `${terminating.name} is terminating`)
   const staying = views.filter(({ name }) => voters.includes(name) && name !== subject)
   const healthy = staying.filter(isServing).length
   const quorum = quorumOf(voters.length)
@@ -53,7 +54,7 @@ export function mayDisrupt(facts: Facts, disruption: Disruption): Blocker | unde
   }
   const { minHealthySeconds } = facts.cluster.spec.update
   const seconds = disruption.healthySeconds ?? minHealthySeconds
-  return isPlanned ? unwell(facts, staying, seconds) : undefined
+  return isPlanned ? healthBlockerOf(facts, staying, seconds) : undefined
 }
 
 export function blocker(gate: Gate, message: string): Blocker {
@@ -65,7 +66,7 @@ function isServing({ healthy, isFresh }: MemberView): boolean {
 }
 
 /** A planned disruption waits until all remaining members are healthy. */
-function unwell(
+function healthBlockerOf(
   facts: Facts,
   staying: readonly MemberView[],
   healthySeconds: number,

@@ -5,7 +5,7 @@
 import { claimName, memberName, memberUrl, PORTS } from '../../api/names.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import type { ClaimFacts, MemberReport, PodFacts } from '../observed.ts'
-import { acting, type Advance, asking, waiting } from './advance.ts'
+import { acting, type Advance, requesting, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'
 import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
@@ -14,7 +14,11 @@ import type { RosterEntry } from '../facts/roster.ts'
 import { replicasOf } from './wanted.ts'
 
 /** The data directory states on which a new member cannot start. */
-const SPOILED: ReadonlySet<string> = new Set(['Corrupt', 'Tombstoned', 'AwaitingReplacement'])
+const UNUSABLE_STATES: ReadonlySet<string> = new Set([
+  'Corrupt',
+  'Tombstoned',
+  'AwaitingReplacement',
+])
 
 /** The steps of a join, in order. */
 const STEPS = ['DropLearner', 'PrepareVolume', 'AddLearner', 'StartPod', 'CatchUp', 'Announce']
@@ -40,22 +44,22 @@ export function joinOf(facts: Facts, ordinal: number, operation: OperationStatus
 }
 
 /** Returns the join that has made the least progress, because the others wait for it. */
-export function leastFar(advances: readonly Advance[]): Advance | undefined {
+export function leastAdvanced(advances: readonly Advance[]): Advance | undefined {
   return advances.toSorted((left, right) => STEPS.indexOf(left.step) - STEPS.indexOf(right.step))[0]
 }
 
-interface Newcomer {
+interface NewMember {
   readonly name: string
   readonly ordinal: number
   readonly operation: OperationStatus
 }
 
 /** The name is not in the membership, so any pod or volume under it belongs to no member. */
-function begin(facts: Facts, newcomer: Newcomer): Advance {
-  const { name, ordinal } = newcomer
+function begin(facts: Facts, newMember: NewMember): Advance {
+  const { name, ordinal } = newMember
   const pod = facts.observed.pods.find((one) => one.name === name)
   const claim = facts.observed.claims.find((one) => one.ordinal === ordinal)
-  return prepare(facts, newcomer, { pod, claim }) ?? addLearner(facts, name)
+  return prepare(facts, newMember, { pod, claim }) ?? addLearner(facts, name)
 }
 
 interface Found {
@@ -67,8 +71,8 @@ interface Found {
  * Returns undefined once a new member can start: either nothing exists under its name, or its
  * process reports an empty volume.
  */
-function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advance | undefined {
-  const { name, ordinal, operation } = newcomer
+function prepare(facts: Facts, newMember: NewMember, { pod, claim }: Found): Advance | undefined {
+  const { name, ordinal, operation } = newMember
   const step = 'PrepareVolume'
   const hasPlace = (replicasOf(facts.statefulSet) ?? 0) > ordinal
   if (claim === undefined) {
@@ -89,7 +93,10 @@ function prepare(facts: Facts, newcomer: Newcomer, { pod, claim }: Found): Advan
   const isOfLostCluster =
     state === 'ForeignCluster' && facts.cluster.status.recovery?.phase === 'Growing'
   const isOld =
-    claim.uid === operation.volume || isUnusable || isOfLostCluster || SPOILED.has(state ?? '')
+    claim.uid === operation.volume ||
+    isUnusable ||
+    isOfLostCluster ||
+    UNUSABLE_STATES.has(state ?? '')
   if (!isLeft && !isOld)
     return waiting(step, 'waiting for its pod to report the state of its volume', name)
   // Delete nothing unless the leader has confirmed the membership in this reconcile.
@@ -126,7 +133,7 @@ export function addLearner(facts: Facts, name: string): Advance {
     incarnation,
     peerUrls: [memberUrl(cluster, name, PORTS.peer)],
   } as const
-  return asking(facts, {
+  return requesting(facts, {
     step: 'AddLearner',
     message: `adding ${name} as a learner`,
     member: name,
@@ -143,9 +150,9 @@ function follow(
   const view = facts.views.find((one) => one.name === name)
   const report = view?.report
   if (view === undefined || report === undefined || !view.isFresh) {
-    return waiting('StartPod', silence(view, ordinal, facts), name)
+    return waiting('StartPod', describeUnresponsive(view, ordinal, facts), name)
   }
-  if (report.state === 'parked' && isSpoiled(facts, learner, report)) {
+  if (report.state === 'parked' && hasUnusableVolume(facts, learner, report)) {
     return drop(facts, learner, `its volume is ${report.dataDirectory.state}`)
   }
   if (report.state !== 'running' || report.memberId !== learner.raftId) {
@@ -166,16 +173,16 @@ function follow(
  * True if the learner can never start on its volume. With an empty volume it waits only until it
  * reads that it may join, but forever once the membership file lists it as a voter.
  */
-function isSpoiled(facts: Facts, learner: RosterEntry, report: MemberReport): boolean {
+function hasUnusableVolume(facts: Facts, learner: RosterEntry, report: MemberReport): boolean {
   const { state } = report.dataDirectory
-  if (state !== 'AwaitingReplacement') return SPOILED.has(state)
+  if (state !== 'AwaitingReplacement') return UNUSABLE_STATES.has(state)
   const { recorded } = facts
-  const told = recorded?.members.find(({ name }) => name === learner.name)
+  const listed = recorded?.members.find(({ name }) => name === learner.name)
   const hasRead = report.membershipFile?.epoch === recorded?.epoch
-  return hasRead && told?.incarnation === learner.incarnation && told.state === 'Voter'
+  return hasRead && listed?.incarnation === learner.incarnation && listed.state === 'Voter'
 }
 
-function silence(view: MemberView | undefined, ordinal: number, facts: Facts): string {
+function describeUnresponsive(view: MemberView | undefined, ordinal: number, facts: Facts): string {
   if (view?.pod !== undefined) return view.message ?? 'it has not answered yet'
   const claim = claimName(facts.cluster.metadata.name, ordinal)
   return `waiting for its pod and for ${claim}`
@@ -202,7 +209,7 @@ function rounded(lag: number): string {
 
 /** Removes the learner so that it starts again on a new volume. No quorum depends on it. */
 function drop(facts: Facts, { name, raftId }: RosterEntry, why: string): Advance {
-  return asking(facts, {
+  return requesting(facts, {
     step: 'DropLearner',
     message: `removing ${name} to add it again: ${why}`,
     member: name,

@@ -8,7 +8,7 @@ import { unreachable } from '../../../../lib/assert.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
 import { type Action, NOTHING, stop, type StepResult } from '../actions.ts'
-import { type Advance, asking } from './advance.ts'
+import { type Advance, requesting } from './advance.ts'
 import type { Facts } from '../facts/facts.ts'
 import { isFenced } from '../facts/fence.ts'
 import { wantedReplicas } from '../facts/volumes.ts'
@@ -19,11 +19,11 @@ import {
   type Loss,
   lossOf,
   recentReplacements,
-  wantsWay,
+  isBlockedOnlyByJoin,
 } from './replace.ts'
 import { advanceRecover } from './recover.ts'
-import { advanceResize, isRecreationNeeded, nextToDisturb } from './resize.ts'
-import { advanceHibernate, advanceWake, sleepNeeded } from './sleep.ts'
+import { advanceResize, isRecreationNeeded, nextToDisrupt } from './resize.ts'
+import { advanceHibernate, advanceWake, hibernationNeeded } from './sleep.ts'
 import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
 import { advanceRollout, isRolloutNeeded } from './rollout.ts'
 import { isOverdue } from './deadline.ts'
@@ -77,7 +77,7 @@ export function workOf(facts: Facts): Work {
   const replacements = recentReplacements(facts)
   const latched = latchedOf(facts)
   if (!facts.hasFormed || facts.isDeleting) return idle(replacements)
-  if (waitsForPeople(facts)) return { operation: latched, actions: [], replacements }
+  if (isOnHold(facts)) return { operation: latched, actions: [], replacements }
   const urgent = urgentOf(facts, latched)
   if (urgent !== undefined && urgent !== latched?.type) {
     return started(
@@ -86,7 +86,7 @@ export function workOf(facts: Facts): Work {
       replacements,
     )
   }
-  if (latched !== undefined) return goOn(facts, latched)
+  if (latched !== undefined) return continueOperation(facts, latched)
   return facts.cluster.spec.replicas === 0 ? idle(replacements) : begin(facts)
 }
 
@@ -97,7 +97,7 @@ function urgentOf(
 ): OperationStatus['type'] | undefined {
   if (isFenced(facts.cluster)) return 'Recover'
   const isFree = latched === undefined || latched.type === 'Hibernate' || latched.type === 'Wake'
-  return isFree ? sleepNeeded(facts) : undefined
+  return isFree ? hibernationNeeded(facts) : undefined
 }
 
 function idle(replacements: readonly ReplacementStatus[]): Work {
@@ -108,7 +108,7 @@ function idle(replacements: readonly ReplacementStatus[]): Work {
  * True if the operator must change nothing: the cluster is paused, frozen or has a name conflict,
  * or still lacks its finalizer.
  */
-export function waitsForPeople({ cluster, conflicts, freeze, hasFinalizer }: Facts): boolean {
+export function isOnHold({ cluster, conflicts, freeze, hasFinalizer }: Facts): boolean {
   return cluster.spec.paused || conflicts.length > 0 || freeze !== undefined || !hasFinalizer
 }
 
@@ -124,27 +124,27 @@ function latchedOf({ cluster }: Facts): OperationStatus | undefined {
  * operation would wait for it forever. Any operation except a replacement can be resumed from the
  * observed state, provided that no member is in the middle of joining.
  */
-function goOn(facts: Facts, latched: OperationStatus): Work {
+function continueOperation(facts: Facts, latched: OperationStatus): Work {
   const replacements = recentReplacements(facts)
   const mayHeal =
     facts.isRosterCurrent && latched.type !== 'Replace' && latched.type !== 'Hibernate'
   const loss = mayHeal ? lossOf(facts) : undefined
   const blocker = loss === undefined ? undefined : deferralOf(facts, loss)
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
-  const way = loss === undefined ? undefined : yieldToLoss(facts, latched, loss)
-  if (way !== undefined) return { ...way, ...deferredOf(loss, blocker) }
+  const yielded = loss === undefined ? undefined : yieldToLoss(facts, latched, loss)
+  if (yielded !== undefined) return { ...yielded, ...deferredOf(loss, blocker) }
   const operation = updated(facts, latched)
-  const isTurned = operation.type !== latched.type
+  const isReversed = operation.type !== latched.type
   const advance = advanceOf(facts, operation)
   if (advance.isDone === true) {
     const over = { ...idle(replacements), ended: latched, ...deferredOf(loss, blocker) }
-    return isTurned ? { ...over, turned: latched } : over
+    return isReversed ? { ...over, turned: latched } : over
   }
   return {
     operation: inStep(facts, operation, advance),
     // A decision made in this reconcile is executed in the next one, once it is recorded.
     actions: operation === latched ? advance.actions : [],
-    ...(isTurned ? { turned: latched } : {}),
+    ...(isReversed ? { turned: latched } : {}),
     ...(advance.gate === undefined ? {} : { denied: advance.gate }),
     ...deferredOf(loss, blocker),
     replacements,
@@ -178,11 +178,11 @@ function deferredOf(
  */
 function yieldToLoss(facts: Facts, latched: OperationStatus, loss: Loss): Work | undefined {
   const isBegun = latched.step === MAKE_WAY
-  if (latched.type !== 'ScaleUp' || !wantsWay(facts, loss)) return undefined
+  if (latched.type !== 'ScaleUp' || !isBlockedOnlyByJoin(facts, loss)) return undefined
   if (!isBegun && !isOverdue(facts, latched)) return undefined
   const learner = learnersOf(facts.roster).at(-1)!
   const { name, raftId } = learner
-  const advance = asking(facts, {
+  const advance = requesting(facts, {
     step: MAKE_WAY,
     message: `${name} has not joined in time and is removed for now: ${loss.member.name} is lost`,
     member: name,
@@ -204,9 +204,9 @@ function begin(facts: Facts): Work {
   const blocker = loss === undefined ? undefined : deferralOf(facts, loss)
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
   const deferred = deferredOf(loss, blocker)
-  const asked = askedOf(facts)
-  if (asked === undefined) return { ...idle(replacements), ...deferred }
-  const operation = { ...asked, step: 'Begin', startedAt: now }
+  const requested = requestedOperationOf(facts)
+  if (requested === undefined) return { ...idle(replacements), ...deferred }
+  const operation = { ...requested, step: 'Begin', startedAt: now }
   return { ...started(facts, operation, replacements), ...deferred }
 }
 
@@ -214,7 +214,7 @@ function begin(facts: Facts): Work {
  * The order ensures that new members get their volumes from the new claim template, and that a
  * member about to be removed is not moved first.
  */
-function askedOf(facts: Facts): Omit<OperationStatus, 'step'> | undefined {
+function requestedOperationOf(facts: Facts): Omit<OperationStatus, 'step'> | undefined {
   if (isRolloutNeeded(facts)) return { type: 'Rollout' }
   const resize = {
     type: 'ResizeStorage',
@@ -226,7 +226,7 @@ function askedOf(facts: Facts): Omit<OperationStatus, 'step'> | undefined {
   const toReplicas = wantedReplicas(facts)
   const type = scaleNeeded(facts, toReplicas)
   if (type !== undefined) return { type, fromReplicas: facts.electorate.voters, toReplicas }
-  return nextToDisturb(facts) === undefined ? undefined : resize
+  return nextToDisrupt(facts) === undefined ? undefined : resize
 }
 
 function beginReplacement(facts: Facts, { member, reason }: Loss): Work {
@@ -292,13 +292,13 @@ function inStep(facts: Facts, operation: OperationStatus, advance: Advance): Ope
   const about = operation.type === 'Replace' ? operation.member : member
   const isSame = operation.step === step && operation.member === about
   const { member: _, ...rest } = operation
-  const said = observed.refusal === undefined ? '' : ` (${observed.refusal.message})`
+  const refusalText = observed.refusal === undefined ? '' : ` (${observed.refusal.message})`
   return {
     ...rest,
     step,
     ...(about === undefined ? {} : { member: about }),
     stepStartedAt: isSame ? (operation.stepStartedAt ?? observed.now) : observed.now,
-    message: `${about === undefined ? '' : `${about}: `}${advance.message}${said}`.slice(
+    message: `${about === undefined ? '' : `${about}: `}${advance.message}${refusalText}`.slice(
       0,
       MESSAGE_LENGTH_MAX,
     ),
@@ -306,7 +306,7 @@ function inStep(facts: Facts, operation: OperationStatus, advance: Advance): Ope
 }
 
 /** Describes the spec change that is waiting for the current operation, if there is one. */
-export function laterThan(facts: Facts & { readonly work: Work }): string | undefined {
+export function deferredChangeOf(facts: Facts & { readonly work: Work }): string | undefined {
   const { cluster, roster, isRosterCurrent, work } = facts
   const { operation } = work
   const { replicas } = cluster.spec

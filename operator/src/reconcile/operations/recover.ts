@@ -51,7 +51,7 @@ export function rankSurvivors({ views, clusterId }: Facts): readonly MemberView[
 
 function lacksMajority({ electorate, history }: Facts): boolean {
   const hasHistory = history === 'formed' || history === 'forgotten'
-  return hasHistory && electorate.leader === undefined && electorate.heard < electorate.quorum
+  return hasHistory && electorate.leader === undefined && electorate.responding < electorate.quorum
 }
 
 /**
@@ -64,13 +64,13 @@ export function survivorsOf(facts: Facts): readonly SurvivorStatus[] | undefined
   const survivors = rankSurvivors(facts).map(({ name, report }): SurvivorStatus => {
     const { lastLogTerm: term = 0, lastIndex: index = 0, applied, leaderlessSeconds } = report ?? {}
     const before = cluster.status.survivors?.find((one) => one.name === name && one.index === index)
-    const told =
+    const reportedAt =
       leaderlessSeconds === undefined ? undefined : timeBefore(observed.now, leaderlessSeconds)
     return {
       name,
       term,
       index,
-      ...defined({ applied, lastServedAt: before?.lastServedAt ?? told }),
+      ...defined({ applied, lastServedAt: before?.lastServedAt ?? reportedAt }),
     }
   })
   return survivors.length === 0 ? undefined : survivors.slice(0, SURVIVORS_MAX)
@@ -84,9 +84,10 @@ function timeBefore(now: string, seconds: number): string {
 export function recoveryOf(facts: Facts, isHeld: boolean): Recovery {
   const { recovery: request } = facts.cluster.spec
   const { recovery: record } = facts.cluster.status
-  const judged = record === undefined ? [] : [record.requestId, ...(record.earlierRequestIds ?? [])]
-  if (request !== undefined && !judged.includes(request.requestId)) {
-    return judge(facts, request, { isHeld, earlier: judged })
+  const evaluated =
+    record === undefined ? [] : [record.requestId, ...(record.earlierRequestIds ?? [])]
+  if (request !== undefined && !evaluated.includes(request.requestId)) {
+    return evaluateRequest(facts, request, { isHeld, earlier: evaluated })
   }
   if (record === undefined || isHeld) return { record }
   switch (record.phase) {
@@ -106,7 +107,7 @@ export function recoveryOf(facts: Facts, isHeld: boolean): Recovery {
   }
 }
 
-function judge(
+function evaluateRequest(
   facts: Facts,
   request: RecoverySpec,
   known: { readonly isHeld: boolean; readonly earlier: readonly string[] },
@@ -155,12 +156,12 @@ function whyRefused(facts: Facts, request: RecoverySpec): string | undefined {
   const { cluster, views } = facts
   const { recovery: before, operation } = cluster.status
   const ordered = views.find(({ name }) => name === before?.survivor)?.report
-  const isAtWork =
+  const isWorking =
     ordered?.dataDirectory.state === 'Valid' && ordered.dataDirectory.code === undefined
-  const isPastReturn =
+  const isIrreversible =
     before?.phase === 'Rewriting' || (before?.phase === 'Growing' && operation?.type === 'Recover')
-  if (isPastReturn && isAtWork) return `${before.survivor} is carrying out ${before.requestId}`
-  if (!lacksMajority(facts) || !wasSaidLost(facts))
+  if (isIrreversible && isWorking) return `${before.survivor} is carrying out ${before.requestId}`
+  if (!lacksMajority(facts) || !wasReportedLost(facts))
     return 'the status did not say that the majority is lost'
   const survivor = chosenOf(facts, request)
   if (survivor === undefined) {
@@ -176,7 +177,7 @@ function whyRefused(facts: Facts, request: RecoverySpec): string | undefined {
  * True if the status already reports a lost majority. It does not for a request that arrives with
  * its RaftCluster or outlives the status, and such a request is stale.
  */
-function wasSaidLost({ cluster }: Facts): boolean {
+function wasReportedLost({ cluster }: Facts): boolean {
   const { conditions } = cluster.status
   const reason = conditionOf(conditions, 'QuorumAvailable')?.reason
   const isRequired = conditionOf(conditions, 'RecoveryRequired')?.status === 'True'
@@ -245,8 +246,8 @@ function rewrite(facts: Facts, record: RecoveryStatus): Recovery {
     const message = `${survivor} starts alone as cluster ${clusterId}`
     return { record: { ...record, phase: 'Growing', message }, clusterId }
   }
-  const isAtWork = view?.report !== undefined && view.report.dataDirectory.code === undefined
-  const message = isAtWork
+  const isWorking = view?.report !== undefined && view.report.dataDirectory.code === undefined
+  const message = isWorking
     ? `${survivor} is creating a new cluster from its log up to index ${record.index}`
     : `${survivor} is not making progress (${view?.message ?? 'it has no pod'}); another try needs a new requestId`
   return { record: { ...record, message } }

@@ -8,7 +8,7 @@ import { APPLICATION_ANNOTATION } from '../../api/labels.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { buildPodTemplate } from '../../resources/pod-template.ts'
 import { IPV6_RENDERER } from '../../resources/render.ts'
-import { applicationTrouble } from '../facts/application.ts'
+import { applicationProblem } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 import { backupWaitOf } from './backup-before.ts'
@@ -37,22 +37,23 @@ export function releaseIn(statefulSet: KubeObject | undefined): Release | undefi
 /** `stalled` is the rollout if it has missed its deadline and the spec asks for a rollback. */
 export function applicationVersions(facts: Facts, stalled: OperationStatus | undefined): Versions {
   const { cluster, hasFormed, statefulSet } = facts
-  const asked = releaseOf(cluster.spec)
+  const requested = releaseOf(cluster.spec)
   const recorded = cluster.status.application?.proven
-  const live = releaseIn(statefulSet) ?? recorded ?? asked
+  const live = releaseIn(statefulSet) ?? recorded ?? requested
   const wasPlain = hasFormed && live.application === undefined
   const proven = recorded ?? (wasPlain || isServing(facts) ? live : undefined)
-  const isNew = hasFormed && !isSameJson(asked, proven)
-  const isApplied = isSameJson(asked, live)
+  const isNew = hasFormed && !isSameJson(requested, proven)
+  const isApplied = isSameJson(requested, live)
   const failed =
     isNew && proven !== undefined ? failureOf(facts, isApplied ? stalled : undefined) : undefined
   const wait = isNew && !isApplied && failed === undefined ? waitOf(facts, live, proven) : undefined
-  const wanted = failed === undefined ? (wait === undefined ? asked : live) : (proven ?? asked)
-  const isVersionNew = proven !== undefined && proven.version !== asked.version
+  const wanted =
+    failed === undefined ? (wait === undefined ? requested : live) : (proven ?? requested)
+  const isVersionNew = proven !== undefined && proven.version !== requested.version
   return {
     wanted: wanted.version,
     rollback: isVersionNew ? proven.version : undefined,
-    failed: isVersionNew && failed !== undefined ? asked.version : undefined,
+    failed: isVersionNew && failed !== undefined ? requested.version : undefined,
     ...wait,
     releases: defined({ wanted, proven, failed }),
   }
@@ -63,7 +64,7 @@ function isServing(facts: Facts): boolean {
   return (
     facts.hasFormed &&
     outdatedPods(facts)?.length === 0 &&
-    facts.members.every((member) => member.healthy && applicationTrouble(member) === undefined)
+    facts.members.every((member) => member.healthy && applicationProblem(member) === undefined)
   )
 }
 

@@ -62,8 +62,8 @@ export function rendererOf(facts: Facts, versions: Versions): Renderer {
   if (intended === stored) return settledOn(stored, rollback)
   const opened = { rollback: versions.rollback === undefined ? undefined : (rollback ?? stored) }
   const held = { revision: stored, isForeign: false, intended, ...opened }
-  const hasLooked = (cluster.status.rendererRevision ?? newest) >= CONFIG_FILE_RENDERER
-  if (!hasLooked) return { ...held, isBeginning: true }
+  const hasCheckedNames = (cluster.status.rendererRevision ?? newest) >= CONFIG_FILE_RENDERER
+  if (!hasCheckedNames) return { ...held, isBeginning: true }
   const { title, nameOf } = CONFIGURATION
   if (observed.children.has(title) && !facts.ours.has(title)) {
     return { ...held, isBeginning: false, blockedBy: `ConfigMap ${nameOf(cluster.metadata.name)}` }
@@ -90,7 +90,7 @@ function targetOf(facts: Facts, stored: number): number {
   const { newestRenderer: newest } = facts.observed.options
   if (stored >= newest) return stored
   const { statefulSet } = facts
-  if (statefulSet !== undefined && !isMadeBy(statefulSet, facts, stored)) return newest
+  if (statefulSet !== undefined && !isRenderedBy(statefulSet, facts, stored)) return newest
   return Math.max(stored, Math.min(newest, approvedRevision(facts.cluster) ?? stored))
 }
 
@@ -99,19 +99,19 @@ function approvedRevision({ metadata }: RaftCluster): number | undefined {
 }
 
 /** True if the live template is what this revision renders from the current spec. */
-function isMadeBy(live: KubeObject, facts: Facts, renderer: number): boolean {
+function isRenderedBy(live: KubeObject, facts: Facts, renderer: number): boolean {
   const { cluster, observed, token } = facts
   const { annotations } = live.metadata
   const context = { cluster, options: observed.options, renderer, token }
-  const made = buildStatefulSet({ ...context, replicas: 0 })
+  const rendered = buildStatefulSet({ ...context, replicas: 0 })
   const mark = annotations?.[TEMPLATE_ANNOTATION]
-  if (mark !== undefined) return mark === made.metadata.annotations?.[TEMPLATE_ANNOTATION]
+  if (mark !== undefined) return mark === rendered.metadata.annotations?.[TEMPLATE_ANNOTATION]
   // Revision 1 has only a fingerprint of the whole object, and the replica count is the one part of
   // it that does not concern the template.
   const applied = annotations?.[APPLIED_ANNOTATION]
   // That fingerprint covers the owner too, so an orphaned StatefulSet is compared by its template.
   if (applied === undefined || isOwnerless(live))
-    return includes(templateIn(live), templateIn(made))
+    return includes(templateIn(live), templateIn(rendered))
   return COUNTS.some((replicas) => applied === appliedMark({ ...context, replicas }))
 }
 

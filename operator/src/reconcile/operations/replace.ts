@@ -5,7 +5,7 @@
 
 import { REPLACE_ANNOTATION } from '../../api/labels.ts'
 import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
-import { type Advance, type Advancing, asking, denied, DONE, waiting } from './advance.ts'
+import { type Advance, type Advancing, requesting, denied, DONE, waiting } from './advance.ts'
 import { type Blocker, blocker, mayDisrupt } from './gate.ts'
 import { addLearner, joinOf } from './join.ts'
 import type { MemberView } from '../facts/members.ts'
@@ -71,7 +71,7 @@ export function deferralOf(facts: Facts, loss: Loss): Blocker | undefined {
 }
 
 /** True if only a joining member blocks the replacement. */
-export function wantsWay(facts: Facts, loss: Loss): boolean {
+export function isBlockedOnlyByJoin(facts: Facts, loss: Loss): boolean {
   const { member } = loss
   const isHeldUp = joining(facts, member.name) !== undefined
   return isHeldUp && refusalOf(facts, loss) === undefined && healGate(facts, member) === undefined
@@ -128,8 +128,8 @@ export const advanceReplace: Advancing = (facts, operation) => {
   if (hasSuccessor) return swap(facts, { member, current, operation })
   const reason = reasonOf(facts, member)
   if (reason === undefined) return verify(member, current)
-  const against = joining(facts, member.name) ?? healGate(facts, member)
-  if (against !== undefined) return denied('AwaitGate', against, name)
+  const blockedBy = joining(facts, member.name) ?? healGate(facts, member)
+  if (blockedBy !== undefined) return denied('AwaitGate', blockedBy, name)
   if (reason === 'AwaitingReplacement') return addLearner(facts, name)
   return removeDamaged(facts, { name, current })
 }
@@ -144,12 +144,12 @@ function swap(
   },
 ): Advance {
   const { member, current, operation } = options
-  const way = joinOf(facts, member.ordinal, operation)
-  if (way.kind === 'underWay') return way.advance
-  const against = joining(facts, member.name) ?? healGate(facts, member)
+  const join = joinOf(facts, member.ordinal, operation)
+  if (join.kind === 'underWay') return join.advance
+  const blockedBy = joining(facts, member.name) ?? healGate(facts, member)
   const step = 'Swap'
-  if (against !== undefined) return denied(step, against, member.name)
-  return asking(facts, {
+  if (blockedBy !== undefined) return denied(step, blockedBy, member.name)
+  return requesting(facts, {
     step,
     message: `the new ${member.name} replaces the lost one`,
     member: member.name,
@@ -157,7 +157,7 @@ function swap(
       type: 'replace',
       name: member.name,
       removed: current.raftId,
-      promoted: way.learner.raftId,
+      promoted: join.learner.raftId,
     },
   })
 }
@@ -171,9 +171,9 @@ function removeDamaged(
     .map((entry) => entry.name)
   const step = 'RemoveMember'
   if (voters.length === 0) return waiting(step, 'it is the only member', name)
-  const against = mayDisrupt(facts, { subject: name, voters, isPlanned: false })
-  if (against !== undefined) return denied(step, against, name)
-  return asking(facts, {
+  const blockedBy = mayDisrupt(facts, { subject: name, voters, isPlanned: false })
+  if (blockedBy !== undefined) return denied(step, blockedBy, name)
+  return requesting(facts, {
     step,
     message: `${name} is removed: its data cannot be used any more`,
     member: name,
@@ -183,8 +183,8 @@ function removeDamaged(
 
 /** The old incarnation has been removed, so the member joins like a new one. */
 function rejoin(facts: Facts, member: MemberView, operation: OperationStatus): Advance {
-  const way = joinOf(facts, member.ordinal, operation)
-  return way.kind === 'underWay' ? way.advance : promote(facts, [way.learner])
+  const join = joinOf(facts, member.ordinal, operation)
+  return join.kind === 'underWay' ? join.advance : promote(facts, [join.learner])
 }
 
 /**

@@ -22,18 +22,18 @@ import { votersOf } from '../facts/roster.ts'
 import {
   isClaimTemplateOutdated,
   isUnbound,
-  waitsInVain,
+  isObsoletePendingClaim,
   mayMove,
   needOf,
   needsNewVolume,
   wantedReplicas,
 } from '../facts/volumes.ts'
-import { type Advance, type Advancing, asking, denied, DONE, waiting } from './advance.ts'
+import { type Advance, type Advancing, requesting, denied, DONE, waiting } from './advance.ts'
 import { mayDisrupt } from './gate.ts'
 import { joinOf } from './join.ts'
 import { isForeign } from './renderer.ts'
-import { disturb, isRolloutNeeded } from './rollout.ts'
-import { handOver, missingOf, promote, scaleNeeded } from './scale.ts'
+import { restartMember, isRolloutNeeded } from './rollout.ts'
+import { transferLeadership, missingOf, promote, scaleNeeded } from './scale.ts'
 import { isTemplateApplied } from './wanted.ts'
 
 const SOON_SECONDS = 0.25
@@ -70,7 +70,7 @@ export function planRecreation(model: Planned): StepResult {
 export function planUnboundClaims(model: Facts): StepResult {
   const { cluster, observed } = model
   const isFresh = cluster.status.clusterId === undefined || cluster.status.operation !== undefined
-  const claim = observed.claims.find((one) => waitsInVain(model, one))
+  const claim = observed.claims.find((one) => isObsoletePendingClaim(model, one))
   if (claim === undefined || !isFresh || !mayMove(model)) return NOTHING
   const pod = observed.pods.find(({ ordinal }) => ordinal === claim.ordinal)
   const reason = 'its volume claim is recreated for spec.storage'
@@ -112,7 +112,7 @@ export function isRecreationNeeded(facts: Facts): boolean {
 }
 
 /** Returns the next voter to restart or move for its volume. The leader comes last. */
-export function nextToDisturb(facts: Facts): MemberView | undefined {
+export function nextToDisrupt(facts: Facts): MemberView | undefined {
   const leader = facts.electorate.leader?.member.name
   const due = facts.members.filter(
     (member) =>
@@ -139,10 +139,10 @@ export const advanceResize: Advancing = (facts, operation) => {
     cluster.spec.replicas === 0 ||
     isRolloutNeeded(facts) ||
     scaleNeeded(facts, wantedReplicas(facts)) !== undefined
-  const next = isOtherDue ? undefined : nextToDisturb(facts)
+  const next = isOtherDue ? undefined : nextToDisrupt(facts)
   if (next === undefined) return DONE
   if (needsNewVolume(facts, next)) return moveOut(facts, next)
-  return disturb(facts, next, next.pod!, 'its file system grows only when it is remounted')
+  return restartMember(facts, next, next.pod!, 'its file system grows only when it is remounted')
 }
 
 /**
@@ -151,14 +151,18 @@ export const advanceResize: Advancing = (facts, operation) => {
 function moveOut(facts: Facts, { name }: MemberView): Advance {
   const voters = votersOf(facts.roster)
   const staying = voters.filter((entry) => entry.name !== name).map((entry) => entry.name)
-  const against = mayDisrupt(facts, { subject: name, voters: staying, isPlanned: true })
+  const blockedBy = mayDisrupt(facts, { subject: name, voters: staying, isPlanned: true })
   if (facts.electorate.leader?.member.name === name) {
-    return handOver(facts, { name, against, isBest: (heir) => !needsNewVolume(facts, heir) })
+    return transferLeadership(facts, {
+      name,
+      blockedBy,
+      isBest: (successor) => !needsNewVolume(facts, successor),
+    })
   }
   const step = 'RemoveMember'
-  if (against !== undefined) return denied(step, against, name)
+  if (blockedBy !== undefined) return denied(step, blockedBy, name)
   const { raftId } = voters.find((entry) => entry.name === name)!
-  return asking(facts, {
+  return requesting(facts, {
     step,
     message: `${name} is removed, and joins again on a new volume`,
     member: name,
@@ -170,6 +174,6 @@ function moveIn(facts: Facts, ordinal: number, operation: OperationStatus): Adva
   const claim = facts.observed.claims.find((one) => one.ordinal === ordinal)
   const isOld =
     claim !== undefined && mayMove(facts) && needsNewVolume(facts, { claim, pod: undefined })
-  const way = joinOf(facts, ordinal, isOld ? { ...operation, volume: claim.uid } : operation)
-  return way.kind === 'underWay' ? way.advance : promote(facts, [way.learner])
+  const join = joinOf(facts, ordinal, isOld ? { ...operation, volume: claim.uid } : operation)
+  return join.kind === 'underWay' ? join.advance : promote(facts, [join.learner])
 }

@@ -72,8 +72,8 @@ export function versionsOf(facts: Facts, hasJustFailed = false): Versions {
   if (wait !== undefined)
     return { wanted: live!, rollback: rollbackVersion, failed: undefined, ...wait }
   // A failed version never becomes the rollback version.
-  const isWayBack = isChange && (rollbackVersion === undefined || isSettledOn(facts, live))
-  const rollback = isWayBack && failedVersion !== version ? live : rollbackVersion
+  const becomesRollback = isChange && (rollbackVersion === undefined || isSettledOn(facts, live))
+  const rollback = becomesRollback && failedVersion !== version ? live : rollbackVersion
   const isFailed = (failedVersion === version || hasJustFailed) && rollback !== undefined
   const failed = isFailed && rollback !== version ? version : undefined
   const wanted = failed === undefined ? version : (rollback ?? version)

@@ -6,14 +6,14 @@
 import { conditionOf } from '../../api/conditions.ts'
 import type { PodFacts } from '../observed.ts'
 import { acting, type Advance, type Advancing, denied, DONE, waiting } from './advance.ts'
-import { applicationTrouble } from '../facts/application.ts'
+import { applicationProblem } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import { mayDisrupt } from './gate.ts'
 import type { MemberView } from '../facts/members.ts'
 import { isUpdated } from './release.ts'
 import { isFailingOnTrial, isSuspect, whyUnproven } from './trial.ts'
 import { outdatedPods, updateRevision } from './revision.ts'
-import { handOver } from './scale.ts'
+import { transferLeadership } from './scale.ts'
 import { votersOf } from '../facts/roster.ts'
 
 const LEADERLESS_SECONDS = 30
@@ -27,8 +27,9 @@ export const advanceRollout: Advancing = (facts) => {
   if (facts.cluster.spec.update.strategy !== 'Rolling') return DONE
   const outdated = outdatedPods(facts)
   if (outdated === undefined) return waiting('Prepare', 'waiting for the StatefulSet controller')
-  const ending = facts.observed.pods.find(({ isTerminating }) => isTerminating)
-  if (ending !== undefined) return waiting('WaitReady', troubleNamed(facts, ending), ending.name)
+  const terminating = facts.observed.pods.find(({ isTerminating }) => isTerminating)
+  if (terminating !== undefined)
+    return waiting('WaitReady', whyStillTerminating(facts, terminating), terminating.name)
   // An image that looks broken is not given even to a pod that is down.
   const suspect = facts.members.find((member) => isSuspect(facts, member))
   if (suspect !== undefined) return awaiting(facts, suspect)
@@ -39,14 +40,14 @@ export const advanceRollout: Advancing = (facts) => {
   const revived = withoutLeader(facts, members) ?? withoutMember(facts, members)
   if (revived !== undefined) return revived
   const next = members.toSorted((left, right) => rank(facts, left) - rank(facts, right))[0]
-  const unwell = notReady(facts, next)
-  if (unwell !== undefined) return unwell
+  const notReadyWait = notReady(facts, next)
+  if (notReadyWait !== undefined) return notReadyWait
   if (next?.pod === undefined) return DONE
-  return disturb(facts, next, next.pod, 'it needs the new template')
+  return restartMember(facts, next, next.pod, 'it needs the new template')
 }
 
 /** Explains why the pod is still terminating, for example because its node is gone. */
-function troubleNamed({ views }: Facts, pod: PodFacts): string {
+function whyStillTerminating({ views }: Facts, pod: PodFacts): string {
   return views.find(({ name }) => name === pod.name)?.message ?? 'its pod is terminating'
 }
 
@@ -80,8 +81,8 @@ function withoutLeader(facts: Facts, outdated: readonly MemberView[]): Advance |
  * that responds and is not ready shows that the operator is not merely cut off from them.
  */
 function withoutMember(facts: Facts, outdated: readonly MemberView[]): Advance | undefined {
-  const heard = facts.members.filter(({ isVoter, isFresh }) => isVoter && isFresh)
-  if (heard.length === 0 || heard.some(({ healthy }) => healthy)) return undefined
+  const responding = facts.members.filter(({ isVoter, isFresh }) => isVoter && isFresh)
+  if (responding.length === 0 || responding.some(({ healthy }) => healthy)) return undefined
   if (!hasLasted(facts, 'QuorumLost')) return undefined
   const silent = outdated.find(
     ({ pod, report }) => pod?.applicationVersion !== undefined && report === undefined,
@@ -112,11 +113,11 @@ function notReady(facts: Facts, next: MemberView | undefined): Advance | undefin
   const others = facts.members.filter(({ name, isVoter }) => isVoter && name !== next?.name)
   const revision = updateRevision(facts)
   // An unhealthy member on the old template does not delay the update of another unhealthy member.
-  const sick = others.find(
+  const unhealthy = others.find(
     ({ healthy, pod }) => !healthy && (next?.healthy !== false || pod?.revision === revision),
   )
   const awaited =
-    sick ??
+    unhealthy ??
     others.find((member) => isUpdated(facts, member) && whyUnproven(facts, member) !== undefined)
   return awaited === undefined ? undefined : awaiting(facts, awaited)
 }
@@ -132,23 +133,32 @@ function rank({ electorate }: Facts, member: MemberView): number {
   if (electorate.leader?.member.name === member.name) return 3
   if (!member.healthy) return -1
   const { sidecarProblem, lastExit } = member.pod ?? {}
-  if ((applicationTrouble(member) ?? sidecarProblem ?? lastExit) !== undefined) return 0
+  if ((applicationProblem(member) ?? sidecarProblem ?? lastExit) !== undefined) return 0
   return member.isVoter ? 2 : 1
 }
 
 /** Recreates the member's pod as soon as the cluster can spare it. */
-export function disturb(facts: Facts, member: MemberView, pod: PodFacts, reason: string): Advance {
+export function restartMember(
+  facts: Facts,
+  member: MemberView,
+  pod: PodFacts,
+  reason: string,
+): Advance {
   const { name } = member
   const voters = votersOf(facts.roster).map((entry) => entry.name)
   // A single member can never be spared, so it restarts regardless.
   if (voters.length <= 1) return roll(pod, reason)
-  const against = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
+  const blockedBy = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
   const isLeader = facts.electorate.leader?.member.name === name
   const revision = updateRevision(facts)
   if (isLeader) {
-    return handOver(facts, { name, against, isBest: (heir) => heir.pod?.revision === revision })
+    return transferLeadership(facts, {
+      name,
+      blockedBy,
+      isBest: (successor) => successor.pod?.revision === revision,
+    })
   }
-  if (against !== undefined) return denied('AwaitGate', against, name)
+  if (blockedBy !== undefined) return denied('AwaitGate', blockedBy, name)
   return roll(pod, reason)
 }
 

@@ -4,9 +4,17 @@
 // restarted operator resumes where the last one stopped.
 
 import type { OperationStatus } from '../../api/raft-cluster.ts'
-import { acting, type Advance, type Advancing, asking, denied, DONE, waiting } from './advance.ts'
+import {
+  acting,
+  type Advance,
+  type Advancing,
+  requesting,
+  denied,
+  DONE,
+  waiting,
+} from './advance.ts'
 import { type Blocker, mayDisrupt } from './gate.ts'
-import { joinOf, leastFar } from './join.ts'
+import { joinOf, leastAdvanced } from './join.ts'
 import type { MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
 import { ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
@@ -35,8 +43,8 @@ export function retargeted(facts: Facts, operation: OperationStatus): OperationS
   const { toReplicas } = operation
   if (toReplicas === undefined || replicas === 0 || replicas === toReplicas) return operation
   const wasUp = operation.type === 'ScaleUp'
-  const goesOn = wasUp ? replicas > toReplicas : replicas < toReplicas
-  if (goesOn) return { ...operation, toReplicas: replicas }
+  const isExtended = wasUp ? replicas > toReplicas : replicas < toReplicas
+  if (isExtended) return { ...operation, toReplicas: replicas }
   return {
     type: wasUp ? 'ScaleDown' : 'ScaleUp',
     step: 'TurnRound',
@@ -51,7 +59,9 @@ export const advanceScaleUp: Advancing = (facts, operation) => {
   const batch = missingOf(facts, target).slice(0, LEARNERS_MAX)
   if (batch.length === 0) return verify(facts, target)
   const joining = batch.map((ordinal) => joinOf(facts, ordinal, operation))
-  const first = leastFar(joining.flatMap((one) => (one.kind === 'underWay' ? [one.advance] : [])))
+  const first = leastAdvanced(
+    joining.flatMap((one) => (one.kind === 'underWay' ? [one.advance] : [])),
+  )
   if (first !== undefined) return first
   const learners = joining.flatMap((one) => (one.kind === 'ready' ? [one.learner] : []))
   return promote(facts, learners)
@@ -61,9 +71,9 @@ export function promote(facts: Facts, learners: readonly RosterEntry[]): Advance
   const names = learners.map(({ name }) => name)
   const step = 'Promote'
   const voters = votersOf(facts.roster).map(({ name }) => name)
-  const against = mayDisrupt(facts, { voters, isPlanned: false })
-  if (against !== undefined) return denied(step, against, names[0])
-  return asking(facts, {
+  const blockedBy = mayDisrupt(facts, { voters, isPlanned: false })
+  if (blockedBy !== undefined) return denied(step, blockedBy, names[0])
+  return requesting(facts, {
     step,
     message: `${names.join(' and ')} ${names.length === 1 ? 'is being promoted' : 'are being promoted'}`,
     member: names[0]!,
@@ -73,16 +83,16 @@ export function promote(facts: Facts, learners: readonly RosterEntry[]): Advance
 
 /** Returns the ordinals below `target` that are not voters yet. */
 export function missingOf({ roster }: Facts, target: number): readonly number[] {
-  const there = new Set(votersOf(roster).map(({ ordinal }) => ordinal))
+  const present = new Set(votersOf(roster).map(({ ordinal }) => ordinal))
   return Array.from({ length: target }, (_, ordinal) => ordinal).filter(
-    (ordinal) => !there.has(ordinal),
+    (ordinal) => !present.has(ordinal),
   )
 }
 
 function verify(facts: Facts, target: number): Advance {
-  const sick = facts.members.find(({ healthy, ordinal }) => !healthy && ordinal < target)
-  if (sick !== undefined) {
-    return waiting('Verify', sick.message ?? 'it does not serve yet', sick.name)
+  const unhealthy = facts.members.find(({ healthy, ordinal }) => !healthy && ordinal < target)
+  if (unhealthy !== undefined) {
+    return waiting('Verify', unhealthy.message ?? 'it does not serve yet', unhealthy.name)
   }
   return DONE
 }
@@ -128,7 +138,7 @@ function leftBehind(facts: Facts, target: number): Advance | undefined {
 const ORDINALS_MAX = 64
 
 function removeLearner(facts: Facts, { name, raftId }: RosterEntry): Advance {
-  return asking(facts, {
+  return requesting(facts, {
     step: 'RemoveMember',
     message: `removing the learner ${name}`,
     member: name,
@@ -140,13 +150,13 @@ function removeVoter(facts: Facts, { name, raftId }: RosterEntry, target: number
   const voters = votersOf(facts.roster)
     .filter((entry) => entry.raftId !== raftId)
     .map((entry) => entry.name)
-  const against = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
+  const blockedBy = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
   if (facts.electorate.leader?.member.name === name) {
-    return handOver(facts, { name, against, isBest: ({ ordinal }) => ordinal < target })
+    return transferLeadership(facts, { name, blockedBy, isBest: ({ ordinal }) => ordinal < target })
   }
   const step = 'RemoveMember'
-  if (against !== undefined) return denied(step, against, name)
-  return asking(facts, {
+  if (blockedBy !== undefined) return denied(step, blockedBy, name)
+  return requesting(facts, {
     step,
     message: `${name} is removed`,
     member: name,
@@ -158,29 +168,29 @@ function removeVoter(facts: Facts, { name, raftId }: RosterEntry, target: number
  * Transfers leadership to a healthy voter, preferring those that satisfy `isBest`, and then the
  * highest applied index.
  */
-export function handOver(
+export function transferLeadership(
   facts: Facts,
   options: {
     readonly name: string
-    readonly against: Blocker | undefined
+    readonly blockedBy: Blocker | undefined
     readonly isBest: (member: MemberView) => boolean
   },
 ): Advance {
-  const { name, against, isBest } = options
+  const { name, blockedBy, isBest } = options
   const step = 'TransferLeadership'
-  if (against !== undefined) return denied(step, against, name)
-  const heir = facts.members
+  if (blockedBy !== undefined) return denied(step, blockedBy, name)
+  const successor = facts.members
     .filter((member) => member.name !== name && member.isVoter && member.healthy)
     .toSorted(
       (left, right) =>
         Number(isBest(right)) - Number(isBest(left)) ||
         (right.report?.applied ?? 0) - (left.report?.applied ?? 0),
     )[0]
-  if (heir === undefined) return waiting(step, 'no other member can become the leader', name)
-  return asking(facts, {
+  if (successor === undefined) return waiting(step, 'no other member can become the leader', name)
+  return requesting(facts, {
     step,
-    message: `transferring leadership from ${name} to ${heir.name}`,
+    message: `transferring leadership from ${name} to ${successor.name}`,
     member: name,
-    change: { type: 'transfer', target: heir.name },
+    change: { type: 'transfer', target: successor.name },
   })
 }

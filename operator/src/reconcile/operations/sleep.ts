@@ -17,11 +17,13 @@ const STRAGGLER_SECONDS = 120
  * Returns the operation to start, provided that none is running or the running one goes the other
  * way.
  */
-export function sleepNeeded(facts: Facts): 'Hibernate' | 'Wake' | undefined {
+export function hibernationNeeded(facts: Facts): 'Hibernate' | 'Wake' | undefined {
   const { spec, status } = facts.cluster
-  const wasAsleep = status.hibernatedReplicas !== undefined
-  if (spec.replicas > 0) return wasAsleep ? 'Wake' : undefined
-  return wasAsleep && isStopped(facts) && status.operation === undefined ? undefined : 'Hibernate'
+  const wasHibernated = status.hibernatedReplicas !== undefined
+  if (spec.replicas > 0) return wasHibernated ? 'Wake' : undefined
+  return wasHibernated && isStopped(facts) && status.operation === undefined
+    ? undefined
+    : 'Hibernate'
 }
 
 function isStopped({ observed, statefulSet }: Facts): boolean {

@@ -3,7 +3,7 @@
 import type { Divergence } from '../../api/application.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import { conditionOf } from '../../api/conditions.ts'
-import { applicationFailure, applicationTrouble } from '../facts/application.ts'
+import { applicationFailure, applicationProblem } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 import { isUpdated, releaseIn } from './release.ts'
@@ -16,12 +16,12 @@ export function whyUnproven(facts: Facts, member: MemberView): string | undefine
   // A broken sidecar would otherwise reach every pod and leave the Services without endpoints.
   if (member.healthy && member.pod?.sidecarProblem !== undefined) return member.pod.sidecarProblem
   if (member.pod?.applicationVersion === undefined) return undefined
-  const trouble = applicationTrouble(member)
-  if (!isOnTrial(facts)) return trouble?.message
+  const problem = applicationProblem(member)
+  if (!isOnTrial(facts)) return problem?.message
   const unverified = member.report?.application?.machines.find(({ isVerified }) => !isVerified)
   return (
     faultOf(facts, member) ??
-    trouble?.message ??
+    problem?.message ??
     (unverified && `its machine ${unverified.name} has not been compared with the others yet`)
   )
 }
@@ -46,7 +46,7 @@ export function isFailingOnTrial(facts: Facts): boolean {
   return facts.members.some(
     (member) =>
       faultOf(facts, member) !== undefined ||
-      (isFailing && applicationTrouble(member) !== undefined),
+      (isFailing && applicationProblem(member) !== undefined),
   )
 }
 

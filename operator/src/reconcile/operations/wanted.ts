@@ -17,7 +17,7 @@ import { FIRST_EPOCHS, membershipDocument } from '../../resources/config-map.ts'
 import type { RenderContext } from '../../resources/render.ts'
 import { configurationOf } from './configuration.ts'
 import type { Facts } from '../facts/facts.ts'
-import { orderOf, withOrdered } from '../facts/fence.ts'
+import { orderOf, withOrderedSurvivor } from '../facts/fence.ts'
 import { membershipEntries, ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
 
 export function renderContextOf(
@@ -43,13 +43,13 @@ export function renderContextOf(
     renderer,
     configuration: configurationOf(facts),
   }
-  const told = {
-    entries: withOrdered(cluster, token, entriesOf(facts)),
+  const contents = {
+    entries: withOrderedSurvivor(cluster, token, entriesOf(facts)),
     ...defined({ recovery: orderOf(cluster, facts.recorded) }),
   }
-  const drafted = { ...base, replicas: 0, membership: { ...told, epoch: 0 } }
+  const drafted = { ...base, replicas: 0, membership: { ...contents, epoch: 0 } }
   const epoch = epochOf(facts, drafted)
-  const context = { ...base, membership: { ...told, epoch } }
+  const context = { ...base, membership: { ...contents, epoch } }
   return { ...context, replicas: isHibernated ? 0 : podCount(facts, operation, context) }
 }
 
@@ -79,7 +79,7 @@ function isStarted({ views }: Facts, { name, raftId }: RosterEntry): boolean {
 function epochOf(facts: Facts, draft: RenderContext): number {
   const { recorded, observed, phase } = facts
   const first = FIRST_EPOCHS[phase]
-  if (recorded !== undefined && isSameTold(recorded, membershipDocument(draft))) {
+  if (recorded !== undefined && hasSameContents(recorded, membershipDocument(draft))) {
     return Math.max(recorded.epoch, first)
   }
   const read = observed.statusCache.map(({ report }) => report?.membershipFile?.epoch ?? 0)
@@ -87,7 +87,7 @@ function epochOf(facts: Facts, draft: RenderContext): number {
   return Math.max(newest + 1, first)
 }
 
-function isSameTold(recorded: MembershipDocument, draft: MembershipDocument): boolean {
+function hasSameContents(recorded: MembershipDocument, draft: MembershipDocument): boolean {
   return isSameJson({ ...recorded, epoch: 0 }, { ...draft, epoch: 0 })
 }
 

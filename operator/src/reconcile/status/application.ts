@@ -5,7 +5,7 @@ import type { ApplicationStatus } from '../../api/application.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import type { FindingOf } from '../../api/conditions.ts'
 import type { PlannedEvent } from '../actions.ts'
-import { applicationFailure, applicationTrouble, commonMachines } from '../facts/application.ts'
+import { applicationFailure, applicationProblem, commonMachines } from '../facts/application.ts'
 import { describeMembers, type MemberView } from '../facts/members.ts'
 import { describeRelease } from '../operations/release.ts'
 import { divergenceOf } from '../operations/trial.ts'
@@ -33,8 +33,8 @@ export function applicationStatus(model: Model): ApplicationStatus | undefined {
 /** Returns the voters that serve while their program does not, each with the program's reason. */
 export function unreadyPrograms({ members }: Model): readonly MemberView[] {
   return members.flatMap((member) => {
-    const trouble = member.healthy && member.isVoter ? applicationTrouble(member) : undefined
-    return trouble === undefined ? [] : [{ ...member, ...trouble }]
+    const problem = member.healthy && member.isVoter ? applicationProblem(member) : undefined
+    return problem === undefined ? [] : [{ ...member, ...problem }]
   })
 }
 
@@ -64,7 +64,7 @@ export function rolledBackText({ versions }: Model): string | undefined {
 }
 
 /** Names the target of a rollback while one is still possible. */
-export function wayBackText({ versions, cluster }: Model): string | undefined {
+export function rollbackText({ versions, cluster }: Model): string | undefined {
   const { releases, rollback } = versions
   if (releases === undefined) {
     const isOpen = rollback !== undefined && rollback !== cluster.spec.version

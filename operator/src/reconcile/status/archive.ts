@@ -63,8 +63,8 @@ export function archiveOf(model: Model): {
   const kept: ArchiveStatus = stored?.url === url ? { ...stored, ...place } : place
   const obstacle = obstacleOf(model, backup)
   if (obstacle !== undefined) return { finding: refused ?? obstacle, record: kept }
-  if (report === undefined) return { finding: refused ?? unheard(model), record: kept }
-  const finding = refused ?? judge(report, cluster)
+  if (report === undefined) return { finding: refused ?? noReportFinding(model), record: kept }
+  const finding = refused ?? assessReport(report, cluster)
   const gapFoundAt = report.lastGap && (hasNewGap(report, kept) ? observed.now : kept.gapFoundAt)
   const before = findingBefore(cluster)
   const record = {
@@ -185,19 +185,19 @@ function obstacleOf(model: Model, backup: BackupSpec): Finding | undefined {
   if (leader === undefined) return starting(cluster, 'the archiver starts once the cluster serves')
   const { featureLevel = 0, knownFeatureLevel = 0 } = leader
   if (featureLevel < ARCHIVE_LEVEL) {
-    const cure =
+    const remedy =
       knownFeatureLevel < ARCHIVE_LEVEL
         ? 'upgrade spec.version'
         : `the level rises once every member has run this version for ${cluster.spec.update.progressDeadlineSeconds} s (spec.update.progressDeadlineSeconds)`
     return failing(
       'ArchiveUnsupported',
-      `the archive needs feature level ${ARCHIVE_LEVEL}, and the cluster is at ${featureLevel}: ${cure}`,
+      `the archive needs feature level ${ARCHIVE_LEVEL}, and the cluster is at ${featureLevel}: ${remedy}`,
     )
   }
   return starting(cluster, 'the archiver is being created')
 }
 
-function unheard({ cluster, observed }: Model): Finding {
+function noReportFinding({ cluster, observed }: Model): Finding {
   const { silentSeconds = 0, problem } = observed.archiver ?? {}
   const why = problem ?? 'it has not answered yet'
   if (silentSeconds < SILENT_SECONDS_MAX)
@@ -210,7 +210,7 @@ function seeLogs({ metadata: { name, namespace } }: RaftCluster): string {
 }
 
 /** The most urgent finding comes first. A short failure to follow the log is normal in a failover. */
-function judge(report: ArchiveReport, cluster: RaftCluster): Finding {
+function assessReport(report: ArchiveReport, cluster: RaftCluster): Finding {
   const { failures, lagSeconds, clockSkewSeconds, lastGap, gapCount } = report
   const cause = failures[0] && failureText(failures[0])
   if (lagSeconds >= lateSecondsOf(report, cluster)) {
@@ -261,8 +261,8 @@ function lateSecondsOf({ intervalSeconds }: ArchiveReport, { spec }: RaftCluster
   return Math.max(LATE_SECONDS, 4 * intervalSecondsOf(spec.backup?.archive))
 }
 
-function failureText({ detail, code, cure }: ArchiveReport['failures'][number]): string {
-  return `${detail} (${code}): ${cure}`
+function failureText({ detail, code, cure: remedy }: ArchiveReport['failures'][number]): string {
+  return `${detail} (${code}): ${remedy}`
 }
 
 function gapText({ from, to }: ArchiveSpan): string {

@@ -15,7 +15,7 @@ export function dataEvents(model: Model, after: RaftClusterStatus): readonly Pla
     ...restoreEvents(model.cluster.status, after),
     ...archiveEvents(model.cluster.status, after),
     ...recoveryEvents(model, after),
-    ...sleepEvents(model),
+    ...hibernationEvents(model),
     ...volumeEvents(model, after),
   ]
 }
@@ -25,10 +25,10 @@ function restoreEvents(
   { restore: is }: RaftClusterStatus,
 ): readonly PlannedEvent[] {
   if (is === undefined || was?.phase === is.phase) return []
-  const told = { action: 'Restore', message: is.message }
-  if (is.phase === 'Failed') return [{ ...told, type: 'Warning', reason: 'RestoreFailed' }]
-  if (is.phase === 'Completed') return [{ ...told, type: 'Normal', reason: 'RestoreCompleted' }]
-  return was === undefined ? [{ ...told, type: 'Normal', reason: 'RestoreStarted' }] : []
+  const base = { action: 'Restore', message: is.message }
+  if (is.phase === 'Failed') return [{ ...base, type: 'Warning', reason: 'RestoreFailed' }]
+  if (is.phase === 'Completed') return [{ ...base, type: 'Normal', reason: 'RestoreCompleted' }]
+  return was === undefined ? [{ ...base, type: 'Normal', reason: 'RestoreStarted' }] : []
 }
 
 function recoveryEvents(
@@ -54,7 +54,7 @@ const RECOVERY_EVENTS: Readonly<Record<string, EventReason>> = {
   Completed: 'RecoveryCompleted',
 }
 
-function sleepEvents({ work, electorate }: Model): readonly PlannedEvent[] {
+function hibernationEvents({ work, electorate }: Model): readonly PlannedEvent[] {
   const { type, startedAt: occasion = '' } = work.ended ?? {}
   const base = { type: 'Normal', action: type ?? '', occasion } as const
   if (type === 'Hibernate') {

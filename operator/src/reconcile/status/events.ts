@@ -4,22 +4,22 @@
 import { defined } from '../../../../lib/defined.ts'
 import { type Condition, conditionOf, type ConditionType } from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
-import { plain } from '../../api/pointers.ts'
+import { withoutManualLink } from '../../api/pointers.ts'
 import type { OperationStatus, RaftClusterStatus } from '../../api/raft-cluster.ts'
 import type { PlannedEvent } from '../actions.ts'
 import { isDeletionHeld } from '../steps/deletion.ts'
-import { COMING_REASONS } from '../facts/members.ts'
+import { STARTING_REASONS } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { releaseEvents } from './application.ts'
-import { laterThan } from '../operations/operation.ts'
+import { deferredChangeOf } from '../operations/operation.ts'
 import { absenceOf } from './absence.ts'
 import { dataEvents } from './data-events.ts'
 import { isBeingRestarted } from './restarts.ts'
-import { memoryText, wasKilledRecently } from '../facts/trouble.ts'
+import { oomText, wasKilledRecently } from '../facts/trouble.ts'
 
 export function eventsOf(model: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
   const before = model.cluster.status
-  const life = lifeEvents(model, after)
+  const lifecycle = lifecycleEvents(model, after)
   // Members that stop because the user is deleting the cluster need no events.
   const others =
     model.isDeleting && !isDeletionHeld(model)
@@ -30,11 +30,14 @@ export function eventsOf(model: Model, after: RaftClusterStatus): readonly Plann
           ...leaderEvents(before, after),
           ...quorumEvents(before, after),
           ...memberEvents(model, after),
-          ...memoryEvents(model),
-          ...troubleEvents(before, after),
+          ...oomEvents(model),
+          ...problemEvents(before, after),
         ]
   // An event gets its own link to the manual, so the one in a condition's message is removed.
-  return [...life, ...others].map((event) => ({ ...event, message: plain(event.message) }))
+  return [...lifecycle, ...others].map((event) => ({
+    ...event,
+    message: withoutManualLink(event.message),
+  }))
 }
 
 function normal(reason: EventReason, action: string, message: string): PlannedEvent {
@@ -45,7 +48,7 @@ function warning(reason: EventReason, action: string, message: string): PlannedE
   return { type: 'Warning', reason, action, message }
 }
 
-function lifeEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
+function lifecycleEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   const before = model.cluster.status
   const isNew =
     before.bootstrap === undefined && model.phase === 'Bootstrapping' && after.restore === undefined
@@ -138,9 +141,13 @@ function operationEvents(model: Model, after: RaftClusterStatus): readonly Plann
     const message = `version ${after.failedVersion} is rolled back to ${after.rollbackVersion}`
     events.push(warning('RolledBack', 'Rollout', message))
   }
-  const { rollbackVersion: wayBack } = cluster.status
-  if (wayBack !== undefined && after.rollbackVersion === undefined && wayBack !== wanted) {
-    const message = `the upgrade to ${wanted} is final: a rollback to ${wayBack} is no longer possible`
+  const { rollbackVersion: previousVersion } = cluster.status
+  if (
+    previousVersion !== undefined &&
+    after.rollbackVersion === undefined &&
+    previousVersion !== wanted
+  ) {
+    const message = `the upgrade to ${wanted} is final: a rollback to ${previousVersion} is no longer possible`
     events.push(normal('UpgradeFinalized', 'Finalize', message))
   }
   events.push(...releaseEvents(model), ...deferralEvents(model))
@@ -156,7 +163,7 @@ function operationEvents(model: Model, after: RaftClusterStatus): readonly Plann
 function deferralEvents(model: Model): readonly PlannedEvent[] {
   const { work, cluster } = model
   const { operation } = work
-  const later = laterThan(model)
+  const later = deferredChangeOf(model)
   if (operation === undefined || later === undefined) return []
   const message = `${later} comes after ${what(operation)}`
   // The event is repeated after another edit, or if the change is still waiting after ten minutes.
@@ -233,23 +240,23 @@ function memberEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
     // OOM kills are reported separately, once each, whether or not the member was seen down.
     if (reason === 'OOMKilled') return []
     if (special !== undefined) return [{ ...warning(special, 'Observe', text), member: name }]
-    if (wasMissed || COMING_REASONS.has(reason) || restarted.includes(name)) return []
+    if (wasMissed || STARTING_REASONS.has(reason) || restarted.includes(name)) return []
     return [{ ...warning('MemberUnreachable', 'Observe', text), member: name }]
   })
 }
 
 /** An OOM-killed container restarts within seconds, often between two reconciles. */
-function memoryEvents({ members, observed, hasFormed }: Model): PlannedEvent[] {
+function oomEvents({ members, observed, hasFormed }: Model): PlannedEvent[] {
   if (!hasFormed) return []
   return members.flatMap(({ name, pod }) => {
     if (pod === undefined || !wasKilledRecently(observed, pod)) return []
-    const event = warning('OOMKilled', 'Observe', `${name}: ${memoryText(pod)}`)
+    const event = warning('OOMKilled', 'Observe', `${name}: ${oomText(pod)}`)
     return [{ ...event, member: name, occasion: pod.killedForMemoryAt ?? '' }]
   })
 }
 
 /** The condition reasons that cause an event when they appear, each with the event's reason. */
-const TROUBLES: readonly {
+const PROBLEM_EVENTS: readonly {
   readonly type: ConditionType
   readonly reasons: Readonly<Record<string, EventReason>>
 }[] = [
@@ -318,8 +325,8 @@ const TROUBLES: readonly {
   },
 ]
 
-function troubleEvents(before: RaftClusterStatus, after: RaftClusterStatus): PlannedEvent[] {
-  return TROUBLES.flatMap(({ type, reasons }) => {
+function problemEvents(before: RaftClusterStatus, after: RaftClusterStatus): PlannedEvent[] {
+  return PROBLEM_EVENTS.flatMap(({ type, reasons }) => {
     const was = conditionOf(before.conditions, type)
     const is = conditionOf(after.conditions, type)
     const name = reasons[is?.reason ?? '']

@@ -12,7 +12,7 @@ import { laggards, membersHealthy } from './health.ts'
 import { describeMembers } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { monitoringReady } from '../steps/monitoring.ts'
-import { laterThan } from '../operations/operation.ts'
+import { deferredChangeOf } from '../operations/operation.ts'
 import { withAbsence } from './absence.ts'
 import { archiveOf } from './archive.ts'
 import { backupHealthy } from './backups.ts'
@@ -55,7 +55,7 @@ export function findingsOf(model: Model): readonly Finding[] {
 
 function clusterHealth(model: Model, tls: ReturnType<typeof tlsReady>): ClusterHealth {
   const { electorate, members, isElecting, work } = model
-  const { voters, heard, healthy, serves } = electorate
+  const { voters, responding, healthy, serves } = electorate
   const isViewPartial = isUnobserved(model)
   const restarted = members.filter((member) => member.isVoter && isBeingRestarted(model, member))
   const down = healthy + restarted.length < voters && `${healthy} of ${voters} voters are healthy`
@@ -63,7 +63,7 @@ function clusterHealth(model: Model, tls: ReturnType<typeof tlsReady>): ClusterH
     work.operation?.type === 'Replace' && `${work.operation.member} is being replaced`
   return healthOf({
     voters,
-    reachable: heard,
+    reachable: responding,
     isViewPartial,
     hasLeader: serves || isElecting || isViewPartial,
     symptoms: {
@@ -89,8 +89,12 @@ function symptom(reason: Degradation['reason'], message: string | false | undefi
  * quorum, unless the voters that do respond have lost it.
  */
 function isUnobserved(model: Model): boolean {
-  const { heard, healthy, quorum } = model.electorate
-  return heard < quorum && heard + silentCount(model) >= quorum && (heard === 0 || healthy > 0)
+  const { responding, healthy, quorum } = model.electorate
+  return (
+    responding < quorum &&
+    responding + silentCount(model) >= quorum &&
+    (responding === 0 || healthy > 0)
+  )
 }
 
 function silentCount({ members }: Model): number {
@@ -102,31 +106,32 @@ function silentCount({ members }: Model): number {
 
 function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'QuorumAvailable'> {
   const type = 'QuorumAvailable'
-  const { heard, quorum, voters, leader, serves } = model.electorate
+  const { responding, quorum, voters, leader, serves } = model.electorate
   if (health === undefined) {
     const message = 'the cluster has not formed'
     return { type, status: 'False', reason: 'NotBootstrapped', message }
   }
   if (health.state === 'unavailable') {
-    const unwell = model.members.filter(({ healthy, isVoter }) => !healthy && isVoter)
+    const unhealthy = model.members.filter(({ healthy, isVoter }) => !healthy && isVoter)
     if (health.cause === 'noQuorum') {
-      const missing = unwell.filter(({ report }) => report?.state !== 'running')
-      const message = `${heard} of ${voters} voters answer, ${quorum} are needed: ${describeMembers(missing)}`
+      const missing = unhealthy.filter(({ report }) => report?.state !== 'running')
+      const message = `${responding} of ${voters} voters answer, ${quorum} are needed: ${describeMembers(missing)}`
       return { type, status: 'False', reason: 'QuorumLost', message }
     }
-    const message = `${heard} of ${voters} voters answer; they have no leader that serves${unwell.length === 0 ? '' : `: ${describeMembers(unwell)}`}`
+    const message = `${responding} of ${voters} voters answer; they have no leader that serves${unhealthy.length === 0 ? '' : `: ${describeMembers(unhealthy)}`}`
     return { type, status: 'False', reason: 'NoLeader', message }
   }
   if (isUnobserved(model)) {
-    const who = heard === 0 ? 'no member answers' : `only ${heard} of ${voters} voters answer`
-    const message = `${who} the operator, although ${heard + silentCount(model)} of ${voters} run`
+    const who =
+      responding === 0 ? 'no member answers' : `only ${responding} of ${voters} voters answer`
+    const message = `${who} the operator, although ${responding + silentCount(model)} of ${voters} run`
     return { type, status: 'Unknown', reason: 'Unobserved', message }
   }
   if (serves && leader !== undefined) {
     const message = `${leader.member.name} leads, confirmed by ${leader.confirmedBy} of ${voters} voters`
     return { type, status: 'True', reason: 'Available', message }
   }
-  const message = `${heard} of ${voters} voters answer and are electing a leader`
+  const message = `${responding} of ${voters} voters answer and are electing a leader`
   return { type, status: 'True', reason: 'Electing', message }
 }
 
@@ -182,7 +187,7 @@ function progressOf(operation: OperationStatus, model: Model): FindingOf<'Progre
   const type = 'Progressing'
   const { step, fromReplicas, toReplicas } = operation
   const size = fromReplicas === undefined ? '' : ` from ${fromReplicas} to ${toReplicas}`
-  const later = laterThan(model)
+  const later = deferredChangeOf(model)
   const then = later === undefined ? '' : `; ${later} comes after it`
   const message = `${operation.type}${size}, ${step}: ${operation.message ?? ''}${then}`
   if (isOverdue(model, operation)) {

@@ -59,7 +59,7 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
     return { type, status: 'False', reason: 'NotStarted', message: 'nothing has been created yet' }
   }
   const waiting = members.filter(({ healthy }) => !healthy)
-  const reason = electorate.heard < electorate.quorum ? 'WaitingForPods' : 'WaitingForQuorum'
+  const reason = electorate.responding < electorate.quorum ? 'WaitingForPods' : 'WaitingForQuorum'
   return {
     type,
     status: 'False',
@@ -110,11 +110,11 @@ function adoptionOf({
     }
   }
   const wanted = cluster.spec.bootstrap?.adopt?.clusterId
-  const cure =
+  const remedy =
     wanted === undefined ? 'name the one to adopt in' : `${wanted} is none of them: correct`
   const message =
     ids.length === 0
       ? 'the volumes have no data'
-      : `the volumes have ${found}; ${cure} spec.bootstrap.adopt.clusterId`
+      : `the volumes have ${found}; ${remedy} spec.bootstrap.adopt.clusterId`
   return { reason: 'NothingToAdopt', message }
 }

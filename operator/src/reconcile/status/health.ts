@@ -4,12 +4,12 @@ import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
 import {
   CAUGHT_UP_ENTRIES,
-  COMING_REASONS,
+  STARTING_REASONS,
   describeMembers,
   type MemberView,
 } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
-import { applicationHealth, wayBackText } from './application.ts'
+import { applicationHealth, rollbackText } from './application.ts'
 import { isBeingRestarted } from './restarts.ts'
 import { outOfSpace } from './space.ts'
 
@@ -20,14 +20,14 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
   const type = 'MembersHealthy'
   const { hasFormed, members, work } = model
   // An unhealthy learner does not affect the quorum.
-  const sick = members.filter(({ healthy, isVoter }) => !healthy && isVoter)
+  const unhealthy = members.filter(({ healthy, isVoter }) => !healthy && isVoter)
   const alarm = corruptAlarmOf(model.electorate.leader?.member)
   if (alarm !== undefined) {
-    const message = sick.length === 0 ? alarm : `${alarm}; ${describeMembers(sick)}`
+    const message = unhealthy.length === 0 ? alarm : `${alarm}; ${describeMembers(unhealthy)}`
     return { type, status: 'False', reason: 'Corrupt', message }
   }
   const full = outOfSpace(model)
-  if (sick.length === 0 && full === undefined) {
+  if (unhealthy.length === 0 && full === undefined) {
     const ofPrograms = applicationHealth(model)
     if (ofPrograms !== undefined) return ofPrograms
     const behind = laggards(model)
@@ -37,42 +37,47 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
     return { type, status: 'True', reason: 'AllHealthy', message: 'every member serves' }
   }
   if (!hasFormed) {
-    return { type, status: 'False', reason: 'NotBootstrapped', message: describeMembers(sick) }
+    return { type, status: 'False', reason: 'NotBootstrapped', message: describeMembers(unhealthy) }
   }
-  if (sick.length === 0 && full !== undefined) {
+  if (unhealthy.length === 0 && full !== undefined) {
     return { type, status: 'False', reason: 'NoSpace', message: full }
   }
   const { deferred } = work
   const why =
     deferred === undefined ? '' : `; ${deferred.member} is not replaced yet: ${deferred.why}`
-  const message = `${describeMembers(sick)}${why}${rolloutText(model, sick)}`
-  const isPlanned = sick.every((member) => isBeingRestarted(model, member))
-  return { type, status: 'False', reason: isPlanned ? 'Updating' : sickness(sick), message }
+  const message = `${describeMembers(unhealthy)}${why}${rolloutText(model, unhealthy)}`
+  const isPlanned = unhealthy.every((member) => isBeingRestarted(model, member))
+  return {
+    type,
+    status: 'False',
+    reason: isPlanned ? 'Updating' : worstReasonOf(unhealthy),
+    message,
+  }
 }
 
 /**
  * Explains that the member is down for a rollout, and how to roll back a version that does not
  * start.
  */
-function rolloutText(model: Model, sick: readonly MemberView[]): string {
+function rolloutText(model: Model, unhealthy: readonly MemberView[]): string {
   const { operation } = model.work
   if (operation?.type !== 'Rollout' || operation.step !== 'WaitReady') return ''
-  if (!sick.some(({ name }) => name === operation.member)) return ''
-  const wayBack = wayBackText(model)
-  return `; the rollout waits for ${operation.member}${wayBack === undefined ? '' : `; ${wayBack}`}`
+  if (!unhealthy.some(({ name }) => name === operation.member)) return ''
+  const rollbackHint = rollbackText(model)
+  return `; the rollout waits for ${operation.member}${rollbackHint === undefined ? '' : `; ${rollbackHint}`}`
 }
 
 /**
  * Returns the most serious reason: one that needs a decision, then a member that is down, then one
  * that only has to catch up.
  */
-function sickness(sick: readonly MemberView[]): FindingOf<'MembersHealthy'>['reason'] {
-  const reasons = new Set(sick.map(({ reason }) => reason))
+function worstReasonOf(unhealthy: readonly MemberView[]): FindingOf<'MembersHealthy'>['reason'] {
+  const reasons = new Set(unhealthy.map(({ reason }) => reason))
   for (const reason of ['Corrupt', 'ForeignCluster', 'AwaitingReplacement'] as const) {
     if (reasons.has(reason)) return reason
   }
   if (reasons.has('OOMKilled')) return 'OOMKilled'
-  return [...reasons].every((reason) => COMING_REASONS.has(reason))
+  return [...reasons].every((reason) => STARTING_REASONS.has(reason))
     ? 'MemberNotReady'
     : 'MemberDown'
 }

@@ -7,12 +7,12 @@ import { canonicalJson, fingerprint } from '../../api/canonical.ts'
 import { belongsTo, MEMORY_ANNOTATION } from '../../api/labels.ts'
 import type { OperationStatus, RaftCluster, RaftClusterStatus } from '../../api/raft-cluster.ts'
 import { MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
-import { type Action, isHeld, STATUS_NOTE } from '../actions.ts'
+import { type Action, isHeld, STATUS_ANNOTATION } from '../actions.ts'
 import type { Observed } from '../observed.ts'
 import { type Facts, recordedMembership } from '../facts/facts.ts'
 
 /** Returns the annotation's value, in the form `FINGERPRINT JSON`. */
-export function memoryText({ metadata }: RaftCluster, status: RaftClusterStatus): string {
+export function statusAnnotationOf({ metadata }: RaftCluster, status: RaftClusterStatus): string {
   const { bootstrap, clusterId, replacements, operation } = status
   const { rollbackVersion, failedVersion, rollbackRendererRevision } = status
   const { hibernatedReplicas, restore, recovery } = status
@@ -52,15 +52,15 @@ function beginningOf(operation: OperationStatus | undefined): OperationStatus | 
 }
 
 /** Returns the observations, with a lost status restored from the annotation. */
-export function recalled(observed: Observed): Observed {
+export function withRestoredStatus(observed: Observed): Observed {
   const { cluster } = observed
   if (cluster.status.conditions !== undefined) return observed
-  const noted = { ...notedStatus(observed), ...cluster.status }
-  const status = { ...noted, ...recoveryTold(observed, noted) }
+  const noted = { ...annotatedStatus(observed), ...cluster.status }
+  const status = { ...noted, ...recoveryFromMembershipFile(observed, noted) }
   return { ...observed, cluster: { ...cluster, status } }
 }
 
-function notedStatus({ cluster, children }: Observed): RaftClusterStatus {
+function annotatedStatus({ cluster, children }: Observed): RaftClusterStatus {
   const memory = children.get(STATEFUL_SET.title)?.metadata.annotations?.[MEMORY_ANNOTATION]
   const [mark, ...words] = memory?.split(' ') ?? []
   const text = words.join(' ')
@@ -71,7 +71,7 @@ function notedStatus({ cluster, children }: Observed): RaftClusterStatus {
  * The membership file may show a later recovery phase than the annotation. What the members have
  * been given is never revoked.
  */
-function recoveryTold(
+function recoveryFromMembershipFile(
   { cluster, children, now }: Observed,
   noted: RaftClusterStatus,
 ): RaftClusterStatus {
@@ -103,14 +103,14 @@ function recoveryTold(
 }
 
 /** Updates the annotation after the status is written, and only if its contents have changed. */
-export function planMemory(
+export function planStatusAnnotation(
   { cluster, statefulSet, observed }: Facts,
   status: RaftClusterStatus,
 ): readonly Action[] {
   if (statefulSet === undefined || statefulSet.metadata.deletionTimestamp !== undefined) return []
-  if (isHeld(observed, STATUS_NOTE)) return []
+  if (isHeld(observed, STATUS_ANNOTATION)) return []
   const { name, uid = '', annotations } = statefulSet.metadata
-  const memory = memoryText(cluster, status)
+  const memory = statusAnnotationOf(cluster, status)
   return annotations?.[MEMORY_ANNOTATION] === memory
     ? []
     : [{ type: 'remember', name, uid, memory }]

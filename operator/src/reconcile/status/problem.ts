@@ -3,12 +3,12 @@
 
 import type { ConditionType, Finding, ReasonOf } from '../../api/conditions.ts'
 
-type Trouble = {
+type ProblemReasons = {
   readonly [Type in ConditionType]: readonly [Type, ...ReasonOf<Type>[]]
 }[ConditionType]
 
 /** These are in order of importance. */
-const TROUBLES: readonly Trouble[] = [
+const PROBLEMS: readonly ProblemReasons[] = [
   ['Conflict', 'NameConflict'],
   ['Degraded', 'ClusterIdMismatch', 'UnknownVoter'],
   ['RecoveryRequired', 'NothingAnswers', 'MajorityLost'],
@@ -80,7 +80,7 @@ export function problemOf(findings: readonly Finding[]): string | undefined {
   if (findings.some(({ type, reason }) => type === 'Progressing' && reason === 'Deleting')) {
     return undefined
   }
-  for (const [type, ...reasons] of TROUBLES) {
+  for (const [type, ...reasons] of PROBLEMS) {
     const reason = findings.find((finding) => finding.type === type)?.reason
     if (reasons.some((one) => one === reason)) return reason
   }

@@ -12,7 +12,7 @@ const MEBIBYTE = 1024 ** 2
 /** The CRD accepts no larger quota. */
 const QUOTA_BYTES_MAX = 64 * 1024 ** 3
 /** The log grows by files of 64 MiB, and needs free space for two of them. */
-export const DISK_ROOM_BYTES = 128 * MEBIBYTE
+export const DISK_RESERVE_BYTES = 128 * MEBIBYTE
 
 interface Bound {
   readonly field: string
@@ -24,7 +24,7 @@ interface Bound {
 function boundsOf(cluster: RaftCluster): readonly Bound[] {
   const { raft, storage } = cluster.spec
   const share = memberShareOf(cluster)
-  const logBytes = (bytesOf(raft.snapshotLogSize) ?? 0) + DISK_ROOM_BYTES
+  const logBytes = (bytesOf(raft.snapshotLogSize) ?? 0) + DISK_RESERVE_BYTES
   return [
     {
       field: 'spec.resources.limits.memory',
@@ -75,7 +75,7 @@ export function quotaWarning({ cluster, render }: Model): string | undefined {
 }
 
 /** Explains how to free space under a quota that is full or nearly full. */
-export function roomAdvice(model: Model): string {
+export function freeSpaceAdvice(model: Model): string {
   const { name, namespace } = model.cluster.metadata
   const free =
     `delete unused keys and drop the history with \`kubectl raftbase compact ${name} -n ${namespace}\` ` +

@@ -9,7 +9,7 @@ import { isStuck } from '../facts/trouble.ts'
 import type { Model } from '../steps/model.ts'
 
 /** The reasons that a member passes through between its old pod and its new one. */
-const ON_ITS_WAY: ReadonlySet<string | undefined> = new Set([
+const RESTART_REASONS: ReadonlySet<string | undefined> = new Set([
   'Terminating',
   'PodMissing',
   'PodStarting',
@@ -24,7 +24,7 @@ const ON_ITS_WAY: ReadonlySet<string | undefined> = new Set([
 export function isBeingRestarted(model: Model, { name, pod, reason }: MemberView): boolean {
   const { operation } = model.work
   if (operation?.type !== 'Rollout' || operation.member !== name) return false
-  if (isOverdue(model, operation) || !ON_ITS_WAY.has(reason)) return false
+  if (isOverdue(model, operation) || !RESTART_REASONS.has(reason)) return false
   if (pod === undefined) return true
   // A pod that fails on the old template has not been restarted for the new one.
   const isNew = pod.isTerminating || pod.revision === updateRevision(model)

@@ -6,7 +6,7 @@ import { bytesText } from '../../api/quantity.ts'
 import type { StorageReport } from '../observed.ts'
 import { type MemberView, namesOf } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
-import { DISK_ROOM_BYTES, roomAdvice } from './quota.ts'
+import { DISK_RESERVE_BYTES, freeSpaceAdvice } from './quota.ts'
 
 /** The free share of the quota or volume at which the warning starts, and at which it clears. */
 const LEFT_RATIO = { begins: 0.15, ends: 0.2 } as const
@@ -20,7 +20,7 @@ export function outOfSpace(model: Model): string | undefined {
   const byDisk = full.filter(({ report }) => isDiskFull(report?.storage))
   const byQuota = full.filter((member) => !byDisk.includes(member))
   const causes = [
-    ...(byQuota.length === 0 ? [] : [`${quotaText(byQuota)}: ${roomAdvice(model)}`]),
+    ...(byQuota.length === 0 ? [] : [`${quotaText(byQuota)}: ${freeSpaceAdvice(model)}`]),
     ...byDisk.map(({ name }) => `the volume of ${name} is full: raise spec.storage.size`),
   ]
   return `writes are refused; ${causes.join('; ')}`
@@ -40,7 +40,7 @@ function isDiskFull(storage: StorageReport | undefined): boolean {
   const { quotaBytes, quotaUsedBytes, diskFreeBytes } = storage ?? {}
   const isQuotaUsed =
     quotaBytes !== undefined && (quotaUsedBytes ?? 0) >= quotaBytes * QUOTA_REACHED_RATIO
-  return !isQuotaUsed && diskFreeBytes !== undefined && diskFreeBytes < DISK_ROOM_BYTES
+  return !isQuotaUsed && diskFreeBytes !== undefined && diskFreeBytes < DISK_RESERVE_BYTES
 }
 
 /**
@@ -55,7 +55,7 @@ export function nearlyFull(model: Model): string | undefined {
     diskBytes === undefined || diskFreeBytes === undefined ? 1 : diskFreeBytes / diskBytes,
   )
   const causes = [
-    ...(quotas === '' ? [] : [`${quotas}: ${roomAdvice(model)}`]),
+    ...(quotas === '' ? [] : [`${quotas}: ${freeSpaceAdvice(model)}`]),
     ...(volumes === '' ? [] : [`${volumes}: raise spec.storage.size`]),
   ]
   return causes.length === 0 ? undefined : causes.join('; ')

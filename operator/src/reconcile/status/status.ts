@@ -26,7 +26,7 @@ import { survivorsOf } from '../operations/recover.ts'
 import { findingsOf } from './findings.ts'
 import { CAUGHT_UP_ENTRIES, describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
-import { applicationTrouble } from '../facts/application.ts'
+import { applicationProblem } from '../facts/application.ts'
 import { applicationStatus, unreadyPrograms } from './application.ts'
 import { recoveryRequired } from './recovery.ts'
 import { problemOf } from './problem.ts'
@@ -267,7 +267,7 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
   const before = model.cluster.status.members?.find((other) => other.name === name)
   const leader = model.electorate.leader?.member
   const absence = model.isHibernated && !healthy ? absenceOf(model) : undefined
-  const trouble = healthy ? applicationTrouble(member) : member
+  const problem = healthy ? applicationProblem(member) : member
   const isUnconfirmed = member.role === 'Leader' && leader?.name !== name
   return defined({
     name,
@@ -280,8 +280,8 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
     lagEntries: lagOf(member, leader),
     configEpoch: configEpochOf(member, model.cluster),
     node: pod?.node,
-    reason: absence?.reason ?? trouble?.reason?.slice(0, WORD_LENGTH_MAX),
-    message: absence?.message ?? trouble?.message?.slice(0, MESSAGE_LENGTH_MAX),
+    reason: absence?.reason ?? problem?.reason?.slice(0, WORD_LENGTH_MAX),
+    message: absence?.message ?? problem?.message?.slice(0, MESSAGE_LENGTH_MAX),
     lastTransitionTime:
       before?.healthy === healthy ? before.lastTransitionTime : model.observed.now,
   })
@@ -325,13 +325,13 @@ function operationOf(model: Model): OperationStatus | undefined {
   if (hasFormed || history !== 'bootstrapping' || latchesOf(model).bootstrap === undefined) {
     return undefined
   }
-  const answering = model.electorate.heard
+  const respondingCount = model.electorate.responding
   return {
     type: 'Bootstrap',
-    step: answering < model.electorate.quorum ? 'WaitForPods' : 'WaitForQuorum',
+    step: respondingCount < model.electorate.quorum ? 'WaitForPods' : 'WaitForQuorum',
     toReplicas: initialCount,
     startedAt: cluster.status.bootstrap?.startedAt ?? observed.now,
-    message: `${answering} of ${initialCount} members have joined`,
+    message: `${respondingCount} of ${initialCount} members have joined`,
   }
 }
 

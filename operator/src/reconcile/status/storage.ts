@@ -58,9 +58,9 @@ function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'mes
   const { size, storageClassName } = cluster.spec.storage
   const needing = (...needs: readonly (VolumeNeed | undefined)[]): readonly MemberView[] =>
     members.filter((member) => needs.includes(needOf(model, member)))
-  const [stranger] = model.foreignClaims
-  if (stranger !== undefined && isClaimTemplateOutdated(model)) {
-    const message = `spec.storage waits: ${stranger.name} lacks the annotation ${CLUSTER_UID_ANNOTATION}=${model.token}; add it if the volume belongs to this cluster`
+  const [foreignClaim] = model.foreignClaims
+  if (foreignClaim !== undefined && isClaimTemplateOutdated(model)) {
+    const message = `spec.storage waits: ${foreignClaim.name} lacks the annotation ${CLUSTER_UID_ANNOTATION}=${model.token}; add it if the volume belongs to this cluster`
     return { reason: 'Resizing', message }
   }
   const [moving, fixed] = [needing('OtherClass'), needing('NotExpandable')]

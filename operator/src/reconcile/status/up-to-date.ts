@@ -13,7 +13,7 @@ import { restampHint, waitsForRestamp } from '../operations/renderer.ts'
 import { updateRevision, versionIn } from '../operations/revision.ts'
 import { isTemplateApplied } from '../operations/wanted.ts'
 import { missingSecrets } from '../tls/mounts.ts'
-import { rolledBackText, wayBackText } from './application.ts'
+import { rolledBackText, rollbackText } from './application.ts'
 
 const type = 'UpToDate'
 
@@ -149,10 +149,10 @@ function outdated(model: Model, behind: string): FindingOf<'UpToDate'> {
 function updatedMessage(model: Model): string {
   const { cluster, renderer, observed } = model
   const parts = ['every pod runs the template']
-  const wayBack = wayBackText(model)
-  if (wayBack !== undefined) {
+  const rollbackHint = rollbackText(model)
+  if (rollbackHint !== undefined) {
     const seconds = cluster.spec.update.progressDeadlineSeconds
-    parts.push(`${wayBack} until every member has been healthy for ${seconds} s`)
+    parts.push(`${rollbackHint} until every member has been healthy for ${seconds} s`)
     for (const member of model.members) {
       const why = whyUnproven(model, member)
       if (why !== undefined) parts.push(`${member.name}: ${why}`)

@@ -31,14 +31,14 @@ import { overOf } from '../tls/tls-views.ts'
 const SOON_SECONDS = 0.25
 
 /** The current state of auth, and the next actions. */
-interface Standing {
+interface AuthState {
   readonly reason: ReasonOf<'AuthReady'>
   readonly message: string
   readonly actions?: readonly Action[]
 }
 
 /** The facts together with a member's report on its users. */
-interface Asked {
+interface AuthContext {
   readonly facts: Facts
   readonly auth: AuthObserved
   readonly report: AuthReport
@@ -48,16 +48,16 @@ interface Asked {
 export function planAuth(facts: Facts): StepResult {
   const { observed } = facts
   if (observed.auth?.refusal?.isRecent === true || isHeld(observed, AUTH_RECORD)) return NOTHING
-  const { actions = [] } = standingOf(facts) ?? {}
+  const { actions = [] } = authStateOf(facts) ?? {}
   return actions.length === 0 ? NOTHING : stop(SOON_SECONDS, 'Auth', actions)
 }
 
 /** Returns undefined if auth is neither requested nor waiting to be turned off. */
 export function authReady(facts: Facts): FindingOf<'AuthReady'> | undefined {
   const type = 'AuthReady'
-  const standing = standingOf(facts)
-  if (standing === undefined) return undefined
-  const { reason, message, actions = [] } = standing
+  const authState = authStateOf(facts)
+  if (authState === undefined) return undefined
+  const { reason, message, actions = [] } = authState
   const refusal = actions.length === 0 ? undefined : facts.observed.auth?.refusal
   if (refusal !== undefined) {
     const failed = `${refusal.what} failed, and is tried again: ${refusal.message}`
@@ -74,15 +74,15 @@ export function isOpenAgainstSpec({ cluster, observed: { auth } }: Facts): boole
   return !(auth?.report?.isEnabled ?? (auth?.record?.root ?? 'none') !== 'none')
 }
 
-function standingOf(facts: Facts): Standing | undefined {
+function authStateOf(facts: Facts): AuthState | undefined {
   const { auth } = facts.observed
   if (auth === undefined) return undefined
   return facts.cluster.spec.auth?.enabled === true
-    ? towardsOn(facts, auth)
-    : towardsOff(facts, auth)
+    ? planEnabled(facts, auth)
+    : planDisabled(facts, auth)
 }
 
-function towardsOn(facts: Facts, auth: AuthObserved): Standing {
+function planEnabled(facts: Facts, auth: AuthObserved): AuthState {
   if (auth.forbidden !== undefined) return forbidden(auth.forbidden)
   if (auth.record?.isOurs === false) {
     const message = `Secret ${recordName(facts)} does not belong to this RaftCluster, which needs that name: rename or delete it`
@@ -95,13 +95,13 @@ function towardsOn(facts: Facts, auth: AuthObserved): Standing {
   const unable = isOpenAgainstSpec(facts) ? whyNotYet(facts) : undefined
   if (unable !== undefined) return unable
   const { report } = auth
-  if (report === undefined) return unheard(facts, auth)
-  const asked = { facts, auth, report }
-  return report.isEnabled ? keepOn(asked) : turnOn(asked)
+  if (report === undefined) return withoutReport(facts, auth)
+  const context = { facts, auth, report }
+  return report.isEnabled ? keepOn(context) : turnOn(context)
 }
 
 /** Returns what the members still lack before auth can be turned on. */
-function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): Standing | undefined {
+function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): AuthState | undefined {
   const old = members.filter(
     ({ report }) => report?.state === 'running' && (report.knownFeatureLevel ?? 0) < AUTH_LEVEL,
   )
@@ -126,11 +126,11 @@ function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): Standing
   return { reason: 'Enabling', message }
 }
 
-function turnOn(asked: Asked): Standing {
-  const { record } = asked.auth
-  const standing = { reason: 'Enabling', message: 'auth is being turned on' } as const
+function turnOn(context: AuthContext): AuthState {
+  const { record } = context.auth
+  const authState = { reason: 'Enabling', message: 'auth is being turned on' } as const
   if (record?.isBegun !== true || record.root !== 'none') {
-    return { ...standing, actions: [write(asked, 'begun')] }
+    return { ...authState, actions: [write(context, 'begun')] }
   }
   // No password can be tested while auth is off, so both users are recreated. Members reject the
   // first change once auth is on.
@@ -139,19 +139,19 @@ function turnOn(asked: Asked): Standing {
     { type: 'putUser', user: 'operator' },
     { type: 'enable' },
   ] as const
-  return { ...standing, actions: ask(asked, changes) }
+  return { ...authState, actions: changeActions(context, changes) }
 }
 
-function keepOn(asked: Asked): Standing {
-  const { facts, auth, report } = asked
+function keepOn(context: AuthContext): AuthState {
+  const { facts, auth, report } = context
   const { record } = auth
   const secret = secretName(facts)
   if (report.operator !== 'accepted') {
     if (report.root !== 'accepted') return accessDenied(facts)
     const actions =
       record?.isBegun === true
-        ? ask(asked, [{ type: 'putUser', user: 'operator' }], 'root')
-        : [write(asked, 'begun')]
+        ? changeActions(context, [{ type: 'putUser', user: 'operator' }], 'root')
+        : [write(context, 'begun')]
     return {
       reason: 'Enabling',
       message: `auth is on; user ${OPERATOR_USER} is being created`,
@@ -160,10 +160,10 @@ function keepOn(asked: Asked): Standing {
   }
   if (report.root === 'accepted') {
     const message = `auth is on, and ${ROOT_USER} has the password in Secret ${secret}`
-    const actions = record?.root === 'same' ? [] : [write(asked, 'applied')]
+    const actions = record?.root === 'same' ? [] : [write(context, 'applied')]
     return { reason: 'AuthEnabled', message, actions }
   }
-  if (report.root === undefined) return unheard(facts, auth)
+  if (report.root === undefined) return withoutReport(facts, auth)
   if (record?.root === 'same') {
     const message =
       `somebody has changed the password of ${ROOT_USER}, and the one in Secret ${secret} does not work ` +
@@ -171,8 +171,8 @@ function keepOn(asked: Asked): Standing {
     return { reason: 'PasswordChangedByHand', message }
   }
   const message = `${ROOT_USER} gets the password in Secret ${secret}`
-  const set = ask(asked, [{ type: 'setRootPassword' }], 'operator')
-  const first = record?.root === 'other' && set.length > 0 ? [write(asked, 'changing')] : []
+  const set = changeActions(context, [{ type: 'setRootPassword' }], 'operator')
+  const first = record?.root === 'other' && set.length > 0 ? [write(context, 'changing')] : []
   return { reason: 'ChangingPassword', message, actions: [...first, ...set] }
 }
 
@@ -180,31 +180,34 @@ function keepOn(asked: Asked): Standing {
  * Turns auth off only if the operator enabled it or took it over. All users and roles stay, except
  * its own user.
  */
-function towardsOff(facts: Facts, auth: AuthObserved): Standing | undefined {
+function planDisabled(facts: Facts, auth: AuthObserved): AuthState | undefined {
   if (auth.forbidden !== undefined) {
     const wasWanted = facts.cluster.status.conditions?.some(({ type }) => type === 'AuthReady')
     return wasWanted === true ? forbidden(auth.forbidden) : undefined
   }
   if (auth.record?.isBegun !== true) return undefined
   const { report } = auth
-  if (report === undefined) return unheard(facts, auth)
-  const asked = { facts, auth, report }
-  const standing = { reason: 'Disabling', message: 'auth is being turned off' } as const
+  if (report === undefined) return withoutReport(facts, auth)
+  const context = { facts, auth, report }
+  const authState = { reason: 'Disabling', message: 'auth is being turned off' } as const
   if (!report.isEnabled) {
-    const deleted = ask(asked, [{ type: 'deleteOperator' }])
-    return { ...standing, actions: deleted.length === 0 ? [] : [...deleted, write(asked, 'ended')] }
+    const deleted = changeActions(context, [{ type: 'deleteOperator' }])
+    return {
+      ...authState,
+      actions: deleted.length === 0 ? [] : [...deleted, write(context, 'ended')],
+    }
   }
   const user = (['operator', 'root'] as const).find((one) => report[one] === 'accepted')
   if (user === undefined) return accessDenied(facts)
-  return { ...standing, actions: ask(asked, [{ type: 'disable' }], user) }
+  return { ...authState, actions: changeActions(context, [{ type: 'disable' }], user) }
 }
 
-function forbidden(said: string): Standing {
-  const message = `the operator may not read the Secrets of spec.auth (${said}): install its chart with rbac.secrets for this namespace`
+function forbidden(serverText: string): AuthState {
+  const message = `the operator may not read the Secrets of spec.auth (${serverText}): install its chart with rbac.secrets for this namespace`
   return { reason: 'Forbidden', message }
 }
 
-function accessDenied(facts: Facts): Standing {
+function accessDenied(facts: Facts): AuthState {
   const name = secretName(facts)
   const secret = name === undefined ? 'a Secret' : `Secret ${name}`
   const named = name === undefined ? ', and name it in spec.auth.rootCredentialsSecretRef' : ''
@@ -214,7 +217,7 @@ function accessDenied(facts: Facts): Standing {
   return { reason: 'AccessDenied', message }
 }
 
-function unheard(facts: Facts, { silence }: AuthObserved): Standing {
+function withoutReport(facts: Facts, { silence }: AuthObserved): AuthState {
   if (silence !== undefined) {
     const message = `the leader does not respond to auth requests (${silence}): network policies have to let the operator reach port ${PORTS.client} of the members`
     return { reason: 'Unreachable', message }
@@ -224,8 +227,8 @@ function unheard(facts: Facts, { silence }: AuthObserved): Standing {
 }
 
 /** Returns no actions while the report is a cached one. */
-function ask(
-  { facts, auth }: Asked,
+function changeActions(
+  { facts, auth }: AuthContext,
   changes: readonly AuthChange[],
   as?: AuthUser,
 ): readonly Action[] {
@@ -243,7 +246,7 @@ function ask(
   }))
 }
 
-function write({ facts, auth: { record } }: Asked, state: RecordState): Action {
+function write({ facts, auth: { record } }: AuthContext, state: RecordState): Action {
   const over = record === undefined ? {} : { over: overOf(record) }
   return { type: 'recordAuth', secret: recordName(facts), state, ...over }
 }

@@ -89,7 +89,7 @@ export function deletionStep(
     const names = observed.pods.map(({ name }) => name).join(', ')
     return { step: 'StopMembers', message: `waiting for ${names} to terminate` }
   }
-  const claims = doomedClaims(model)
+  const claims = claimsToDelete(model)
   if (claims.length > 0) {
     const names = claims.map(({ name }) => name).join(', ')
     return { step: 'DeleteVolumes', message: `waiting for ${names} to be gone` }
@@ -102,8 +102,8 @@ export function planDeletion(model: Model): StepResult {
   if (!isDeleting) return NOTHING
   if (!hasFinalizer) return { actions: [], stop: { kind: 'done' } }
   if (isDeletionHeld(model)) {
-    const anew = isRecreating(model) ? actionsFor(STATEFUL_SET, model) : []
-    return stop(10, 'Held', [...restored(model), ...anew])
+    const recreation = isRecreating(model) ? actionsFor(STATEFUL_SET, model) : []
+    return stop(10, 'Held', [...restored(model), ...recreation])
   }
   if (isOrphaning(model)) return RELEASE
   // A cluster that was protected until now would leave its ownerless objects behind.
@@ -115,7 +115,7 @@ export function planDeletion(model: Model): StepResult {
   const stopping = stopMembers(model)
   if (stopping !== undefined) return stop(2, 'StopMembers', stopping)
   if (observed.pods.length > 0 || replicasLeft(statefulSet) > 0) return stop(2, 'StopMembers')
-  const claims = doomedClaims(model)
+  const claims = claimsToDelete(model)
   if (claims.length > 0) {
     const actions = claims
       .filter(({ isTerminating }) => !isTerminating)
@@ -150,7 +150,7 @@ function replicasLeft(statefulSet: Model['statefulSet']): number {
  * Selects claims by their cluster UID annotation, whatever their names. Claims without it, and
  * claims whose adoption never completed, are not deleted.
  */
-function doomedClaims({ cluster, observed, token }: Model): Model['observed']['claims'] {
+function claimsToDelete({ cluster, observed, token }: Model): Model['observed']['claims'] {
   const { storage, deletionProtection, bootstrap } = cluster.spec
   if (storage.whenDeleted !== 'Delete' || deletionProtection) return []
   if (bootstrap?.adopt !== undefined && cluster.status.clusterId === undefined) return []

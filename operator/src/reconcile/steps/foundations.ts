@@ -79,18 +79,18 @@ export function actionsFor(kind: ChildKind, model: Model): readonly Action[] {
     return kind === STATEFUL_SET && live !== undefined ? resized(live, render.replicas) : []
   }
   if (!kind.isWanted(render.cluster, render)) {
-    const isThere = live !== undefined && live.metadata.deletionTimestamp === undefined
-    return isThere && kind.isKept !== true ? [deleteChild(kind, live)] : []
+    const exists = live !== undefined && live.metadata.deletionTimestamp === undefined
+    return exists && kind.isKept !== true ? [deleteChild(kind, live)] : []
   }
   const object = kind === STATEFUL_SET ? model.desiredStatefulSet() : desired(kind, render)
   const apply = { type: 'apply', title: kind.title, resource: kind.type } as const
-  const told = kind === STATEFUL_SET ? withOrigin(object, render.cluster.spec) : object
-  if (live === undefined) return [{ ...apply, object: told, why: 'create' }]
+  const annotated = kind === STATEFUL_SET ? withOrigin(object, render.cluster.spec) : object
+  if (live === undefined) return [{ ...apply, object: annotated, why: 'create' }]
   // The object or its owner is being deleted. It is recreated once it is gone.
   if (live.metadata.deletionTimestamp !== undefined) return []
   const why = differenceOf(live, object, observed.applied?.get(kind.title))
   if (why === undefined) return []
-  return [{ ...apply, object: onlyOver(live, told, kind), why, over: live }]
+  return [{ ...apply, object: onlyOver(live, annotated, kind), why, over: live }]
 }
 
 /**

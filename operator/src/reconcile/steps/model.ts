@@ -9,8 +9,8 @@ import type { Observed } from '../observed.ts'
 import { whyNotMutual, withMode } from '../tls/client-mode.ts'
 import { type Facts, gatherFacts } from '../facts/facts.ts'
 import { storageIn } from '../facts/volumes.ts'
-import { withoutWayBack } from '../operations/finalize.ts'
-import { versionsFor, waitsForPeople, type Work, workOf } from '../operations/operation.ts'
+import { closeRollbackWindow } from '../operations/finalize.ts'
+import { versionsFor, isOnHold, type Work, workOf } from '../operations/operation.ts'
 import { type Recovery, recoveryOf } from '../operations/recover.ts'
 import { type Renderer, rendererOf } from '../operations/renderer.ts'
 import type { Versions } from '../operations/revision.ts'
@@ -43,7 +43,7 @@ export interface Model extends Facts {
 export function buildModel(observed: Observed): Model {
   const facts = gatherFacts(observed)
   const work = workOf(facts)
-  const versions = withoutWayBack(facts, { work, versions: versionsFor(facts, work) })
+  const versions = closeRollbackWindow(facts, { work, versions: versionsFor(facts, work) })
   const { cluster } = facts
   const modeDeferred = whyNotMutual(facts)
   const spec = defined({
@@ -56,14 +56,15 @@ export function buildModel(observed: Observed): Model {
   const renderer = rendererOf(rendered, versions)
   const { operation } = work
   const hibernatedReplicas = hibernatedReplicasOf(facts, work)
-  const isUnborn = facts.history === 'none' && cluster.spec.replicas === 0
-  const isHibernated = isUnborn || (hibernatedReplicas !== undefined && operation?.type !== 'Wake')
+  const isCreatedHibernated = facts.history === 'none' && cluster.spec.replicas === 0
+  const isHibernated =
+    isCreatedHibernated || (hibernatedReplicas !== undefined && operation?.type !== 'Wake')
   const render = renderContextOf(rendered, { operation, renderer: renderer.revision, isHibernated })
   const restore = restoreOf(facts)
-  const recovery = recoveryOf(facts, waitsForPeople(facts) || facts.isDeleting)
-  const life = { restore, recovery, hibernatedReplicas, isHibernated }
+  const recovery = recoveryOf(facts, isOnHold(facts) || facts.isDeleting)
+  const lifecycle = { restore, recovery, hibernatedReplicas, isHibernated }
   let statefulSet: KubeObject | undefined
   const desiredStatefulSet = () => (statefulSet ??= desired(STATEFUL_SET, render))
   const wanted = { renderer, render, desiredStatefulSet }
-  return { ...facts, ...life, ...wanted, work, versions, modeDeferred }
+  return { ...facts, ...lifecycle, ...wanted, work, versions, modeDeferred }
 }

@@ -4,7 +4,7 @@
 // it.
 
 import { authRecordName } from '../../api/auth.ts'
-import { authorityName, leafName, type LeafUse } from '../../api/certificates.ts'
+import { caSecretName, leafName, type LeafUse } from '../../api/certificates.ts'
 import type { KubeObject, ResourceType } from '../../api/kube-object.ts'
 import { belongsTo, isOwnerless } from '../../api/labels.ts'
 import {
@@ -58,7 +58,7 @@ function secretsOf({ cluster, observed }: Model): readonly (readonly [string, Se
   const { name } = cluster.metadata
   const { authority, leaves = {} } = observed.tls ?? {}
   const known: readonly (readonly [string, SecretFacts | undefined])[] = [
-    [authorityName(name), authority],
+    [caSecretName(name), authority],
     [authRecordName(name), observed.auth?.record],
     ...Object.entries(leaves).map(([use, leaf]) => [leafName(name, use as LeafUse), leaf] as const),
   ]

@@ -3,21 +3,29 @@
 // replaced here.
 
 import {
-  CERTIFICATES_TOLD_ANNOTATION,
+  CERTIFICATES_NOTIFIED_ANNOTATION,
   CONFIG_EPOCH_ANNOTATION,
   MEMBERSHIP_EPOCH_ANNOTATION,
   ROLE_LABEL,
   VOTER_LABEL,
 } from '../../api/labels.ts'
 import { FIRST_EPOCHS } from '../../resources/config-map.ts'
-import { act, type Action, isHeld, NOTHING, POD_MARKS, type StepResult, stop } from '../actions.ts'
+import {
+  act,
+  type Action,
+  isHeld,
+  NOTHING,
+  POD_METADATA,
+  type StepResult,
+  stop,
+} from '../actions.ts'
 import type { PodFacts } from '../observed.ts'
 import { recordedConfiguration } from '../operations/configuration.ts'
 import { hasOldDomain } from '../facts/domain.ts'
 import type { MemberView } from '../facts/members.ts'
 import type { Model } from './model.ts'
 import { updateRevision } from '../operations/revision.ts'
-import { showsNewest, trustsNewest } from '../tls/tls-views.ts'
+import { presentsNewest, trustsNewest } from '../tls/tls-views.ts'
 
 export function planStuckPods(model: Model): StepResult {
   const revision = updateRevision(model)
@@ -62,12 +70,12 @@ function isStuck({ hasFormed, views }: Model, pod: PodFacts, revision: string): 
 
 export function planLabels(model: Model): StepResult {
   const { observed, views, electorate, hasFormed, history } = model
-  if (isHeld(observed, POD_MARKS)) return NOTHING
+  if (isHeld(observed, POD_METADATA)) return NOTHING
   // Members on adopted volumes are waiting for the membership file that lets them start.
-  if (!hasFormed) return history === 'forgotten' ? act(...nudges(model)) : NOTHING
+  if (!hasFormed) return history === 'forgotten' ? act(...membershipNudges(model)) : NOTHING
   return act(
     ...views.flatMap((member) => labelsFor(member, electorate.leader?.member.name)),
-    ...nudges(model),
+    ...membershipNudges(model),
     ...configurationNudges(model),
     ...certificateNudges(model),
   )
@@ -77,7 +85,7 @@ export function planLabels(model: Model): StepResult {
  * A kubelet updates a mounted ConfigMap within a minute or two, but at once if the pod itself
  * changes. Annotating the pods therefore speeds up a new membership file.
  */
-function nudges({ observed, recorded, render }: Model): readonly Action[] {
+function membershipNudges({ observed, recorded, render }: Model): readonly Action[] {
   const epoch = String(render.membership.epoch)
   // The first membership file needs no refresh, because every pod is created with it.
   if (String(recorded?.epoch) !== epoch || render.membership.epoch <= FIRST_EPOCHS.Running)
@@ -118,8 +126,8 @@ function certificateNudges(model: Model): readonly Action[] {
     const { pod } = member
     if (pod === undefined || pod.isTerminating || pod.certificatesNotified === newest) return []
     // A member that does not respond may already have the certificates.
-    if (!member.isFresh || (showsNewest(member, model) && trustsNewest(member, model))) return []
-    const annotations = { [CERTIFICATES_TOLD_ANNOTATION]: newest }
+    if (!member.isFresh || (presentsNewest(member, model) && trustsNewest(member, model))) return []
+    const annotations = { [CERTIFICATES_NOTIFIED_ANNOTATION]: newest }
     return [{ type: 'annotatePod', name: pod.name, uid: pod.uid, annotations }]
   })
 }

@@ -19,7 +19,7 @@ import {
 } from '../../resources/restore.ts'
 import { act, type Action, isHeld, type StepResult, stop } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
-import { waitsInVain } from '../facts/volumes.ts'
+import { isObsoletePendingClaim } from '../facts/volumes.ts'
 import type { JobFacts, JobResult } from '../observed.ts'
 import { scaleNeeded } from '../operations/scale.ts'
 
@@ -163,8 +163,8 @@ function check(facts: Facts, file: RestoreSource): Progress {
   if (outcome.result !== 'verified' && outcome.result !== 'restored')
     return failed(`Job ${job.metadata.name} says ${outcome.result}`)
   const found = outcome.result === 'restored' ? outcome.source : outcome
-  const against = whyUnfit(facts, found)
-  if (against !== undefined) return failed(against)
+  const unfitReason = whyUnfit(facts, found)
+  if (unfitReason !== undefined) return failed(unfitReason)
   const { location, sha256, sizeBytes, revision, timeline } = found
   const source = location.slice(0, SOURCE_LENGTH_MAX)
   return {
@@ -206,7 +206,7 @@ function fill(facts: Facts, file: RestoreSource, { sha256, timeline }: Checked):
       actions: [...jobDeletions(facts), ...actions],
     }
   }
-  if (waitsInVain(facts, claim) && claim.restoredFrom !== undefined) {
+  if (isObsoletePendingClaim(facts, claim) && claim.restoredFrom !== undefined) {
     const { name, uid, isTerminating } = claim
     const actions = [
       ...jobDeletions(facts),
@@ -249,7 +249,7 @@ function run(
 ): JobResult | Progress {
   const { name, annotations } = object.metadata
   const job = observed.restore?.jobs.find((one) => one.name === name)
-  const going = { phase, message: `Job ${name} ${doing}` }
+  const inProgress = { phase, message: `Job ${name} ${doing}` }
   if (job === undefined) {
     const actions = [{ type: 'create', title: JOBS.kind, resource: JOBS, object } as const]
     return { phase, message: `the next step is a Job that ${doing}`, actions }
@@ -259,19 +259,20 @@ function run(
       `Job ${name} does not belong to this RaftCluster, which needs the name: delete it`,
     )
   const { state, result, problem } = job
-  if (state === 'Terminating') return going
-  if (job.mark !== annotations?.[APPLIED_ANNOTATION]) return { ...going, actions: [deleteJob(job)] }
+  if (state === 'Terminating') return inProgress
+  if (job.mark !== annotations?.[APPLIED_ANNOTATION])
+    return { ...inProgress, actions: [deleteJob(job)] }
   if (result !== undefined && result.result !== 'failed') return result
   if (job.lingering !== undefined)
-    return { ...going, actions: [{ type: 'stopPod', ...job.lingering }] }
+    return { ...inProgress, actions: [{ type: 'stopPod', ...job.lingering }] }
   // The Job's pod was cleaned up along with its result.
-  if (state === 'Complete') return { ...going, actions: [deleteJob(job)] }
+  if (state === 'Complete') return { ...inProgress, actions: [deleteJob(job)] }
   if (job.refusal !== undefined) {
     return { phase, message: `Kubernetes refused the pod of Job ${name}: ${job.refusal}` }
   }
   const why = result === undefined ? problem : `${result.detail} (${result.code}): ${result.cure}`
   if (state === 'Active')
-    return why === undefined ? going : { phase, message: `${going.message}: ${why}` }
+    return why === undefined ? inProgress : { phase, message: `${inProgress.message}: ${why}` }
   const isArchive = cluster.spec.bootstrap?.restore?.pointInTime !== undefined
   const version = isArchive ? 'a spec.version with feature level 2' : 'spec.version 0.2.0 or later'
   const hint = `it needs ${version}, and a member's memory in spec.resources`

@@ -13,14 +13,15 @@ import type { Facts } from '../facts/facts.ts'
  * effect.
  */
 export function whyNotMutual({ cluster, observed, statefulSet }: Facts): string | undefined {
-  if (cluster.spec.tls?.client?.mode !== 'Mutual' || !asksNobody(statefulSet)) return undefined
-  const shown = observed.tls?.leaves.operator
+  if (cluster.spec.tls?.client?.mode !== 'Mutual' || !acceptsAnyClient(statefulSet))
+    return undefined
+  const presented = observed.tls?.leaves.operator
   // A certificate that the operator issued itself is valid for clients.
-  if (shown?.takenFrom === undefined) return undefined
+  if (presented?.takenFrom === undefined) return undefined
   const given = observed.tls?.givenLeaves?.server
   const isFit = given !== undefined && given.problem === undefined
-  if (isFit && shown.facts.certificate?.sha256 === given.certificate?.sha256) return undefined
-  const secret = given?.secret ?? shown.takenFrom
+  if (isFit && presented.facts.certificate?.sha256 === given.certificate?.sha256) return undefined
+  const secret = given?.secret ?? presented.takenFrom
   return (
     `spec.tls.client.mode Mutual waits until Secret ${secret} has a certificate that the members ` +
     'accept from the operator'
@@ -38,7 +39,7 @@ export function withMode(
 }
 
 /** True if the template has client TLS but does not require client certificates. */
-function asksNobody(statefulSet: KubeObject | undefined): boolean {
+function acceptsAnyClient(statefulSet: KubeObject | undefined): boolean {
   const spec = statefulSet?.['spec'] as
     | {
         readonly template?: {

@@ -5,13 +5,13 @@
 // from the Secrets' contents, and an invalid certificate is never copied.
 
 import {
-  type GivenLeafFacts,
+  type ProvidedLeafFacts,
   type LeafFacts,
   leafName,
   type LeafUse,
 } from '../../api/certificates.ts'
 import type { Model } from '../steps/model.ts'
-import { type CertificateAction, distrustful, overOf, unshown } from './tls-views.ts'
+import { type CertificateAction, notYetTrusting, overOf, notYetPresenting } from './tls-views.ts'
 
 /** Maps each certificate to the one at the other end of its connections. */
 const SIBLINGS: Readonly<Partial<Record<LeafUse, LeafUse>>> = {
@@ -21,7 +21,7 @@ const SIBLINGS: Readonly<Partial<Record<LeafUse, LeafUse>>> = {
 
 interface Part {
   readonly use: LeafUse
-  readonly given: GivenLeafFacts
+  readonly given: ProvidedLeafFacts
 }
 
 type Phase =
@@ -29,7 +29,7 @@ type Phase =
   | { readonly kind: 'wait'; readonly what: string; readonly waiting: readonly string[] }
   | { readonly kind: 'done' }
 
-export function givenLeafActions(model: Model): readonly CertificateAction[] {
+export function providedLeafActions(model: Model): readonly CertificateAction[] {
   return partsOf(model).flatMap((part): readonly CertificateAction[] => {
     const phase = phaseOf(part, model)
     if (phase.kind !== 'write') return []
@@ -42,7 +42,7 @@ export function givenLeafActions(model: Model): readonly CertificateAction[] {
 }
 
 /** Describes what a running rotation is waiting for, or returns undefined if there is none. */
-export function givenExchange(model: Model): string | undefined {
+export function providedRotation(model: Model): string | undefined {
   const phases = partsOf(model)
     .filter(({ given }) => given.problem === undefined)
     .map((part) => phaseOf(part, model))
@@ -57,14 +57,14 @@ export function givenExchange(model: Model): string | undefined {
  * True if the provided certificate is unusable and the operator's own is still in use. That one
  * keeps being renewed meanwhile.
  */
-export function isLeftAsItWas(use: LeafUse, { observed: { tls } }: Model): boolean {
+export function keepsOwnCertificate(use: LeafUse, { observed: { tls } }: Model): boolean {
   const given = tls?.givenLeaves?.[use === 'peer' ? 'peer' : 'server']
   const known = tls?.leaves[use]
   return given?.problem !== undefined && known !== undefined && known.takenFrom === undefined
 }
 
 /** Describes the problems with the provided Secrets, naming each Secret once. */
-export function givenProblem({ observed: { tls } }: Model): string | undefined {
+export function providedProblem({ observed: { tls } }: Model): string | undefined {
   const given = tls?.givenLeaves === undefined ? [tls?.given] : Object.values(tls.givenLeaves)
   const faults = new Map<string, readonly string[]>()
   for (const one of given) {
@@ -118,7 +118,7 @@ function phaseOf({ use, given }: Part, model: Model): Phase {
   }
   if (certificate?.sha256 !== given.certificate?.sha256) {
     // If no other CA is trusted, every member had confirmed the bundle when it was written.
-    const waiting = isTrustingMore ? distrustful(use, given.trusts, model) : []
+    const waiting = isTrustingMore ? notYetTrusting(use, given.trusts, model) : []
     if (waiting.length > 0) {
       const what = `the CAs of Secret ${given.secret} are being trusted in addition to the previous ones`
       return { kind: 'wait', what, waiting }
@@ -128,7 +128,7 @@ function phaseOf({ use, given }: Part, model: Model): Phase {
   }
   if (!isTrustingMore) return { kind: 'done' }
   const isGiven = (one: LeafFacts): boolean => one.certificate?.sha256 === certificate?.sha256
-  const waiting = unshown(use, isGiven, model)
+  const waiting = notYetPresenting(use, isGiven, model)
   if (waiting.length > 0) {
     const what = `the certificate of Secret ${given.secret} is being distributed`
     return { kind: 'wait', what, waiting }

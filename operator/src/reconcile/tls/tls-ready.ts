@@ -2,8 +2,8 @@
 // reported first, and then any work in progress.
 
 import {
-  type AuthorityFacts,
-  authorityName,
+  type CaFacts,
+  caSecretName,
   type CertificateFacts,
   type LeafFacts,
   leafName,
@@ -12,19 +12,19 @@ import {
 } from '../../api/certificates.ts'
 import type { Finding } from '../../api/conditions.ts'
 import type { CertificateStatus } from '../../api/raft-cluster.ts'
-import { givenExchange, givenProblem } from './given-leaves.ts'
+import { providedRotation, providedProblem } from './given-leaves.ts'
 import type { Model } from '../steps/model.ts'
 import { waitingFor } from './tls.ts'
 import {
-  areLeavesGiven,
+  areLeavesProvided,
   foreignSecrets,
   isExpiring,
   isSameSet,
-  keptUses,
-  showsNewest,
+  maintainedUses,
+  presentsNewest,
   trustedOf,
   trustsNewest,
-  unshown,
+  notYetPresenting,
 } from './tls-views.ts'
 
 type TlsFinding = Extract<Finding, { type: 'TLSReady' }>
@@ -44,29 +44,29 @@ export function tlsReady(model: Model): TlsFinding | undefined {
 
 /** Lists the maintained certificates with their validity periods, the CA last. */
 export function certificateStatuses(model: Model): readonly CertificateStatus[] {
-  return inForce(model).map(({ role, certificate }) => ({
+  return activeCertificates(model).map(({ role, certificate }) => ({
     role,
     notBefore: certificate.notBefore,
     notAfter: certificate.notAfter,
   }))
 }
 
-interface InForce {
+interface ActiveCertificate {
   readonly role: LeafUse | 'authority'
   readonly secret: string
   readonly certificate: CertificateFacts
 }
 
-function inForce(model: Model): readonly InForce[] {
+function activeCertificates(model: Model): readonly ActiveCertificate[] {
   const { tls } = model.observed
   const { name } = model.cluster.metadata
-  const leaves = keptUses(model).flatMap((role): readonly InForce[] => {
+  const leaves = maintainedUses(model).flatMap((role): readonly ActiveCertificate[] => {
     const certificate = tls?.leaves[role]?.facts.certificate
     return certificate === undefined ? [] : [{ role, secret: leafName(name, role), certificate }]
   })
-  const authority = areLeavesGiven(model) ? undefined : tls?.authority?.facts?.current
+  const authority = areLeavesProvided(model) ? undefined : tls?.authority?.facts?.current
   if (authority === undefined) return leaves
-  return [...leaves, { role: 'authority', secret: authorityName(name), certificate: authority }]
+  return [...leaves, { role: 'authority', secret: caSecretName(name), certificate: authority }]
 }
 
 function no(reason: TlsFinding['reason'], message: string): TlsFinding {
@@ -90,8 +90,12 @@ function obstacle(model: Model): TlsFinding | undefined {
       'its chart)'
     return no('Forbidden', message)
   }
-  if (!areLeavesGiven(model) && tls?.authority !== undefined && tls.authority.facts === undefined) {
-    const message = `Secret ${authorityName(name)} no longer holds a CA certificate and its key: restore it`
+  if (
+    !areLeavesProvided(model) &&
+    tls?.authority !== undefined &&
+    tls.authority.facts === undefined
+  ) {
+    const message = `Secret ${caSecretName(name)} no longer holds a CA certificate and its key: restore it`
     return no('AuthorityDamaged', message)
   }
   return undefined
@@ -101,7 +105,7 @@ function obstacle(model: Model): TlsFinding | undefined {
  * Reports certificates in use that expire soon. The message includes any problem with their source.
  */
 function expiring(model: Model): TlsFinding | undefined {
-  const ending = inForce(model).filter(({ certificate }) =>
+  const ending = activeCertificates(model).filter(({ certificate }) =>
     isExpiring(certificate, model.observed.now),
   )
   if (ending.length === 0) return undefined
@@ -114,7 +118,7 @@ function expiring(model: Model): TlsFinding | undefined {
 function faultOfSource(model: Model): TlsFinding | undefined {
   const { request } = model.observed.tls ?? {}
   if (request?.problem !== undefined) return no('IssuerNotReady', request.problem)
-  const problem = givenProblem(model)
+  const problem = providedProblem(model)
   if (problem === undefined) return undefined
   // A Secret that cert-manager writes is cert-manager's responsibility.
   return no(request === undefined ? 'CertificateInvalid' : 'IssuerNotReady', problem)
@@ -123,17 +127,19 @@ function faultOfSource(model: Model): TlsFinding | undefined {
 function underWay(model: Model): TlsFinding | undefined {
   const { cluster, members, observed } = model
   const tls = observed.tls!
-  const areGiven = areLeavesGiven(model)
+  const areGiven = areLeavesProvided(model)
   const authority = tls.authority?.facts
-  const missing = keptUses(model).filter((use) => tls.leaves[use]?.facts.certificate === undefined)
+  const missing = maintainedUses(model).filter(
+    (use) => tls.leaves[use]?.facts.certificate === undefined,
+  )
   if (missing.length > 0 || (authority === undefined && !areGiven)) {
     const names = missing.map((use) => leafName(cluster.metadata.name, use)).join(', ')
     return no('Issuing', `being issued: ${names}`)
   }
-  const exchange = areGiven ? givenExchange(model) : authorityExchange(model, authority!)
-  if (exchange !== undefined) return no('RotationInProgress', exchange)
+  const rotation = areGiven ? providedRotation(model) : caRotation(model, authority!)
+  if (rotation !== undefined) return no('RotationInProgress', rotation)
   const behind = members.filter(
-    (member) => member.isFresh && !(showsNewest(member, model) && trustsNewest(member, model)),
+    (member) => member.isFresh && !(presentsNewest(member, model) && trustsNewest(member, model)),
   )
   const names = [...staleSecrets(model), ...behind.map(({ name }) => name)]
   if (names.length === 0) return undefined
@@ -144,18 +150,18 @@ function underWay(model: Model): TlsFinding | undefined {
 function staleSecrets(model: Model): readonly string[] {
   const { tls } = model.observed
   const authority = tls?.authority?.facts
-  if (authority === undefined || areLeavesGiven(model)) return []
-  return keptUses(model)
+  if (authority === undefined || areLeavesProvided(model)) return []
+  return maintainedUses(model)
     .filter((use) => !isSameSet(tls?.leaves[use]?.facts.trusts ?? [], trustedOf(authority)))
     .map((use) => leafName(model.cluster.metadata.name, use))
 }
 
-function authorityExchange(model: Model, authority: AuthorityFacts): string | undefined {
+function caRotation(model: Model, authority: CaFacts): string | undefined {
   const leaves = Object.entries(model.observed.tls?.leaves ?? {})
   const given = leaves.filter(([, { takenFrom }]) => takenFrom !== undefined)
   if (given.length > 0) {
     const isOurs = ({ signer }: LeafFacts): boolean => signer === authority.current.sha256
-    const waiting = given.flatMap(([use]) => unshown(use as LeafUse, isOurs, model))
+    const waiting = given.flatMap(([use]) => notYetPresenting(use as LeafUse, isOurs, model))
     const rest = waiting.length === 0 ? '' : `; waiting for ${[...new Set(waiting)].join(', ')}`
     return `certificates from the cluster's CA are replacing the provided ones${rest}`
   }

@@ -3,8 +3,8 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import {
-  type AuthorityFacts,
-  authorityName,
+  type CaFacts,
+  caSecretName,
   type CertificateFacts,
   issuerOf,
   type LeafFacts,
@@ -30,16 +30,16 @@ const RENEWAL_SHARE = 2 / 3
 const EXPIRING_SHARE = 1 / 4
 
 /** True if the user provides the member certificates, or did until the Secret became unreadable. */
-export function areLeavesGiven({ observed: { tls }, cluster }: Model): boolean {
+export function areLeavesProvided({ observed: { tls }, cluster }: Model): boolean {
   if (tls?.givenLeaves !== undefined) return true
   if (tls?.given?.problem === undefined || issuerOf(cluster) !== undefined) return false
   return Object.values(tls.leaves).some(({ takenFrom }) => takenFrom !== undefined)
 }
 
 /** Returns the cluster's certificates that are maintained, by the operator or by the user. */
-export function keptUses(model: Model): readonly LeafUse[] {
+export function maintainedUses(model: Model): readonly LeafUse[] {
   const uses = leavesOf(model.cluster).map(({ use }) => use)
-  return areLeavesGiven(model) ? uses.filter((use) => use !== 'client') : uses
+  return areLeavesProvided(model) ? uses.filter((use) => use !== 'client') : uses
 }
 
 /** Returns the names of needed Secrets that do not belong to this cluster. */
@@ -48,25 +48,25 @@ export function foreignSecrets(model: Model): readonly string[] {
   if (tls === undefined) return []
   const { name } = model.cluster.metadata
   const known: (readonly [string, SecretFacts | undefined])[] = [
-    ...(areLeavesGiven(model) ? [] : [[authorityName(name), tls.authority] as const]),
-    ...keptUses(model).map((use) => [leafName(name, use), tls.leaves[use]] as const),
+    ...(areLeavesProvided(model) ? [] : [[caSecretName(name), tls.authority] as const]),
+    ...maintainedUses(model).map((use) => [leafName(name, use), tls.leaves[use]] as const),
   ]
   return known.filter(([, secret]) => secret?.isOurs === false).map(([secretName]) => secretName)
 }
 
 /** True if the member presents the certificates that the Secrets hold. */
-export function showsNewest(member: MemberView, model: Model): boolean {
-  return shownBy(model).every((use) => showsNewestOf(use, member, model))
+export function presentsNewest(member: MemberView, model: Model): boolean {
+  return presentedUses(model).every((use) => presentsNewestOf(use, member, model))
 }
 
-function showsNewestOf(use: MemberUse, member: MemberView, { observed }: Model): boolean {
+function presentsNewestOf(use: MemberUse, member: MemberView, { observed }: Model): boolean {
   const wanted = observed.tls?.leaves[secretOf(use)]?.facts.certificate?.sha256
   return wanted !== undefined && tlsOf(member)?.[use]?.certificate === wanted
 }
 
 /** True if the member trusts exactly the CAs in the Secrets. */
 export function trustsNewest(member: MemberView, model: Model): boolean {
-  return trustedBy(model).every((use) =>
+  return verifiedUses(model).every((use) =>
     isSameSet(
       tlsOf(member)?.[use]?.trusts ?? [],
       model.observed.tls?.leaves[secretOf(use)]?.facts.trusts ?? [],
@@ -80,7 +80,7 @@ export function tlsOf(member: MemberView) {
 }
 
 /** Returns the uses for which members present certificates. */
-export function shownBy({ cluster }: Model): readonly MemberUse[] {
+export function presentedUses({ cluster }: Model): readonly MemberUse[] {
   const { peer, client } = cluster.spec.tls ?? {}
   return [
     ...(peer === undefined ? [] : ['peer' as const]),
@@ -92,10 +92,10 @@ export function shownBy({ cluster }: Model): readonly MemberUse[] {
  * Returns the uses for which members verify certificates. Clients are not verified until `Mutual`
  * is rolled out.
  */
-export function trustedBy(model: Model): readonly MemberUse[] {
+export function verifiedUses(model: Model): readonly MemberUse[] {
   const { mode } = model.cluster.spec.tls?.client ?? {}
   const isMutual = mode === 'Mutual' && model.modeDeferred === undefined
-  return shownBy(model).filter((use) => use === 'peer' || isMutual)
+  return presentedUses(model).filter((use) => use === 'peer' || isMutual)
 }
 
 /** Returns the Secret that a member mounts for this use. */
@@ -107,7 +107,10 @@ function secretOf(use: MemberUse): 'peer' | 'server' {
  * Returns the certificates that meet on a connection. Peers meet only peers. For all other uses,
  * the members meet the operator.
  */
-function circleOf(use: LeafUse): { readonly secrets: readonly LeafUse[]; readonly at: MemberUse } {
+function connectionOf(use: LeafUse): {
+  readonly secrets: readonly LeafUse[]
+  readonly at: MemberUse
+} {
   return use === 'peer'
     ? { secrets: ['peer'], at: 'peer' }
     : { secrets: ['server', 'operator'], at: 'client' }
@@ -117,16 +120,16 @@ function circleOf(use: LeafUse): { readonly secrets: readonly LeafUse[]; readonl
  * Names the Secrets and members, on connections of this use, that are not yet known to trust all of
  * `wanted`.
  */
-export function distrustful(
+export function notYetTrusting(
   use: LeafUse,
   wanted: readonly string[],
   model: Model,
 ): readonly string[] {
-  const { secrets, at } = circleOf(use)
+  const { secrets, at } = connectionOf(use)
   const areIn = (trusts: readonly string[] = []): boolean =>
     wanted.every((one) => trusts.includes(one))
   const { leaves } = model.observed.tls ?? { leaves: {} }
-  const members = trustedBy(model).includes(at) ? model.members : []
+  const members = verifiedUses(model).includes(at) ? model.members : []
   return [
     ...secrets
       .filter((secret) => !areIn(leaves[secret]?.facts.trusts))
@@ -139,14 +142,14 @@ export function distrustful(
  * Names the Secrets, on connections of this use, that lack a wanted certificate, and the members
  * that do not present theirs.
  */
-export function unshown(
+export function notYetPresenting(
   use: LeafUse,
   isWanted: (facts: LeafFacts) => boolean,
   model: Model,
 ): readonly string[] {
-  const { secrets, at } = circleOf(use)
+  const { secrets, at } = connectionOf(use)
   const { leaves } = model.observed.tls ?? { leaves: {} }
-  const members = shownBy(model).includes(at) ? model.members : []
+  const members = presentedUses(model).includes(at) ? model.members : []
   return [
     ...secrets
       .filter((secret) => {
@@ -154,12 +157,12 @@ export function unshown(
         return facts === undefined || !isWanted(facts)
       })
       .map((secret) => leafName(model.cluster.metadata.name, secret)),
-    ...members.filter((member) => !showsNewestOf(at, member, model)).map(({ name }) => name),
+    ...members.filter((member) => !presentsNewestOf(at, member, model)).map(({ name }) => name),
   ]
 }
 
 /** Returns the SHA-256 of every CA in the CA's Secret. */
-export function trustedOf({ current, next, previous }: AuthorityFacts): readonly string[] {
+export function trustedOf({ current, next, previous }: CaFacts): readonly string[] {
   return [current, next, previous].flatMap((one) => one?.sha256 ?? [])
 }
 
@@ -168,22 +171,22 @@ export function isSameSet(left: readonly string[], right: readonly string[]): bo
 }
 
 export function isValidAt(certificate: CertificateFacts, now: string): boolean {
-  const used = lifeUsed(certificate, now)
+  const used = lifetimeUsed(certificate, now)
   return used >= 0 && used < 1
 }
 
 export function isDue(certificate: CertificateFacts, now: string): boolean {
-  return lifeUsed(certificate, now) >= RENEWAL_SHARE
+  return lifetimeUsed(certificate, now) >= RENEWAL_SHARE
 }
 
 /**
  * True if renewal has been failing for a long time, or the user has not provided a new certificate.
  */
 export function isExpiring(certificate: CertificateFacts, now: string): boolean {
-  return lifeUsed(certificate, now) > 1 - EXPIRING_SHARE
+  return lifetimeUsed(certificate, now) > 1 - EXPIRING_SHARE
 }
 
-function lifeUsed({ notBefore, notAfter }: CertificateFacts, now: string): number {
+function lifetimeUsed({ notBefore, notAfter }: CertificateFacts, now: string): number {
   const [from, to, at] = [notBefore, notAfter, now].map(Date.parse) as [number, number, number]
   return (at - from) / (to - from)
 }

@@ -5,10 +5,10 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import {
-  type AuthorityFacts,
-  authorityName,
+  type CaFacts,
+  caSecretName,
   type CertificateFacts,
-  givenAuthority,
+  providedCaSecret,
   type LeafFacts,
   leafName,
   type LeafOrder,
@@ -29,22 +29,22 @@ import {
 } from '../actions.ts'
 import type { LeafSecretFacts } from '../observed.ts'
 import { differenceOf } from '../steps/foundations.ts'
-import { givenLeafActions, isLeftAsItWas } from './given-leaves.ts'
+import { providedLeafActions, keepsOwnCertificate } from './given-leaves.ts'
 import type { Model } from '../steps/model.ts'
 import {
-  areLeavesGiven,
+  areLeavesProvided,
   type CertificateAction,
-  distrustful,
+  notYetTrusting,
   foreignSecrets,
   isDue,
   isSameSet,
   isValidAt,
   overOf,
-  showsNewest,
+  presentsNewest,
   tlsOf,
-  trustedBy,
+  verifiedUses,
   trustedOf,
-  unshown,
+  notYetPresenting,
 } from './tls-views.ts'
 
 /**
@@ -70,10 +70,13 @@ export function planTls(model: Model): StepResult {
 }
 
 function certificateActions(model: Model): readonly CertificateAction[] {
-  if (areLeavesGiven(model)) {
-    return [...givenLeafActions(model), ...leafActions(model, (use) => isLeftAsItWas(use, model))]
+  if (areLeavesProvided(model)) {
+    return [
+      ...providedLeafActions(model),
+      ...leafActions(model, (use) => keepsOwnCertificate(use, model)),
+    ]
   }
-  const authority = authorityAction(model)
+  const authority = caAction(model)
   return authority === undefined ? leafActions(model) : [authority]
 }
 
@@ -110,10 +113,10 @@ function requestAction({ observed, cluster }: Model): Action | undefined {
 /**
  * Returns the next change to the CA. It comes first, because all other certificates depend on it.
  */
-function authorityAction(model: Model): CertificateAction | undefined {
+function caAction(model: Model): CertificateAction | undefined {
   const { observed, cluster } = model
   const known = observed.tls?.authority
-  const secret = authorityName(cluster.metadata.name)
+  const secret = caSecretName(cluster.metadata.name)
   const write = (order: CertificateAction['order'], why: string): CertificateAction => ({
     type: 'writeCertificate',
     secret,
@@ -122,7 +125,7 @@ function authorityAction(model: Model): CertificateAction | undefined {
     ...(known === undefined ? {} : { over: overOf(known) }),
   })
   const { given } = observed.tls ?? {}
-  const from = givenAuthority(cluster)
+  const from = providedCaSecret(cluster)
   const taken = from === undefined ? {} : { from }
   // Nothing is copied from a missing or invalid Secret, and the current CA stays in use.
   const isUsable = given === undefined || given.certificate !== undefined
@@ -143,13 +146,14 @@ function authorityAction(model: Model): CertificateAction | undefined {
     return write({ kind: 'redateAuthority', field }, validityText(certificate))
   }
   const wish = cluster.metadata.annotations?.[ROTATE_ANNOTATION]
-  const isWished = wish !== undefined && wish !== known.rotatedFor
+  const isRotationRequested = wish !== undefined && wish !== known.rotatedFor
   if (facts.next === undefined && facts.previous === undefined) {
     if (given !== undefined) {
       if (!isUsable || given.certificate?.sha256 === facts.current.sha256) return undefined
       return write({ kind: 'nextAuthority', ...taken }, `Secret ${from} has changed`)
     }
-    if (isWished) return write({ kind: 'nextAuthority', wish }, 'a different CA was requested')
+    if (isRotationRequested)
+      return write({ kind: 'nextAuthority', wish }, 'a different CA was requested')
     if (!isDue(facts.current, observed.now)) return undefined
     return write({ kind: 'nextAuthority' }, 'two thirds of its lifetime have passed')
   }
@@ -176,7 +180,7 @@ function hasLasted({ observed: { tls, now } }: Model): boolean {
  * Names the Secrets and members for which the rotation is still waiting. It must wait for all of
  * them.
  */
-export function waitingFor(model: Model, facts: AuthorityFacts): readonly string[] {
+export function waitingFor(model: Model, facts: CaFacts): readonly string[] {
   const { members, cluster, observed } = model
   const { next, current } = facts
   const leaves = leavesOf(cluster).filter(({ use }) => {
@@ -187,8 +191,8 @@ export function waitingFor(model: Model, facts: AuthorityFacts): readonly string
   })
   const waiting = members.filter((member) =>
     next === undefined
-      ? !showsNewest(member, model)
-      : !trustedBy(model).every(
+      ? !presentsNewest(member, model)
+      : !verifiedUses(model).every(
           (use) => tlsOf(member)?.[use]?.trusts.includes(next.sha256) === true,
         ),
   )
@@ -212,7 +216,7 @@ function leafActions(
     const over = known === undefined ? {} : { over: overOf(known) }
     const write = { type: 'writeCertificate', secret, ...over } as const
     if (known?.takenFrom !== undefined) {
-      const back = backFromGiven(order, known, { authority, model })
+      const back = replaceProvided(order, known, { authority, model })
       return back === undefined ? [] : [{ ...write, ...back }]
     }
     const why = whyIssue(order, known?.facts, { authority, now: observed.now })
@@ -227,10 +231,10 @@ function leafActions(
  * Replaces a user-provided certificate with one from the cluster's CA, in the same phases as a
  * change between provided certificates.
  */
-function backFromGiven(
+function replaceProvided(
   order: LeafOrder,
   { facts }: LeafSecretFacts,
-  { authority, model }: { readonly authority: AuthorityFacts; readonly model: Model },
+  { authority, model }: { readonly authority: CaFacts; readonly model: Model },
 ): Pick<CertificateAction, 'order' | 'why'> | undefined {
   const { use } = order
   const secret = leafName(model.cluster.metadata.name, use)
@@ -240,12 +244,12 @@ function backFromGiven(
     return { order: { kind: 'trust', beside: secret }, why }
   }
   const isSigned = facts.signer === authority.current.sha256
-  if (!isSigned && distrustful(use, wanted, model).length > 0) return undefined
+  if (!isSigned && notYetTrusting(use, wanted, model).length > 0) return undefined
   const why = whyIssue(order, facts, { authority, now: model.observed.now })
   const leaf = outlasting(order, facts, model.observed.now)
   if (why !== undefined) return { order: { kind: 'leaf', leaf, beside: secret }, why }
   const isOurs = ({ signer }: LeafFacts): boolean => signer === authority.current.sha256
-  if (unshown(use, isOurs, model).length > 0) return undefined
+  if (notYetPresenting(use, isOurs, model).length > 0) return undefined
   return { order: { kind: 'trust' }, why: 'no member presents a provided certificate' }
 }
 
@@ -253,7 +257,7 @@ function backFromGiven(
 function whyIssue(
   { hosts, lifeMs }: LeafOrder,
   leaf: LeafFacts | undefined,
-  { authority, now }: { readonly authority: AuthorityFacts; readonly now: string },
+  { authority, now }: { readonly authority: CaFacts; readonly now: string },
 ): string | undefined {
   if (leaf === undefined) return 'there is none'
   const { certificate, signer, problem } = leaf
