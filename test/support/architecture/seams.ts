@@ -18,7 +18,7 @@ const SIMULATOR = ['member/src/simulator/', 'test/sim/']
 const SIMULATOR_HOMES = [
   'test/sim/main.ts',
   'test/sim/mutate.ts',
-  'test/sim/teeth.ts',
+  'test/sim/mutant-runner.ts',
   'member/src/simulator/environment/drain.ts',
   'test/sim/seeds.ts',
   'test/sim/checkers/linearizability.test.ts',

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { afterAll, expect, type TestContext, test } from 'vitest'
 import { QUICK_FLAGS } from '../support/quick-node.ts'
 import { MUTANTS } from './mutants.ts'
-import type { MutantRequest, MutantResult } from './teeth.ts'
+import type { MutantRequest, MutantResult } from './mutant-runner.ts'
 
 const here = import.meta.dirname
 const OPTIONS = { timeout: 600_000 }
