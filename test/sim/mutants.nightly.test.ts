@@ -24,7 +24,7 @@ afterAll(async () => {
 function start(limits: number | undefined): ChildProcess {
   const execArgv = [...QUICK_FLAGS, '--import', `${here}/mutate.ts`]
   const env = { ...process.env, SIM_MUTANT: 'switched', LIMITS: String(limits ?? '') }
-  const child = fork(`${here}/teeth.ts`, { execArgv, env })
+  const child = fork(`${here}/mutant-runner.ts`, { execArgv, env })
   return child.once('exit', () => {
     if (idle.get(limits) === child) idle.delete(limits)
   })
@@ -41,7 +41,8 @@ function ask(
     if (idle.get(limits) !== child) child.kill()
   })
   return new Promise((resolve, reject) => {
-    const onExit = (code: number | null): void => reject(new Error(`teeth.ts ended with ${code}`))
+    const onExit = (code: number | null): void =>
+      reject(new Error(`mutant-runner.ts ended with ${code}`))
     child.once('exit', onExit).once('message', (result: MutantResult) => {
       child.off('exit', onExit)
       idle.set(limits, child)

@@ -62,7 +62,7 @@ export class Target {
   readonly #owner: Uint8Array
   readonly #canRaise: boolean
   readonly #report: Report
-  /** The value of PLACE_KEY; empty until this run owns the target. */
+  /** The value of CHECKPOINT_KEY. It is empty until this run owns the target. */
   #checkpointBytes: Uint8Array = new Uint8Array(0)
   #writeCount = 0
   #batchKeysMax = BATCH_KEYS_MAX

@@ -23,9 +23,9 @@ export function isBug(member: MemberFacts, cause: unknown): boolean {
   if (cause.code === 'MEMBER_REMOVED') return false
   // A member that still has the disk with which it took part must never await replacement.
   if (cause.code === 'AWAITING_REPLACEMENT') return member.hasTakenPart && !member.isDamaged
-  // The member's version is older than the cluster's feature level requires. In the next case it
-  // has not been added yet, or no peer responded, and a supervisor restarts it.
+  // The member's version is older than the cluster's feature level requires.
   if (cause.code === 'PROTOCOL_MISMATCH' && !member.isLevelRecorded) return false
+  // The member has not been added yet, or no peer responded. A supervisor restarts it.
   const isEarly = cause.code === 'CONFIG_INVALID' || cause.code === 'PEER_UNREACHABLE'
   if (isEarly && (!member.hasTakenPart || member.diskNumber > 1)) return false
   if (disk.injectedCount > 0) return isDamageReport(cause) && !member.isDamaged
