@@ -4,7 +4,7 @@
 
 import type { Clock } from '../../lib/clock.ts'
 import type { Counter, Family, Histogram, Registry, Sample } from '../../lib/telemetry/metrics.ts'
-import { faultToleranceOf } from '../../member/src/console/page/health.ts'
+import { faultToleranceOf } from '../../lib/health.ts'
 import type { KubeObject } from './api/kube-object.ts'
 import type { ControllerObserver } from './controller/controller.ts'
 import type { InformerObserver } from './controller/informer.ts'

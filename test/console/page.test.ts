@@ -9,7 +9,7 @@ import {
   readValue,
   unescapeKey,
   writeValue,
-} from '../../member/src/console/page/bytes.ts'
+} from '../../member/src/display/bytes.ts'
 import { quantile, Rates } from '../../member/src/console/page/rates.ts'
 import { healthSummaryOf } from '../../member/src/console/page/health-summary.ts'
 import type { ConsoleState, Figures, MemberState } from '../../member/src/console/state.ts'

@@ -47,11 +47,13 @@ describe('the routes', () => {
       )
       expect(headers['content-security-policy']).not.toMatch(/unsafe|\*|:/)
       expect(body.replaceAll('http://www.w3.org/2000/svg', '')).not.toMatch(/https?:\/\//)
-      for (const found of body.matchAll(/(?:src|href)="([^"]+)"|from '\.\/([^']+)'/g)) {
+      for (const found of body.matchAll(/(?:src|href)="([^"]+)"|from '(?:\.\/)?([^']+)'/g)) {
         names.add(found[1] ?? found[2]!)
       }
     }
-    expect([...names]).toEqual(expect.arrayContaining(['style.css', 'main.js', 'key-editor.js']))
+    expect([...names]).toEqual(
+      expect.arrayContaining(['style.css', 'key-editor.js', 'health.js', 'format.js']),
+    )
   })
 
   test.each(['main.ts', 'tsconfig.json', '..%2Ffiles.js', 'page/main.js', '__proto__', 'state/'])(

@@ -11,7 +11,7 @@ import {
 } from 'node:http2'
 import { systemClock, type TimerHandle, type Timers } from '../../../lib/clock.ts'
 import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
-import { INADEQUATE_SECURITY } from '../../../lib/net/http2-refusal.ts'
+import { INADEQUATE_SECURITY } from '../tls/http2-refusal.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'

@@ -7,7 +7,6 @@ import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/a
 import type { ClientDependencies } from './caller.ts'
 import type { CallOptions, Channel, StreamingCall, Listener, Reply } from './channel.ts'
 import { errorOf, mayHaveHappened, sentenceOf } from './failures.ts'
-import { checkArgument, type Kind, type Kinds, NAME } from './options.ts'
 
 const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
 /** The timeout of one login attempt, which all waiting calls share. */
@@ -27,33 +26,9 @@ const TOKEN_REFUSALS: ReadonlySet<string> = new Set([
 const TOKEN_REFUSED = undone('the member did not accept the token of the last login')
 const LOGIN_LATE = undone('no answer to the login came in time')
 
-export interface LoginOptions {
-  /** The user to log in as when authentication is enabled. */
-  readonly user?: string | undefined
-  /** The password of `user`. */
-  readonly password?: string | undefined
-}
-
 export interface Account {
   readonly name: string
   readonly password: string
-}
-
-export const LOGIN_KINDS: Kinds<LoginOptions> = {
-  user: NAME,
-  password: { accepted: 'text', isValid: (value) => typeof value === 'string' },
-}
-
-/** Returns undefined without a user. Throws INVALID_ARGUMENT unless both or neither are given. */
-export function accountOf(call: string, { user, password }: LoginOptions): Account | undefined {
-  if (user === undefined && password === undefined) return undefined
-  checkArgument(call, 'user', user, beside('password', LOGIN_KINDS.user))
-  checkArgument(call, 'password', password, beside('user', LOGIN_KINDS.password))
-  return { name: user!, password: password! }
-}
-
-function beside(other: string, { accepted, isValid }: Kind): Kind {
-  return { accepted: `${accepted}, together with ${other}`, isValid }
 }
 
 export function withLogin(

@@ -4,6 +4,8 @@
 
 import { readdir, readFile } from 'node:fs/promises'
 import { stripTypeScriptTypes } from 'node:module'
+import { basename } from 'node:path'
+import { invariant } from '../../../lib/assert.ts'
 import { DOCUMENT, ICON } from './document.ts'
 import { STYLE } from './style.ts'
 
@@ -12,7 +14,16 @@ export interface ConsoleFile {
   readonly text: string
 }
 
-const PAGE = new URL('page/', import.meta.url)
+/** Returns the sources that run in the browser. All are served side by side, under their base names. */
+async function scriptSources(): Promise<readonly URL[]> {
+  const sources = [new URL('../../../lib/health.ts', import.meta.url)]
+  for (const path of ['page/', '../display/']) {
+    const folder = new URL(path, import.meta.url)
+    const names = (await readdir(folder)).filter((name) => name.endsWith('.ts'))
+    sources.push(...names.map((name) => new URL(name, folder)))
+  }
+  return sources
+}
 
 /** The empty name is the page itself. A name from a request is never used as a path on disk. */
 export async function readConsoleFiles(): Promise<ReadonlyMap<string, ConsoleFile>> {
@@ -25,10 +36,11 @@ export async function readConsoleFiles(): Promise<ReadonlyMap<string, ConsoleFil
     ['style.css', { type: 'text/css; charset=utf-8', text: STYLE }],
     ['icon.svg', { type: 'image/svg+xml', text: ICON }],
   ])
-  for (const name of await readdir(PAGE)) {
-    if (!name.endsWith('.ts')) continue
-    const text = compile(await readFile(new URL(name, PAGE), 'utf8'))
-    files.set(name.replace(/\.ts$/, '.js'), { type: 'text/javascript; charset=utf-8', text })
+  for (const source of await scriptSources()) {
+    const name = `${basename(source.pathname, '.ts')}.js`
+    invariant(!files.has(name), 'two scripts of the console have one name', { name })
+    const text = compile(await readFile(source, 'utf8'))
+    files.set(name, { type: 'text/javascript; charset=utf-8', text })
   }
   return files
 }
@@ -41,7 +53,10 @@ function compile(source: string): string {
   const warn = process.emitWarning.bind(process)
   process.emitWarning = () => {}
   try {
-    return stripTypeScriptTypes(source).replaceAll(/(from '\.\/[\w-]+)\.ts'/g, "$1.js'")
+    return stripTypeScriptTypes(source).replaceAll(
+      /from '\.[\w./-]*\/([\w-]+)\.ts'/g,
+      "from './$1.js'",
+    )
   } finally {
     process.emitWarning = warn
   }

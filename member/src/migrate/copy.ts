@@ -4,7 +4,7 @@
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { EventType } from '../wire/mvcc.gen.ts'
-import { keyAfter } from '../client/pages.ts'
+import { keyAfter } from '../bulk/pages.ts'
 import type { Checkpoint } from './bookkeeping.ts'
 import { Feed } from './feed.ts'
 import { mustBeCopyable } from './keys.ts'

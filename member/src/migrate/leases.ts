@@ -4,7 +4,7 @@
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, TIME_TO_LIVE } from '../client/methods.ts'
-import { inParallel } from '../client/parallel.ts'
+import { inParallel } from '../bulk/parallel.ts'
 import { LEASES } from './methods.ts'
 import type { Side } from './side.ts'
 

@@ -2,7 +2,7 @@
 
 import { equalBytes } from '../../../lib/bytes.ts'
 import { RANGE } from '../client/methods.ts'
-import { type Pages, type Pair, pairPages, readPages } from '../client/pages.ts'
+import { type Pages, type Pair, pairPages, readPages } from '../bulk/pages.ts'
 import { newRangeRequest, type RangeRequest, type RangeResponse } from '../wire/kv.gen.ts'
 import { ALL_KEYS, isBookkeeping, mustBeCopyable, OWNER_KEY } from './keys.ts'
 import type { Side } from './side.ts'

@@ -5,7 +5,7 @@
 import { equalBytes } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { TXN } from '../client/methods.ts'
-import { inParallel } from '../client/parallel.ts'
+import { inParallel } from '../bulk/parallel.ts'
 import * as kv from '../wire/kv.gen.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import {

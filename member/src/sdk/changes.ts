@@ -18,7 +18,7 @@ import { Entry, type Key, keyBytes } from './entry.ts'
 import { errorOf, isRetryable } from '../client/failures.ts'
 import type { Keys } from './keys.ts'
 import { RANGE, WATCH_PATH } from '../client/methods.ts'
-import { CALL_KINDS, FLAG, KEY, type Kinds, REVISION } from '../client/options.ts'
+import { CALL_KINDS, FLAG, KEY, type Kinds, REVISION } from './options.ts'
 
 /** The stream pauses when this many changes are buffered, and resumes below the low watermark. */
 const BUFFER_HIGH_WATERMARK = 1000

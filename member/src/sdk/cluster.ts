@@ -15,14 +15,7 @@ import {
   moveLeader,
   removeById,
 } from './membership.ts'
-import {
-  CALL_KINDS,
-  checkArgument,
-  checkOptions,
-  FUNCTION,
-  type Kind,
-  NAME,
-} from '../client/options.ts'
+import { CALL_KINDS, checkArgument, checkOptions, FUNCTION, type Kind, NAME } from './options.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
 import {
   isCausedByLockLoss,

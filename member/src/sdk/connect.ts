@@ -7,8 +7,8 @@ import type { Caller } from '../client/caller.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
-import { accountOf, LOGIN_KINDS, type LoginOptions } from '../client/login.ts'
-import { checkOptions, type Kinds } from '../client/options.ts'
+import { accountOf, LOGIN_KINDS, type LoginOptions } from './login-options.ts'
+import { checkOptions, type Kinds } from './options.ts'
 
 const GIVEN_LENGTH_MAX = 200
 

@@ -21,7 +21,7 @@ export {
   type Written,
 } from './keys.ts'
 export type { ClientTls } from '../client/credentials.ts'
-export type { LoginOptions } from '../client/login.ts'
+export type { LoginOptions } from './login-options.ts'
 export type { Machine } from './machine/machine.ts'
 export type { AppliedCommand, SubscribeOptions } from './machine/subscriptions.ts'
 export type { MachineContext, MachineDefinition } from './machine/definition.ts'

@@ -15,7 +15,7 @@ import {
 import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
-import { heldBy, type LockOwnership, unchanged } from '../client/compares.ts'
+import { heldBy, type LockOwnership, unchanged } from './compares.ts'
 import {
   Entry,
   type Key,
@@ -38,7 +38,7 @@ import {
   type Kinds,
   REVISION,
   seconds,
-} from '../client/options.ts'
+} from './options.ts'
 import { Transaction } from './transaction.ts'
 
 /** A list fetches this many keys per request. */

@@ -8,11 +8,11 @@ import { newRangeRequest } from '../wire/kv.gen.ts'
 import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
 import { type Caller, closedError } from '../client/caller.ts'
 import { changesOf } from './changes.ts'
-import type { LockOwnership } from '../client/compares.ts'
+import type { LockOwnership } from './compares.ts'
 import { keyBytes, valueBytes } from './entry.ts'
 import { isRetryable } from '../client/failures.ts'
 import { Keys, lockLost } from './keys.ts'
-import { CALL_KINDS, type Kinds, seconds } from '../client/options.ts'
+import { CALL_KINDS, type Kinds, seconds } from './options.ts'
 import { CAMPAIGN, LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, RANGE } from '../client/methods.ts'
 
 const TTL_SECONDS = 10

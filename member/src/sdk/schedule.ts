@@ -17,7 +17,7 @@ import {
   type Kind,
   type Kinds,
   NAME,
-} from '../client/options.ts'
+} from './options.ts'
 import {
   type Held,
   isLockLost,

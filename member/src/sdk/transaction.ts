@@ -10,7 +10,7 @@ import {
   type RequestOp,
 } from '../wire/kv.gen.ts'
 import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } from './entry.ts'
-import { unchanged } from '../client/compares.ts'
+import { unchanged } from './compares.ts'
 
 type Read = (
   key: Uint8Array,

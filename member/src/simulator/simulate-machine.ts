@@ -10,7 +10,7 @@ import { Keys } from '../sdk/keys.ts'
 import { Machine } from '../sdk/machine/machine.ts'
 import { isTransient } from '../sdk/machine/follower.ts'
 import { checkDefinition, type MachineDefinition } from '../sdk/machine/definition.ts'
-import { checkArgument, FUNCTION, isWhole } from '../client/options.ts'
+import { checkArgument, FUNCTION, isWhole } from '../sdk/options.ts'
 import { commandText, type Envelope, MachineJournal, type Tracked } from './machine-journal.ts'
 import { Programs } from './programs.ts'
 

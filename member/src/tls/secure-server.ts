@@ -7,12 +7,7 @@ import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
-import {
-  goAway,
-  firstRequestFinder,
-  forbidden,
-  SERVER_PREFACE,
-} from '../../../lib/net/http2-refusal.ts'
+import { goAway, firstRequestFinder, forbidden, SERVER_PREFACE } from './http2-refusal.ts'
 import { plainHttpResponse, whyNoHandshake } from '../../../lib/tls/handshake-failure.ts'
 import { type CertificateRefusal, validateClient } from '../../../lib/tls/validation.ts'
 import { readPresented, type PresentedCertificates } from '../../../lib/tls/presented.ts'

@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, equalBytes } from '../../../lib/bytes.ts'
-import type { Pair } from '../client/pages.ts'
+import type { Pair } from '../bulk/pages.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 
 export const ACTIONS = ['recreate', 'revert', 'delete'] as const

@@ -2,9 +2,9 @@
 // compare-and-swap, so a batch whose response was lost can be sent again.
 
 import { hasCode } from '../../../lib/errors.ts'
-import { unchanged } from '../client/compares.ts'
+import { unchanged } from '../sdk/compares.ts'
 import { TXN } from '../client/methods.ts'
-import { inParallel } from '../client/parallel.ts'
+import { inParallel } from '../bulk/parallel.ts'
 import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import * as kv from '../wire/kv.gen.ts'
 import { type Change, isPending, statusGiven, unpack } from './change.ts'

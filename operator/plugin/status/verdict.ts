@@ -1,7 +1,7 @@
 // Summarizes the health that the operator has recorded in a cluster's conditions, adds what the
 // members report now, and advises what to do.
 
-import { faultToleranceOf } from '../../../member/src/console/page/health.ts'
+import { faultToleranceOf } from '../../../lib/health.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { type Condition, conditionOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/pointers.ts'

@@ -2,7 +2,7 @@
 // cluster, and counts the ready ones, which are exactly the participating voters. A selector on the
 // voter label would leave a restarted pod unprotected until the operator labels it again.
 
-import { quorumOf } from '../../../member/src/console/page/health.ts'
+import { quorumOf } from '../../../lib/health.ts'
 import { selectorLabels } from '../api/labels.ts'
 import { type Builder, childMeta } from './render.ts'
 

@@ -32,14 +32,14 @@ export const LAYERS: readonly (readonly string[])[] = [
   ['backup', 'migrate', 'archive', 'undo'],
   ['sdk'],
   ['boot'],
-  ['client', 'rest-client'],
-  ['rest', 'console', 'client-url', 'metrics'],
+  ['client', 'rest-client', 'bulk'],
+  ['rest', 'console', 'display', 'client-url', 'metrics'],
   ['etcd-api', 'login'],
   ['grpc', 'http2', 'budget'],
   ['node'],
   ['apply', 'wal', 'transport', 'listener', 'tls', 'wire'],
   ['raft', 'mvcc', 'lease', 'auth', 'config'],
-  ['start-thread.ts', 'version.ts'],
+  ['serial-table.ts', 'start-thread.ts', 'version.ts'],
 ]
 
 const types = (path: string, names?: readonly string[]): AllowedImport =>
@@ -66,8 +66,9 @@ const BUDGET: AllowedImport = { path: 'member/src/budget/' }
 const LISTENER: AllowedImport = { path: 'member/src/listener/' }
 const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
+const SERIAL_TABLE: AllowedImport = { path: 'member/src/serial-table.ts' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
-const HEALTH: AllowedImport = { path: 'member/src/console/page/health.ts' }
+const HEALTH: AllowedImport = { path: 'lib/health.ts' }
 const REST_CLIENT: readonly AllowedImport[] = ['request', 'request-error', 'body', 'events'].map(
   (name) => ({ path: `member/src/rest-client/${name}.ts` }),
 )
@@ -154,7 +155,6 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'loop/apply-entry.ts',
       'state-check/state-hash.ts',
       'types.ts',
-      'serial-table.ts',
       'log-page.ts',
       'feed/page-codec.ts',
       'key-node.ts',
@@ -173,6 +173,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       LIMITS,
+      SERIAL_TABLE,
       types('member/src/config/'),
       types('member/src/tls/'),
       { path: 'member/src/raft/' },
@@ -208,9 +209,11 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, types('member/src/node/'), types('member/src/raft/types.ts')],
   },
   {
-    // Runs in the browser, which gets this folder and nothing else.
+    // The page and what it imports run in the browser, and console/files.ts serves them.
     root: 'member/src/console/page/',
     imports: [
+      HEALTH,
+      { path: 'member/src/display/' },
       types('member/src/console/state.ts'),
       types('member/src/rest/contract.ts'),
       types('member/src/rest/history-contract.ts'),
@@ -219,10 +222,20 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: [],
   },
   {
+    // The console and the commands share these formatters, so they also run in the browser.
+    root: 'member/src/display/',
+    imports: [
+      types('member/src/rest/history-contract.ts'),
+      types('member/src/rest/usage-contract.ts'),
+    ],
+    externals: [],
+  },
+  { root: 'lib/health.ts', imports: [], externals: [] },
+  {
     // Frames and streams of HTTP/2: it knows sockets, and nothing of what they carry.
     root: 'member/src/http2/',
     facade: ['connection.ts', 'stream.ts', 'plain-stream.ts', 'hpack.ts', 'flood-guard.ts'],
-    imports: [{ path: 'member/src/node/serial-table.ts' }],
+    imports: [SERIAL_TABLE],
     externals: ['node:buffer', 'node:stream'],
   },
   {
@@ -281,8 +294,10 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       WIRE,
       { path: 'member/src/grpc/status.ts' },
       { path: 'member/src/grpc/message-reader.ts' },
+      { path: 'member/src/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
     ],
   },
+  { root: 'member/src/bulk/', imports: [LIB, WIRE] },
   {
     // The library reaches a member only through a channel, so it works the same embedded and remote.
     root: 'member/src/sdk/',
@@ -299,6 +314,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       WIRE,
       { path: 'member/src/client/' },
       { path: 'member/src/grpc/status.ts' },
+      { path: 'member/src/bulk/' },
       { path: 'member/src/sdk/machine/layout.ts' },
     ],
   },
@@ -416,7 +432,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'operator/src/',
-    imports: [LIB, HEALTH, { path: 'operator/src/' }, types('member/src/rest/contract.ts')],
+    imports: [LIB, { path: 'operator/src/' }, types('member/src/rest/contract.ts')],
   },
   {
     // A client of the API server, bundled to one file.
@@ -428,7 +444,6 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'operator/src/kube/' },
       { path: 'operator/src/pki/' },
       { path: 'operator/src/version.ts' },
-      HEALTH,
       ...REST_CLIENT,
       types('member/src/rest/contract.ts'),
     ],

@@ -34,6 +34,7 @@ const SIMULATED = [
   'member/src/wal/',
   'member/src/node/',
   'member/src/transport/',
+  'member/src/serial-table.ts',
 ] as const
 
 export const SEAMS: readonly Seam[] = [

@@ -2,9 +2,9 @@
 // with control characters escaped, and the JSON has the whole values.
 
 import { integerIn } from '../../config/setting-values.ts'
-import { bytesOf } from '../../console/page/bytes.ts'
-import { formatBytes } from '../../console/page/format.ts'
-import { changeOf, compactionNote } from '../../console/page/reports.ts'
+import { bytesOf } from '../../display/bytes.ts'
+import { formatBytes } from '../../display/format.ts'
+import { changeOf, compactionNote } from '../../display/reports.ts'
 import type { KeyHistory, KeyVersion } from '../../rest/history-contract.ts'
 import { CommandError, runClientCommand } from '../client/command.ts'
 import type { Command } from '../command.ts'

@@ -3,8 +3,8 @@
 
 import { Buffer } from 'node:buffer'
 import { integerIn } from '../../config/setting-values.ts'
-import { unescapeKey } from '../../console/page/bytes.ts'
-import { formatShare, type UsageTable, usageTables } from '../../console/page/reports.ts'
+import { unescapeKey } from '../../display/bytes.ts'
+import { formatShare, type UsageTable, usageTables } from '../../display/reports.ts'
 import type { Usage } from '../../rest/usage-contract.ts'
 import { runClientCommand } from '../client/command.ts'
 import type { Command } from '../command.ts'

@@ -5,8 +5,8 @@ import type { KeyList, Problem } from '../../rest/contract.ts'
 import type { KeyHistory } from '../../rest/history-contract.ts'
 import type { Usage } from '../../rest/usage-contract.ts'
 import type { ConsoleState } from '../state.ts'
-import { type Bytes, bytesOf, encodeText, percentEncode } from './bytes.ts'
-import { sentence } from './format.ts'
+import { type Bytes, bytesOf, encodeText, percentEncode } from '../../display/bytes.ts'
+import { sentence } from '../../display/format.ts'
 
 export const PAGE_KEYS = 50
 const PAGE_VERSIONS = 10

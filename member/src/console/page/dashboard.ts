@@ -4,7 +4,7 @@
 import type { ConsoleState } from '../state.ts'
 import type { Api } from './api.ts'
 import { html, update } from './dom.ts'
-import { formatCount, formatTime } from './format.ts'
+import { formatCount, formatTime } from '../../display/format.ts'
 import { KeyBrowser } from './key-browser.ts'
 import { leadersCard } from './leaders-card.ts'
 import { membersCard } from './members-card.ts'

@@ -1,8 +1,8 @@
 // Describes the cluster's health, and any remedy, for the top of the page.
 
 import type { ConsoleState, Figures, MemberState } from '../state.ts'
-import { counted, listed, sentence } from './format.ts'
-import { faultToleranceOf, healthOf, quorumOf } from './health.ts'
+import { counted, listed, sentence } from '../../display/format.ts'
+import { faultToleranceOf, healthOf, quorumOf } from '../../../../lib/health.ts'
 
 export type Tone = 'good' | 'warn' | 'bad'
 

@@ -1,9 +1,16 @@
 // The keys below a prefix, a page at a time, beside the editor of the one that is open.
 
 import { type Api, asFailure, type Entry, isAddressable } from './api.ts'
-import { type Bytes, decodeText, escapeKey, previewOf, shorten, unescapeKey } from './bytes.ts'
+import {
+  type Bytes,
+  decodeText,
+  escapeKey,
+  previewOf,
+  shorten,
+  unescapeKey,
+} from '../../display/bytes.ts'
 import { button, form, html, setChildren } from './dom.ts'
-import { formatBytes } from './format.ts'
+import { formatBytes } from '../../display/format.ts'
 import { KeyEditor } from './key-editor.ts'
 
 const KEY_LENGTH_MAX = 120

@@ -9,9 +9,9 @@ import {
   isAddressable,
   type StoredValue,
 } from './api.ts'
-import { areEqual, type Bytes, escapeKey, shorten, unescapeKey } from './bytes.ts'
+import { areEqual, type Bytes, escapeKey, shorten, unescapeKey } from '../../display/bytes.ts'
 import { button, type Child, form, html, isConfirmed, setChildren } from './dom.ts'
-import { formatBytes, formatCount } from './format.ts'
+import { formatBytes, formatCount } from '../../display/format.ts'
 import { MALFORMED_HEX, ValueField } from './value-field.ts'
 import type { Tone } from './health-summary.ts'
 import { VersionList } from './version-list.ts'

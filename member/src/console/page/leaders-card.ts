@@ -3,7 +3,7 @@
 
 import type { ConsoleState, Leadership } from '../state.ts'
 import { html, svg } from './dom.ts'
-import { formatDuration, formatTime } from './format.ts'
+import { formatDuration, formatTime } from '../../display/format.ts'
 
 /** The lanes show this many leaderships. The scrolling list shows all that the member remembers. */
 const DRAWN_MAX = 12

@@ -2,7 +2,7 @@
 
 import type { ConsoleState, Figures, MemberState } from '../state.ts'
 import { type Child, html, svg } from './dom.ts'
-import { counted, formatBytes, formatCount, UNKNOWN } from './format.ts'
+import { counted, formatBytes, formatCount, UNKNOWN } from '../../display/format.ts'
 import type { Rates } from './rates.ts'
 import { diskShare, LAG_MAX, NEARLY_FULL, quotaShare } from './health-summary.ts'
 

@@ -3,7 +3,7 @@
 
 import type { ConsoleState } from '../state.ts'
 import { html, svg } from './dom.ts'
-import { formatCount, formatDuration, UNKNOWN } from './format.ts'
+import { formatCount, formatDuration, UNKNOWN } from '../../display/format.ts'
 import { type Kind, quantile, type Rates, type Sample, WINDOW_MS } from './rates.ts'
 
 const WIDTH = 240

@@ -2,9 +2,9 @@
 // key opens it. The member scans its keys for each request, so the view never reloads by itself.
 
 import { type Api, asFailure } from './api.ts'
-import { type Bytes, escapeKey, unescapeKey } from './bytes.ts'
+import { type Bytes, escapeKey, unescapeKey } from '../../display/bytes.ts'
 import { button, form, html, setChildren, svg } from './dom.ts'
-import { formatShare, type UsageRow, type UsageTable, usageTables } from './reports.ts'
+import { formatShare, type UsageRow, type UsageTable, usageTables } from '../../display/reports.ts'
 
 export class UsageView {
   readonly element: HTMLElement

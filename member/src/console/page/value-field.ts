@@ -2,9 +2,16 @@
 // exact bytes. A value that is too long for the field shows only its beginning, and is downloaded
 // and uploaded as a file.
 
-import { areEqual, type Bytes, type Notation, notationOf, readValue, writeValue } from './bytes.ts'
+import {
+  areEqual,
+  type Bytes,
+  type Notation,
+  notationOf,
+  readValue,
+  writeValue,
+} from '../../display/bytes.ts'
 import { button, html } from './dom.ts'
-import { formatBytes } from './format.ts'
+import { formatBytes } from '../../display/format.ts'
 
 const EDITED_BYTES_MAX = { text: 262_144, crlf: 262_144, hex: 32_768 } as const
 const PREVIEW_BYTES = 4096

@@ -3,10 +3,10 @@
 
 import type { KeyVersion } from '../../rest/history-contract.ts'
 import { type Api, asFailure } from './api.ts'
-import { type Bytes, bytesOf, previewOf } from './bytes.ts'
+import { type Bytes, bytesOf, previewOf } from '../../display/bytes.ts'
 import { button, html, setChildren } from './dom.ts'
-import { formatBytes, formatTime } from './format.ts'
-import { changeOf, compactionNote } from './reports.ts'
+import { formatBytes, formatTime } from '../../display/format.ts'
+import { changeOf, compactionNote } from '../../display/reports.ts'
 import { ValueField } from './value-field.ts'
 
 export class VersionList {

@@ -15,7 +15,7 @@ import { type ClientTls, type Credentials, readTls } from '../../client/credenti
 import { type Access, dial } from '../../client/dial.ts'
 import { type ClusterMember, Deadline, idText, listMembers, removeById } from '../membership.ts'
 import { MEMBER_ADD } from '../../client/methods.ts'
-import { CALL_KINDS, checkArgument, checkOptions, type Kinds } from '../../client/options.ts'
+import { CALL_KINDS, checkArgument, checkOptions, type Kinds } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE } from '../../wal/metadata.ts'
 import type { MemberState } from './port-messages.ts'

@@ -10,14 +10,7 @@ import type { CallOptions } from '../../client/channel.ts'
 import { errorOf } from '../../client/failures.ts'
 import { listMembers } from '../membership.ts'
 import { SNAPSHOT_PATH } from '../../client/methods.ts'
-import {
-  CALL_KINDS,
-  checkArgument,
-  checkOptions,
-  FLAG,
-  type Kinds,
-  NAME,
-} from '../../client/options.ts'
+import { CALL_KINDS, checkArgument, checkOptions, FLAG, type Kinds, NAME } from '../options.ts'
 import { CODES, type Status } from '../../grpc/status.ts'
 import { DiskFileSystem } from '../../wal/disk.ts'
 import { savePortableSnapshot } from '../../wal/portable-snapshot.ts'

@@ -1,8 +1,8 @@
 // Starts an embedded member from its options, by joining a cluster, or from the environment.
 
 import type { JoinOptions } from '../connect.ts'
-import { accountOf, type LoginOptions } from '../../client/login.ts'
-import { CALL_KINDS, checkArgument } from '../../client/options.ts'
+import { accountOf, type LoginOptions } from '../login-options.ts'
+import { CALL_KINDS, checkArgument } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { credentialsOf, Join, readJoin } from './join.ts'
 import { type MemberLogger, mustLog } from './logger.ts'

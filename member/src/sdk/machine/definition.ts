@@ -10,7 +10,7 @@ import {
   isWhole,
   type Kind,
   type Kinds,
-} from '../../client/options.ts'
+} from '../options.ts'
 
 /** Deterministic replacements for `Date.now`, `Math.random` and `setTimeout` inside `apply`. */
 export interface MachineContext<Command> {

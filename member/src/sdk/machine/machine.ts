@@ -19,7 +19,7 @@ import { type Roster, Seniority } from './seniority.ts'
 import { Storage } from './storage.ts'
 import { type AppliedCommand, type SubscribeOptions, Subscription } from './subscriptions.ts'
 import { checkDefinition, type MachineDefinition } from './definition.ts'
-import { CALL_KINDS, checkArgument, checkOptions, FUNCTION } from '../../client/options.ts'
+import { CALL_KINDS, checkArgument, checkOptions, FUNCTION } from '../options.ts'
 
 /** A program that could not fire a timer retries after this time. */
 const TICK_RETRY_MS = 1000

@@ -22,7 +22,7 @@ import { encodeTrimHistoryRequest, type TrimHistoryRequest } from '../../wire/ma
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import type { Caller, Method } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
-import { heldBy, unchanged } from '../../client/compares.ts'
+import { heldBy, unchanged } from '../compares.ts'
 import { RANGE, TXN } from '../../client/methods.ts'
 import {
   counterValue,

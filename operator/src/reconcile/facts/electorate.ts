@@ -1,7 +1,7 @@
 // Determines the leader and whether there is a quorum. Both are derived from the reports of a
 // majority of the voters, never from a single member.
 
-import { quorumOf } from '../../../../member/src/console/page/health.ts'
+import { quorumOf } from '../../../../lib/health.ts'
 import type { MemberView } from './members.ts'
 import { type Roster, votersOf } from './roster.ts'
 

@@ -2,7 +2,7 @@
 // the membership changed now. The result names the first check that fails, with a message for
 // users. The message appears in the status, so it contains no figures that keep changing.
 
-import { quorumOf } from '../../../../member/src/console/page/health.ts'
+import { quorumOf } from '../../../../lib/health.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'

@@ -1,7 +1,7 @@
 // Derives a cluster's conditions from the model alone. docs/operator.md gives the remedy for every
 // type and reason.
 
-import { type Health, healthOf } from '../../../../member/src/console/page/health.ts'
+import { type Health, healthOf } from '../../../../lib/health.ts'
 import type { Finding, FindingOf } from '../../api/conditions.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { authReady } from '../steps/auth.ts'

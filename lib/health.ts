@@ -1,6 +1,6 @@
 // Decides a cluster's quorum, fault tolerance and health. The console, the operator and the plugin
-// gather the facts and word the result. This module is pure and imports nothing. It lies among the
-// page's files because a browser is served this folder and no other.
+// gather the facts and word the result. This module is pure and imports nothing, because the console
+// serves it to the browser.
 
 /** These degrade a cluster that has a quorum and a leader. The worst comes first. */
 const SYMPTOMS = [

@@ -1,0 +1,28 @@
+// Validates the options with which a program logs in.
+
+import type { Account } from '../client/login.ts'
+import { checkArgument, type Kind, type Kinds, NAME } from './options.ts'
+
+export interface LoginOptions {
+  /** The user to log in as when authentication is enabled. */
+  readonly user?: string | undefined
+  /** The password of `user`. */
+  readonly password?: string | undefined
+}
+
+export const LOGIN_KINDS: Kinds<LoginOptions> = {
+  user: NAME,
+  password: { accepted: 'text', isValid: (value) => typeof value === 'string' },
+}
+
+/** Returns undefined without a user. Throws INVALID_ARGUMENT unless both or neither are given. */
+export function accountOf(call: string, { user, password }: LoginOptions): Account | undefined {
+  if (user === undefined && password === undefined) return undefined
+  checkArgument(call, 'user', user, beside('password', LOGIN_KINDS.user))
+  checkArgument(call, 'password', password, beside('user', LOGIN_KINDS.password))
+  return { name: user!, password: password! }
+}
+
+function beside(other: string, { accepted, isValid }: Kind): Kind {
+  return { accepted: `${accepted}, together with ${other}`, isValid }
+}
