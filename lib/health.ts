@@ -2,6 +2,13 @@
 // gather the facts and word the result. This module is pure and imports nothing, because the console
 // serves it to the browser.
 
+/**
+ * A member that lags by at most this many entries has caught up, because replication alone causes
+ * some lag. Beyond it, the leader does not promote a learner, the operator disrupts no other member,
+ * and the console reports the member as behind.
+ */
+export const CAUGHT_UP_ENTRIES = 1000
+
 /** These degrade a cluster that has a quorum and a leader. The worst comes first. */
 const SYMPTOMS = [
   'corrupt',

@@ -158,7 +158,7 @@ export const DataDirectorySchema = Type.Object({
 export type DataDirectory = Static<typeof DataDirectorySchema>
 export type DataDirectoryState = DataDirectory['state']
 
-export const MembershipFileSchema = Type.Object({
+const MembershipFileSchema = Type.Object({
   epoch: Type.Optional(count('The epoch of the most recent valid membership file.')),
   phase: Type.Optional(Type.Enum(['Bootstrapping', 'Running', 'Recovering'])),
   listed: Type.Optional(
@@ -170,7 +170,6 @@ export const MembershipFileSchema = Type.Object({
     }),
   ),
 })
-export type MembershipFile = Static<typeof MembershipFileSchema>
 
 const TlsUseSchema = Type.Object({
   certificate: Type.Optional(
@@ -194,7 +193,7 @@ export const TlsSchema = Type.Object({
   peer: Type.Optional(TlsUseSchema),
 })
 
-export const ConfigFileSchema = Type.Object({
+const ConfigFileSchema = Type.Object({
   epoch: Type.Optional(
     count('The epoch of the most recently loaded configuration, if it has one.'),
   ),
@@ -205,7 +204,6 @@ export const ConfigFileSchema = Type.Object({
     }),
   ),
 })
-export type ConfigFile = Static<typeof ConfigFileSchema>
 
 const MachineReportSchema = Type.Object({
   name: Type.String(),

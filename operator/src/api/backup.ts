@@ -18,9 +18,6 @@ export const DISCARD_ANNOTATION = 'raftbase.io/discard'
 /** On a RaftBackup's Jobs and their pods: the name of the RaftBackup. */
 export const BACKUP_LABEL = 'raftbase.io/backup'
 
-/** A Job is named `<backup>-discard`, and its name must fit into a label. */
-export const BACKUP_NAME_LENGTH_MAX = 55
-
 export interface S3Location {
   readonly bucket: string
   /** Precedes every object name, separated by a slash. */

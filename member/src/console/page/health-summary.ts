@@ -2,7 +2,7 @@
 
 import type { ConsoleState, Figures, MemberState } from '../state.ts'
 import { counted, listed, sentence } from '../../display/format.ts'
-import { faultToleranceOf, healthOf, quorumOf } from '../../../../lib/health.ts'
+import { CAUGHT_UP_ENTRIES, faultToleranceOf, healthOf, quorumOf } from '../../../../lib/health.ts'
 
 export type Tone = 'good' | 'warn' | 'bad'
 
@@ -12,8 +12,6 @@ export interface HealthSummary {
   readonly detail: string
 }
 
-/** A member that lags by more is behind. The operator and promotions use the same threshold. */
-export const LAG_MAX = 1000
 /** A disk or a quota counts as nearly full from this share on. */
 export const NEARLY_FULL = 0.9
 
@@ -90,7 +88,7 @@ function symptomsOf(state: ConsoleState) {
     anyThat(({ figures }) => figures && (shareOf(figures) ?? 0) >= NEARLY_FULL),
   )
   const lost = anyThat(({ isReachable }) => !isReachable)
-  const behind = anyThat(({ lag = 0 }) => lag > LAG_MAX)
+  const behind = anyThat(({ lag = 0 }) => lag > CAUGHT_UP_ENTRIES)
   const compact = 'Delete keys and compact the history'
   return {
     corrupt:

@@ -1,10 +1,11 @@
 // The table of members: role, lag, requests, disk and quota of each.
 
+import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import type { ConsoleState, Figures, MemberState } from '../state.ts'
 import { type Child, html, svg } from './dom.ts'
 import { counted, formatBytes, formatCount, UNKNOWN } from '../../display/format.ts'
 import type { Rates } from './rates.ts'
-import { diskShare, LAG_MAX, NEARLY_FULL, quotaShare } from './health-summary.ts'
+import { diskShare, NEARLY_FULL, quotaShare } from './health-summary.ts'
 
 const COLUMNS = ['Member', 'Role', 'Lag', 'Requests', 'Disk', 'Quota'] as const
 const ROLES = { leader: 'Leader', follower: 'Follower', learner: 'Learner' } as const
@@ -51,7 +52,11 @@ function row(member: MemberState, { memberId }: ConsoleState, rates: Rates): HTM
 
 function lagOf({ lag }: MemberState): Child {
   if (lag === undefined) return UNKNOWN
-  return html('span', { class: lag > LAG_MAX ? 'behind' : '' }, counted(lag, 'entry', 'entries'))
+  return html(
+    'span',
+    { class: lag > CAUGHT_UP_ENTRIES ? 'behind' : '' },
+    counted(lag, 'entry', 'entries'),
+  )
 }
 
 function diskOf(figures: Figures | undefined): readonly Child[] {

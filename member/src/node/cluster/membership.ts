@@ -7,6 +7,7 @@
 // the cluster without a responsive majority. The core decides whether a change is valid for a
 // configuration at all.
 
+import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -72,9 +73,6 @@ interface MembershipOptions {
  * How long the response to a joint change waits for the leader to leave the joint configuration.
  */
 const JOINT_MS_MAX = 1000
-
-/** How far a learner may be behind and still be promoted. */
-const PROMOTE_LAG_ENTRIES_MAX = 1000
 
 export class Membership {
   readonly #options: MembershipOptions
@@ -313,10 +311,10 @@ export class Membership {
     const { lastIndex, progress } = driver.raft.status()
     const learner = progress.find((peer) => peer.id === id)
     const match = learner?.match ?? 0
-    const isBehind = lastIndex - match > PROMOTE_LAG_ENTRIES_MAX
+    const isBehind = lastIndex - match > CAUGHT_UP_ENTRIES
     if (learner?.recentlyActive !== true || learner.state !== 'replicate' || isBehind) {
       throw new RaftbaseError('NOT_READY', 'the learner has not caught up', {
-        details: { member: id, match, lastIndex, lagMax: PROMOTE_LAG_ENTRIES_MAX },
+        details: { member: id, match, lastIndex, lagMax: CAUGHT_UP_ENTRIES },
       })
     }
     // Only the published attributes tell every member permanently that this one may have voted, and

@@ -13,12 +13,6 @@ import type {
 import type { Roster, RosterEntry } from './roster.ts'
 import { diagnoseMember } from './trouble.ts'
 
-/**
- * A member that lags by at most this many entries has caught up, since replication always causes
- * some lag. Beyond it, the leader does not promote the member, and no other member is disrupted.
- */
-export const CAUGHT_UP_ENTRIES = 1000
-
 /** A report is valid for at most this long, which is slightly more than the reconcile interval. */
 const REPORT_FRESH_SECONDS = 15
 

@@ -2,11 +2,11 @@
 // the membership changed now. The result names the first check that fails, with a message for
 // users. The message appears in the status, so it contains no figures that keep changing.
 
-import { quorumOf } from '../../../../lib/health.ts'
+import { CAUGHT_UP_ENTRIES, quorumOf } from '../../../../lib/health.ts'
 import type { Gate } from '../../api/gates.ts'
 import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
-import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
+import type { MemberView } from '../facts/members.ts'
 
 /** A safety check that currently fails. */
 export interface Blocker {

@@ -2,12 +2,13 @@
 // up with the log, and is listed as a voter in the membership file, which records that its disk
 // must not be lost from now on. Only then can it be promoted.
 
+import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { claimName, memberName, memberUrl, PORTS } from '../../api/names.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import type { ClaimFacts, MemberReport, PodFacts } from '../observed.ts'
 import { acting, type Advance, requesting, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'
-import { CAUGHT_UP_ENTRIES, type MemberView } from '../facts/members.ts'
+import type { MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
 import type { RosterEntry } from '../facts/roster.ts'

@@ -1,13 +1,9 @@
 // Derives the MembersHealthy condition: which members are unhealthy and why, and which are lagging.
 
+import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
-import {
-  CAUGHT_UP_ENTRIES,
-  STARTING_REASONS,
-  describeMembers,
-  type MemberView,
-} from '../facts/members.ts'
+import { STARTING_REASONS, describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { applicationHealth, rollbackText } from './application.ts'
 import { isBeingRestarted } from './restarts.ts'

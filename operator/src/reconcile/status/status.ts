@@ -2,6 +2,7 @@
 // clock, so it stays the same, and is not rewritten, until something changes. Nothing in this
 // directory does I/O.
 
+import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { type Condition, type Finding, type ReasonOf, withHistory } from '../../api/conditions.ts'
 import { selectorText } from '../../api/labels.ts'
@@ -24,7 +25,7 @@ import { RESIZE_REASONS } from './storage.ts'
 import { volumeSizeOf } from '../facts/volumes.ts'
 import { survivorsOf } from '../operations/recover.ts'
 import { findingsOf } from './findings.ts'
-import { CAUGHT_UP_ENTRIES, describeMembers, type MemberView } from '../facts/members.ts'
+import { describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { applicationProblem } from '../facts/application.ts'
 import { applicationStatus, unreadyPrograms } from './application.ts'
