@@ -72,7 +72,7 @@ type Kind = 'absent' | 'ownLink' | 'otherLink' | 'empty' | 'directory' | 'file'
 
 interface DataLayoutOptions {
   readonly directory: string
-  /** Whether a blank or flat directory becomes nested. A nested one stays so in any case. */
+  /** If true, a blank or flat directory becomes nested. A nested one stays so in any case. */
   readonly nests: boolean
   /** A restore leaves no dangling links, because `scp -r` fails on them. */
   readonly isRestore?: boolean

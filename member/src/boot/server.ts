@@ -416,7 +416,7 @@ async function openMember(
     attributes: attributesOf(config),
     settings: nodeSettings(userSettings(config, live)),
     fs: new DiskFileSystem(),
-    diskRoom: () => diskCapacityOf(directory.logPath),
+    measureDisk: () => diskCapacityOf(directory.logPath),
     transport,
     clock,
     timers,

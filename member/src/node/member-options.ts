@@ -54,7 +54,7 @@ export interface MemberOptions {
   readonly logins?: LoginOptions
   readonly fs: FileSystem
   /** Measures the disk of the log and never rejects. Without it, only ENOSPC shows a full disk. */
-  readonly diskRoom?: () => Promise<DiskCapacity | undefined>
+  readonly measureDisk?: () => Promise<DiskCapacity | undefined>
   readonly transport: Transport
   readonly clock: Clock
   readonly timers: Timers

@@ -14,7 +14,7 @@ const PERIOD_MS = 10_000
 const FREE_BYTES_MAX = 1024 * 1024 * 1024
 
 export interface LogHoldOptions
-  extends Pick<MemberOptions, 'settings' | 'clock' | 'timers' | 'log' | 'diskRoom'> {
+  extends Pick<MemberOptions, 'settings' | 'clock' | 'timers' | 'log' | 'measureDisk'> {
   readonly wal: Wal
   readonly snapshotter: { readonly isSaving: boolean }
   readonly stateMachine: () => StateMachine
@@ -82,9 +82,9 @@ export class LogHold {
 
   /** Returns how many bytes may be held while the next snapshot and two more segments still fit. */
   async #measureCapacity(): Promise<number> {
-    const { diskRoom, wal, settings, stateMachine, snapshotter } = this.#options
+    const { measureDisk, wal, settings, stateMachine, snapshotter } = this.#options
     const wasSaving = snapshotter.isSaving
-    const disk = await diskRoom?.()
+    const disk = await measureDisk?.()
     if (disk === undefined) return Infinity
     // A snapshot that is being written is using the space that was reserved for it.
     const stateBytes = wasSaving || snapshotter.isSaving ? 0 : stateMachine().store.bytes

@@ -40,7 +40,7 @@ const CATCH_UP_BYTES_MAX = 4 * 1024 * 1024 * 1024
 /** Entries are objects on the heap, whose limit does not grow with the state. */
 const TAIL_ENTRIES_MAX = 250_000
 const CATCH_UP_ENTRIES_MAX = 1_250_000
-/** What an entry costs in memory beside its data. */
+/** The memory that an entry takes in addition to its data. */
 export const ENTRY_OVERHEAD_BYTES = 200
 
 interface ApplierOptions {

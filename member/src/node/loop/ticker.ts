@@ -18,8 +18,8 @@ export class Ticker {
   #ahead = 0
 
   /**
-   * @param options.followerTicksMax how many missed ticks a member that does not lead makes up for at once: fewer than
-   *   an election timeout, so that the heartbeats waiting in its sockets are read before it campaigns.
+   * `options.followerTicksMax` is the most missed ticks that a follower gets at once. It is less
+   * than an election timeout, so that the heartbeats in its sockets are read before it campaigns.
    */
   constructor(options: {
     clock: Clock

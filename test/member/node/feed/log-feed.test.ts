@@ -136,7 +136,7 @@ test('a snapshot that finds the disk full takes the space of the held segments',
 
 test('the hold follows the slower of two archivers, and gives way when space is short', async () => {
   const { wal, timers } = await openLog(new MemoryFileSystem())
-  const room = { sizeBytes: 2 ** 30, freeBytes: 2 ** 29 }
+  const disk = { sizeBytes: 2 ** 30, freeBytes: 2 ** 29 }
   const state = stateOf([])
   Object.defineProperty(state.store, 'bytes', { value: 2 ** 27 })
   const snapshotter = { isSaving: true }
@@ -148,7 +148,7 @@ test('the hold follows the slower of two archivers, and gives way when space is 
     settings: defaultSettings(),
     log: createLogger({ level: 'fatal' }),
     stateMachine: () => state,
-    diskRoom: async () => room,
+    measureDisk: async () => disk,
   })
   const oldestAfter = async (...indexes: number[]): Promise<number> => {
     for (let round = 0; round < 12; round++) {
@@ -163,13 +163,13 @@ test('the hold follows the slower of two archivers, and gives way when space is 
   hold.keepAfter(0)
   await saveEach(wal, entries(1, 9, 1, 3000))
   // A snapshot takes all the space that was reserved for it, until the previous one is removed.
-  room.freeBytes = Math.ceil(room.sizeBytes / 5) + 2 * defaultSettings().segmentBytes
+  disk.freeBytes = Math.ceil(disk.sizeBytes / 5) + 2 * defaultSettings().segmentBytes
   await oldestAfter(0)
   await wal.release(9)
   snapshotter.isSaving = false
-  room.freeBytes += state.store.bytes
+  disk.freeBytes += state.store.bytes
   expect(await oldestAfter(3, 6)).toBe(3)
   expect(await oldestAfter(6)).toBe(6)
-  room.freeBytes = 2 ** 28
+  disk.freeBytes = 2 ** 28
   expect(await oldestAfter(6)).toBe(9)
 })

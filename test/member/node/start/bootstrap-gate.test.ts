@@ -28,7 +28,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
   /** The events, in order. */
   const events: string[] = []
   const asked: {
-    readonly founder: InitialPeer
+    readonly initialPeer: InitialPeer
     answer(answer?: Partial<PeerKnowledge>): Promise<void>
   }[] = []
   const record = Promise.withResolvers<void>()
@@ -55,7 +55,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
             resolve(changes === undefined ? undefined : full)
             await setImmediate()
           }
-          asked.push({ founder: initialPeer, answer })
+          asked.push({ initialPeer, answer })
         }),
       onDiskLost: (knownBy: string) => void events.push(`known by ${knownBy}`),
     } as unknown as MemberOptions,
@@ -73,8 +73,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
     },
     onFailure: (error) => failures.push(error),
   })
-  const askedNames = (): string =>
-    asked.map(({ founder: initialPeer }) => initialPeer.name).join('')
+  const askedNames = (): string => asked.map(({ initialPeer }) => initialPeer.name).join('')
   return { timers, events, asked, askedNames, record, failures, ticker, gate, warnings }
 }
 

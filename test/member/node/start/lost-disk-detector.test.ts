@@ -35,14 +35,14 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
   })
   const open = (): Promise<DirectoryIds> =>
     DirectoryIds.open({ fs, directory: '/data', fresh: OWN, log })
-  const lives = await open()
-  await lives.store()
+  const directoryIds = await open()
+  await directoryIds.store()
   const world = { life: THEIRS as string | undefined, hasKeys: false }
   const forgotten: string[] = []
   const failures: RaftbaseError[] = []
   const { node } = lone({ terms })
   const contacts = new LostDiskDetector({
-    directoryIds: lives,
+    directoryIds,
     raft: node,
     transport: { peerStatus: () => ({ life: world.life }) } as unknown as Transport,
     timers,
@@ -54,7 +54,7 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
   })
   const admits = (life: string | undefined, evidence?: object): boolean =>
     contacts.admits({ memberId: PEER, name: 'b', life, evidence } as never)
-  return { timers, lives, open, world, forgotten, failures, node, contacts, admits, lines }
+  return { timers, directoryIds, open, world, forgotten, failures, node, contacts, admits, lines }
 }
 
 let scene: Awaited<ReturnType<typeof setUp>>
@@ -115,7 +115,7 @@ test('a blank log counts as lost if a peer has heard from the member, even a pee
 })
 
 test('a peer is sent the highest watermark of its disk, which also survives a restart', async () => {
-  const { timers, contacts, lives, open, node } = scene
+  const { timers, contacts, directoryIds, open, node } = scene
   expect(contacts.evidenceOf(PEER)).toBe(undefined)
   contacts.start()
   contacts.recordContact(PEER)
@@ -123,7 +123,7 @@ test('a peer is sent the highest watermark of its disk, which also survives a re
   node.step({ ...entries, from: PEER })
   expect(contacts.evidenceOf(PEER)).toEqual({ life: THEIRS, term: 5, index: 0 })
   timers.advance(SAVE_WATERMARKS_MS)
-  await lives.settled()
+  await directoryIds.settled()
   expect((await open()).watermarkOf(PEER)).toEqual({ term: 5, index: 0 })
   contacts.stop()
   expect(timers.count).toBe(0)

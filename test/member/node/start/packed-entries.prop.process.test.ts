@@ -106,7 +106,7 @@ test('dropped entries hold no memory, even before their rows are reclaimed', () 
       if (packed.count === 40) packed.dropThrough(index - 10)
     }
     packed.dropThrough(990)
-    // What is not referred to is freed beside the program, and counted when that is done.
+    // Buffers are freed in the background, so poll until the count has dropped.
     let bytes
     for (let i = 0; i < 200; i++) {
       gc()
