@@ -3,7 +3,7 @@
 // `node test/bench/cluster.ts [runs]`
 
 import type { Member } from '../../member/src/node/member.ts'
-import { LocalCluster } from '../support/local-cluster.ts'
+import { MemberCluster } from '../support/member-cluster.ts'
 import { quantile, report } from './support.ts'
 
 const VALUE = new Uint8Array(256).fill(120)
@@ -62,8 +62,8 @@ async function latency(leader: Member): Promise<{ p50: number; p99: number }> {
   return { p50: quantile(times, 0.5), p99: quantile(times, 0.99) }
 }
 
-const cluster = await LocalCluster.start({ count: 3 })
-const leader = await cluster.leader()
+const cluster = await MemberCluster.onDisk({ count: 3 })
+const leader = await cluster.startAll()
 const { term } = leader.status()
 const results: Throughput[] = []
 console.log(

@@ -5,7 +5,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EtcdClient } from '../etcd-api/support/etcd-client.ts'
 import { put } from '../etcd-api/support/operations.ts'
-import { inParallel } from '../support/local-cluster.ts'
+import { inParallel } from '../support/in-parallel.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 
 export const VALUE_BYTES = 4096

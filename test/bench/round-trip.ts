@@ -15,7 +15,7 @@ import { admissionLimits } from '../../member/src/config/limits.ts'
 import { Admission } from '../../member/src/node/requests/admission.ts'
 import { Keys } from '../../member/src/node/requests/keys.ts'
 import { createRestApp } from '../../member/src/rest/app.ts'
-import { LocalCluster } from '../support/local-cluster.ts'
+import { MemberCluster } from '../support/member-cluster.ts'
 import { freePorts } from '../support/process-cluster.ts'
 import { Observation, ROW_HEADINGS } from './observation.ts'
 import { report } from './support.ts'
@@ -28,8 +28,8 @@ const PACED_IN_FLIGHT = 4
 const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
 const value = new Uint8Array(VALUE_BYTES).fill(120)
 
-const cluster = await LocalCluster.start({ count: 1 })
-const member = await cluster.leader()
+const cluster = await MemberCluster.onDisk({ count: 1 })
+const member = await cluster.startAll()
 const admission = new Admission({
   limits: admissionLimits(1000),
   clock: systemClock,
@@ -87,7 +87,7 @@ await writing(IN_FLIGHT, async () => {
   while (member.status().stateBytes < GOAL_MEGABYTES * 1e6) await wait(10)
 })
 while (member.isSavingSnapshot) await wait(10)
-const file = join(cluster.directory, 'state.snap')
+const file = join(cluster.platform.directory, 'state.snap')
 const saveMs = await writing(PACED_IN_FLIGHT, async () => {
   observation.end()
   observation = new Observation()
@@ -107,7 +107,7 @@ const verifyMs = await timed('snapshot', 'verify', file)
 const [peer, api, client] = await freePorts(3)
 const at = [
   '-name=r1',
-  `-data-dir=${join(cluster.directory, 'r1')}`,
+  `-data-dir=${join(cluster.platform.directory, 'r1')}`,
   '-initial-cluster-token=bench',
 ]
 const advertised = `-initial-advertise-peer-urls=http://127.0.0.1:${peer}`

@@ -3,7 +3,7 @@
 // loop, with and without a snapshot under way: `node test/bench/snapshot.ts [megabytes]`. On a busy machine other programs
 // hold the event loop as well; the CPU time of its longest turn is what this one does.
 
-import { LocalCluster } from '../support/local-cluster.ts'
+import { MemberCluster } from '../support/member-cluster.ts'
 import { Observation, ROW_HEADINGS } from './observation.ts'
 import { report } from './support.ts'
 
@@ -12,8 +12,8 @@ const GOAL_MEGABYTES = Number(process.argv[2] ?? 1000)
 const IN_FLIGHT = 64
 const value = new Uint8Array(VALUE_BYTES).fill(120)
 
-const cluster = await LocalCluster.start({ count: 1 })
-const member = await cluster.leader()
+const cluster = await MemberCluster.onDisk({ count: 1 })
+const member = await cluster.startAll()
 const encoder = new TextEncoder()
 let next = 0
 let observation = new Observation()

@@ -2,15 +2,17 @@
 // (docs/testing.md, F43). Three whole members in one process, on the real disk, with the transport in memory.
 
 import { expect, test } from 'vitest'
-import { inParallel, LocalCluster } from '../support/local-cluster.ts'
+import { inParallel } from '../support/in-parallel.ts'
+import { MemberCluster, productionSettings } from '../support/member-cluster.ts'
 
 const VALUE = new Uint8Array(256)
 const PUTS = 60_000
 const IN_FLIGHT = 2048
 
 test('a leader under load for many election timeouts stays the leader and applies each put once (F43)', async () => {
-  const cluster = await LocalCluster.start({ count: 3, heartbeatMs: 50, electionMs: 500 })
-  const leader = await cluster.leader()
+  const settings = productionSettings({ heartbeatMs: 50, electionMs: 500 })
+  const cluster = await MemberCluster.onDisk({ count: 3, settings })
+  const leader = await cluster.startAll()
   const { term, revision } = leader.status()
   const startMs = performance.now()
   await inParallel({ count: PUTS, atOnce: IN_FLIGHT }, async (number) => {

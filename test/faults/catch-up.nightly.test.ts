@@ -6,7 +6,8 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { inParallel, LocalCluster } from '../support/local-cluster.ts'
+import { inParallel } from '../support/in-parallel.ts'
+import { MemberCluster, productionSettings } from '../support/member-cluster.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
@@ -74,17 +75,13 @@ async function bytesBelow(directory: string): Promise<number> {
 }
 
 test(`a follower that is away for ${ENTRIES} entries costs bounded memory and disk (F40)`, async () => {
-  const cluster = await LocalCluster.start({
-    count: 3,
-    electionMs: 3000,
-    snapshotLogBytes: SNAPSHOT_LOG_BYTES,
-  })
-  const leader = await cluster.leader()
-  const away = cluster.members.find((member) => member !== leader)!
-  const { name } = away.identity
-  await cluster.stopMember(away)
+  const settings = productionSettings({ electionMs: 3000, snapshotLogBytes: SNAPSHOT_LOG_BYTES })
+  const cluster = await MemberCluster.onDisk({ count: 3, settings })
+  const leader = await cluster.startAll()
+  const away = cluster.hosts.find(({ member }) => member !== leader)!
+  await cluster.stop(away)
   const fromIndex = leader.status().lastIndex
-  const leaderPath = cluster.pathOf(leader.identity.name)
+  const leaderPath = cluster.leader.dataDir
   let logBytesMax = 0
   let keptMax = 0
   const startMs = performance.now()
@@ -109,7 +106,7 @@ test(`a follower that is away for ${ENTRIES} entries costs bounded memory and di
   // The log on disk: what two snapshots are apart (half the state), a segment begun, one full and two spare ones.
   expect(logBytesMax).toBeLessThan(stateBytes + 2 * SNAPSHOT_LOG_BYTES + 4 * 64 * 1024 * 1024)
   expect(snapshotBytes).toBeLessThan(3 * stateBytes)
-  const back = await cluster.startMember(name)
+  const back = await cluster.start(away)
   await eventually('it has caught up', () =>
     back.status().applied >= lastIndex ? true : undefined,
   )

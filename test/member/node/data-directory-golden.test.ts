@@ -13,11 +13,13 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { Member } from '../../../member/src/node/member.ts'
 import { METADATA_FILE, STORAGE_FORMAT_VERSION } from '../../../member/src/wal/metadata.ts'
 import { readStored } from '../../faults/support/stored-state.ts'
-import { LocalCluster } from '../../support/local-cluster.ts'
+import { MemberCluster, productionSettings } from '../../support/member-cluster.ts'
 
 const TESTDATA = join(import.meta.dirname, 'testdata')
 const OPTIONS = { timeoutMs: 10_000 }
 const INITIAL_MEMBERS = [{ name: 'n1', peerUrls: ['http://n1'] }]
+/** The kept directories belong to this cluster. */
+const CLUSTER = { count: 1, token: 'local', peerUrlOf: (name: string) => `http://${name}` }
 
 interface Golden {
   readonly facts: Facts
@@ -62,8 +64,9 @@ function factsOf(member: Member, firstRevision: number): Facts {
  * a log after it.
  */
 async function makeGolden(path: string): Promise<void> {
-  const cluster = await LocalCluster.start({ count: 1, snapshotLogBytes: 64 * 1024 })
-  const member = await cluster.leader()
+  const settings = productionSettings({ snapshotLogBytes: 64 * 1024 })
+  const cluster = await MemberCluster.onDisk({ ...CLUSTER, settings })
+  const member = await cluster.startAll()
   const put = (key: string, value: string) =>
     member.put({ key: bytes(key), value: bytes(value) }, OPTIONS)
   const { revision: firstRevision } = await put('rewritten', 'first')
@@ -77,8 +80,8 @@ async function makeGolden(path: string): Promise<void> {
   }
   await put('rewritten', 'last')
   const facts = factsOf(member, firstRevision)
-  const directory = cluster.pathOf('n1')
-  await cluster.stopMember(member)
+  const directory = cluster.hosts[0]!.dataDir
+  await cluster.stop(cluster.hosts[0]!)
   const files: Record<string, string> = {}
   for (const file of await filesBelow(directory)) {
     files[relative(directory, file)] = (await readFile(file)).toString('base64')
@@ -137,12 +140,10 @@ test.each(directories)('$name is read completely (F55)', async ({ golden }) => {
 
 test.each(directories)('a member of this version continues from $name (F55)', async (kept) => {
   const { facts } = kept.golden
-  const cluster = await LocalCluster.start({
-    count: 1,
-    prepare: (directory) => unpack(kept.golden, join(directory, 'n1')),
-  })
+  const cluster = await MemberCluster.onDisk(CLUSTER)
   onTestFinished(() => cluster.destroy())
-  const member = await cluster.leader()
+  await unpack(kept.golden, cluster.hosts[0]!.dataDir)
+  const member = await cluster.startAll()
   const text = async (key: string, revision?: number): Promise<string | undefined> => {
     const asked = revision === undefined ? {} : { revision }
     const request = { key: bytes(key), consistency: 'linearizable', ...asked } as const

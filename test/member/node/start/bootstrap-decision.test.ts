@@ -8,7 +8,10 @@ import {
   type PeerKnowledge,
 } from '../../../../member/src/node/start/bootstrap-decision.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { idOf, MemberGroup, type Running } from '../member-group.ts'
+import type { MemberHost } from '../../../../member/src/node/host.ts'
+import { memberIdOf } from '../../../../member/src/node/identity.ts'
+import type { DiskCluster, DiskHost } from '../../../support/member-cluster.ts'
+import { managedCluster } from '../../../support/managed-cluster.ts'
 
 const KEY = new TextEncoder().encode('greeting')
 const VALUE = new TextEncoder().encode('acknowledged')
@@ -22,7 +25,7 @@ type Said = 'blank' | 'used' | 'knows'
 function answers(said: readonly Said[]): readonly PeerKnowledge[] {
   return said.map((what, i) => ({
     clusterId: 'c',
-    memberId: idOf(`n${i}`),
+    memberId: memberIdOf('token', `n${i}`, 1),
     name: `n${i}`,
     takenPart: what === 'knows',
     isBlank: what === 'blank',
@@ -57,62 +60,64 @@ test.each<[number, readonly Said[], string]>([
   },
 )
 
-async function everyone(group: MemberGroup): Promise<void> {
-  for (const { name, host } of group.running.values()) {
-    await eventually(`the readiness of ${name}`, () => host.isReady() || undefined)
+async function everyone(cluster: DiskCluster): Promise<void> {
+  for (const { name, booted } of cluster.running) {
+    await eventually(`the readiness of ${name}`, () => booted!.node.isReady())
   }
 }
 
 /** Resolves once the blank member has received responses and acted on them. */
-async function isAnswered(group: MemberGroup, { host }: Running): Promise<void> {
-  const before = group.answeredCount
-  const isParked = (): boolean => host.status().state === 'parked'
-  await eventually('answers', () => group.answeredCount > before + 1 || isParked() || undefined)
+async function isAnswered(cluster: DiskCluster, node: MemberHost): Promise<void> {
+  const before = cluster.answerCount
+  const isParked = (): boolean => node.status().state === 'parked'
+  await eventually('answers', () => cluster.answerCount > before + 1 || isParked() || undefined)
 }
 
 test('a lost disk does not make a majority with a member that is behind (F60)', async () => {
-  const group = await MemberGroup.create(['a', 'b', 'c'])
-  for (const name of ['a', 'b', 'c']) await group.start(name)
-  await everyone(group)
-  await group.stop('c')
-  const { host } = await group.leader()
-  await host.mustServe().put({ key: KEY, value: VALUE }, { timeoutMs: 5000 })
-  await group.stop('a')
-  await group.stop('b')
-  await rm(group.dataDir('b'), { recursive: true })
+  const { cluster, readFile } = await managedCluster(3)
+  const [a, b, c] = cluster.hosts as [DiskHost, DiskHost, DiskHost]
+  for (const host of cluster.hosts) await cluster.boot(host, readFile)
+  await everyone(cluster)
+  await cluster.stop(c)
+  const { booted } = await cluster.readyLeader()
+  await booted!.node.mustServe().put({ key: KEY, value: VALUE }, { timeoutMs: 5000 })
+  await cluster.stop(a)
+  await cluster.stop(b)
+  await rm(b.dataDir, { recursive: true })
 
   // The blank member starts first, so no peer can warn it.
-  const blank = await group.start('b')
-  expect(blank.host.status().state).toBe('running')
-  const behind = await group.start('c')
-  await isAnswered(group, blank)
-  expect(blank.host.status().term).toBe(0)
-  expect(behind.host.status().leader).toBeUndefined()
+  const blank = await cluster.boot(b, readFile)
+  expect(blank.status().state).toBe('running')
+  const behind = await cluster.boot(c, readFile)
+  await isAnswered(cluster, blank)
+  expect(blank.status().term).toBe(0)
+  expect(behind.status().leader).toBeUndefined()
 
-  await group.start('a')
-  await eventually('that it is parked', () => blank.host.status().state === 'parked' || undefined)
-  expect(blank.host.status().dataDirectory).toMatchObject({
+  await cluster.boot(a, readFile)
+  await eventually('that it is parked', () => blank.status().state === 'parked' || undefined)
+  expect(blank.status().dataDirectory).toMatchObject({
     state: 'AwaitingReplacement',
-    detail: expect.stringContaining('knows b as a member') as string,
+    detail: expect.stringContaining('knows n2 as a member') as string,
   })
-  await group.leader()
-  const read = await behind.host
+  await cluster.readyLeader()
+  const read = await behind
     .mustServe()
     .get({ key: KEY, consistency: 'linearizable' }, { timeoutMs: 5000 })
   expect(read.kv?.value).toEqual(VALUE)
 })
 
 test('an initial member that no running peer has heard from waits for a peer that may have', async () => {
-  const group = await MemberGroup.create(['a', 'b', 'c'])
-  await group.start('a')
-  await group.start('b')
-  await everyone(group)
-  await group.stop('b')
+  const { cluster, readFile } = await managedCluster(3)
+  const [a, b, c] = cluster.hosts as [DiskHost, DiskHost, DiskHost]
+  await cluster.boot(a, readFile)
+  await cluster.boot(b, readFile)
+  await everyone(cluster)
+  await cluster.stop(b)
   // `c` could form a majority with `a` alone, but it cannot know what it once committed with `b`.
-  const late = await group.start('c')
-  await isAnswered(group, late)
-  expect(late.host.status()).toMatchObject({ term: 0, role: 'follower' })
-  await group.start('b')
-  await everyone(group)
-  expect(late.host.status().dataDirectory.state).toBe('Valid')
+  const late = await cluster.boot(c, readFile)
+  await isAnswered(cluster, late)
+  expect(late.status()).toMatchObject({ term: 0, role: 'follower' })
+  await cluster.boot(b, readFile)
+  await everyone(cluster)
+  expect(late.status().dataDirectory.state).toBe('Valid')
 })

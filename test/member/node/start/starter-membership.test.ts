@@ -1,27 +1,56 @@
 // Whole members are removed and join, in one process. The tests check what they do, what their
 // peers know, and what is on their disks afterwards.
 
-import { readFile, rm } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../../../member/src/node/types.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { entryOf, idOf, MemberGroup, type Running } from '../member-group.ts'
+import { randomId } from '../../../../lib/prng.ts'
+import { encodeConfChangeContext } from '../../../../member/src/apply/request.ts'
+import type { MemberHost } from '../../../../member/src/node/host.ts'
+import { memberIdOf } from '../../../../member/src/node/identity.ts'
+import type { ConfChangeSingle } from '../../../../member/src/raft/types.ts'
+import type { DiskCluster, DiskHost } from '../../../support/member-cluster.ts'
+import { entryOf, type ManagedCluster, managedCluster } from '../../../support/managed-cluster.ts'
 
-const NAMES = ['a', 'b', 'c'] as const
 const key = new TextEncoder().encode('k')
 const value = new TextEncoder().encode('v')
 
-async function threeMembers(): Promise<MemberGroup> {
-  const group = await MemberGroup.create(NAMES)
-  for (const name of NAMES) await group.start(name)
-  await group.leader()
-  return group
+/** Boots three members, and has a fourth host for one that joins. */
+async function threeMembers(): Promise<ManagedCluster> {
+  const managed = await managedCluster(4, 3)
+  const { cluster } = managed
+  for (const host of cluster.hosts.slice(0, 3)) await cluster.boot(host, managed.readFile)
+  await cluster.readyLeader()
+  return managed
 }
 
-function statusWhen(running: Running, what: string, holds: (status: NodeStatus) => boolean) {
-  return eventually(`${running.name} ${what}`, () => {
-    const status = running.host.status()
+function nodeOf(host: DiskHost): MemberHost {
+  return host.booted!.node
+}
+
+/** Proposes a change to the leader's Raft core, without the checks of the membership API. */
+async function change(
+  cluster: DiskCluster,
+  type: ConfChangeSingle['type'],
+  { name, peerUrls, id: firstId }: DiskHost,
+  id = firstId,
+): Promise<void> {
+  const { driver } = nodeOf(await cluster.readyLeader()).member!
+  const record = { id, name, peerUrls, clientUrls: [], apiUrls: [], version: '', level: 0 }
+  const members = type === 'addLearner' ? [record] : []
+  const context = encodeConfChangeContext({ origin: randomId(), sequence: 1, members, moved: [] })
+  const changes = [{ type, memberId: id }]
+  const result = driver.raft.proposeConfChange({ changes, transition: 'auto', context })
+  if (!result.accepted) throw new Error(result.reason)
+  driver.wake()
+}
+
+function statusWhen(host: DiskHost, what: string, holds: (status: NodeStatus) => boolean) {
+  return eventually(`${host.name} ${what}`, () => {
+    const status = nodeOf(host).status()
     return holds(status) ? status : undefined
   })
 }
@@ -29,12 +58,11 @@ function statusWhen(running: Running, what: string, holds: (status: NodeStatus) 
 test.each(['follower', 'leader'])(
   'a removed %s marks its data directory as removed and parks (F51, F52)',
   async (role) => {
-    const group = await threeMembers()
-    const leader = await group.leader()
-    const gone =
-      role === 'leader' ? leader : [...group.running.values()].find((one) => one !== leader)!
-    await leader.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
-    await group.change([{ type: 'remove', memberId: idOf(gone.name) }])
+    const { cluster, readFile } = await threeMembers()
+    const leader = await cluster.readyLeader()
+    const gone = role === 'leader' ? leader : cluster.running.find((one) => one !== leader)!
+    await nodeOf(leader).mustServe().put({ key, value }, { timeoutMs: 5000 })
+    await change(cluster, 'remove', gone)
     const parked = await statusWhen(gone, 'parked', ({ state }) => state === 'parked')
     expect(parked.dataDirectory).toEqual({
       state: 'Tombstoned',
@@ -42,25 +70,25 @@ test.each(['follower', 'leader'])(
       detail:
         'the member has been permanently removed from the cluster; data-dir used by this member must be removed',
     })
-    expect(parked.memberId).toBe(idOf(gone.name))
-    expect(gone.host.notReadyReason()).toBe('parked')
-    expect(gone.failures).toEqual([])
-    expect(() => gone.host.mustServe()).toThrow(expect.objectContaining({ code: 'NOT_READY' }))
-    const tombstone = await readFile(join(group.dataDir(gone.name), 'removed.json'), 'utf8')
-    expect(JSON.parse(tombstone)).toEqual({ memberId: idOf(gone.name), removed: true })
+    expect(parked.memberId).toBe(gone.id)
+    expect(nodeOf(gone).notReadyReason()).toBe('parked')
+    expect(gone.failure).toBeUndefined()
+    expect(() => nodeOf(gone).mustServe()).toThrow(expect.objectContaining({ code: 'NOT_READY' }))
+    const tombstone = readFileSync(join(gone.dataDir, 'removed.json'), 'utf8')
+    expect(JSON.parse(tombstone)).toEqual({ memberId: gone.id, removed: true })
 
     // The others continue, and remember the removal permanently.
-    await group.stop(gone.name)
-    const next = await group.leader()
-    await next.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
-    expect(next.host.status().members).toHaveLength(2)
-    expect(next.host.status().membershipEpoch).toBeGreaterThan(0)
-    expect([...next.host.member!.stateMachine.removed]).toEqual([idOf(gone.name)])
-    expect(next.host.member!.hasTakenPart(idOf(gone.name))).toBe(true)
+    await cluster.stop(gone)
+    const next = await cluster.readyLeader()
+    await nodeOf(next).mustServe().put({ key, value }, { timeoutMs: 5000 })
+    expect(nodeOf(next).status().members).toHaveLength(2)
+    expect(nodeOf(next).status().membershipEpoch).toBeGreaterThan(0)
+    expect([...nodeOf(next).member!.stateMachine.removed]).toEqual([gone.id])
+    expect(nodeOf(next).member!.hasTakenPart(gone.id)).toBe(true)
 
     // The member never starts from this directory again, whatever the file says.
-    const again = await group.start(gone.name)
-    expect(again.host.status()).toMatchObject({
+    const again = await cluster.boot(gone, readFile)
+    expect(again.status()).toMatchObject({
       state: 'parked',
       startupPhase: 'parked',
       dataDirectory: { state: 'Tombstoned' },
@@ -69,144 +97,145 @@ test.each(['follower', 'leader'])(
 )
 
 test('members park as soon as the file says that their cluster is being recovered, and come back afterwards', async () => {
-  const group = await threeMembers()
-  const leader = await group.leader()
-  await leader.host.mustServe().put({ key, value }, { timeoutMs: 5000 })
-  group.publish({ phase: 'Recovering' })
-  for (const member of group.running.values()) {
+  const { cluster, publish } = await threeMembers()
+  const leader = await cluster.readyLeader()
+  await nodeOf(leader).mustServe().put({ key, value }, { timeoutMs: 5000 })
+  publish({ phase: 'Recovering' })
+  for (const member of cluster.running) {
     const parked = await statusWhen(member, 'parked', ({ state }) => state === 'parked')
     expect(parked).toMatchObject({
       startupPhase: 'parked',
-      memberId: idOf(member.name),
+      memberId: member.id,
       membershipFile: { phase: 'Recovering' },
       dataDirectory: {
         state: 'Valid',
         detail: 'the cluster is being recovered; all members are fenced until then',
       },
     })
-    expect(member.host.notReadyReason()).toBe('parked')
+    expect(nodeOf(member).notReadyReason()).toBe('parked')
   }
-  group.publish({ phase: 'Running' })
-  const next = await group.leader()
-  const { kv } = await next.host
+  publish({ phase: 'Running' })
+  const next = await cluster.readyLeader()
+  const { kv } = await nodeOf(next)
     .mustServe()
     .get({ key, consistency: 'linearizable' }, { timeoutMs: 5000 })
   expect(Buffer.from(kv!.value).toString()).toBe('v')
-  for (const { failures } of group.running.values()) expect(failures).toEqual([])
+  for (const { failure } of cluster.running) expect(failure).toBeUndefined()
   // The same processes park a second time.
-  group.publish({ phase: 'Recovering' })
-  for (const member of group.running.values()) {
+  publish({ phase: 'Recovering' })
+  for (const member of cluster.running) {
     await statusWhen(member, 'parked again', ({ state }) => state === 'parked')
   }
 })
 
 test('a member that was removed while it was down learns that from its own log at the latest', async () => {
-  const group = await threeMembers()
-  const leader = await group.leader()
-  const away = [...group.running.values()].find((one) => one !== leader)!
-  await group.change([{ type: 'remove', memberId: idOf(away.name) }])
+  const { cluster, readFile } = await threeMembers()
+  const leader = await cluster.readyLeader()
+  const away = cluster.running.find((one) => one !== leader)!
+  await change(cluster, 'remove', away)
   await statusWhen(leader, 'without it', ({ members }) => members.length === 2)
   await statusWhen(away, 'parked', ({ state }) => state === 'parked')
-  await group.stop(away.name)
+  await cluster.stop(away)
   // Simulate a kill between the member's last entry and the tombstone.
-  await rm(join(group.dataDir(away.name), 'removed.json'))
-  const back = await group.start(away.name)
-  await statusWhen(back, 'parked again', ({ state }) => state === 'parked')
-  expect(back.host.status().dataDirectory.state).toBe('Tombstoned')
+  await rm(join(away.dataDir, 'removed.json'))
+  const back = await cluster.boot(away, readFile)
+  await statusWhen(away, 'parked again', ({ state }) => state === 'parked')
+  expect(back.status().dataDirectory.state).toBe('Tombstoned')
 })
 
 test('a promoted learner that lost its disk parks, although a stale file lists it as a learner', async () => {
-  const group = await threeMembers()
-  const members = [...NAMES, 'd'].map((name, ordinal) =>
-    entryOf(name, { ordinal, state: name === 'd' ? 'Learner' : 'Voter' }),
+  const { cluster, readFile, publish } = await threeMembers()
+  const joined = cluster.hosts[3]!
+  const members = cluster.hosts.map((host, ordinal) =>
+    entryOf(host, { ordinal, state: host === joined ? 'Learner' : 'Voter' }),
   )
-  group.publish({ phase: 'Running', members })
-  const joined = await group.start('d')
-  await group.change([{ type: 'addLearner', memberId: idOf('d') }], ['d'])
+  publish({ phase: 'Running', members })
+  await cluster.boot(joined, readFile)
+  await change(cluster, 'addLearner', joined)
   await statusWhen(joined, 'a learner', ({ role, applied }) => role === 'learner' && applied > 0)
-  await group.change([{ type: 'addVoter', memberId: idOf('d') }])
-  await eventually('its readiness', () => joined.host.isReady() || undefined)
-  await group.stop('d')
-  await rm(group.dataDir('d'), { recursive: true })
-  const back = await group.start('d')
-  await statusWhen(back, 'parked', ({ state }) => state === 'parked')
-  expect(back.host.status().dataDirectory.state).toBe('AwaitingReplacement')
+  await change(cluster, 'addVoter', joined)
+  await eventually('its readiness', () => nodeOf(joined).isReady() || undefined)
+  await cluster.stop(joined)
+  await rm(joined.dataDir, { recursive: true })
+  const back = await cluster.boot(joined, readFile)
+  await statusWhen(joined, 'parked', ({ state }) => state === 'parked')
+  expect(back.status().dataDirectory.state).toBe('AwaitingReplacement')
 })
 
 test('a blank learner joins, catches up, and can be promoted', async () => {
-  const group = await threeMembers()
-  const leader = await group.leader()
+  const { cluster, readFile, publish } = await threeMembers()
+  const leader = await cluster.readyLeader()
   for (let i = 0; i < 20; i++) {
-    await leader.host
+    await nodeOf(leader)
       .mustServe()
       .put({ key: new TextEncoder().encode(`k${i}`), value }, { timeoutMs: 5000 })
   }
-  const lost = [...group.running.values()].find((one) => one !== leader)!.name
+  const lost = cluster.running.find((one) => one !== leader)!
   // The member's disk is lost, so remove it and add it again under the next incarnation.
-  await group.stop(lost)
-  await rm(group.dataDir(lost), { recursive: true })
-  await group.change([{ type: 'remove', memberId: idOf(lost) }])
+  await cluster.stop(lost)
+  await rm(lost.dataDir, { recursive: true })
+  await change(cluster, 'remove', lost)
   await statusWhen(leader, 'without it', ({ members }) => members.length === 2)
-  const members = NAMES.map((name, ordinal) => entryOf(name, { ordinal }))
-  const others = members.filter(({ name }) => name !== lost)
-  group.publish({ phase: 'Running', members })
-  const waiting = await group.start(lost)
-  expect(waiting.host.status().dataDirectory.state).toBe('AwaitingReplacement')
+  const members = cluster.hosts.slice(0, 3).map((host, ordinal) => entryOf(host, { ordinal }))
+  const others = members.filter(({ name }) => name !== lost.name)
+  publish({ phase: 'Running', members })
+  const waiting = await cluster.boot(lost, readFile)
+  expect(waiting.status().dataDirectory.state).toBe('AwaitingReplacement')
 
+  const nextId = memberIdOf(cluster.token, lost.name, 2)
   const learner = entryOf(lost, { incarnation: 2, state: 'Learner' })
-  await group.change([{ type: 'addLearner', memberId: idOf(lost, 2) }], [lost])
-  group.publish({ members: [...others, learner] })
-  const joined = await statusWhen(waiting, 'caught up', ({ state, applied }) => {
-    return state === 'running' && applied >= leader.host.status().committed
+  await change(cluster, 'addLearner', lost, nextId)
+  publish({ members: [...others, learner] })
+  const joined = await statusWhen(lost, 'caught up', ({ state, applied }) => {
+    return state === 'running' && applied >= nodeOf(leader).status().committed
   })
   expect(joined).toMatchObject({
-    memberId: idOf(lost, 2),
+    memberId: nextId,
     incarnation: 2,
     role: 'learner',
-    clusterId: leader.host.status().clusterId,
+    clusterId: nodeOf(leader).status().clusterId,
     dataDirectory: { state: 'Valid' },
     membershipFile: { epoch: 3, listed: 'Learner' },
   })
-  expect(waiting.host.notReadyReason()).toBe('learner')
-  const read = await waiting.host
+  expect(waiting.notReadyReason()).toBe('learner')
+  const read = await waiting
     .mustServe()
     .get({ key: new TextEncoder().encode('k7'), consistency: 'serializable' }, { timeoutMs: 1000 })
   expect(Buffer.from(read.kv!.value).toString()).toBe('v')
   const progress = await eventually('the leader to replicate to it', () => {
-    const peer = leader.host.status().peers.find(({ id }) => id === idOf(lost, 2))
+    const peer = nodeOf(leader)
+      .status()
+      .peers.find(({ id }) => id === nextId)
     return peer?.progress === 'replicate' && peer.match! >= joined.applied ? peer : undefined
   })
   expect(progress).toMatchObject({ active: true, connected: true })
 
   // The learner keeps its identity across a restart before it is promoted.
-  await group.stop(lost)
-  const restarted = await group.start(lost)
-  await statusWhen(restarted, 'a learner again', ({ role }) => role === 'learner')
-  await group.change([{ type: 'addVoter', memberId: idOf(lost, 2) }])
-  await eventually('its readiness', () => restarted.host.isReady() || undefined)
-  expect(restarted.host.status().members.map(({ role }) => role)).toEqual([
-    'voter',
-    'voter',
-    'voter',
-  ])
+  await cluster.stop(lost)
+  const restarted = await cluster.boot(lost, readFile)
+  await statusWhen(lost, 'a learner again', ({ role }) => role === 'learner')
+  await change(cluster, 'addVoter', lost, nextId)
+  await eventually('its readiness', () => restarted.isReady() || undefined)
+  expect(restarted.status().members.map(({ role }) => role)).toEqual(['voter', 'voter', 'voter'])
 })
 
 test('a blank member parks if a peer knows it, and starts if none does', async () => {
-  const group = await MemberGroup.create(['a'])
-  group.publish({ members: [entryOf('a')] })
-  const solo = await group.start('a')
+  const single = await managedCluster(1)
+  const solo = single.cluster.hosts[0]!
+  single.publish({ members: [entryOf(solo)] })
+  await single.cluster.boot(solo, single.readFile)
   await statusWhen(solo, 'leading', ({ role }) => role === 'leader')
 
-  const other = await MemberGroup.create(['x', 'y'])
-  const clusterId = other.document['clusterId'] as string
-  const y = { clusterId, memberId: idOf('y'), name: 'y', takenPart: false, isBlank: true }
-  other.knownBy = [y, { ...y, clusterId: '00000000000000ff', name: 'z', takenPart: true }]
-  expect((await other.start('x')).host.status().state).toBe('running')
-  await other.stop('x')
-  await rm(other.dataDir('x'), { recursive: true })
-  other.knownBy = [{ ...y, takenPart: true }]
-  expect((await other.start('x')).host.status().dataDirectory).toMatchObject({
+  const { cluster, clusterId, readFile } = await managedCluster(2)
+  const [host, { id, name }] = cluster.hosts as [DiskHost, DiskHost]
+  const peer = { clusterId, memberId: id, name, takenPart: false, isBlank: true }
+  const foreign = { ...peer, clusterId: '00000000000000ff', name: 'z', takenPart: true }
+  expect((await cluster.boot(host, readFile, [peer, foreign])).status().state).toBe('running')
+  await cluster.stop(host)
+  await rm(host.dataDir, { recursive: true })
+  const known = await cluster.boot(host, readFile, [{ ...peer, takenPart: true }])
+  expect(known.status().dataDirectory).toMatchObject({
     state: 'AwaitingReplacement',
-    detail: expect.stringContaining('y knows x as a member') as string,
+    detail: expect.stringContaining('n2 knows n1 as a member') as string,
   })
 })
