@@ -76,7 +76,10 @@ export interface RunCounts {
   readonly livenessMs: number
 }
 
-/** How many election timeouts a healthy majority has for its first write, its starts and replays included. */
+/**
+ * How many election timeouts a healthy majority has for its first write, its starts and replays
+ * included.
+ */
 const LIVENESS_ELECTIONS = 10
 const CONVERGENCE_ELECTIONS = 40
 /** The time that a joining member needs to read who the voters are and to query them twice. */

@@ -1,5 +1,6 @@
-// The last liveness check of a run: a cluster that has converged meets one condition under which a majority can still
-// commit, and must do so. The conditions are a burst of large writes on narrow links, and a slow disk in a bare majority.
+// The last liveness check of a run: a cluster that has converged meets one condition under which a
+// majority can still commit, and must do so. The conditions are a burst of large writes on narrow
+// links, and a slow disk in a bare majority.
 
 import type { Prng } from '../../lib/prng.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
@@ -12,7 +13,10 @@ const BURST_PUTS = 8
 const BURST_VALUE_BYTES = 7000
 /** One member's part of the burst occupies its link for this many election timeouts. */
 const BURST_ELECTIONS = 4
-/** Writes must be acknowledged within this many election timeouts, although each needs several slow steps. */
+/**
+ * Writes must be acknowledged within this many election timeouts, although each needs several slow
+ * steps.
+ */
 const WRITES_ELECTIONS = 60
 const WRITES = 3
 

@@ -1,5 +1,6 @@
-// A client that writes below the prefixes of two state machines and trims their history, through any member. At the end
-// every member must have dropped the history that acknowledged trims covered, and kept everything newer.
+// A client that writes below the prefixes of two state machines and trims their history, through
+// any member. At the end every member must have dropped the history that acknowledged trims
+// covered, and kept everything newer.
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'

@@ -91,7 +91,9 @@ export function lossRecordsIn(timeline: string, listed: readonly ListedFile[]): 
   })
 }
 
-/** A cluster gets a further branch when all its members return to an earlier state of their disks. */
+/**
+ * A cluster gets a further branch when all its members return to an earlier state of their disks.
+ */
 export function branchOf(timeline: string): number {
   return Number(timeline.split('-')[1])
 }

@@ -241,7 +241,9 @@ export class ClusterLog implements ArchiveSource {
     return isFollowed
   }
 
-  /** Finds out which cluster is behind the endpoints. Throws CONFIG_INVALID if there are several. */
+  /**
+   * Finds out which cluster is behind the endpoints. Throws CONFIG_INVALID if there are several.
+   */
   async #survey(): Promise<void> {
     const ids = new Map<string, string>()
     const clusters = new Map<string, string>()

@@ -72,14 +72,17 @@ export function isBaseDue(
   return cost >= Math.max(policy.baseLogBytes, 2 * base.sizeBytes)
 }
 
-/** A listing costs a request for every 1,000 files, so a very long timeline is listed less often. */
+/**
+ * A listing costs a request for every 1,000 files, so a very long timeline is listed less often.
+ */
 export function listingPauseMs(fileCount: number, { cleanupMs }: ArchivePolicy): number {
   return cleanupMs * Math.min(LISTING_PAUSES_MAX, Math.max(1, fileCount / LISTED_FILES_PER_PAUSE))
 }
 
 /**
  * Returns the base that the oldest retained moment needs, and the files before it if they include a
- * base. `clocksMs` are the cluster's time and the archiver's: a file expires only if it is old by both.
+ * base. `clocksMs` are the cluster's time and the archiver's: a file expires only if it is old by
+ * both.
  */
 export function findExpired(
   { files }: Timeline,

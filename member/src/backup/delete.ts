@@ -1,4 +1,5 @@
-// Deletes a backup, but only one that `raftbase backup take` made with the same id, and that still has its checksum.
+// Deletes a backup, but only one that `raftbase backup take` made with the same id, and that still
+// has its checksum.
 
 import { createHash } from 'node:crypto'
 import type { BackupDeleted } from '../../../lib/contracts/backup-result.ts'

@@ -12,7 +12,9 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { whyUnwritable } from '../../../lib/config/text-file.ts'
 import { refusalOf } from '../../../lib/tls/validation.ts'
 
-/** Kubernetes reads 4096 bytes of a termination message, which may hold a location and a result too. */
+/**
+ * Kubernetes reads 4096 bytes of a termination message, which may hold a location and a result too.
+ */
 const DETAIL_BYTES_MAX = 1200
 
 interface FailureOptions {

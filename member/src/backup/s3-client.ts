@@ -1,5 +1,6 @@
 // The connections to an S3 server, and the only module that imports the S3 library. Every request
-// has a deadline and rejects with a BackupFailure. Credentials and CAs can be rotated while it runs.
+// has a deadline and rejects with a BackupFailure. Credentials and CAs can be rotated while it
+// runs.
 
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
@@ -164,7 +165,8 @@ function createPool(options: S3Options): Pool {
     // The mode "auto", which the environment could choose, asks the cloud's metadata address.
     defaultsMode: 'standard',
     maxAttempts: ATTEMPTS_MAX,
-    // Many servers know none of the newer checksums. Each part carries Content-MD5, which all of them check.
+    // Many servers know none of the newer checksums. Each part carries Content-MD5, which all of
+    // them check.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {

@@ -49,8 +49,9 @@ export interface BackupStore extends BackupSource {
   /** Returns undefined if the storage reports that nothing has this name. */
   inspect(): Promise<Stored | undefined>
   /**
-   * The backup gets its name once `chunks` has ended without an error, and only if nothing has that name (BACKUP_EXISTS).
-   * What `chunks` throws is passed on. A failure removes what was written so far.
+   * The backup gets its name once `chunks` has ended without an error, and only if nothing has that
+   * name (BACKUP_EXISTS). What `chunks` throws is passed on. A failure removes what was written so
+   * far.
    */
   write(mark: Mark, chunks: AsyncIterable<Uint8Array>): Promise<void>
   /**

@@ -47,7 +47,10 @@ export class Copy {
     this.#ignoresExpiry = options.ignoresExpiry
   }
 
-  /** Afterwards the target equals the source at one revision, which has every write that was acknowledged before the call. */
+  /**
+   * Afterwards the target equals the source at one revision, which has every write that was
+   * acknowledged before the call.
+   */
   async catchUp(): Promise<void> {
     const goal = await currentRevision(this.source)
     mustNotBeBehind(goal, this.target.checkpoint)

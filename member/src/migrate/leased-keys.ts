@@ -38,7 +38,9 @@ export class LeasedKeys {
     this.#queues.set(name, queue)
   }
 
-  /** No transaction may span two of the lists. Keys whose lease has ended in the source are deleted. */
+  /**
+   * No transaction may span two of the lists. Keys whose lease has ended in the source are deleted.
+   */
   *writes(isAlive: (lease: bigint) => boolean, checkpoint: Checkpoint): Generator<Change[], void> {
     const attach = ({ key, lease }: LeasedKey): Change =>
       isAlive(lease)

@@ -1,4 +1,5 @@
-// Reads the keys of a cluster in pages, and walks the keys of two clusters side by side. Each side holds two pages at most.
+// Reads the keys of a cluster in pages, and walks the keys of two clusters side by side. Each side
+// holds two pages at most.
 
 import { equalBytes } from '../../../lib/bytes.ts'
 import { RANGE } from '../client/methods.ts'

@@ -102,7 +102,10 @@ export class Target {
     return response.succeeded || this.#isOwner(bookkeepingOf(response))
   }
 
-  /** Takes the target from the run that `owner` names, or from a later one. Returns false if that migration has ended. */
+  /**
+   * Takes the target from the run that `owner` names, or from a later one. Returns false if that
+   * migration has ended.
+   */
   async maybeTakeOver(owner: KeyValue): Promise<boolean> {
     const response = await this.#txn(
       [createdAt({ key: OWNER_KEY }, owner.createRevision)],

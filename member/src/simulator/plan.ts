@@ -53,7 +53,10 @@ export interface Plan {
   readonly compacts: boolean
   /** True if a client trims the history of state machines (trims.ts). */
   readonly trims?: boolean
-  /** The condition that ends the run (strains.ts). Such a run also has narrow links among its faults. */
+  /**
+   * The condition that ends the run (strains.ts). Such a run also has narrow links among its
+   * faults.
+   */
   readonly strain?: Strain
   /** True if the membership changes. */
   readonly reconfigures: boolean

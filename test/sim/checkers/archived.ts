@@ -1,5 +1,6 @@
 // The archive holds only committed entries, and skips none without recording a gap. A restore to an
-// index, a revision or a time gives the state that the members had there. Retention keeps its window.
+// index, a revision or a time gives the state that the members had there. Retention keeps its
+// window.
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
@@ -57,7 +58,9 @@ export class Archived implements Checker {
   }
   readonly #prng: SeededPrng
   readonly #hasRightClocks: boolean
-  /** If commits take seconds while two archivers run, their files can look like a clock's step back. */
+  /**
+   * If commits take seconds while two archivers run, their files can look like a clock's step back.
+   */
   readonly #hasNarrowLinks: boolean
   readonly #checksums = new Map<number, number>()
   readonly #moments = new Map<number, Moment>()

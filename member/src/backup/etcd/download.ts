@@ -1,5 +1,6 @@
-// Loads a file of etcd for `raftbase backup`. Its pages are in no useful order, so a stream is first
-// copied to a temporary file. That file is unlinked at once, and a killed command leaves nothing.
+// Loads a file of etcd for `raftbase backup`. Its pages are in no useful order, so a stream is
+// first copied to a temporary file. That file is unlinked at once, and a killed command leaves
+// nothing.
 
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -28,8 +28,8 @@ export interface LoadedEtcdFile extends LoadedSnapshot {
 }
 
 /**
- * Rejects with SNAPSHOT_CORRUPT, SNAPSHOT_REFUSED or DISK_FAILED. Their messages continue a sentence
- * that starts with the name of the file, and {@link remedyFor} says what to do.
+ * Rejects with SNAPSHOT_CORRUPT, SNAPSHOT_REFUSED or DISK_FAILED. Their messages continue a
+ * sentence that starts with the name of the file, and {@link remedyFor} says what to do.
  */
 export async function loadEtcdFile(
   file: RandomAccess,

@@ -17,7 +17,9 @@ import { isMalformed } from '../../wire/reader.ts'
 import { damaged } from './bolt.ts'
 import { type EtcdDatabase, parseRevision, unsupported } from './database.ts'
 
-/** This is the level of the first version that reads etcd's files. It must not follow newer ones. */
+/**
+ * This is the level of the first version that reads etcd's files. It must not follow newer ones.
+ */
 const IMPORT_LEVEL = 2
 const RECORDS_PER_TURN = 4096
 const CORRUPT_ALARM = 2

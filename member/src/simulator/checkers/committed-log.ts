@@ -10,7 +10,10 @@ export class CommittedLog implements Checker {
   readonly name = 'leader completeness'
   /** The term of each index, or 0 if no member has revealed it. */
   readonly #terms: number[] = [0]
-  /** By index, the term in which the entry was committed. It may be later than the entry's own (§5.4.2). */
+  /**
+   * By index, the term in which the entry was committed. It may be later than the entry's own
+   * (§5.4.2).
+   */
   readonly #commitTerms: number[] = [0]
   /** How far each member's log has been compared since the member last started. */
   readonly #compared = new Map<SimMember, { readonly startCount: number; readonly index: number }>()

@@ -3,8 +3,9 @@
 // else can be pending and the order is always the same.
 
 /**
- * Between two immediates Node.js runs all continuations and reports the rejections that nobody handles. A tick would not
- * report them in time. Immediates that are set together share one turn of the event loop, which saves its system calls.
+ * Between two immediates Node.js runs all continuations and reports unhandled rejections. A tick
+ * would not report them in time. Immediates that are set together share one turn of the event loop,
+ * which saves its system calls.
  */
 const IMMEDIATES_A_TURN = 64
 

@@ -1,4 +1,5 @@
-// Logins of a simulated member: a password is its own hash, and tokens differ by their log index alone.
+// Logins of a simulated member: a password is its own hash, and tokens differ by their log index
+// alone.
 
 import type { LoginOptions } from '../../node/auth-node.ts'
 

@@ -107,7 +107,10 @@ export class SimNetwork {
   }))
   readonly #wires = new PairTable<Wire>(() => new Wire(this.#world, () => this.bytesPerMs))
   profile: NetworkProfile
-  /** The bandwidth of each link in each direction. Snapshots have connections of their own, without a limit. */
+  /**
+   * The bandwidth of each link in each direction. Snapshots have connections of their own, without
+   * a limit.
+   */
   bytesPerMs = Infinity
   /** Messages between these members have the shortest delay, and are never lost or duplicated. */
   clean: ReadonlySet<MemberId> | undefined

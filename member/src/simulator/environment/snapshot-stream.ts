@@ -134,7 +134,10 @@ export class SnapshotStream implements Stream {
     }
   }
 
-  /** Pieces for a paused receiver share one event. Thousands of events at once would look like a busy loop. */
+  /**
+   * Pieces for a paused receiver share one event. Thousands of events at once would look like a
+   * busy loop.
+   */
   #deliver(piece: Uint8Array): void {
     this.#lastProgressMs = this.#network.world.nowMs
     if (this.#unseen.push(piece) > 1) return

@@ -1,5 +1,5 @@
-// One direction of a link with limited bandwidth. Messages leave in order, a large one in several parts, and everything
-// that is sent later waits behind it.
+// One direction of a link with limited bandwidth. Messages leave in order, a large one in several
+// parts, and everything that is sent later waits behind it.
 
 import type { World } from './world.ts'
 

@@ -1,5 +1,6 @@
-// Writes a fixture: `node record.ts NAME PROGRAM`, where PROGRAM is the etcd that saves the snapshot.
-// etcd, etcdctl and etcdutl 3.7 must be on the PATH. A NAME may end in "-empty" or "-bumped".
+// Writes a fixture: `node record.ts NAME PROGRAM`, where PROGRAM is the etcd that saves the
+// snapshot. etcd, etcdctl and etcdutl 3.7 must be on the PATH. A NAME may end in "-empty" or
+// "-bumped".
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
