@@ -31,7 +31,7 @@ interface GaugeSources {
 interface InformerState {
   synced: number
   readonly count: { informers: number }
-  heardAtMs: number
+  activeAtMs: number
 }
 
 export class OperatorMetrics implements ControllerObserver {
@@ -94,7 +94,7 @@ export class OperatorMetrics implements ControllerObserver {
   informer(kind: string): InformerObserver {
     let state = this.#informers.get(kind)
     if (state === undefined) {
-      state = { synced: 0, count: { informers: 0 }, heardAtMs: this.#clock.monotonicMs() }
+      state = { synced: 0, count: { informers: 0 }, activeAtMs: this.#clock.monotonicMs() }
       this.#informers.set(kind, state)
     }
     const { count } = state
@@ -103,7 +103,7 @@ export class OperatorMetrics implements ControllerObserver {
     this.#missed.labelled(kind)
     return {
       synced: (isSynced) => (kept.synced += isSynced ? 1 : -1),
-      heard: () => (kept.heardAtMs = this.#clock.monotonicMs()),
+      heard: () => (kept.activeAtMs = this.#clock.monotonicMs()),
       restarted: (reason) => this.#restarts.labelled(kind, reason).increment(),
       missed: (missedCount) => this.#missed.labelled(kind).increment(missedCount),
     }
@@ -141,7 +141,7 @@ export class OperatorMetrics implements ControllerObserver {
         help: 'Time since the last API server update for a kind; over fifteen minutes indicates a problem.',
         labelNames: ['kind'],
       },
-      samples(({ heardAtMs }) => (nowMs() - heardAtMs) / 1000),
+      samples(({ activeAtMs }) => (nowMs() - activeAtMs) / 1000),
     )
   }
 }

@@ -69,7 +69,7 @@ export interface LeafOrder {
   readonly commonName: string
   readonly usages: readonly ('server' | 'client')[]
   readonly hosts: readonly string[]
-  readonly lifeMs: number
+  readonly lifetimeMs: number
 }
 
 export function caSecretName(cluster: string): string {
@@ -121,8 +121,8 @@ export function leavesOf(cluster: RaftCluster): readonly LeafOrder[] {
   const own = ['localhost', '127.0.0.1', '::1']
   if (peer !== undefined) {
     const usages = ['server', 'client'] as const
-    const lifeMs = hoursOf(peer.duration)
-    orders.push({ use: 'peer', commonName: `${name}-peer`, usages, hosts: members, lifeMs })
+    const lifetimeMs = hoursOf(peer.duration)
+    orders.push({ use: 'peer', commonName: `${name}-peer`, usages, hosts: members, lifetimeMs })
   }
   if (client !== undefined) {
     const services = [clientServiceName(name), leaderServiceName(name)]
@@ -136,10 +136,10 @@ export function leavesOf(cluster: RaftCluster): readonly LeafOrder[] {
       ...own,
       ...addedHosts(cluster),
     ]
-    const lifeMs = hoursOf(client.duration)
+    const lifetimeMs = hoursOf(client.duration)
     const server = ['server'] as const
-    orders.push({ use: 'server', commonName: `${name}-server`, usages: server, hosts, lifeMs })
-    const clientOrder = { usages: ['client'] as const, hosts: [], lifeMs }
+    orders.push({ use: 'server', commonName: `${name}-server`, usages: server, hosts, lifetimeMs })
+    const clientOrder = { usages: ['client'] as const, hosts: [], lifetimeMs }
     orders.push({ use: 'client', commonName: `${name}-client`, ...clientOrder })
     orders.push({ use: 'operator', commonName: 'raftbase-operator', ...clientOrder })
   }

@@ -87,16 +87,16 @@ export function failureOf({
     return defined({ verdict, message: `${detail.replace(/\.$/, '')}: ${inFields(cure)}`, stored })
   }
   if (ending.isOutOfMemory) {
-    const cure = 'raise spec.resources.limits.memory, or set spec.verify to false'
-    return { verdict: 'OOMKilled', message: `Job ${name} ran out of memory: ${cure}` }
+    const remedy = 'raise spec.resources.limits.memory, or set spec.verify to false'
+    return { verdict: 'OOMKilled', message: `Job ${name} ran out of memory: ${remedy}` }
   }
   const note = ending.text === '' ? '' : `: ${ending.text.slice(-500)}`
   return { verdict: 'JobFailed', message: `Job ${name} exited with code ${ending.exitCode}${note}` }
 }
 
 /** The command's remedy names flags, but users of the operator set fields. */
-function inFields(cure: string): string {
-  return cure
+function inFields(remedy: string): string {
+  return remedy
     .replace('(-storage-cacert)', '(s3.caSecretRef)')
     .replace('(-s3-region)', '(s3.region)')
 }

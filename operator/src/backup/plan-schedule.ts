@@ -127,8 +127,8 @@ function activeSchedulePlan(active: Active, observed: Observed): SchedulePlan {
   const { nowMs } = observed
   const activeMs = activeSince(schedule, nowMs)
   const due = dueOf(active, { nowMs, activeMs })
-  const answers = satisfyingBackups(active, observed)
-  const owedMs = owedSince(active, { due, answers, nowMs })
+  const candidates = satisfyingBackups(active, observed)
+  const owedMs = owedSince(active, { due, candidates, nowMs })
   const lateMs = Math.max(owedMs ?? Infinity, activeMs ?? 0) + schedule.spec.timeoutSeconds * 1000
   const isBusy = own.some(isUnderWay)
   const toRun = due === undefined || due.isMissed || isBusy ? undefined : due.newestMs
@@ -142,7 +142,7 @@ function activeSchedulePlan(active: Active, observed: Observed): SchedulePlan {
     actions.push({ type: 'createBackup', of: schedule, object })
   }
   return {
-    finding: findingOf({ answers, refusal, lateSinceMs: isLate ? owedMs : undefined }),
+    finding: findingOf({ candidates, refusal, lateSinceMs: isLate ? owedMs : undefined }),
     lastMs: due?.isMissed === true ? due.newestMs : active.lastMs,
     nextMs,
     owedMs,
@@ -208,15 +208,15 @@ function owedSince(
   { schedule, own }: Active,
   seen: {
     readonly due: Due | undefined
-    readonly answers: readonly RaftBackup[]
+    readonly candidates: readonly RaftBackup[]
     readonly nowMs: number
   },
 ): number | undefined {
-  const { due, answers, nowMs } = seen
+  const { due, candidates, nowMs } = seen
   const begun = own.filter(isUnderWay).map(runMsOf)
   const runs = [msOf(schedule.status.owedSince), ...begun, due?.oldestMs, due?.newestMs]
   // Run times follow the operator's clock, and backup times follow the API server's.
-  const satisfiedMs = answers
+  const satisfiedMs = candidates
     .filter(isGood)
     .flatMap((one) => [takenMs(one), runMsOf(one)])
     .filter((ms) => isPast(ms, nowMs))
@@ -225,13 +225,13 @@ function owedSince(
 }
 
 function findingOf(seen: {
-  readonly answers: readonly RaftBackup[]
+  readonly candidates: readonly RaftBackup[]
   readonly refusal: string | undefined
   readonly lateSinceMs: number | undefined
 }): BackupFinding {
-  const { answers, refusal, lateSinceMs } = seen
+  const { candidates, refusal, lateSinceMs } = seen
   if (refusal !== undefined) return { status: 'False', reason: 'BackupFailed', message: refusal }
-  const outcome = newestOutcome(answers)
+  const outcome = newestOutcome(candidates)
   if (outcome?.status === 'False') return outcome
   if (lateSinceMs !== undefined) {
     const message = `a backup has been due since ${timeText(lateSinceMs)}, and none has completed`

@@ -95,13 +95,13 @@ function readProvidedLeaf({ need, secret }: ProvidedSecret, nowMs: number): Prov
   const name = { secret: need.secret, trusts: [] }
   if (secret === undefined) return { ...name, problem: MISSING }
   const ca = readField(secret, 'ca.crt')
-  const { pair, shown, problems: unreadable } = readTls(secret)
+  const { pair, presented, problems: unreadable } = readTls(secret)
   const trusted = ca?.certificates ?? []
   const bundleProblems = trustProblems(ca)
-  if (shown === undefined || bundleProblems.length > 0) {
+  if (presented === undefined || bundleProblems.length > 0) {
     return { ...name, problem: [...unreadable, ...bundleProblems].join('; ') }
   }
-  const [certificate, ...intermediates] = shown
+  const [certificate, ...intermediates] = presented
   const problems = [
     ...unreadable,
     ...certificateProblems(certificate, { need, nowMs }),
@@ -125,7 +125,7 @@ interface TlsFields {
   /** Undefined if there is a problem. */
   readonly pair?: Pair
   /** Present whenever there is a certificate to validate, with or without its key. */
-  readonly shown?: Pair['chain']
+  readonly presented?: Pair['chain']
   readonly problems: readonly string[]
 }
 
@@ -140,14 +140,14 @@ function readTls(secret: KubeObject): TlsFields {
     return { problems: missing.map((field) => `${field} is missing`) }
   }
   const read = readPairOf({ file, name: 'tls.crt' }, key)
-  if (read.ok) return { pair: read.pair, shown: read.pair.chain, problems: [] }
+  if (read.ok) return { pair: read.pair, presented: read.pair.chain, problems: [] }
   const problems = read.problems.map(
     ({ part, reason }) => `${part === 'key' ? 'tls.key' : 'tls.crt'} ${reason}`,
   )
   const leaf = file.certificates.find(({ ca }) => !ca)
   const isKeyAtFault = read.problems.every(({ part }) => part === 'key')
   return isKeyAtFault && leaf !== undefined
-    ? { shown: chainFrom(leaf, file.certificates), problems }
+    ? { presented: chainFrom(leaf, file.certificates), problems }
     : { problems }
 }
 

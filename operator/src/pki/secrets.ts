@@ -95,10 +95,10 @@ export function withoutPrevious(): SecretData {
 
 /** Issues a certificate and its key, without the trust bundle. */
 export function newLeaf(caSecret: KubeObject, order: LeafOrder, nowMs: number): SecretData {
-  const { commonName, usages, hosts, lifeMs } = order
+  const { commonName, usages, hosts, lifetimeMs } = order
   const signer = mustReadPair(caSecret, 'tls')
   const pair = issueCertificate(
-    { commonName, usages, hosts, notBeforeMs: nowMs - BACKDATE_MS, notAfterMs: nowMs + lifeMs },
+    { commonName, usages, hosts, notBeforeMs: nowMs - BACKDATE_MS, notAfterMs: nowMs + lifetimeMs },
     signer,
   )
   return pairFields('tls', pair)

@@ -81,17 +81,19 @@ export class AppliedObjects {
     const isAgain = known !== undefined && known.mark === mark && why !== 'create' && isWritten
     const isRecent = isAgain && atMs - known.atMs < CONTEST_MS
     const rewrites = isAgain ? (isRecent ? known.rewrites : 0) + 1 : 0
-    const told = left.map(({ path }) => path).join()
+    const reportedPaths = left.map(({ path }) => path).join()
     entries.set(title, {
       mark,
       stored: kept,
       resourceVersion,
-      reportedPaths: told,
+      reportedPaths,
       rewrites,
       atMs,
     })
     const shouldReport =
-      (isWritten || known !== undefined) && told !== '' && told !== known?.reportedPaths
+      (isWritten || known !== undefined) &&
+      reportedPaths !== '' &&
+      reportedPaths !== known?.reportedPaths
     return [
       ...(why === 'drift' && isWritten && before !== undefined
         ? reverted(action, differences(before, wanted), { left, isLast: rewrites >= REWRITES_MAX })

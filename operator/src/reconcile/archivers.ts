@@ -145,11 +145,11 @@ function whyNoPod({ status }: Deployment): string {
 }
 
 async function podProblemOf(pod: KubeObject, query: EventQuery): Promise<string | undefined> {
-  const { said, problem } = readJobPod(pod, ARCHIVER_CONTAINER)
+  const { terminationMessage, problem } = readJobPod(pod, ARCHIVER_CONTAINER)
   if (problem === undefined) return undefined
   const { phase, containerStatuses } = statusOf(pod)
   const own = containerStatuses?.find(({ name }) => name === ARCHIVER_CONTAINER)
-  const last = parseBackupMessage(said ?? own?.lastState?.terminated?.message)
+  const last = parseBackupMessage(terminationMessage ?? own?.lastState?.terminated?.message)
   if (last?.result === 'failed') return `${last.detail} (${last.code}): ${last.cure}`
   if (phase !== 'Pending') return problem
   const { uid = '', creationTimestamp: createdAt } = pod.metadata

@@ -74,7 +74,7 @@ export class MemberStatusCache {
     signal: AbortSignal,
   ): Promise<MemberObservation> {
     const { name, uid } = pod
-    const askedAtMs = this.#options.clock.monotonicMs()
+    const sentAtMs = this.#options.clock.monotonicMs()
     const pending = this.#query(pod, signal).then((response) => {
       if (response.kind === 'answered') {
         const seenAtMs = this.#options.clock.monotonicMs()
@@ -90,7 +90,7 @@ export class MemberStatusCache {
     const known = cache.get(name)
     if (known === undefined) return { name, ageSeconds: 0, silence }
     const nowMs = this.#options.clock.monotonicMs()
-    known.silentSinceMs ??= askedAtMs
+    known.silentSinceMs ??= sentAtMs
     const ageSeconds = Math.max(1, (nowMs - known.seenAtMs) / 1000)
     const silentSeconds = (nowMs - known.silentSinceMs) / 1000
     return { name, report: known.report, ageSeconds, silentSeconds, silence }

@@ -116,7 +116,9 @@ async function jobNamed(
   const pods = own
     .toSorted((left, right) => createdAtMs(right) - createdAtMs(left))
     .map((pod) => readJobPod(pod, RESTORE_CONTAINER))
-  const results = pods.flatMap(({ said }) => parseBackupMessage(said) ?? [])
+  const results = pods.flatMap(
+    ({ terminationMessage }) => parseBackupMessage(terminationMessage) ?? [],
+  )
   const result = results.find((one) => one.result !== 'failed') ?? results[0]
   const state = stateOf(job)
   const { refusal, warning } = state === 'Active' ? await jobObstacles(uid, items, context) : {}

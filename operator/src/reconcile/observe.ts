@@ -157,8 +157,8 @@ async function observeTls(
   { certificates, trust }: ObserveOptions,
   { login, signal }: { readonly login: string | undefined; readonly signal: AbortSignal },
 ): Promise<TlsObserved | undefined> {
-  const isAsked = pods.some(({ isSecure }) => isSecure === true)
-  const found = await certificates.observe(cluster, { hasTlsPods: isAsked, signal })
+  const hasTlsPods = pods.some(({ isSecure }) => isSecure === true)
+  const found = await certificates.observe(cluster, { hasTlsPods, signal })
   for (const pod of pods) {
     const { ip, name, isSecure } = pod
     if (ip === undefined || isSecure !== true || found?.credentials === undefined) continue

@@ -165,8 +165,8 @@ function containerProblemOf(
       return problem(OOM_KILLED, exitText(container?.lastState?.terminated))
     }
     const ended = container?.lastState?.terminated
-    const said = ended === undefined ? waiting.message : exitText(ended)
-    return problem(waiting.reason ?? 'Waiting', said ?? waiting.message)
+    const detail = ended === undefined ? waiting.message : exitText(ended)
+    return problem(waiting.reason ?? 'Waiting', detail ?? waiting.message)
   }
   if (terminated !== undefined) {
     const isKilled = terminated.reason === OOM_KILLED
@@ -269,12 +269,12 @@ function leanStatus({ name, ready, restartCount, state, lastState }: RawContaine
 export function readJobPod(
   pod: KubeObject,
   container: string,
-): { readonly said?: string; readonly problem?: string } {
+): { readonly terminationMessage?: string; readonly problem?: string } {
   const status = (pod['status'] ?? {}) as RawPodStatus
   const own = status.containerStatuses?.find(({ name }) => name === container)
   const { reason, message } = containerProblemOf(status, own)
   const problem = reason === undefined ? undefined : [reason, message ?? []].flat().join(': ')
-  return defined({ said: own?.state?.terminated?.message, problem })
+  return defined({ terminationMessage: own?.state?.terminated?.message, problem })
 }
 
 interface RawClaimSpec {

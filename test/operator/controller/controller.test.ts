@@ -40,7 +40,7 @@ afterEach(async () => {
   await server.stop()
 })
 
-function newController(options: { namespaces?: readonly string[]; passMsMax?: number } = {}) {
+function newController(options: { namespaces?: readonly string[]; reconcileMsMax?: number } = {}) {
   const controller = new Controller({
     api: client,
     watches: WATCHES,
@@ -236,7 +236,7 @@ test('a server that asks for patience is given it', async () => {
 
 test('a pass that takes too long is ended through its signal', async () => {
   create(CLUSTERS, 'demo')
-  const passes = await work(newController({ passMsMax: 50 }), (_name, signal) => {
+  const passes = await work(newController({ reconcileMsMax: 50 }), (_name, signal) => {
     return new Promise((_resolve, reject) => {
       signal.addEventListener('abort', () => reject(new Error('ended')), { once: true })
     })

@@ -120,7 +120,7 @@ export function gatherFacts(observed: Observed): Facts {
     recordedPhase: membershipFile?.phase,
     hasClaims: hasUsedClaims(observed, token),
   })
-  const hasEverybodyData = members.every(
+  const allHaveData = members.every(
     ({ report }) => report?.dataDirectory.state === 'Valid' && report.clusterId === clusterId,
   )
   return {
@@ -132,7 +132,7 @@ export function gatherFacts(observed: Observed): Facts {
       ? 'Recovering'
       : phaseOf(history, {
           recordedPhase: membershipFile?.phase,
-          allHaveData: hasEverybodyData,
+          allHaveData,
           isIdKnown,
         }),
     nothingToAdopt: history === 'none' ? whyNothingToAdopt(observed) : undefined,

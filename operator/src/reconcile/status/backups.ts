@@ -16,8 +16,8 @@ export function backupHealthy({
 }: Model): FindingOf<'BackupHealthy'> | undefined {
   const finding = observed.backups?.health?.finding
   if (finding !== undefined) {
-    const isUnasked = finding.reason === 'NotConfigured' && cluster.spec.backup === undefined
-    return isUnasked ? undefined : { type, ...finding }
+    const isUnrequested = finding.reason === 'NotConfigured' && cluster.spec.backup === undefined
+    return isUnrequested ? undefined : { type, ...finding }
   }
   const before = conditionOf(cluster.status.conditions, type)
   const reason = BACKUP_HEALTH_REASONS.find((one) => one === before?.reason)

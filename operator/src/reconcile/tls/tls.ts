@@ -255,7 +255,7 @@ function replaceProvided(
 
 /** Returns why a certificate must be issued, or undefined if the existing one is fine. */
 function whyIssue(
-  { hosts, lifeMs }: LeafOrder,
+  { hosts, lifetimeMs }: LeafOrder,
   leaf: LeafFacts | undefined,
   { authority, now }: { readonly authority: CaFacts; readonly now: string },
 ): string | undefined {
@@ -271,7 +271,7 @@ function whyIssue(
   if (removed.length > 0) return `the spec no longer names ${removed.join(', ')}`
   if (isDue(certificate, now)) return 'two thirds of its lifetime have passed'
   if (!isValidAt(certificate, now)) return validityText(certificate)
-  const isOld = secondsSince(certificate.notBefore, now) * 1000 > lifeMs
+  const isOld = secondsSince(certificate.notBefore, now) * 1000 > lifetimeMs
   return isOld ? 'it is older than its duration in spec.tls' : undefined
 }
 
@@ -286,7 +286,10 @@ function validityText({ notBefore, notAfter }: CertificateFacts): string {
 function outlasting(order: LeafOrder, leaf: LeafFacts | undefined, now: string): LeafOrder {
   const before = leaf?.certificate
   if (before === undefined || isValidAt(before, now)) return order
-  return { ...order, lifeMs: Math.max(order.lifeMs, Date.parse(before.notAfter) - Date.parse(now)) }
+  return {
+    ...order,
+    lifetimeMs: Math.max(order.lifetimeMs, Date.parse(before.notAfter) - Date.parse(now)),
+  }
 }
 
 /** Formats an IPv6 address the way it is read from a certificate. */
