@@ -7,7 +7,7 @@ import { parse } from 'yaml'
 import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { EVENT_REASONS } from '../../operator/src/api/event-reasons.ts'
 import { GATES } from '../../operator/src/api/gates.ts'
-import { manualLinkFor } from '../../operator/src/api/pointers.ts'
+import { manualLinkFor } from '../../operator/src/api/manual-links.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 
 type Schema = Readonly<{ properties?: Record<string, Schema> }>

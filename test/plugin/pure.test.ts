@@ -10,7 +10,7 @@ import { redacted, redactedText } from '../../operator/plugin/report/redact.ts'
 import { statementOf, VERB_NAMES } from '../../operator/plugin/shell/statement.ts'
 import { quoted, wordsOf } from '../../operator/plugin/shell/words.ts'
 import { describeRecovery, planRecovery } from '../../operator/plugin/status/recovery.ts'
-import { assessHealth } from '../../operator/plugin/status/verdict.ts'
+import { assessHealth } from '../../operator/plugin/status/health.ts'
 import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'
 

@@ -13,7 +13,7 @@ import { MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
 import { counted } from '../output.ts'
 import { Collector } from '../report/collect.ts'
-import { overviewOfCluster } from '../status/picture.ts'
+import { overviewOfCluster } from '../status/overview.ts'
 import { screenOf } from '../status/screen.ts'
 import { archiveOf } from '../tar.ts'
 

@@ -6,7 +6,7 @@ import { isGood, type RaftBackup, readRaftBackup } from '../../src/api/backup.ts
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { RestoreSpec } from '../../src/api/day-two.ts'
 import type { KubeObject } from '../../src/api/kube-object.ts'
-import { withoutManualLink } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster, RaftClusterSpec } from '../../src/api/raft-cluster.ts'
 import { apiVersionOf, RAFT_BACKUPS, RAFT_CLUSTERS } from '../../src/api/resource-types.ts'
 import { VERSION } from '../../src/version.ts'

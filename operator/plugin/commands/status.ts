@@ -7,7 +7,7 @@ import { EXIT_UNHEALTHY } from '../failure.ts'
 import { OUTPUT_FLAG } from '../flags.ts'
 import { MEMBER_PERMISSIONS } from '../members/login.ts'
 import { Members } from '../members/members.ts'
-import { overviewOfCluster } from '../status/picture.ts'
+import { overviewOfCluster } from '../status/overview.ts'
 import { screenOf } from '../status/screen.ts'
 
 export const STATUS: Command = {

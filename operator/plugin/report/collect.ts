@@ -14,7 +14,7 @@ import type { KubeApi } from '../kube/api.ts'
 import { objectIn } from '../kube/streams.ts'
 import type { Members } from '../members/members.ts'
 import { yamlOf } from '../output.ts'
-import type { Overview } from '../status/picture.ts'
+import type { Overview } from '../status/overview.ts'
 import type { ArchivedFile } from '../tar.ts'
 import { redacted, redactedLogLine, redactedText } from './redact.ts'
 

@@ -4,11 +4,11 @@
 import type { LastBackup } from '../../src/api/backup-health.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { SurvivorStatus } from '../../src/api/day-two.ts'
-import { withoutManualLink } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { Failure } from '../failure.ts'
 import { spanOf, tableOf, wrap } from '../output.ts'
-import { whyUnconfirmed } from './verdict.ts'
+import { whyUnconfirmed } from './health.ts'
 
 export interface RecoveryPlan {
   readonly name: string

@@ -2,13 +2,13 @@
 
 import type { ArchiveStatus } from '../../src/api/archive.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
-import { withoutManualLink } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/manual-links.ts'
 import { bytesText } from '../../src/api/quantity.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { counted, type Output, plainText, type Style, spanOf, tableOf, wrap } from '../output.ts'
-import type { MemberOverview, Overview } from './picture.ts'
+import type { MemberOverview, Overview } from './overview.ts'
 import { survivorTable } from './recovery.ts'
-import type { Finding, OverallHealth } from './verdict.ts'
+import type { Finding, OverallHealth } from './health.ts'
 
 const HEADLINES: Readonly<Record<OverallHealth, readonly [string, Style]>> = {
   Well: ['is healthy', 'green'],

@@ -2,7 +2,7 @@
 // last transition time, so that the status is written only when something has changed.
 // docs/operator.md lists every type and reason, and a test checks that.
 
-import { withManualLink } from './pointers.ts'
+import { withManualLink } from './manual-links.ts'
 
 export const CONDITION_TYPES = [
   'Ready',

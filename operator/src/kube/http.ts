@@ -4,7 +4,7 @@
 import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
 import type { Credentials } from './cluster-access.ts'
-import { describeConnectionError } from './connection-trouble.ts'
+import { describeConnectionError } from './connection-error.ts'
 import { KubeError } from './errors.ts'
 
 /** A larger response is rejected. This allows 500 objects of more than 100 KiB each. */

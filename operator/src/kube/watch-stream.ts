@@ -3,7 +3,7 @@
 // interval.
 
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
-import { readWatchEvent } from './answer.ts'
+import { readWatchEvent } from './response.ts'
 import { KubeError } from './errors.ts'
 import { broken, type HttpResponse } from './http.ts'
 import type { WatchEvent } from './kube-api.ts'

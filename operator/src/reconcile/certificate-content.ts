@@ -11,7 +11,7 @@ import {
 } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { KubeError } from '../kube/errors.ts'
-import { isAsValidated, readProvidedCa } from '../pki/given.ts'
+import { isAsValidated, readProvidedCa } from '../pki/provided.ts'
 import {
   providedTrustOf,
   leafOf,

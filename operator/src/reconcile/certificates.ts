@@ -28,8 +28,8 @@ import type { RaftCluster } from '../api/raft-cluster.ts'
 import { SECRETS } from '../api/resource-types.ts'
 import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
-import { readProvidedCa, readProvidedSecrets } from '../pki/given.ts'
-import { ParsedSecrets } from '../pki/read-secrets.ts'
+import { readProvidedCa, readProvidedSecrets } from '../pki/provided.ts'
+import { ParsedSecrets } from '../pki/parsed-secrets.ts'
 import type { PlannedEvent } from './actions.ts'
 import {
   basisOf,

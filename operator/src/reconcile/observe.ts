@@ -24,7 +24,7 @@ import {
 } from '../resources/children.ts'
 import type { RenderOptions } from '../resources/render.ts'
 import type { Archivers } from './archivers.ts'
-import type { AuthManager } from './auth-keeper.ts'
+import type { AuthManager } from './auth-manager.ts'
 import type { Certificates } from './certificates.ts'
 import { hasOldDomain } from './facts/domain.ts'
 import type { Monitors } from './monitors.ts'

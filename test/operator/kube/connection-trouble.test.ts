@@ -1,7 +1,7 @@
 // What the operator says of an API server that it cannot reach, by the codes that Node.js gives.
 
 import { expect, test } from 'vitest'
-import { describeConnectionError } from '../../../operator/src/kube/connection-trouble.ts'
+import { describeConnectionError } from '../../../operator/src/kube/connection-error.ts'
 
 test.each<[string, string, object, string | undefined]>([
   [

@@ -25,7 +25,7 @@ import type {
   RestoreObserved,
 } from '../../../operator/src/reconcile/observed.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
-import { statusAnnotationOf } from '../../../operator/src/reconcile/status/memory.ts'
+import { statusAnnotationOf } from '../../../operator/src/reconcile/status/status-annotation.ts'
 import { CHILDREN, desired, STATEFUL_SET } from '../../../operator/src/resources/children.ts'
 import { FIRST_EPOCHS } from '../../../operator/src/resources/config-map.ts'
 import { memoryLimitBytes, settingsOf } from '../../../operator/src/resources/configuration.ts'

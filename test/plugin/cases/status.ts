@@ -1,7 +1,7 @@
 // `status`, `transfer-leader` and `compact`, with real members.
 
 import { expect, test } from 'vitest'
-import type { Overview } from '../../../operator/plugin/status/picture.ts'
+import type { Overview } from '../../../operator/plugin/status/overview.ts'
 import { VERSION } from '../../../operator/src/version.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Scene, WAIT } from '../support/scene.ts'

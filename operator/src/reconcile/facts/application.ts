@@ -3,7 +3,7 @@
 
 import type { MachineStatus } from '../../api/application.ts'
 import type { MemberView } from './members.ts'
-import type { MemberProblem } from './trouble.ts'
+import type { MemberProblem } from './member-problem.ts'
 
 const MACHINES_MAX = 100
 

@@ -11,7 +11,7 @@ import type {
   PodFacts,
 } from '../observed.ts'
 import type { Roster, RosterEntry } from './roster.ts'
-import { diagnoseMember } from './trouble.ts'
+import { diagnoseMember } from './member-problem.ts'
 
 /** A report is valid for at most this long, which is slightly more than the reconcile interval. */
 const REPORT_FRESH_SECONDS = 15

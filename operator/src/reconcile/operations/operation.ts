@@ -23,7 +23,7 @@ import {
 } from './replace.ts'
 import { advanceRecover } from './recover.ts'
 import { advanceResize, isRecreationNeeded, nextToDisrupt } from './resize.ts'
-import { advanceHibernate, advanceWake, hibernationNeeded } from './sleep.ts'
+import { advanceHibernate, advanceWake, hibernationNeeded } from './hibernate.ts'
 import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
 import { advanceRollout, isRolloutNeeded } from './rollout.ts'
 import { isOverdue } from './deadline.ts'

@@ -4,7 +4,7 @@
 import { defined } from '../../../../lib/defined.ts'
 import { type Condition, conditionOf, type ConditionType } from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
-import { withoutManualLink } from '../../api/pointers.ts'
+import { withoutManualLink } from '../../api/manual-links.ts'
 import type { OperationStatus, RaftClusterStatus } from '../../api/raft-cluster.ts'
 import type { PlannedEvent } from '../actions.ts'
 import { isDeletionHeld } from '../steps/deletion.ts'
@@ -15,7 +15,7 @@ import { deferredChangeOf } from '../operations/operation.ts'
 import { absenceOf } from './absence.ts'
 import { dataEvents } from './data-events.ts'
 import { isBeingRestarted } from './restarts.ts'
-import { oomText, wasKilledRecently } from '../facts/trouble.ts'
+import { oomText, wasKilledRecently } from '../facts/member-problem.ts'
 
 export function eventsOf(model: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
   const before = model.cluster.status

@@ -5,7 +5,7 @@ import type { FindingOf } from '../../api/conditions.ts'
 import { describeMembers } from '../facts/members.ts'
 import { rankSurvivors } from '../operations/recover.ts'
 import type { Model } from '../steps/model.ts'
-import { hasStoredOtherDomain, isAdopting } from './first-start.ts'
+import { hasStoredOtherDomain, isAdopting } from './bootstrapped.ts'
 import { isVolumeLost } from './storage.ts'
 
 /** The reasons of members that will not participate again without the user's decision. */

@@ -5,7 +5,7 @@
 import { isOverdue } from '../operations/deadline.ts'
 import { updateRevision } from '../operations/revision.ts'
 import type { MemberView } from '../facts/members.ts'
-import { isStuck } from '../facts/trouble.ts'
+import { isStuck } from '../facts/member-problem.ts'
 import type { Model } from '../steps/model.ts'
 
 /** The reasons that a member passes through between its old pod and its new one. */

@@ -14,7 +14,7 @@ import { versionsFor, isOnHold, type Work, workOf } from '../operations/operatio
 import { type Recovery, recoveryOf } from '../operations/recover.ts'
 import { type Renderer, rendererOf } from '../operations/renderer.ts'
 import type { Versions } from '../operations/revision.ts'
-import { hibernatedReplicasOf } from '../operations/sleep.ts'
+import { hibernatedReplicasOf } from '../operations/hibernate.ts'
 import { renderContextOf } from '../operations/wanted.ts'
 import { type Restore, restoreOf } from './restore.ts'
 

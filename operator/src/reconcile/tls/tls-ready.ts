@@ -12,7 +12,7 @@ import {
 } from '../../api/certificates.ts'
 import type { Finding } from '../../api/conditions.ts'
 import type { CertificateStatus } from '../../api/raft-cluster.ts'
-import { providedRotation, providedProblem } from './given-leaves.ts'
+import { providedRotation, providedProblem } from './provided-leaves.ts'
 import type { Model } from '../steps/model.ts'
 import { waitingFor } from './tls.ts'
 import {

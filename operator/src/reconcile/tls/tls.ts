@@ -29,7 +29,7 @@ import {
 } from '../actions.ts'
 import type { LeafSecretFacts } from '../observed.ts'
 import { differenceOf } from '../steps/foundations.ts'
-import { providedLeafActions, keepsOwnCertificate } from './given-leaves.ts'
+import { providedLeafActions, keepsOwnCertificate } from './provided-leaves.ts'
 import type { Model } from '../steps/model.ts'
 import {
   areLeavesProvided,

@@ -8,7 +8,7 @@ import type { MemberPod } from '../cluster.ts'
 import type { Advice } from '../command.ts'
 import { isFailure, orFailure } from '../failure.ts'
 import type { Members } from '../members/members.ts'
-import { type Assessment, assessHealth } from './verdict.ts'
+import { type Assessment, assessHealth } from './health.ts'
 
 export interface MemberOverview {
   readonly name: string

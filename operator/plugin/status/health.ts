@@ -4,7 +4,7 @@
 import { faultToleranceOf } from '../../../lib/health.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { type Condition, conditionOf } from '../../src/api/conditions.ts'
-import { withoutManualLink } from '../../src/api/pointers.ts'
+import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import type { Advice } from '../command.ts'
 import { counted, spanOf } from '../output.ts'
