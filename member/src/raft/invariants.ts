@@ -92,13 +92,10 @@ export function checkTransition(before: Observation, after: Observation): void {
   if (after.term !== term) return
   const keptVote = before.vote === undefined || after.vote === before.vote
   invariant(keptVote, 'a second vote in one term', { term, before: before.vote, after: after.vote })
-  const wasLeader = before.role === 'leader'
-  if (wasLeader && after.role === 'leader') {
+  if (before.role === 'leader' && after.role === 'leader') {
     // Leader Append-Only (§5.3).
     invariant(after.truncations === before.truncations, 'a leader replaced entries', { term })
     invariant(after.lastIndex >= before.lastIndex, 'a leader lost entries', { term })
-  } else {
-    invariant(after.role !== 'leader' || !wasLeader, 'led a term twice', { term })
   }
 }
 
