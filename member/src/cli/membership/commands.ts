@@ -3,7 +3,7 @@
 import { CLIENT_SETTINGS } from '../client/settings.ts'
 import type { Command, CommandSetting } from '../command.ts'
 
-const EXIT_CODES = '0 done (or already compacted), 1 refused or failed, 2 malformed command line'
+const EXIT_CODES = '0 done, 1 refused or failed, 2 malformed command line'
 
 const EXPECTED_EPOCH: CommandSetting = {
   name: 'expected-epoch',
