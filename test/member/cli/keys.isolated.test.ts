@@ -176,3 +176,19 @@ test('a watch that has heard only heartbeats for long asks again when its answer
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   expect((await command('watch', '--endpoints', url)).stderr).toContain('(REVISION_COMPACTED)')
 })
+
+test.each([['get', '--prefix'], ['watch']])(
+  '%s encodes a space in its prefix as %%20, because a member reads a plus sign literally',
+  async (...argv) => {
+    const targets: string[] = []
+    const server = createServer((request, response) => {
+      targets.push(request.url!)
+      response.setHeader('connection', 'close').end('event: compacted\ndata: {}\n\n')
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => void server.close())
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    await command(...argv, 'a b+c', '--endpoints', url)
+    expect(targets[0]).toContain('prefix=a%20b%2Bc')
+  },
+)

@@ -117,8 +117,8 @@ async function get(cluster: ClusterClient, key: string): Promise<Printed> {
 }
 
 async function list(cluster: ClusterClient, prefix: string): Promise<Printed> {
-  const query = new URLSearchParams({ prefix, limit: String(LIST_LIMIT) })
-  const { bytes } = await read(cluster, `/v1/kv?${query.toString()}`)
+  const path = `/v1/kv?prefix=${encodeURIComponent(prefix)}&limit=${LIST_LIMIT}`
+  const { bytes } = await read(cluster, path)
   const found = JSON.parse(bytes.toString('utf8')) as KeyList
   const rows = found.keys.map((entry) => [shownKey(entry), String(entry.modRevision), shown(entry)])
   const more = found.next === undefined ? '' : 'There are more keys: give a longer prefix.\n'

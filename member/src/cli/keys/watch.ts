@@ -97,8 +97,8 @@ async function follow(
   { cluster, prefix, signal, print }: Watched,
   state: Progress,
 ): Promise<void> {
-  const since = state.since === undefined ? {} : { since: state.since }
-  const path = `/v1/watch?${new URLSearchParams({ prefix, ...since }).toString()}`
+  const since = state.since === undefined ? '' : `&since=${encodeURIComponent(state.since)}`
+  const path = `/v1/watch?prefix=${encodeURIComponent(prefix)}${since}`
   const { chunks } = await cluster.members
     .download({ apiUrl, path, signal })
     .catch((error: unknown) => {
