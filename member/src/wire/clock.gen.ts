@@ -5,12 +5,12 @@ import { Reader } from './reader.ts'
 import { Writer } from './writer.ts'
 
 export interface ClockReading {
-  /** Unless it is 0, the sender asks for a reading that has this number as its echo. */
+  /** If this is not 0, the sender requests a reading that has this number as its echo. */
   readonly question: number
   readonly echo: number
   /** The sender's own clock, in ms since 1970. */
   readonly wallMs: number
-  /** The present by the last undisputed median that the sender knows of, or 0. */
+  /** The current time according to the last undisputed median that the sender knows of, or 0. */
   readonly agreedMs: number
 }
 

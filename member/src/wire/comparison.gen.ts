@@ -11,7 +11,7 @@ export interface HashReport {
   readonly number: number
   /** The state after this log entry is hashed. */
   readonly index: number
-  /** It is empty while the sender is still working. */
+  /** The hash is empty while the sender is still computing it. */
   readonly hash: string
   /** The sender's state came from a peer's snapshot, and no round has confirmed it yet. */
   readonly isCopy: boolean
@@ -102,7 +102,7 @@ export function decodeHashReport(bytes: Uint8Array): HashReport {
   return readHashReport(new Reader(bytes))
 }
 
-/** Asks the leader of this term for a round ahead of the schedule. */
+/** Requests a round from the leader of this term, ahead of the schedule. */
 export interface HashWanted {
   readonly term: number
 }

@@ -4,7 +4,7 @@
 import { Reader, ZERO_ID } from './reader.ts'
 import { Writer } from './writer.ts'
 
-/** To the leader. Asking twice does no harm. */
+/** A request to the leader. It is safe to repeat. */
 export interface LeaseAsk {
   readonly questions: readonly LeaseQuestion[]
 }
@@ -53,10 +53,10 @@ export function decodeLeaseAsk(bytes: Uint8Array): LeaseAsk {
 }
 
 export interface LeaseQuestion {
-  /** Chosen by whoever asks. */
+  /** The sender chooses this number, and the response repeats it. */
   readonly number: number
   readonly lease: string
-  /** Whether its time begins anew. */
+  /** If true, the lease is renewed. */
   readonly renews: boolean
 }
 
@@ -116,7 +116,7 @@ export function decodeLeaseQuestion(bytes: Uint8Array): LeaseQuestion {
   return readLeaseQuestion(new Reader(bytes))
 }
 
-/** What the leader answered. A question without an answer is asked again. */
+/** The leader's response. A request that gets no response is sent again. */
 export interface LeaseTold {
   readonly answers: readonly LeaseAnswer[]
 }
@@ -166,7 +166,7 @@ export function decodeLeaseTold(bytes: Uint8Array): LeaseTold {
 
 export interface LeaseAnswer {
   readonly number: number
-  /** Whole milliseconds, and what was granted; both 0 for a lease that does not exist. */
+  /** The remaining whole milliseconds and the granted TTL. Both are 0 for an unknown lease. */
   readonly remainingMs: number
   readonly grantedSeconds: number
 }

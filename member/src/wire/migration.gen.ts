@@ -5,7 +5,7 @@ import { readResponseHeader, type ResponseHeader, writeResponseHeader } from './
 import { Reader } from './reader.ts'
 import { Writer } from './writer.ts'
 
-/** A store that has come so far stays as it is. */
+/** A store that has already reached this revision is unchanged. */
 export interface RaiseRevisionRequest {
   readonly revision: bigint
 }

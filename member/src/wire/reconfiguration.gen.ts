@@ -4,9 +4,9 @@
 import { Reader, ZERO_ID } from './reader.ts'
 import { Writer } from './writer.ts'
 
-/** Asking twice does no harm: the change is made only in the membership of `epoch`. */
+/** This is safe to repeat, because the change is made only in the membership of `epoch`. */
 export interface MemberAsk {
-  /** The process that asks, and its number for the question. */
+  /** The requesting process, and its number for the request. */
   readonly origin: string
   readonly number: number
   readonly epoch: number

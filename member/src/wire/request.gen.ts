@@ -21,13 +21,16 @@ import { Reader, ZERO_ID } from './reader.ts'
 import { Writer } from './writer.ts'
 
 export interface Request {
-  /** The process that waits for the result: new at each start. */
+  /** The process that waits for the result. It gets a new ID at each start. */
   readonly origin: string
   /** Grows by one with each request of an origin. */
   readonly sequence: number
-  /** The space quota its proposer runs with; 0 is 2 GiB. It travels with the request so that all members judge alike. */
+  /**
+   * The proposer's space quota, or 0 for 2 GiB. It is part of the request so that all members
+   * decide alike.
+   */
   readonly quotaBytes: number
-  /** The feature level this request needs; members refuse it alike unless the cluster's was raised so far. */
+  /** The feature level that this request needs. All members refuse it if the cluster's is lower. */
   readonly level: number
   readonly op:
     | { readonly type: 'put'; readonly value: PutRequest }
@@ -315,10 +318,13 @@ export function decodeRequest(bytes: Uint8Array): Request {
   return readRequest(new Reader(bytes))
 }
 
-/** Raises the feature level of the cluster; refused while a member does not understand it. Part of level 0. */
+/**
+ * Raises the cluster's feature level. It is refused while a member does not support that level. The
+ * request itself is part of level 0.
+ */
 export interface FinalizeRequest {
   readonly level: number
-  /** Refused in any other membership than that of this epoch, if there is one. */
+  /** If an epoch is given, the request is refused in any other membership. */
   readonly hasEpoch: boolean
   readonly epoch: number
 }
@@ -431,7 +437,7 @@ export function decodeLeaseGrant(bytes: Uint8Array): LeaseGrant {
   return readLeaseGrant(new Reader(bytes))
 }
 
-/** With every key that hangs on it, in one revision. */
+/** Revokes a lease and deletes all of its keys in one revision. */
 export interface LeaseRevoke {
   readonly id: string
 }
@@ -474,7 +480,7 @@ export function decodeLeaseRevoke(bytes: Uint8Array): LeaseRevoke {
   return readLeaseRevoke(new Reader(bytes))
 }
 
-/** Leaves out the revisions up to this one. A store that has come so far stays as it is. */
+/** Skips the revisions up to this one. A store that has already reached it is unchanged. */
 export interface RaiseRevision {
   readonly revision: number
 }
@@ -572,7 +578,7 @@ export function decodeTrimHistory(bytes: Uint8Array): TrimHistory {
 
 export interface RaisedAlarm {
   readonly memberId: string
-  /** NOSPACE otherwise. */
+  /** If this is false, the alarm is NOSPACE. */
   readonly isCorrupt: boolean
 }
 
@@ -623,12 +629,12 @@ export function decodeRaisedAlarm(bytes: Uint8Array): RaisedAlarm {
   return readRaisedAlarm(new Reader(bytes))
 }
 
-/** Raises or ends an alarm. */
+/** Raises or clears an alarm. */
 export interface AlarmChange {
   readonly memberId: string
   readonly isCorrupt: boolean
   readonly ends: boolean
-  /** It stands in place of a write without room, and is answered with that write's refusal. */
+  /** The entry replaces a write that exceeds the quota, and its result is that write's refusal. */
   readonly refusesWrite: boolean
 }
 
@@ -697,17 +703,17 @@ export function decodeAlarmChange(bytes: Uint8Array): AlarmChange {
   return readAlarmChange(new Reader(bytes))
 }
 
-/** What the cluster knows about a member beside its part in quorums. */
+/** The attributes that the cluster stores for a member, apart from its role in quorums. */
 export interface MemberRecord {
   readonly id: string
   readonly name: string
-  /** In member_attributes none means: as they are. */
+  /** In member_attributes, an empty list keeps the current URLs. */
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
   readonly apiUrls: readonly string[]
-  /** Of the program, as `raftbase --version` prints it; empty until the member has told. */
+  /** The version as `raftbase --version` prints it. It is empty until the member has published it. */
   readonly version: string
-  /** The highest feature level it understands. */
+  /** The highest feature level that the member supports. */
   readonly level: number
 }
 
@@ -803,13 +809,13 @@ export function decodeMemberRecord(bytes: Uint8Array): MemberRecord {
   return readMemberRecord(new Reader(bytes))
 }
 
-/** Travels in ConfChange.context. */
+/** This is stored in ConfChange.context. */
 export interface ConfChangeContext {
   readonly origin: string
   readonly sequence: number
-  /** Of the members the change adds. */
+  /** The records of the members that the change adds. */
   readonly members: readonly MemberRecord[]
-  /** Members that have been there before and are reached elsewhere from now on. */
+  /** The existing members whose peer URLs change. */
   readonly moved: readonly PeerUrls[]
 }
 
@@ -940,14 +946,14 @@ export function decodePeerUrls(bytes: Uint8Array): PeerUrls {
   return readPeerUrls(new Reader(bytes))
 }
 
-/** Who made a request; it is judged by that user's rights when it is applied. */
+/** The identity behind a request, which is authorized by that user's permissions when it is applied. */
 export interface Caller {
   readonly user: string
   /** The auth revision at which the password was checked; 0 for a certificate. */
   readonly revision: number
-  /** Keys are refused under a later auth revision. */
+  /** If true, access to keys is refused at any later auth revision. */
   readonly isPinned: boolean
-  /** A member asks for itself. */
+  /** True if the caller is the member itself. */
   readonly isOwn: boolean
 }
 
@@ -1128,7 +1134,7 @@ export const AuthChangeAction = {
   REVOKE_PERMISSION: 10,
 } as const
 
-/** Tells all members of a simple token of the caller. It changes no replicated state. */
+/** Announces a simple token of the caller to all members. It changes no replicated state. */
 export interface Login {
   /** SHA-256 of the token's letters. */
   readonly digest: Uint8Array

@@ -20,17 +20,17 @@ import {
 import { Writer } from './writer.ts'
 
 export interface StateHeader {
-  /** Of the format of everything that follows; a reader refuses one it does not know. */
+  /** The format version of everything that follows. A reader refuses an unknown version. */
   readonly format: number
   readonly meta: SnapshotMeta | undefined
   readonly members: readonly MemberRecord[]
-  /** Index of the newest membership change; 0: as the cluster was made. */
+  /** The index of the latest membership change, or 0 for the initial membership. */
   readonly membershipEpoch: number
-  /** Members that were removed: their ids never come back. */
+  /** The removed members, whose IDs are never reused. */
   readonly removed: readonly string[]
   /** The feature level of the cluster. */
   readonly level: number
-  /** In the order in which they were granted. */
+  /** The leases, in the order in which they were granted. */
   readonly leases: readonly LeaseGrant[]
   readonly alarms: readonly RaisedAlarm[]
   /** Left out until the cluster has had a user or a role. */
@@ -38,7 +38,7 @@ export interface StateHeader {
   /** The last timestamp of the log. This field and those below are left out below level 2. */
   readonly timeMs: number
   readonly lineage: string
-  /** So many blocks of the revision table follow the header. Only format 2 has any. */
+  /** This many blocks of the revision table follow the header. Only format 2 has any. */
   readonly revisionBlockCount: number
 }
 
@@ -217,7 +217,7 @@ export interface AuthState {
   readonly revision: number
   /** The auth revision at which authentication was last turned off. */
   readonly disabledRevision: number
-  /** Both in the order in which they were added. */
+  /** Users and roles are in the order in which they were added. */
   readonly users: readonly User[]
   readonly roles: readonly Role[]
 }
