@@ -55,7 +55,7 @@ class Harness {
     })
   }
 
-  tellLevels(level: number): void {
+  publishLevels(level: number): void {
     for (const id of [A, B]) this.apply({ type: 'memberAttributes', ...record(id, { level }) })
   }
 
@@ -148,17 +148,17 @@ describe('members', () => {
 
   test("a change can update members' peer URLs and leaves their other attributes alone", () => {
     const harness = new Harness()
-    const told = record(A, { name: 'n1', clientUrls: ['http://n1:2379'], version: '0.1.0' })
-    harness.apply({ type: 'memberAttributes', ...told })
+    const published = record(A, { name: 'n1', clientUrls: ['http://n1:2379'], version: '0.1.0' })
+    harness.apply({ type: 'memberAttributes', ...published })
     const moved = [A, C].map((id) => ({ id, peerUrls: ['http://elsewhere:2380'] }))
     const context = encodeConfChangeContext({ origin: ORIGIN, sequence: 7, members: [], moved })
     harness.changeMembers(conf({ voters: [A, B] }), context)
     const { members } = harness.machine
-    expect(members.get(A)).toEqual({ ...told, peerUrls: ['http://elsewhere:2380'] })
+    expect(members.get(A)).toEqual({ ...published, peerUrls: ['http://elsewhere:2380'] })
     // The URLs of an unknown member are ignored.
     expect(members.has(C)).toBe(false)
     // Later attributes without peer URLs leave the URLs unchanged.
-    harness.apply({ type: 'memberAttributes', ...told, peerUrls: [], version: '0.2.0' })
+    harness.apply({ type: 'memberAttributes', ...published, peerUrls: [], version: '0.2.0' })
     expect(members.get(A)).toMatchObject({
       peerUrls: ['http://elsewhere:2380'],
       version: '0.2.0',
@@ -245,7 +245,7 @@ describe('entries that not every member understands', () => {
     const harness = new Harness()
     expect(harness.applyData(atLevel(1, put))).toMatchObject({ reason: 'unsupported' })
     const able = new Harness(1)
-    able.tellLevels(1)
+    able.publishLevels(1)
     expect(able.applyData(atLevel(1, put))).toMatchObject({ reason: 'unsupported' })
     expect([harness.machine.store.revision, able.machine.store.revision]).toEqual([1, 1])
   })
@@ -282,7 +282,7 @@ describe('entries that not every member understands', () => {
 
   test('a member that was downgraded below what the log needs stops instead of diverging', () => {
     const able = new Harness(1)
-    able.tellLevels(1)
+    able.publishLevels(1)
     able.apply({ type: 'finalize', level: 1, epoch: undefined })
     const unreadable = Buffer.concat([atLevel(1, put), Buffer.from([0xff])])
     for (const data of [atLevel(1, put), unreadable]) {
@@ -300,7 +300,7 @@ describe('the feature level of the cluster', () => {
   const put = { type: 'put', value: newPutRequest({ key: Buffer.from('k') }) } as const
   test('is raised by a request alone, and from then on requests that need it are applied', () => {
     const harness = new Harness(2)
-    harness.tellLevels(2)
+    harness.publishLevels(2)
     expect([harness.machine.level, harness.machine.commonLevel]).toEqual([0, 2])
     expect(harness.apply(finalize(1))).toEqual({ type: 'finalize', level: 1 })
     expect(harness.applyData(atLevel(1, put))).toMatchObject({ type: 'put' })
@@ -321,7 +321,7 @@ describe('the feature level of the cluster', () => {
 
   test('is raised only in the membership epoch that the request names', () => {
     const harness = new Harness(1)
-    harness.tellLevels(1)
+    harness.publishLevels(1)
     harness.changeMembers(conf({ voters: [A] }), new Uint8Array(0))
     const { membershipEpoch } = harness.machine
     expect(harness.apply(finalize(1, 0))).toMatchObject({ reason: 'epochDiffers' })
@@ -331,7 +331,7 @@ describe('the feature level of the cluster', () => {
 
   test('never falls: a repeated request succeeds in any membership, and a lower one changes nothing', () => {
     const harness = new Harness(2)
-    harness.tellLevels(2)
+    harness.publishLevels(2)
     harness.apply(finalize(2, 0))
     harness.changeMembers(conf({ voters: [A, B], learners: [C] }), new Uint8Array(0))
     for (const request of [finalize(2, 0), finalize(1), finalize(0)]) {
@@ -342,20 +342,20 @@ describe('the feature level of the cluster', () => {
 
   test("is part of the state's hash, of snapshots, and of clusters that are restored from them", () => {
     const [raised, plain] = [new Harness(1), new Harness(1)]
-    for (const harness of [raised, plain]) harness.tellLevels(1)
+    for (const harness of [raised, plain]) harness.publishLevels(1)
     raised.apply(finalize(1))
     plain.apply(finalize(0))
     expect(raised.machine.hash()).not.toBe(plain.machine.hash())
     const restored = restore(streamOf(raised.machine), 1)
     expect([restored.level, restored.hash()]).toEqual([1, raised.machine.hash()])
-    const founders = { members: [record(C)], confState: conf({ voters: [C] }) }
-    const refounded = restored.forNewCluster({ ...founders, raiseRevisionBy: 0, compacts: false })
-    expect(refounded.level).toBe(1)
+    const initial = { members: [record(C)], confState: conf({ voters: [C] }) }
+    const newCluster = restored.forNewCluster({ ...initial, raiseRevisionBy: 0, compacts: false })
+    expect(newCluster.level).toBe(1)
   })
 
   test('stops a member that does not support it', () => {
     const harness = new Harness(0)
-    harness.tellLevels(1)
+    harness.publishLevels(1)
     expect(() => harness.apply(finalize(1))).toThrow(
       expect.objectContaining({ code: 'PROTOCOL_MISMATCH' }),
     )

@@ -24,7 +24,7 @@ function record(number: number, level = FEATURE_LEVEL): MemberRecord {
   return { id: memberId(number), name: `n${number}`, version: '0.2.0', level, ...places }
 }
 
-function founded(): StateMachine {
+function bootstrapped(): StateMachine {
   const members = [3, 1, 2].map((number) => record(number))
   return new StateMachine({ members, confState: confStateOf([1, 2, 3]) })
 }
@@ -60,10 +60,10 @@ test('a state that goes through a snapshot after each change of membership knows
     [confStateOf([1, 4]), {}, [record(4)], [2, 3]],
     [confStateOf([1]), {}, [], [2, 3, 4]],
   ]
-  const whole = founded()
-  let restored = founded()
-  for (const [i, [confState, told, others, removed]] of steps.entries()) {
-    const context = { origin: ORIGIN, sequence: 1, members: [], moved: [], ...told }
+  const whole = bootstrapped()
+  let restored = bootstrapped()
+  for (const [i, [confState, fields, others, removed]] of steps.entries()) {
+    const context = { origin: ORIGIN, sequence: 1, members: [], moved: [], ...fields }
     for (const one of [whole, restored]) {
       one.applyConfChange(i + 1, TERM, encodeConfChangeContext(context), confState)
     }
@@ -89,12 +89,12 @@ test.each([
 ])(
   'a new cluster begins at the old position with its own members: %j',
   ({ revisions, ...options }) => {
-    const old = apply(founded(), PUT, PUT)
+    const old = apply(bootstrapped(), PUT, PUT)
     old.applyConfChange(3, TERM, new Uint8Array(0), confStateOf([1, 2]))
-    const founders = { members: [record(3)], confState: confStateOf([3]) }
-    const first = old.forNewCluster({ ...founders, ...options })
+    const initial = { members: [record(3)], confState: confStateOf([3]) }
+    const first = old.forNewCluster({ ...initial, ...options })
     // The second cluster finds its newest revision compacted already.
-    const again = restoredFrom(first).forNewCluster({ ...founders, ...options, raiseRevisionBy: 0 })
+    const again = restoredFrom(first).forNewCluster({ ...initial, ...options, raiseRevisionBy: 0 })
     for (const machine of [first, again]) {
       const { store, appliedIndex, appliedTerm, membershipEpoch, removed, members } = machine
       expect([store.revision, store.compactRevision]).toEqual(revisions)
@@ -105,7 +105,7 @@ test.each([
 )
 
 test('a cluster is new until an older member publishes its attributes, and never after a snapshot', () => {
-  const machine = apply(founded(), { type: 'memberAttributes', ...record(1) })
+  const machine = apply(bootstrapped(), { type: 'memberAttributes', ...record(1) })
   expect([machine.isNew, restoredFrom(machine).isNew]).toEqual([true, false])
   apply(
     machine,
@@ -123,7 +123,7 @@ test('a snapshot has the leases and alarms of its moment, and each of them count
   const finalize = { type: 'finalize', level: 1, epoch: undefined } as const
   const role = { type: 'auth', change: { action: 'addRole', role: 'r' } } as const
   const hashes = [finalize, lease(5), lease(6), alarm, role].map((request) => {
-    const machine = apply(founded(), finalize, request)
+    const machine = apply(bootstrapped(), finalize, request)
     const [hash, snapshot] = [machine.hash(), machine.capture()]
     apply(
       machine,

@@ -145,10 +145,10 @@ function randomChange(prng: SeededPrng): AuthChange {
   return one(prng.next(3) === 0 ? taking : giving)
 }
 
-function rightsIn(store: AuthStore, name: string): string {
+function permissionsIn(store: AuthStore, name: string): string {
   const { isRoot, read, write } = store.permissionsOf(name)
-  const keys = [read, write].map((right) =>
-    ['a', 'b', 'c'].filter((key) => right.covers({ key: Buffer.from(key) })).join(''),
+  const keys = [read, write].map((coverage) =>
+    ['a', 'b', 'c'].filter((key) => coverage.covers({ key: Buffer.from(key) })).join(''),
   )
   return [isRoot, ...keys].join(' ')
 }
@@ -210,7 +210,7 @@ test.each([1, 2, 3])(
         store.revision,
         recordsIn(store),
         recordsIn(new AuthStore(earlier)),
-        USERS.map((name) => rightsIn(store, name)).join(),
+        USERS.map((name) => permissionsIn(store, name)).join(),
         logins.map((login) => store.isVoid(login)).join(),
       ]).toEqual([
         step,
@@ -239,10 +239,10 @@ const grant = (
   return to.apply({ action, role: 'large', permission })
 }
 
-const roomIn = (one: AuthStore): number => {
-  let room = 0
+const freeBytesIn = (one: AuthStore): number => {
+  let freeBytes = 0
   for (let more = 8192; more >= 1; more /= 2) {
-    const user = 'u'.repeat(room + more)
+    const user = 'u'.repeat(freeBytes + more)
     const added = {
       action: 'addUser',
       user,
@@ -251,9 +251,9 @@ const roomIn = (one: AuthStore): number => {
     } as const
     if (one.apply(added) === 'authFull') continue
     one.apply({ action: 'deleteUser', user })
-    room += more
+    freeBytes += more
   }
-  return room
+  return freeBytes
 }
 
 test('the free space depends on the current users and roles, and not on their history', () => {
@@ -264,7 +264,7 @@ test('the free space depends on the current users and roles, and not on their hi
 
   for (let round = 0; round < 20; round++) {
     for (let step = 0; step < 50; step++) store.apply(randomChange(prng))
-    expect(roomIn(store)).toBe(roomIn(new AuthStore(store.state)))
+    expect(freeBytesIn(store)).toBe(freeBytesIn(new AuthStore(store.state)))
   }
   expect(grant(store, 8192)).toBe('authFull')
   expect(grant(store, AUTH_BYTES_MAX - 8192, 'revokePermission')).toBeUndefined()

@@ -28,15 +28,17 @@ test('a range is covered exactly if each of its keys is in some permission (X10)
       const rangeEnd = prng.next(3) === 0 ? Buffer.alloc(0) : bound()
       return { type: 'read', key: bound(), rangeEnd } as const
     }).filter(isValidRange)
-  const verdicts = new Set<boolean>()
+  const results = new Set<boolean>()
   for (let round = 0; round < 500; round++) {
     const permissions = ranges(prng.next(10))
     const coverage = new Coverage(permissions)
     const covered = new Set(KEYS.filter((key) => permissions.some((one) => has(one, key))))
-    const asked = ranges(20)
-    const expected = asked.map((range) => KEYS.every((key) => !has(range, key) || covered.has(key)))
-    expect([round, asked.map((range) => coverage.covers(range))]).toEqual([round, expected])
-    for (const verdict of expected) verdicts.add(verdict)
+    const queries = ranges(20)
+    const expected = queries.map((range) =>
+      KEYS.every((key) => !has(range, key) || covered.has(key)),
+    )
+    expect([round, queries.map((range) => coverage.covers(range))]).toEqual([round, expected])
+    for (const result of expected) results.add(result)
   }
-  expect(verdicts.size).toBe(2)
+  expect(results.size).toBe(2)
 })

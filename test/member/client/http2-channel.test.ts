@@ -129,14 +129,14 @@ test('a client fails over from a member that never responds, and counts the requ
 const stranger = (): Promise<string> =>
   urlOf(createTcpServer((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n\r\n')))
 
-const verdictsOf = async (endpoints: readonly string[]): Promise<boolean[]> => {
+const permanenceOf = async (endpoints: readonly string[]): Promise<boolean[]> => {
   const { call } = channelTo(endpoints)
-  const verdicts: boolean[] = []
-  for (let i = 0; i < 3; i++) verdicts.push((await call('/14')).status.isLasting === true)
-  return verdicts
+  const results: boolean[] = []
+  for (let i = 0; i < 3; i++) results.push((await call('/14')).status.isLasting === true)
+  return results
 }
 
 test('a client gives up only if no endpoint is a member and none has ever worked', async () => {
-  expect(await verdictsOf([await stranger(), await stranger()])).toEqual([false, true, true])
-  expect(await verdictsOf([await stranger(), await member('b')])).toEqual([false, false, false])
+  expect(await permanenceOf([await stranger(), await stranger()])).toEqual([false, true, true])
+  expect(await permanenceOf([await stranger(), await member('b')])).toEqual([false, false, false])
 })

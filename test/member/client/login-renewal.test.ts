@@ -31,8 +31,8 @@ function scene() {
     },
     close() {},
   }
-  const world = { clock: timers, timers, newId: () => '' }
-  const channel = withLogin(inner, { name: 'shop', password: 'x' }, world)
+  const dependencies = { clock: timers, timers, newId: () => '' }
+  const channel = withLogin(inner, { name: 'shop', password: 'x' }, dependencies)
   const endings: Status[] = []
   return {
     timers,

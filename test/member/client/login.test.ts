@@ -15,12 +15,12 @@ const WRITE = newPutRequest({ key: Buffer.from('a') })
 /**
  * This member issues the tokens t1, t2, …, and responds to other calls according to their token.
  */
-function member(answer: (token: string) => Reply, login?: () => Promise<Reply>) {
+function member(respond: (token: string) => Reply, login?: () => Promise<Reply>) {
   const seen = { logins: 0, tokens: [] as string[] }
   const call: Channel['call'] = (path, _, { token = '' }) => {
     if (!path.endsWith('/Authenticate')) {
       seen.tokens.push(token)
-      return Promise.resolve(answer(token))
+      return Promise.resolve(respond(token))
     }
     const message = encodeAuthenticateResponse({ header: undefined, token: `t${++seen.logins}` })
     return login?.() ?? Promise.resolve({ status: OK, message })

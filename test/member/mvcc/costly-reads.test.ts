@@ -48,8 +48,8 @@ describe('among ten thousand keys', () => {
   ])('a read of %s is costly: %s', (_, isCostly, query) => {
     const inner: TxnOp = { type: 'txn', txn: txnOf({ failure: [range(query)] }) }
     const txns = [{ success: [range(query)] }, { failure: [range(query)] }, { success: [inner] }]
-    const verdicts = [store.isCostlyRange(query), ...txns.map((t) => store.isCostlyTxn(txnOf(t)))]
-    expect(verdicts).toEqual([isCostly, isCostly, isCostly, isCostly])
+    const results = [store.isCostlyRange(query), ...txns.map((t) => store.isCostlyTxn(txnOf(t)))]
+    expect(results).toEqual([isCostly, isCostly, isCostly, isCostly])
     expect(finish(store.rangeInSlices(query)).pauses).toBeGreaterThanOrEqual(isCostly ? 1 : 0)
   })
 

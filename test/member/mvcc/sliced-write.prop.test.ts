@@ -99,9 +99,9 @@ test.each(['compaction', 'trim'])(
     const heard: unknown[] = []
     const watcher = watchers.add(ALL, {
       isReady: true,
-      deliver({ revision, records, rows: told }) {
-        const before = told.filter((row) => watchers.before(records.key(row), revision))
-        heard.push([revision, told.length, before.length])
+      deliver({ revision, records, rows: matched }) {
+        const before = matched.filter((row) => watchers.before(records.key(row), revision))
+        heard.push([revision, matched.length, before.length])
       },
       compacted: () => void heard.push('compacted'),
     })

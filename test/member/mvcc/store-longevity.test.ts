@@ -27,7 +27,7 @@ function listener() {
   const heard: number[] = []
   const owner: Parameters<Watchers['add']>[1] & { isReady: boolean } = {
     isReady: true,
-    deliver: (told) => void heard.push(...told.rows.map((row) => told.records.modRevision(row))),
+    deliver: (batch) => void heard.push(...batch.rows.map((row) => batch.records.modRevision(row))),
     compacted: (revision) => void heard.push(-revision),
   }
   return { heard, owner }
@@ -146,17 +146,17 @@ describe('a watcher', () => {
 
   test.each(['synced', 'unsynced', 'paused'])(
     'that ends while %s stays ended even if it is resumed',
-    (standing) => {
+    (state) => {
       const store = new Store()
       const watchers = new Watchers(store)
       const { heard, owner } = listener()
       const watcher = watchers.add({ key: bytes('a') }, owner)
       owner.isReady = false
-      if (standing !== 'synced') put(store, 'a')
+      if (state !== 'synced') put(store, 'a')
       watchers.changed()
       owner.isReady = true
-      if (standing === 'unsynced') watchers.resume(watcher)
-      expect(watcher.state).toBe(standing)
+      if (state === 'unsynced') watchers.resume(watcher)
+      expect(watcher.state).toBe(state)
       for (let i = 0; i < 2; i++) watchers.remove(watcher)
       watchers.resume(watcher)
       put(store, 'a')

@@ -41,7 +41,7 @@ function txnOf(parts: Partial<TxnRequest>): TxnRequest {
   return { compares: [], success: [], failure: [], ...parts }
 }
 
-function verdict(success: readonly TxnOp[], opsMax = 128): string {
+function validationOf(success: readonly TxnOp[], opsMax = 128): string {
   return validateTxn(txnOf({ success }), { opsMax }) ?? 'accepted'
 }
 
@@ -53,13 +53,13 @@ const never: Compare = { key: bytes('a'), target: 'version', result: 'equal', nu
 
 describe('shape of a transaction', () => {
   test('the largest of guards and branches is limited, a nested one by what is left', () => {
-    expect(verdict(ops(3), 3)).toBe('accepted')
-    expect(verdict(ops(4), 3)).toBe('tooManyOps')
+    expect(validationOf(ops(3), 3)).toBe('accepted')
+    expect(validationOf(ops(4), 3)).toBe('tooManyOps')
     const compares = Array.from({ length: 4 }, () => never)
     expect(validateTxn(txnOf({ compares }), { opsMax: 3 })).toBe('tooManyOps')
     expect(validateTxn(txnOf({ failure: ops(4) }), { opsMax: 3 })).toBe('tooManyOps')
-    expect(verdict([nested({ success: ops(2) })], 3)).toBe('accepted')
-    expect(verdict([nested({ success: ops(3) })], 3)).toBe('tooManyOps')
+    expect(validationOf([nested({ success: ops(2) })], 3)).toBe('accepted')
+    expect(validationOf([nested({ success: ops(3) })], 3)).toBe('tooManyOps')
   })
 
   test.each<[string, TxnOp]>([
@@ -74,9 +74,9 @@ describe('shape of a transaction', () => {
     ],
     ['keyNotFound', { type: 'none' }],
   ])('%s is found in both branches and in nested ones', (reason, op) => {
-    expect(verdict([op])).toBe(reason)
+    expect(validationOf([op])).toBe(reason)
     expect(validateTxn(txnOf({ failure: [op] }), { opsMax: 128 })).toBe(reason)
-    expect(verdict([nested({ failure: [op] })])).toBe(reason)
+    expect(validationOf([nested({ failure: [op] })])).toBe(reason)
   })
 
   test('a guard needs a key', () => {
@@ -130,7 +130,7 @@ describe('shape of a transaction', () => {
     ],
     ['accepted', 'a delete to the end', [delete1('a', FROM), put1('a')]],
   ])('%s: %s', (expected, _, ops) => {
-    expect(verdict(ops)).toBe(expected)
+    expect(validationOf(ops)).toBe(expected)
   })
 
   test('the two branches may write the same keys', () => {
@@ -193,11 +193,11 @@ describe('execution of a transaction', () => {
     put(deleted, 'a')
     accepted(deleted.delete({ key: bytes('a') }))
     for (const store of [unused, deleted]) {
-      const verdicts = (['version', 'create', 'mod', 'value', 'lease'] as const).map((target) => {
+      const results = (['version', 'create', 'mod', 'value', 'lease'] as const).map((target) => {
         const compares: Compare[] = [{ key: bytes('a'), target, result: 'equal' }]
         return accepted(store.txn(txnOf({ compares }))).succeeded
       })
-      expect(verdicts).toEqual([true, true, true, false, true])
+      expect(results).toEqual([true, true, true, false, true])
     }
   })
 

@@ -32,7 +32,7 @@ class Listener implements WatchOwner {
   readonly heard: Change[] = []
   isReady = true
   compactedAt: number | undefined
-  toldRevision = 0
+  deliveredRevision = 0
 
   constructor(request: WatchRequest, revision: number) {
     this.request = request
@@ -51,8 +51,8 @@ class Listener implements WatchOwner {
       this.heard.push({ main, key, isTombstone: records.isTombstone(row) })
     }
     assert(revision >= this.heard.at(-1)!.main)
-    assert(revision >= this.toldRevision)
-    this.toldRevision = revision
+    assert(revision >= this.deliveredRevision)
+    this.deliveredRevision = revision
   }
 
   compacted(compactRevision: number): void {

@@ -31,12 +31,12 @@ test('a watcher whose history is compacted ends, while another continues from th
 const SLICE = { recordsMax: 10, bytesMax: 1000 }
 
 /** Returns an owner that accepts every batch. `onDeliver` may end a watcher. */
-function owner(heard: number[], onTell: () => void = () => undefined): WatchOwner {
+function owner(heard: number[], onDeliver: () => void = () => undefined): WatchOwner {
   return {
     isReady: true,
     deliver: ({ revision }) => {
       heard.push(revision)
-      onTell()
+      onDeliver()
     },
     compacted: () => undefined,
   }
@@ -74,10 +74,10 @@ test('each watcher reads history from its own start revision, in any number of s
   const starts = [2, 9, 15, 30]
   const heard = starts.map((startRevision) => {
     const revisions: number[] = []
-    const tell: WatchOwner['deliver'] = ({ records, rows }) => {
+    const deliver: WatchOwner['deliver'] = ({ records, rows }) => {
       revisions.push(...rows.map((row) => records.modRevision(row)))
     }
-    watchers.add({ key: bytes('a'), startRevision }, { ...owner([]), deliver: tell })
+    watchers.add({ key: bytes('a'), startRevision }, { ...owner([]), deliver })
     return revisions
   })
   while (watchers.catchUp({ recordsMax: 3, bytesMax: 1000 }));
@@ -95,9 +95,9 @@ function write(stores: readonly Store[], count: number): void {
 test('a watcher is notified when an installed store has compacted its next revision', () => {
   const [store, next] = [new Store(), new Store()]
   const watchers = new Watchers(store)
-  const told: number[] = []
-  const compacted = (revision: number): number => told.push(-revision)
-  watchers.add({ key: bytes('a') }, { ...owner(told), compacted })
+  const delivered: number[] = []
+  const compacted = (revision: number): number => delivered.push(-revision)
+  watchers.add({ key: bytes('a') }, { ...owner(delivered), compacted })
   write([store, next], 3)
   watchers.changed()
   write([next], 5)
@@ -105,7 +105,7 @@ test('a watcher is notified when an installed store has compacted its next revis
   watchers.install(next)
   watchers.changed()
   while (watchers.catchUp(SLICE));
-  expect(told).toEqual([2, 3, 4, -9])
+  expect(delivered).toEqual([2, 3, 4, -9])
 })
 
 test('a watcher misses nothing after many changes at once, a pause, or the installation of a store', () => {
@@ -149,17 +149,17 @@ test("a watcher is synced when it has all of the store's revisions and does not 
   const [now, later, behind] = [0, 5, 1].map((startRevision) =>
     watchers.add({ key: bytes('a'), startRevision }, owner([])),
   ) as [Watcher, Watcher, Watcher]
-  const inStep = (): boolean[] => [now, later, behind].map((one) => watchers.isSynced(one))
-  expect(inStep()).toEqual([true, false, false])
+  const synced = (): boolean[] => [now, later, behind].map((one) => watchers.isSynced(one))
+  expect(synced()).toEqual([true, false, false])
   watchers.catchUp(SLICE)
-  expect(inStep()).toEqual([true, false, true])
+  expect(synced()).toEqual([true, false, true])
   put(store, 'a')
-  expect(inStep()).toEqual([false, false, false])
+  expect(synced()).toEqual([false, false, false])
   watchers.changed()
-  expect(inStep()).toEqual([true, false, true])
+  expect(synced()).toEqual([true, false, true])
   put(store, 'b')
   watchers.changed()
-  expect(inStep()).toEqual([true, true, true])
+  expect(synced()).toEqual([true, true, true])
 })
 
 /** Returns the maps that `act` inserts into. */

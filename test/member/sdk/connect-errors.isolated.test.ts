@@ -52,9 +52,9 @@ test.each<[string, unknown, RegExp]>([
     { ca: Promise.resolve('') },
     /^tls\.ca is neither text nor bytes/,
   ],
-])('the error for %s names the field', (_, tls, said) => {
+])('the error for %s names the field', (_, tls, pattern) => {
   const options = { endpoints: 'https://127.0.0.1:2379', tls } as ConnectOptions
-  expect(() => connect(options)).toThrow(said)
+  expect(() => connect(options)).toThrow(pattern)
 })
 
 test.each([undefined, '', ' , ', 'ftp://x', [undefined]])(
@@ -73,13 +73,16 @@ async function listening(server: Server): Promise<string> {
 }
 
 /** The timeout allows one attempt, and interrupts it only when `timers` are advanced. */
-async function troubleWith(options: ConnectOptions, timers = new ManualTimers()): Promise<string> {
+async function errorMessageOf(
+  options: ConnectOptions,
+  timers = new ManualTimers(),
+): Promise<string> {
   const after = vi.spyOn(systemTimers, 'after').mockImplementation(timers.after.bind(timers))
   onTestFinished(() => after.mockRestore())
   const cluster = connect(options)
   onTestFinished(() => cluster.close())
-  const asked = cluster.kv.put('a', '1', { timeoutMs: 1 })
-  return asked.then(
+  const request = cluster.kv.put('a', '1', { timeoutMs: 1 })
+  return request.then(
     () => 'it was written',
     ({ code, message }: { readonly code: string; readonly message: string }) => {
       expect(code).toBe('PEER_UNREACHABLE')
@@ -92,12 +95,12 @@ const secure = (pair = own): Server => createSecureServer({ cert: pair.certifica
 
 test('one string may list several endpoints, even in the quotes of an env file', async () => {
   const at = await listening(createHttpServer())
-  expect(await troubleWith({ endpoints: `"${at}, http://${at}/"` })).toContain(`http://${at} `)
+  expect(await errorMessageOf({ endpoints: `"${at}, http://${at}/"` })).toContain(`http://${at} `)
 })
 
 test('a port that is not the client URL is recognized', async () => {
   const at = await listening(createHttpServer((_, response) => response.end()))
-  expect(await troubleWith({ endpoints: at })).toBe(
+  expect(await errorMessageOf({ endpoints: at })).toBe(
     `http://${at} cannot be used: this is not a member's client URL: use its -client-url (port 2379 by default)`,
   )
 })
@@ -106,11 +109,11 @@ test('a closed port, and https to a plain port, are explained without library ja
   const gone = createServer()
   const left = await listening(gone)
   await new Promise((resolve) => void gone.close(resolve))
-  expect(await troubleWith({ endpoints: left })).toBe(
+  expect(await errorMessageOf({ endpoints: left })).toBe(
     `http://${left} cannot be used: connection refused`,
   )
   const at = await listening(createHttpServer())
-  expect(await troubleWith({ endpoints: `https://${at}` })).toBe(
+  expect(await errorMessageOf({ endpoints: `https://${at}` })).toBe(
     `https://${at} cannot be used: it does not speak TLS (try http://${at})`,
   )
 })
@@ -120,7 +123,7 @@ test('a silent member is not mistaken for another kind of server', async () => {
   const at = await listening(
     createServer((socket) => socket.once('data', () => timers.advance(1000))),
   )
-  expect(await troubleWith({ endpoints: at }, timers)).toBe(
+  expect(await errorMessageOf({ endpoints: at }, timers)).toBe(
     `http://${at} cannot be used: nobody answers; if the member has certificates, try https://${at}`,
   )
 })
@@ -160,7 +163,7 @@ test('the REST API over TLS is distinguished from the client URL', async () => {
   const server = createHttpsServer({ cert: own.certificate, key: own.key })
   const at = await listening(server)
   const tls = { ca: ca.certificate }
-  expect(await troubleWith({ endpoints: `https://${at}`, tls })).toMatch(
+  expect(await errorMessageOf({ endpoints: `https://${at}`, tls })).toMatch(
     /cannot be used: one side speaks only HTTP\/2.*: use the client URL \(-client-url/,
   )
 })
@@ -174,7 +177,7 @@ test.each<[string, Server, ClientTls, RegExp]>([
     { ca: ca.certificate },
     /is for DNS:db\.example, not for 127\.0\.0\.1: use an address/,
   ],
-])("a member's certificate %s is explained", async (_, server, tls, said) => {
+])("a member's certificate %s is explained", async (_, server, tls, pattern) => {
   const at = await listening(server)
-  expect(await troubleWith({ endpoints: `https://${at}`, tls })).toMatch(said)
+  expect(await errorMessageOf({ endpoints: `https://${at}`, tls })).toMatch(pattern)
 })

@@ -63,8 +63,8 @@ test('a connected program reads, writes, watches and holds a lock while each mem
 
 test("an unreachable endpoint is reported after the caller's timeout", async () => {
   const cluster = connected('127.0.0.1:9')
-  const asked = cluster.kv.put('a', '1', { timeoutMs: 300 })
-  await expect(asked).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
+  const request = cluster.kv.put('a', '1', { timeoutMs: 300 })
+  await expect(request).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
   expect(() => connect({ endpoints: 'ftp://x' })).toThrow(/endpoints: http/)
 })
 

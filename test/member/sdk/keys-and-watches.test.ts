@@ -23,7 +23,7 @@ describe.each(WRITES)('%s', (_, write) => {
     const program = new Program()
     program.member.put('a')
     let count = 0
-    program.meddle = (_method, send) => send().then(() => (count++, LOST))
+    program.intercept = (_method, send) => send().then(() => (count++, LOST))
     const outcome = outcomeOf(write(program.cluster.kv))
     await program.pass(1000)
     expect([outcome, count]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, 1])
@@ -37,7 +37,7 @@ describe.each(WRITES)('%s', (_, write) => {
       { status: { ...LOST.status, isUndone: true } },
       { ...LOST, isUnsent: true },
     ]
-    program.meddle = async (_method, send) => replies.shift() ?? send()
+    program.intercept = async (_method, send) => replies.shift() ?? send()
     const outcome = outcomeOf(write(program.cluster.kv))
     await program.pass(2000)
     expect([outcome.error, program.member.store.revision]).toEqual([undefined, 3])
@@ -48,7 +48,7 @@ test('a read is retried twice a second until its timeout, and leaves no listener
   const program = new Program()
   const { timers } = program.member
   const timesMs: number[] = []
-  program.meddle = async () => (timesMs.push(timers.monotonicMs()), { status: NO_LEADER })
+  program.intercept = async () => (timesMs.push(timers.monotonicMs()), { status: NO_LEADER })
   const { signal } = new AbortController()
   const outcome = outcomeOf(program.cluster.kv.get('a', { timeoutMs: 8000, signal }))
   await program.pass(7000)
@@ -93,7 +93,7 @@ describe('a transaction', () => {
   test('reads everything at the revision of its first read, even concurrent reads', async () => {
     const program = new Program()
     const { member, cluster } = program
-    program.meddle = async (_method, send) => {
+    program.intercept = async (_method, send) => {
       const reply = await send()
       for (const key of ['a', 'b', 'c']) member.put(key, 'later')
       return reply

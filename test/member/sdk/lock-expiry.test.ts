@@ -22,7 +22,7 @@ const TTL_SECONDS = 2
 const SILENT: Channel = {
   isClosed: false,
   call(path) {
-    const answers = new Map([
+    const responses = new Map([
       [
         LEASE_GRANT.path,
         encodeLeaseGrantResponse(newLeaseGrantResponse({ ID: 1n, TTL: BigInt(TTL_SECONDS) })),
@@ -35,7 +35,7 @@ const SILENT: Channel = {
         }),
       ],
     ])
-    const message = answers.get(path)
+    const message = responses.get(path)
     return message === undefined
       ? new Promise(() => undefined)
       : Promise.resolve({ status: OK, message })
@@ -46,8 +46,8 @@ const SILENT: Channel = {
 
 test('a holder detects by its own clock that the lock may be lost, however long its member is silent', async () => {
   const timers = new ManualTimers()
-  const world = { ...SYSTEM_DEPENDENCIES, clock: timers, timers }
-  const cluster = new Cluster(new Caller(SILENT, world), 'test')
+  const dependencies = { ...SYSTEM_DEPENDENCIES, clock: timers, timers }
+  const cluster = new Cluster(new Caller(SILENT, dependencies), 'test')
   const { signal } = await new Promise<Held>((resolve, reject) => {
     const work = async (held: Held): Promise<void> => {
       resolve(held)

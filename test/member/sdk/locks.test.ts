@@ -47,7 +47,8 @@ test.each([
   ['LeaseKeepAlive', 4000],
 ])('the TTL of a lock counts from when %s was sent, not from its response', async (slow, endMs) => {
   const program = new Program()
-  program.meddle = (method, send) => (method === 'LeaseKeepAlive' ? new Promise(() => {}) : send())
+  program.intercept = (method, send) =>
+    method === 'LeaseKeepAlive' ? new Promise(() => {}) : send()
   program.once(slow, (send) => send().then((reply) => program.caller.pause(1500).then(() => reply)))
   const { outcome } = await holding(program, 'lock')
   await program.pass(endMs - 100)
@@ -117,10 +118,10 @@ test('a program that waits gets its turn after a long time, a lost lease and a t
   const holder = await holding(first, 'lock')
   const { terms, outcome } = await holding(second, 'lock')
   await first.pass(11_000)
-  second.meddle = async () => ({ status: NO_LEADER })
+  second.intercept = async () => ({ status: NO_LEADER })
   revokeNewest(second)
   await first.pass(15_000)
-  second.meddle = (_method, send) => send()
+  second.intercept = (_method, send) => send()
   await first.pass(1000)
   expect([terms.length, outcome, first.member.leases.list().length]).toEqual([0, {}, 2])
   holder.finish()
@@ -149,7 +150,7 @@ test.each(['lock', 'lead'] as const)(
 
 test('a lock waits a minute for the members of a new cluster, and no longer', async () => {
   const program = new Program()
-  program.meddle = async () => ({ status: LEASES_NEED_LEVEL })
+  program.intercept = async () => ({ status: LEASES_NEED_LEVEL })
   const { outcome } = await holding(program, 'lock')
   await program.pass(59_000)
   expect(outcome).toEqual({})

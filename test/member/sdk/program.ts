@@ -16,7 +16,7 @@ import { ApplyingMember } from '../etcd-api/applying-member.ts'
 export const LOST: Reply = { status: status('unavailable', 'the connection was lost') }
 
 /** Intercepts a call on its way to the member. `send` forwards it. */
-type Meddler = (method: string, send: () => Promise<Reply>) => Promise<Reply>
+type Interceptor = (method: string, send: () => Promise<Reply>) => Promise<Reply>
 
 export class Program {
   readonly member: ApplyingMember
@@ -24,7 +24,7 @@ export class Program {
   readonly cluster: ConnectedCluster
   /** The program's wall clock is this far ahead of the test's time. */
   skewMs = 0
-  meddle: Meddler = (_method, send) => send()
+  intercept: Interceptor = (_method, send) => send()
   /** Watches receive this many more messages, and then none until `disconnect`. */
   messagesLeft = Infinity
   readonly #watches = new Map<Listener, () => void>()
@@ -37,7 +37,7 @@ export class Program {
         return port.isClosed
       },
       call: (path, request, options) =>
-        this.meddle(path.split('/').at(-1)!, () => port.call(path, request, options)),
+        this.intercept(path.split('/').at(-1)!, () => port.call(path, request, options)),
       listen: (path, request, listener) => {
         const call = port.listen(path, request, {
           message: (bytes) => void (this.messagesLeft-- > 0 && listener.message(bytes)),
@@ -71,10 +71,10 @@ export class Program {
 
   /** Does `act` in place of the next call of this method. */
   once(name: string, act: (send: () => Promise<Reply>) => Promise<Reply>): void {
-    const before = this.meddle
-    this.meddle = (method, send) => {
+    const before = this.intercept
+    this.intercept = (method, send) => {
       if (method !== name) return before(method, send)
-      this.meddle = before
+      this.intercept = before
       return act(send)
     }
   }

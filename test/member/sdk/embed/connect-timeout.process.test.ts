@@ -11,7 +11,7 @@ import { ADDRESS_TIMEOUT_MS } from '../../../../lib/net/far-hosts.ts'
 import { connect } from '../../../../member/src/sdk/index.ts'
 import { freePorts } from '../../../support/free-ports.ts'
 
-const TELL = `
+const PRINT_TIMEOUT = `
   import { getDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
   import { isMainThread } from 'node:worker_threads'
   process.on('exit', () => {
@@ -24,7 +24,7 @@ test("a member's thread has a longer connection attempt timeout than its program
   const [client, peer, apiAddr] = await freePorts(3)
   const urls = { clientUrl: `http://127.0.0.1:${client}`, peerUrl: `http://127.0.0.1:${peer}` }
   const entry = new URL('../../../../member/src/sdk/index.ts', import.meta.url)
-  const preload = `--import=data:text/javascript,${encodeURIComponent(TELL)}`
+  const preload = `--import=data:text/javascript,${encodeURIComponent(PRINT_TIMEOUT)}`
   // A member's thread inherits no preload, so the program passes this one to it.
   const program = `
     import threads from 'node:worker_threads'
@@ -42,8 +42,8 @@ test("a member's thread has a longer connection attempt timeout than its program
     encoding: 'utf8',
     env: { ...process.env, NODE_OPTIONS: preload },
   })
-  const asked = ['-p', 'net.getDefaultAutoSelectFamilyAttemptTimeout().toString()']
-  const untouched = spawnSync(process.execPath, asked, { encoding: 'utf8' })
+  const args = ['-p', 'net.getDefaultAutoSelectFamilyAttemptTimeout().toString()']
+  const untouched = spawnSync(process.execPath, args, { encoding: 'utf8' })
   expect(stderr.trim().split('\n').toSorted()).toEqual([
     `member ${ADDRESS_TIMEOUT_MS}`,
     `program ${untouched.stdout.trim()}`,

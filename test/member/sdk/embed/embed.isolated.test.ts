@@ -64,21 +64,23 @@ test('a watch yields the current values and then every change, until its signal 
   const { member } = await emptied()
   await member.kv.put('jobs/1', 'a')
   const aborter = new AbortController()
-  const told: string[] = []
+  const received: string[] = []
   const options = { prefix: 'jobs/', isComplete: true, signal: aborter.signal }
   const watching = (async () => {
     for await (const change of member.watch(options)) {
-      told.push(`${change.type} ${change.key} ${change.type === 'put' ? change.entry.value : ''}`)
-      if (told.length === 1) {
+      received.push(
+        `${change.type} ${change.key} ${change.type === 'put' ? change.entry.value : ''}`,
+      )
+      if (received.length === 1) {
         await member.kv.put('jobs/2', 'b')
         await member.kv.put('other', 'c')
         await member.kv.delete('jobs/1')
       }
-      if (told.length === 3) aborter.abort()
+      if (received.length === 3) aborter.abort()
     }
   })()
   await expect(watching).rejects.toMatchObject({ name: 'AbortError' })
-  expect(told).toEqual(['put jobs/1 a', 'put jobs/2 b', 'delete jobs/1 '])
+  expect(received).toEqual(['put jobs/1 a', 'put jobs/2 b', 'delete jobs/1 '])
 })
 
 test('one program leads at a time, the next as soon as the first has ended, with a greater token', async () => {

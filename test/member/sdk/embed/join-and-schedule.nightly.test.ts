@@ -18,7 +18,7 @@ async function kill(child: ChildProcess): Promise<void> {
 
 test('joins survive kill -9, and no tick starts twice through kill -9 and SIGSTOP', async () => {
   const [first, ...others] = await settingsOf(3)
-  await using founder = await startMember({ ...first, initialCluster: undefined })
+  await using initialMember = await startMember({ ...first, initialCluster: undefined })
   const ticks: { readonly atMs: number; readonly token: number; readonly by: number }[] = []
   const start = (by: number): ChildProcess => {
     const settings = { ...others[by], initialCluster: undefined, join: first!.clientUrl }
@@ -34,7 +34,7 @@ test('joins survive kill -9, and no tick starts twice through kill -9 and SIGSTO
   const joinWithCrashes = async (by: number): Promise<ChildProcess> => {
     const { peerUrl, name } = others[by]!
     const entry = () =>
-      founder.state?.status.members.find(({ peerUrls }) => peerUrls[0] === peerUrl)
+      initialMember.state?.status.members.find(({ peerUrls }) => peerUrls[0] === peerUrl)
     for (const step of [{ peerUrls: [peerUrl] }, { name }, { role: 'voter' }]) {
       const child = start(by)
       await expect.poll(entry, PATIENT).toMatchObject(step)
@@ -45,7 +45,7 @@ test('joins survive kill -9, and no tick starts twice through kill -9 and SIGSTO
     return child
   }
   const children = await Promise.all([0, 1].map(joinWithCrashes))
-  expect(await founder.members()).toHaveLength(3)
+  expect(await initialMember.members()).toHaveLength(3)
 
   const faults = ['SIGSTOP', 'SIGKILL', 'SIGKILL', 'SIGSTOP'] as const
   for (const fault of faults) {
@@ -65,8 +65,8 @@ test('joins survive kill -9, and no tick starts twice through kill -9 and SIGSTO
   const dueCount = (times.at(-1)! - times[0]!) / 1000 + 1
   expect(dueCount - times.length).toBeLessThanOrEqual(faults.length + 2)
 
-  await founder.transferLeadership('n1')
-  await founder.leave({ timeoutMs: 30_000 })
+  await initialMember.transferLeadership('n1')
+  await initialMember.leave({ timeoutMs: 30_000 })
   const count = ticks.length
   await expect.poll(() => ticks.length, PATIENT).toBeGreaterThan(count + 1)
 }, 240_000)

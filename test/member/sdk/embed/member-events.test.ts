@@ -38,11 +38,11 @@ test('`change` is emitted exactly when role, term, leader, members or readiness 
     { ...usual, members: [] },
     { ...usual, isReady: false },
   ].flatMap((state) => [state, usual])
-  const told: MemberState[] = []
-  member.events.on('change', (state) => told.push(state))
+  const emitted: MemberState[] = []
+  member.events.on('change', (state) => emitted.push(state))
   const later = having({ revision: 99 })
   for (const state of [...states, later]) tell({ type: 'state', state })
-  expect([told, member.state]).toEqual([states, later])
+  expect([emitted, member.state]).toEqual([states, later])
 })
 
 test('a failed thread is reported once, with its first failure, and all waiting calls end', async () => {

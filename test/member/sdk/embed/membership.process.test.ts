@@ -49,13 +49,13 @@ async function holdLock(member: EmbeddedMember): Promise<void> {
 }
 
 test('a join continues after a crash, and a wiped voter returns only under a new id', async () => {
-  const founder = await alone('n1')
-  const endpoints = [String(founder.clientUrl)]
+  const initial = await alone('n1')
+  const endpoints = [String(initial.clientUrl)]
   const second = { ...(await alone('n2')), join: endpoints }
-  await using n1 = await startMember(founder)
+  await using n1 = await startMember(initial)
   await n1.kv.put('a', '1', SLOW)
   expect(await codeOf(n1.leave(SLOW))).toBe('MEMBERSHIP_UNSAFE')
-  expect(await codeOf(startMember({ ...second, apiAddr: founder.apiAddr }))).toBe('ADDRESS_IN_USE')
+  expect(await codeOf(startMember({ ...second, apiAddr: initial.apiAddr }))).toBe('ADDRESS_IN_USE')
 
   // A program that crashed right after registering leaves this behind.
   const caller = dial(endpoints, {})

@@ -21,8 +21,8 @@ test('without a membership file a program activates its rules, and needs credent
 test('the program of a survivor keeps its machine through a recovery', async () => {
   const { operated, cluster, start, ask, verified } = await scene(2)
   const pod = cluster.member('n1')
-  const founding = operated.document() as MembershipDocument
-  await operated.publish(founding)
+  const initial = operated.document() as MembershipDocument
+  await operated.publish(initial)
   for (const one of cluster.members) start(one)
   await Promise.all(cluster.members.map(verified))
   expect(await ask(pod, '/add')).toBe('1')
@@ -33,10 +33,10 @@ test('the program of a survivor keeps its machine through a recovery', async () 
     return status.state === 'parked' && status.lastIndex !== undefined
   })
   const recovery = { requestId: 'r1', survivor: 'n1', lastLogTerm, lastIndex }
-  const clusterId = recoveredClusterIdOf(founding.clusterId!, recovery)
+  const clusterId = recoveredClusterIdOf(initial.clusterId!, recovery)
   await operated.publish(operated.document({ phase: 'Recovering', recovery }))
   await operated.until(pod, 'in the new cluster', (status) => status.clusterId === clusterId)
-  const members = founding.members.slice(0, 1)
+  const members = initial.members.slice(0, 1)
   await operated.publish(operated.document({ phase: 'Running', clusterId, recovery, members }))
   await operated.until(pod, 'ready', ({ ready }) => ready)
   expect(await ask(pod, '/add')).toBe('2')

@@ -101,13 +101,13 @@ test('a cancelled call ends on both sides, and later responses to it are discard
   const { channel, served } = setUp()
   const aborter = new AbortController()
   const given = channel.call('/a/B', Buffer.from('x'), { signal: aborter.signal })
-  const told: string[] = []
-  const listener = { message: () => told.push('message'), ended: () => told.push('ended') }
-  const lasting = channel.listen('/a/C', Buffer.from('y'), listener)
+  const received: string[] = []
+  const listener = { message: () => received.push('message'), ended: () => received.push('ended') }
+  const stream = channel.listen('/a/C', Buffer.from('y'), listener)
   await setImmediate()
   aborter.abort()
-  lasting.cancel()
-  lasting.cancel()
+  stream.cancel()
+  stream.cancel()
   expect((await given).status.code).toBe(CODES.canceled)
   await setImmediate()
   expect(served.map(({ heard }) => heard)).toEqual([
@@ -116,7 +116,7 @@ test('a cancelled call ends on both sides, and later responses to it are discard
   ])
   for (const { call } of served) call.end(OK, reply('late'))
   await setImmediate()
-  expect(told).toEqual([])
+  expect(received).toEqual([])
 })
 
 test.each([
@@ -146,9 +146,9 @@ test('neither side, nor a long-lived signal, retains a finished call', async () 
   // This is a separate function, so that its variables do not keep the objects alive.
   const call = async (path: string): Promise<void> => {
     const listener = hold({ message: () => undefined, ended: () => undefined })
-    const lasting = channel.listen(path, Buffer.from('x'), listener)
+    const stream = channel.listen(path, Buffer.from('x'), listener)
     await channel.call('/once', Buffer.from('x'), { signal })
-    lasting.cancel()
+    stream.cancel()
     await setImmediate()
     for (const one of served.splice(0)) hold(one.call)
   }
@@ -162,20 +162,20 @@ test('neither side, nor a long-lived signal, retains a finished call', async () 
 test('a slow reader pauses the member, and gets the remaining messages when it resumes', async () => {
   const { channel, served } = setUp()
   const read: string[] = []
-  const lasting = channel.listen('/a/B', Buffer.from('x'), {
+  const stream = channel.listen('/a/B', Buffer.from('x'), {
     message: (bytes) => read.push(Buffer.from(bytes).toString()),
     ended: () => read.push('ended'),
   })
   await setImmediate()
   const [{ call, heard }] = served as [Served]
-  lasting.flow(false)
+  stream.flow(false)
   let sent = 0
   while (call.send(reply(`${++sent}`)) && sent < 1000);
   await setImmediate()
-  lasting.flow(false)
+  stream.flow(false)
   await setImmediate()
   expect([sent, heard.includes('ready')]).toEqual([16, false])
-  lasting.flow(true)
+  stream.flow(true)
   await setImmediate()
   // The whole window is available again, and no more than that.
   for (let i = 0; i < 50; i++) {
@@ -183,7 +183,7 @@ test('a slow reader pauses the member, and gets the remaining messages when it r
     await setImmediate()
   }
   expect(heard.filter((event) => event === 'ready')).toEqual(['ready'])
-  lasting.flow(false)
+  stream.flow(false)
   while (call.send(reply(`${++sent}`)) && sent < 1000);
   expect(sent).toBe(16 + 50 + 16)
   call.end(OK)
@@ -231,10 +231,10 @@ test('a write in flight when the member fails has an unknown outcome, and a late
 test("a member's error reaches the program unchanged, except for details that cannot be cloned", () => {
   const details = { field: 'name', file: undefined, retry: () => 1 }
   const error = new RaftbaseError('DATA_DIR_LOCKED', 'in use', { details })
-  const told = deserializeError(structuredClone(serializeError(error)))
-  expect(told).toBeInstanceOf(RaftbaseError)
-  expect(told).toMatchObject({ code: 'DATA_DIR_LOCKED', message: 'in use' })
-  expect((told as RaftbaseError).details).toEqual({ field: 'name' })
+  const received = deserializeError(structuredClone(serializeError(error)))
+  expect(received).toBeInstanceOf(RaftbaseError)
+  expect(received).toMatchObject({ code: 'DATA_DIR_LOCKED', message: 'in use' })
+  expect((received as RaftbaseError).details).toEqual({ field: 'name' })
   const bug = new TypeError('x is not a function')
   const { message, stack } = bug
   // The stack trace is that of the other thread.

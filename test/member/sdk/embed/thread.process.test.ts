@@ -41,10 +41,10 @@ test('a terminated thread fails closed, watches and calls, and frees its ports a
 test("the system's error crosses to the program as the cause, even if causes are circular", () => {
   const cause = Object.assign(new Error('i/o error'), { code: 'EIO' })
   cause.cause = cause
-  const told = structuredClone(
+  const serialized = structuredClone(
     serializeError(new RaftbaseError('DISK_FAILED', 'failed', { cause })),
   )
-  expect(deserializeError(told).cause).toMatchObject({ code: 'EIO', message: 'i/o error' })
+  expect(deserializeError(serialized).cause).toMatchObject({ code: 'EIO', message: 'i/o error' })
 })
 
 test.each<{ codes: ErrorCode[]; outcome: string; waitMs?: number; signal?: AbortSignal }>([

@@ -42,15 +42,15 @@ async function measure(what: string, count: number, propose: (n: number) => Prom
 test('a million commands of 1 KB pass through 64 MiB, each once, while leaders are killed', async () => {
   const { cluster, client } = await start([`-quota-backend-bytes=${64 * 2 ** 20}`])
   const machines = [await client.machine(COUNTER), await client.machine(COUNTER)]
-  const told = new Uint8Array(MILLION)
+  const resultCounts = new Uint8Array(MILLION)
   await measure('1 KB with failovers', MILLION, async (n) => {
-    told[(await machines[n % 2]!.propose(PADDING, PATIENT)) - 1]!++
+    resultCounts[(await machines[n % 2]!.propose(PADDING, PATIENT)) - 1]!++
     if (n % 200_000 !== 100_000) return
     const leader = await cluster.agreedLeader()
     await cluster.kill(leader)
     cluster.start(leader)
   })
-  expect(told.findIndex((times) => times !== 1)).toBe(-1)
+  expect(resultCounts.findIndex((times) => times !== 1)).toBe(-1)
   machines.push(await client.machine(COUNTER))
   for (const machine of machines) expect(await machine.read(({ count }) => count)).toBe(MILLION)
 })

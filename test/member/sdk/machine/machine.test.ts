@@ -26,7 +26,7 @@ function open({ caller, cluster }: Program, snapshotEvery = 1000, version = 1) {
   return Machine.open(caller, cluster.kv, list(version), { snapshotEvery })
 }
 
-function shown(state: ReadonlySet<string>): string {
+function joined(state: ReadonlySet<string>): string {
   return [...state].join(' ')
 }
 
@@ -45,7 +45,7 @@ describe.each([1, 2])('in format %i', (level) => {
     expect(outcome).toEqual({})
     program.disconnect()
     await program.pass(500)
-    expect([outcome, await machine.read(shown)]).toEqual([{ value: 2 }, '0a1 1b1'])
+    expect([outcome, await machine.read(joined)]).toEqual([{ value: 2 }, '0a1 1b1'])
     await program.pass(5000)
     expect(program.member.timers.count).toBe(0)
   })
@@ -80,9 +80,9 @@ describe.each([1, 2])('in format %i', (level) => {
     await program.pass(0)
     program.messagesLeft = 0
     await other.propose('b')
-    const late = outcomeOf(machine.read(shown))
+    const late = outcomeOf(machine.read(joined))
     await program.pass(10_000)
-    const second = outcomeOf(machine.read(shown))
+    const second = outcomeOf(machine.read(joined))
     program.disconnect()
     await program.pass(500)
     expect([late, second]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, { value: '0a1 1b1' }])
@@ -102,7 +102,7 @@ describe.each([1, 2])('in format %i', (level) => {
         program.member.compact()
         program.disconnect()
         await program.pass(500)
-        expect(await machine.read(shown)).toBe(await other.read(shown))
+        expect(await machine.read(joined)).toBe(await other.read(joined))
       }
       expect(await machine.read(({ size }) => size)).toBe(12)
     },
@@ -117,7 +117,7 @@ describe.each([1, 2])('in format %i', (level) => {
     await program.pass(0)
     const later = await open(program, 1000, 3)
     await later.propose('e')
-    expect(await later.read(shown)).toBe('0a1 1b3 2c3 3d3 4e3')
+    expect(await later.read(joined)).toBe('0a1 1b3 2c3 3d3 4e3')
     await expect(open(program, 1000, 2)).rejects.toMatchObject({ code: 'LEVEL_UNSUPPORTED' })
   })
 
@@ -130,7 +130,7 @@ describe.each([1, 2])('in format %i', (level) => {
       const start = () =>
         Machine.open(program.caller, program.cluster.kv, definition, { snapshotEvery: 2 })
       const machines = [await start(), await start()]
-      program.meddle = async (_method, send) => {
+      program.intercept = async (_method, send) => {
         const fate = prng.next(12)
         if (fate === 0) return LOST
         if (fate === 1) await program.caller.pause(3000)
@@ -142,12 +142,12 @@ describe.each([1, 2])('in format %i', (level) => {
         outcomes.push(outcomeOf(machines[i % 2]!.propose('x', { timeoutMs: 60_000 })))
         await program.pass(700)
       }
-      program.meddle = (_method, send) => send()
+      program.intercept = (_method, send) => send()
       await program.pass(5000)
       expect(outcomes.filter((outcome) => !('value' in outcome))).toEqual([])
       // Only a snapshot can give this machine the first element.
       machines.push(await open(program))
-      const states = await Promise.all(machines.map((machine) => machine.read(shown)))
+      const states = await Promise.all(machines.map((machine) => machine.read(joined)))
       expect([new Set(states).size, states[0]!.split(' ').length]).toEqual([1, 17])
     },
   )
@@ -174,7 +174,7 @@ describe.each([1, 2])('in format %i', (level) => {
     program.messagesLeft = 0
     const outcomes = [outcomeOf(machine.propose('b'))]
     await program.pass(0)
-    outcomes.push(outcomeOf(machine.read(shown)))
+    outcomes.push(outcomeOf(machine.read(joined)))
     await program.pass(0)
     machine.close()
     await program.pass(0)
@@ -186,12 +186,12 @@ describe.each([1, 2])('in format %i', (level) => {
 
 test('each missing machine is reported once, even after a scan that failed or was skipped', async () => {
   const program = new Program()
-  const told: string[] = []
+  const reported: string[] = []
   let isInterested = false
   const machines = new MissingMachines(program.caller, {
     isInterested: () => isInterested,
-    missing: (name) => told.push(name),
-    scanFailed: () => told.push('failed'),
+    missing: (name) => reported.push(name),
+    scanFailed: () => reported.push('failed'),
   })
   const outcome = outcomeOf(machines.run())
   machines.opened('b')
@@ -205,5 +205,5 @@ test('each missing machine is reported once, even after a scan that failed or wa
   await program.pass(5000)
   machines.stop()
   await program.pass(0)
-  expect([told, 'value' in outcome]).toEqual([['failed', 'a', 'a0', 'c'], true])
+  expect([reported, 'value' in outcome]).toEqual([['failed', 'a', 'a0', 'c'], true])
 })

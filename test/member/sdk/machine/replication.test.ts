@@ -95,17 +95,17 @@ test('commands are applied once while members restart under their proposers', as
   const cluster = connect({ endpoints: settings.map(({ clientUrl }) => String(clientUrl)) })
   onTestFinished(() => cluster.close())
   const machine = await cluster.machine(stock(1000))
-  const told: number[] = []
+  const results: number[] = []
   const restarts = (async () => {
     for (const i of [0, 1]) {
       await members[i]!.close()
       members[i] = await startMember(settings[i])
     }
   })()
-  for (let i = 0; i < 200; i++) told.push(await machine.propose({ buyer: 'x' }))
+  for (let i = 0; i < 200; i++) results.push(await machine.propose({ buyer: 'x' }))
   await restarts
-  expect(told).toEqual(told.map((_, i) => 999 - i))
-  expect(await machine.read((state) => state.buyers.length)).toBe(told.length)
+  expect(results).toEqual(results.map((_, i) => 999 - i))
+  expect(await machine.read((state) => state.buyers.length)).toBe(results.length)
   machine.close()
 })
 
