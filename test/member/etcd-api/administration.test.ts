@@ -1,4 +1,5 @@
-// What a member tells those who look after it, field by field, and why leadership did not go where it was sent.
+// Tests the status and member list of the etcd API field by field, and the errors of a failed
+// leadership transfer.
 
 import { expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
@@ -25,7 +26,9 @@ interface Answer {
   readonly message: Uint8Array
 }
 
-/** Asks a member with this status, which hands leadership over as `transferLeader` does. */
+/**
+ * Calls a method on a member that has this status and transfers leadership with `transferLeader`.
+ */
 function ask(
   path: string,
   status: Partial<NodeStatus>,
@@ -67,7 +70,7 @@ function ask(
   })
 }
 
-test('each figure of the status is the one of its name', async () => {
+test('every numeric field of the status has the corresponding value', async () => {
   const path = '/etcdserverpb.Maintenance/Status'
   const figures = { committed: 9, applied: 8, lastIndex: 7, term: 6, revision: 5 }
   const sizes = { stateBytes: 30_000, quotaUsedBytes: 20_000, quotaBytes: 40_000 }
@@ -123,14 +126,17 @@ test.each<[ErrorCode, bigint, string]>([
   ['NOT_READY', 0xa2n, '9 etcdserver: bad leader transferee: that member does not answer'],
   ['INVALID_ARGUMENT', 0xa2n, '9 etcdserver: bad leader transferee'],
   ['TIMEOUT', 0xa2n, '14 etcdserver: request timed out'],
-  // A learner: nobody is asked.
+  // The target is a learner, so no transfer is attempted.
   ['INTERNAL', 0xa3n, '9 etcdserver: bad leader transferee'],
-])('a hand-over that ends with %s, to %d, is answered with %s', async (code, targetID, said) => {
-  const { ending } = await ask(
-    '/etcdserverpb.Maintenance/MoveLeader',
-    {},
-    encodeMoveLeaderRequest({ targetID }),
-    () => Promise.reject(new RaftbaseError(code, 'x')),
-  )
-  expect(`${ending.code} ${ending.message}`).toBe(said)
-})
+])(
+  'a leadership transfer that fails with %s for target %d returns %s',
+  async (code, targetID, said) => {
+    const { ending } = await ask(
+      '/etcdserverpb.Maintenance/MoveLeader',
+      {},
+      encodeMoveLeaderRequest({ targetID }),
+      () => Promise.reject(new RaftbaseError(code, 'x')),
+    )
+    expect(`${ending.code} ${ending.message}`).toBe(said)
+  },
+)

@@ -1,5 +1,5 @@
-// etcd's services over a real state, without Raft: a write is applied at once. The test says what the member has not heard of
-// yet, and when its reads are confirmed.
+// Serves etcd's services from a real state machine without Raft, so a write is applied immediately.
+// The test controls which writes the member has not seen yet and when its reads are confirmed.
 
 import { setImmediate } from 'node:timers/promises'
 import { systemClock } from '../../../lib/clock.ts'
@@ -42,9 +42,12 @@ export class ApplyingMember {
   clusterId = 'c1'
   leader: string | undefined = this.memberId
   term = 1
-  /** Acknowledged by another member: applied here before the next write or confirmed read. */
+  /**
+   * Writes that another member has acknowledged. They are applied here before the next write or
+   * confirmed read.
+   */
   readonly behind: RequestBody[] = []
-  /** Reads and questions about leases are answered after it. */
+  /** Reads and lease queries wait for this promise. */
   #confirmation = Promise.resolve()
 
   readonly requests = {
@@ -115,7 +118,7 @@ export class ApplyingMember {
     return { alarms: [] }
   }
 
-  /** Returns the revision after it. */
+  /** Applies the request and returns the resulting revision. */
   apply(request: RequestBody): number {
     const { outcome } = this.#write(request, OWN_WORK)
     if (outcome.type === 'refused') throw new Error(`${request.type}: ${outcome.reason}`)
@@ -130,14 +133,14 @@ export class ApplyingMember {
     return this.apply({ type: 'deleteRange', key: Buffer.from(key) })
   }
 
-  /** Returns its id as the state has it. */
+  /** Grants a lease and returns its ID in the state machine's format. */
   grant(number: number): string {
     const id = number.toString(16).padStart(16, '0')
     this.apply({ type: 'leaseGrant', id, ttlSeconds: 900 })
     return id
   }
 
-  /** Everything before the latest revision. */
+  /** Compacts everything before the latest revision. */
   compact(): void {
     this.apply({ type: 'compaction', revision: this.store.revision })
   }
@@ -153,12 +156,15 @@ export class ApplyingMember {
     return resolve
   }
 
-  /** A call whose client keeps up until `isReady` is set to false. `user` is the name in its certificate. */
+  /**
+   * Opens a call whose client keeps up until `isReady` is set to false. `user` is the common name
+   * of the client's certificate.
+   */
   open(path: string, { user, hasleader }: { user?: string; hasleader?: string } = {}) {
     const client = {
       isReady: true,
       messages: [] as Uint8Array[],
-      /** Its code and its sentence, once it has ended. */
+      /** The status code and message, once the call has ended. */
       ending: undefined as string | undefined,
     }
     const send = (message: Uint8Array): boolean =>
@@ -176,7 +182,7 @@ export class ApplyingMember {
     return Object.assign(client, { handler })
   }
 
-  /** Sends one message, and lets the member do what it can. */
+  /** Sends one message and gives the member one event loop turn to handle it. */
   async ask(path: string, request: Uint8Array, user?: string) {
     const client = this.open(path, user === undefined ? {} : { user })
     client.handler.message(request)

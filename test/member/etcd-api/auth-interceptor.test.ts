@@ -1,4 +1,4 @@
-// A call at a member that is behind: it waits until the member has caught up, and is judged then.
+// A call to a lagging member waits until the member has caught up, and is then authorized.
 
 import { createSecretKey } from 'node:crypto'
 import { expect, test } from 'vitest'
@@ -63,7 +63,7 @@ function scene({ hasJwt = false } = {}) {
   return { clock, logIn, add, read, budget, heard, arrive, caughtUp: () => access.catchUp() }
 }
 
-test('a user who was added at another member is served, with the messages that came meanwhile', async () => {
+test('a user added on another member is served, including the messages that arrived during the wait', async () => {
   const { add, read, heard, arrive, caughtUp } = scene()
   const call = arrive('new')
   for (const length of [1, 2]) call.message(new Uint8Array(length))
@@ -75,7 +75,7 @@ test('a user who was added at another member is served, with the messages that c
   expect(heard).toEqual(['1 bytes', '2 bytes', 'half closed'])
 })
 
-test('strangers share one read, and are refused also when it fails', async () => {
+test('unknown users share one read, and are refused even if it fails', async () => {
   const { read, heard, arrive, caughtUp } = scene()
   for (let count = 0; count < 100; count++) arrive('stranger').message(new Uint8Array(1))
   read.reject(new Error('no majority'))
@@ -92,7 +92,7 @@ test('a method that the table does not know needs root (X1)', async () => {
   expect(heard).toEqual(['etcdserver: user name not found'])
 })
 
-test('what waits has a bound, and gives its budget back', () => {
+test('the messages of waiting calls are bounded, and their budget is released', () => {
   const { budget, heard, arrive } = scene()
   const [gone, greedy] = [arrive('stranger'), arrive('stranger')]
   gone.message(new Uint8Array(5000))

@@ -1,4 +1,5 @@
-// Options of a call together, and calls that overlap: watchers of a slow client, ranges in pieces, elections, costly reads.
+// Tests combined options and overlapping calls: watchers of a slow client, streamed ranges,
+// elections and costly reads.
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
@@ -31,7 +32,7 @@ describe('watchers of one call', () => {
   )
 
   test.each([1, 2, 3])(
-    'each hear their own events once, and no progress before them, however their client reads (seed %d)',
+    'each get their events once, and no progress notification ahead of them, however the client reads (seed %d)',
     async (seed) => {
       const [member, prng] = [new ApplyingMember(), new SeededPrng(seed)]
       const client = member.open(WATCH)
@@ -70,13 +71,13 @@ describe('watchers of one call', () => {
     },
   )
 
-  test('get ids that none of them has chosen', () => {
+  test('are assigned IDs that the client has not chosen', () => {
     const client = new ApplyingMember().open(WATCH)
     for (const watchId of [1n, 2n, 0n, 0n, 4n, 0n]) client.handler.message(creation({ watchId }))
     expect(heardBy(client).map(({ watchId }) => watchId)).toEqual([1n, 2n, 0n, 3n, 4n, 5n])
   })
 
-  test('may be asked much by a client that is often behind, and tell progress once for each time', () => {
+  test('get one progress notification for all the requests made while the client was behind', () => {
     const client = new ApplyingMember().open(WATCH)
     client.isReady = false
     client.handler.message(creation())
@@ -90,7 +91,7 @@ describe('watchers of one call', () => {
     expect([heardBy(client), client.ending]).toEqual([[], undefined])
   })
 
-  test('hear of their progress after each silent interval, if they have asked for it', () => {
+  test('get a progress notification after each idle interval if they requested it', () => {
     const member = new ApplyingMember()
     member.server.start()
     const client = member.open(WATCH)
@@ -111,7 +112,7 @@ describe('watchers of one call', () => {
     expect(told).toEqual([[2n], [0n, 2n], [0n], [2n], [0n, 2n]])
   })
 
-  test('get every fragment under their own id, with the values before counted in', () => {
+  test('get every fragment under their own ID, and previous values count towards its size', () => {
     const member = new ApplyingMember()
     for (let i = 0; i < 5; i++) member.put(`a${i}`, 'x'.repeat(200_000))
     const clients = [true, true, false].map((fragment) => {
@@ -131,9 +132,9 @@ describe('watchers of one call', () => {
   })
 })
 
-test('a range in pieces says what the range says, with any limit, at any revision', async () => {
+test('RangeStream returns the same as Range, with any limit and at any revision', async () => {
   const member = new ApplyingMember()
-  // Each key is the beginning of the next, which follows it at once.
+  // Each key is a prefix of the next, which is its immediate successor.
   for (let i = 0; i < 300; i++) member.put('a'.padEnd(i + 1, '\0'), 'old')
   const old = BigInt(member.store.revision)
   member.delete('a')
@@ -166,7 +167,7 @@ describe('an election', () => {
     return { member, campaign }
   }
 
-  test('is neither changed nor ended with the key of an earlier term of the same lease', async () => {
+  test('ignores Proclaim and Resign with the key of an earlier term of the same lease', async () => {
     const { member, campaign } = scene()
     const { leader } = election.decodeCampaignResponse((await campaign(1n)).messages[0]!)
     const resignation = election.encodeResignRequest({ leader })
@@ -178,7 +179,7 @@ describe('an election', () => {
     expect(text(member.store.get(leader!.key)!.value)).toBe('second')
   })
 
-  test('keeps the place and the lease of a candidate who asks again or says something new', async () => {
+  test('keeps the position and lease of a candidate that campaigns again or changes its value', async () => {
     const { member, campaign } = scene()
     await campaign(1n)
     const [second, third] = [await campaign(2n), await campaign(3n)]
@@ -194,7 +195,7 @@ describe('an election', () => {
     expect(third.ending).toBe('0')
   })
 
-  test('is not won with a key that was removed and made anew behind another', async () => {
+  test('is not won with a key that was deleted and recreated behind another candidate', async () => {
     const { member, campaign } = scene()
     await campaign(1n)
     const second = await campaign(2n)
@@ -209,7 +210,7 @@ describe('an election', () => {
   test.each([
     [false, ['first', 'second', 'third', 'next']],
     [true, ['first', 'next']],
-  ])('is told to a slow observer, also after a compaction (%s)', async (compacts, expected) => {
+  ])('is reported to a slow observer, also after a compaction (%s)', async (compacts, expected) => {
     const { member } = scene()
     member.put('a/1', 'first')
     const client = member.open(path('Observe'))
@@ -235,7 +236,7 @@ function* work(fails: boolean): Generator<void, string> {
   return 'done'
 }
 
-test('costly reads go on after any number of them have failed or were given up', async () => {
+test('costly reads continue after any number of them have failed or been aborted', async () => {
   const timers = new ManualTimers()
   const reads = new CostlyReads({ clock: timers, timers, requestTimeoutMs: 1000 })
   const { signal } = new AbortController()
@@ -253,7 +254,7 @@ test('costly reads go on after any number of them have failed or were given up',
   }
 })
 
-test('a client that has spoken has its whole interval and its whole timeout again, each time', () => {
+test('any data from a client restarts both the ping interval and the ping timeout', () => {
   const socket = { bytesRead: 0 }
   const pings = new Pings(socket, { intervalMs: 3, timeoutMs: 2, spacingMs: 0 })
   const afterWord = (tickCount: number): string => {
@@ -263,7 +264,7 @@ test('a client that has spoken has its whole interval and its whole timeout agai
   expect([3, 5, 5, 6].map(afterWord)).toEqual(['...', '...ping.', '...ping.', '...ping.cut'])
 })
 
-test('pings count as a flood only between two looks', () => {
+test('pings count as a flood only between two periodic checks', () => {
   const pings = new Pings({}, { intervalMs: 0, timeoutMs: 0, spacingMs: 0 })
   const isSentAway = [600, 600, 1001].map((count) => {
     pings.check()

@@ -1,4 +1,5 @@
-// Clients of HTTP/2 that stop half-way, claim too much or have nothing to say: each ends in time, and alone.
+// Tests HTTP/2 clients that stall, declare too large a length or stay idle. Each is cut off in time
+// without affecting the others.
 
 import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
@@ -29,7 +30,7 @@ import {
 } from '../../support/http2-frames.ts'
 
 const PATH = '/test/Call'
-/** Of a busy machine. */
+/** The timeout allows for a busy machine. */
 const PATIENT = { timeout: 20_000 }
 const limits = {
   messageBytesMax: 1000,
@@ -42,7 +43,7 @@ const limits = {
 
 const UNUSED = { log: { error() {}, debug() {} } }
 
-/** Everything that was sent before has been read. */
+/** Resolves when the server has read everything that was sent before. */
 function settled(session: ClientHttp2Session): Promise<void> {
   return new Promise((resolve) => void session.ping(() => resolve()))
 }
@@ -52,13 +53,13 @@ type Options = Omit<ConstructorParameters<typeof NodeConnection>[1], 'log' | 'on
   readonly onClose: () => void
 }
 
-/** That of Node.js, and our own. */
+/** The HTTP/2 implementation of Node.js, and our own. */
 const KINDS: readonly (readonly [string, (socket: Socket, options: Options) => Connection])[] = [
   ['Node.js', (socket, options) => new NodeConnection(socket, { ...UNUSED, ...options })],
   ['raftbase', (socket, options) => new OwnConnection(socket, { ...UNUSED, ...options })],
 ]
 
-/** Sends back what it gets. */
+/** Echoes the request message. */
 const echo: Accept = (call) => ({
   needsMessage: false,
   message(bytes) {
@@ -70,7 +71,7 @@ const echo: Accept = (call) => ({
 })
 
 describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
-  /** A server whose calls have no end of their own, unless `accept` gives them one. */
+  /** Starts a server whose calls never end, unless `accept` ends them. */
   async function serve(accept?: Accept, changed: Partial<typeof limits> = {}) {
     const connections: Connection[] = []
     const messages: Uint8Array[] = []
@@ -107,7 +108,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     ['says nothing', Buffer.alloc(0)],
     ['breaks off in a length', Buffer.from([0, 0, 0])],
     ['breaks off in a message', Buffer.from([0, 0, 0, 1, 0, 1])],
-  ])('a call that %s has until the second look', async (_what, sent) => {
+  ])('a call that %s times out at the second periodic check', async (_what, sent) => {
     const { client, messages, look } = await serve()
     const call = client.open(PATH)
     call.stream.write(sent)
@@ -123,7 +124,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     expect(messages).toEqual([])
   })
 
-  test('a message has its time from its own beginning, whatever became of those before it', async () => {
+  test('the timeout of a message starts at its own first byte, regardless of earlier messages', async () => {
     const { client, messages, look } = await serve()
     const call = client.open(PATH)
     for (let round = 1; round <= 3; round++) {
@@ -137,7 +138,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     expect(call.ending).toBeUndefined()
   })
 
-  test('half messages share one budget, and give it back however their calls end (X3, X5)', async () => {
+  test('partial messages share one budget, and release it however their calls end (X3, X5)', async () => {
     const budget = new ByteBudget(10_000)
     const { client, look } = await serve(echo, { budget, messageBytesMax: 9000, callsMax: 10 })
     const message = prefixed(Buffer.alloc(8000))
@@ -165,7 +166,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     }
   })
 
-  test('a call that its client has broken off can still be ended', async () => {
+  test('a call that its client has aborted can still be ended', async () => {
     const closed = Promise.withResolvers<void>()
     let unfinished = 0
     const { client } = await serve((call) => ({
@@ -185,7 +186,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     expect(unfinished).toBe(0)
   })
 
-  test('a length that is too large is refused before any of it has come', async () => {
+  test('a length that is too large is refused before the message arrives', async () => {
     const { client } = await serve()
     const call = client.open(PATH)
     call.stream.write(Buffer.from([0, 0xff, 0xff, 0xff, 0xff]))
@@ -205,7 +206,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     await expect.poll(() => messages.map((message) => [...message])).toEqual([[7]])
   })
 
-  test('a connection without calls is closed after its last look', async () => {
+  test('a connection without calls is closed after the maximum number of idle checks', async () => {
     const { client, look } = await serve()
     for (let looks = 0; looks < limits.idleChecksMax; looks++) look()
     await new Promise((resolve) => void setTimeout(resolve, 50))
@@ -214,7 +215,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     await once(client.session, 'close')
   })
 
-  test('a client is sent away for more than a hundred pings without a call', async () => {
+  test('a client gets GOAWAY after more than a hundred pings without a call', async () => {
     const { client } = await serve(echo)
     const reasons: string[] = []
     client.session.on('goaway', (_code, _last, reason) => reasons.push(String(reason)))
@@ -224,7 +225,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     await expect.poll(() => reasons[0], PATIENT).toBe('too_many_pings')
   })
 
-  test('pings keep a connection, and between calls there may be as many as a client likes', async () => {
+  test('pings keep a connection open, and each call resets the ping count', async () => {
     const { client, look, ends } = await serve(echo)
     for (let round = 0; round < 3; round++) {
       expect(await client.ask(PATH, Uint8Array.of(round))).toMatchObject({
@@ -239,13 +240,13 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     }
     await settled(client.session)
     expect(client.session.closed).toBe(false)
-    // Nothing of its calls is left that would hold it.
+    // No state from its calls remains that would keep the connection open.
     for (let looks = 0; looks <= limits.idleChecksMax; looks++) look()
     await once(client.session, 'close')
     await expect.poll(ends, PATIENT).toBe(1)
   })
 
-  test('a client that does not read is waited for, and told the rest when it does', async () => {
+  test('a client that does not read causes backpressure, and gets the rest when it reads again', async () => {
     const size = 100_000
     let sent = 0
     let isPaused = false
@@ -296,7 +297,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     expect([codes, heard]).toEqual([[0, 8, 13], [messageBytesMax]])
   })
 
-  test('what cannot be read is refused, and the end of a call told, once', async () => {
+  test('an unreadable message is refused, and the handler is notified once when a call ends', async () => {
     let closed = 0
     const { client } = await serve(() => ({
       needsMessage: false,
@@ -323,13 +324,13 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
   })
 })
 
-test('clients of ours are told what has certainly not happened, others need not know', () => {
+test('a trailer tells raftbase clients that a request was definitely not applied', () => {
   const late = status('deadlineExceeded', 'late')
   expect(trailersOf(late)).toEqual({ 'grpc-status': '4', 'grpc-message': 'late' })
   expect(trailersOf({ ...late, isUndone: true })).toMatchObject({ 'raftbase-undone': 'true' })
 })
 
-test('fields of an answer that its client did not wait for are no fields that it remembers', async () => {
+test('the headers of a response to a cancelled call do not enter the HPACK table', async () => {
   const client = new FrameClient()
   const connection = new OwnConnection(client.server, {
     ...UNUSED,

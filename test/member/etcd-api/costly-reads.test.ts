@@ -1,5 +1,5 @@
-// Costly reads leave the event loop to others (X12). The clock stands still and the test turns the loop, so that every verdict
-// is about order and none about time.
+// Costly reads yield the event loop to other calls (X12). The clock is frozen and the test advances
+// the loop, so every assertion is about order and none about time.
 
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
@@ -66,7 +66,7 @@ function served() {
   return { ...lone, admission, turn, ask }
 }
 
-test('a key, a page and a count of the present are answered at once; reads that look at many keys are not', () => {
+test('a single key, a page and a current count return immediately, but reads of many keys do not', () => {
   const { ask, turn, admission } = served()
   const cheap = [{ rangeEnd: Buffer.alloc(0) }, { limit: 500n }, { countOnly: true }]
   for (const fields of cheap) expect(ask(range, read(fields)).codes).toEqual([0])
@@ -86,7 +86,7 @@ test('a key, a page and a count of the present are answered at once; reads that 
   expect([calls.flatMap(({ codes }) => codes), admission.places]).toEqual([[0, 0, 0, 0, 0], 0])
 })
 
-test('an event and a notice of progress overtake a large read, which stays at its revision', () => {
+test('an event and a progress notification overtake a large read, which stays at its revision', () => {
   const { ask, turn, store, tellWatchers } = served()
   const value = watches.newWatchCreateRequest({ key: ALL.key })
   const watcher = ask(
@@ -114,7 +114,7 @@ test('an event and a notice of progress overtake a large read, which stays at it
   expect([header, responses.at(-1)!.response!.value]).toMatchObject([{ revision }, { count: KEYS }])
 })
 
-test('a few run at once, a bounded line waits for a bounded time, and the rest is refused', () => {
+test('a few costly reads run at once, a bounded queue waits for a bounded time, and the rest are refused', () => {
   const { services, timers, turn } = served()
   let begun = 0
   function* endless(): Generator<void, void> {
@@ -135,7 +135,7 @@ test('a few run at once, a bounded line waits for a bounded time, and the rest i
   ])
 })
 
-test('a read whose client has gone keeps no old versions', () => {
+test('a read whose client has disconnected keeps no old versions', () => {
   const { ask, turn, store } = served()
   const { handler, codes } = ask(txn, SORTS)
   turn()
@@ -177,12 +177,12 @@ test.each([
   expect([codes, timers.count, admission.places]).toEqual([after, 0, 0])
 })
 
-test('a long answer as JSON leaves a piece a turn while its client reads, with the text of the whole (X4)', () => {
+test('a large JSON response is sent one chunk per turn while its client reads, and its text is unchanged (X4)', () => {
   const { ask, turn, services } = served()
   const whole = ask(range, read())
   const [body, answer] = [new PassThrough(), new PassThrough()]
   const pieces: string[] = []
-  // Only the first piece finds the client behind.
+  // Only the first chunk meets backpressure.
   const write = (piece: string): boolean => pieces.push(piece) > 1
   Object.assign(answer, { write, end: write })
   const route = routeOf({ method: 'POST', path: '/v3/kv/range' })!

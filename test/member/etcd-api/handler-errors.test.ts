@@ -1,4 +1,4 @@
-// A bug behind a call of etcd's services: whichever HTTP/2 carries it, it costs that call alone.
+// A bug in the handler of an etcd API call fails only that call, on both HTTP/2 implementations.
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -35,7 +35,7 @@ const CASES = Object.keys(KINDS).flatMap((kind) =>
 )
 
 test.each(CASES)(
-  'on HTTP/2 of $kind an error in `$name` ends its call, with a line in the log, and no other',
+  'on HTTP/2 of $kind, an error in `$name` is logged and ends only its own call',
   async ({ kind, name }) => {
     const bug = new Error('a bug')
     const errors: unknown[] = []

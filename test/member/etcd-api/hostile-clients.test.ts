@@ -1,5 +1,5 @@
-// Clients that flood a connection, never end their headers or fall silent, on both kinds of HTTP/2. The sockets are real, and
-// the server's time moves only when a test moves it.
+// Tests clients that flood a connection, never finish their headers or fall silent, on both HTTP/2
+// implementations. The sockets are real, but only the test advances the server's clock.
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
@@ -72,7 +72,7 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
   })
   let heard = Buffer.alloc(0)
   client.on('data', (chunk: Buffer) => (heard = Buffer.concat([heard, chunk])))
-  /** The payloads of the server's pings, or of its answers to pings. */
+  /** Returns the payloads of the server's pings, or of its ping acknowledgements. */
   const pingsWith = (flags: number): Buffer[] => {
     const found: Buffer[] = []
     for (let at = 0; at + 17 <= heard.length; at += 9 + heard.readUIntBE(at, 3)) {
@@ -81,7 +81,7 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
     }
     return found
   }
-  /** Resolves once the server has read them, or has hung up. */
+  /** Sends the frames, and resolves once the server has read them or closed the connection. */
   const say = async (...frames: Buffer[]): Promise<void> => {
     client.write(Buffer.concat(frames))
     await eventually(() => client.destroyed || served.bytesRead === client.bytesWritten)
@@ -121,7 +121,7 @@ describe.each([
     await expect.poll(() => client.destroyed, PATIENT).toBe(true)
   })
 
-  test('cancelling thousands of waiting calls at once is no flood', async () => {
+  test('cancelling thousands of waiting calls at once does not count as a flood', async () => {
     const { say, answersPing } = await scene(isOwn)
     const streams = Array.from({ length: 2000 }, (_one, i) => 1 + 2 * i)
     await say(...streams.map((stream) => frame(HEADERS, END_HEADERS, stream, WATCH)))
@@ -132,14 +132,17 @@ describe.each([
   test.each([
     ['between frames', frame(HEADERS, 0, 3, WATCH)],
     ['within a frame', frame(HEADERS, END_HEADERS, 3, WATCH).subarray(0, 20)],
-  ])('headers that break off %s end the connection at the second look', async (_where, half) => {
-    const { timers, client, say } = await scene(isOwn)
-    await say(OPEN, half)
-    timers.advance(2 * LOOK_MS)
-    await expect.poll(() => client.destroyed, PATIENT).toBe(true)
-  })
+  ])(
+    'headers that stop %s end the connection at the second periodic check',
+    async (_where, half) => {
+      const { timers, client, say } = await scene(isOwn)
+      await say(OPEN, half)
+      timers.advance(2 * LOOK_MS)
+      await expect.poll(() => client.destroyed, PATIENT).toBe(true)
+    },
+  )
 
-  test('the headers of each call have their own time', async () => {
+  test('the headers of each call have their own timeout', async () => {
     const { timers, say, answersPing } = await scene(isOwn)
     for (const stream of [1, 3, 5]) {
       await say(frame(HEADERS, 0, stream, WATCH))
@@ -160,7 +163,7 @@ describe.each([
     expect(await answersPing()).toBe(true)
   })
 
-  test('a silent client is pinged, kept while it answers, and cut off when it does not', async () => {
+  test('a silent client is pinged, and is disconnected only when it stops responding', async () => {
     const { timers, client, say, pingsWith } = await scene(isOwn, {
       intervalMs: 4000,
       timeoutMs: 2000,
@@ -175,7 +178,7 @@ describe.each([
     await expect.poll(() => client.destroyed, PATIENT).toBe(true)
   })
 
-  test('a client may ping at the least spacing, and after each answer, but not more often', async () => {
+  test('a client may ping at the minimum spacing and after each response, but not more often', async () => {
     const { timers, client, say, answersPing, heard } = await scene(isOwn, { spacingMs: 5000 })
     await say(OPEN)
     for (let i = 0; i < 6; i++) {

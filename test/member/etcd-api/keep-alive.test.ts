@@ -1,4 +1,5 @@
-// Renewals of a client that has nothing more to say: each is answered all the same, in order, before the call ends.
+// After a client half-closes a keep-alive call, each renewal still gets its response, in order,
+// before the call ends.
 
 import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
@@ -13,7 +14,7 @@ import {
 } from '../../../member/src/wire/lease.gen.ts'
 import { loneMember } from './lone-member.ts'
 
-test('a client that only reads any more gets the answers that it waits for', () => {
+test('a client that has half-closed gets its pending responses', () => {
   const { services, member } = loneMember(new Store())
   const waiting: WaitingLease[] = []
   const leases = { enter: (question: WaitingLease) => waiting.push(question), abandon() {} }

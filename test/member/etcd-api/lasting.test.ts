@@ -1,4 +1,5 @@
-// Calls that last: however one ends, nothing of it stays, and while its client does not keep up it is sent nothing more.
+// Tests long-lived calls. However such a call ends, it releases everything, and it sends nothing
+// more while its client does not keep up.
 
 import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -41,7 +42,7 @@ function creation(watchId = 0n, startRevision = 0n): Uint8Array {
 
 const RENEWAL = encodeLeaseKeepAliveRequest({ ID: 7n })
 
-/** A member whose leases wait for the test to answer. */
+/** Returns a member whose lease queries wait until the test responds. */
 function scene(path: string) {
   const lone = loneMember(new Store())
   const { services, member } = lone
@@ -53,7 +54,7 @@ function scene(path: string) {
   Object.assign(member, { leases })
   const sent: Uint8Array[] = []
   const endings: Status[] = []
-  /** Whether the client keeps up. */
+  /** `isReady` is true while the client keeps up. */
   const client = { isReady: true }
   const call: Call = {
     path,
@@ -85,7 +86,7 @@ describe.each([
   ['an observed election', OBSERVE, encodeLeaderRequest({ name: KEY })],
   ['a watched health', '/grpc.health.v1.Health/Watch', new Uint8Array(0)],
 ])('%s', (_, path, request) => {
-  test.each(WAYS)('holds nothing once %s', async (_way, end, expected) => {
+  test.each(WAYS)('releases everything once %s', async (_way, end, expected) => {
     const made = scene(path)
     const { handler, member, services, questions, endings } = made
     for (let i = 0; i < 3; i++) if (i === 0 || path !== OBSERVE) handler.message(request)
@@ -96,7 +97,7 @@ describe.each([
     const { count } = member.watching as unknown as { readonly count: number }
     expect([services.longLived.size, count, questions.size]).toEqual([0, 0, 0])
     expect(endings).toEqual(expected)
-    // What was on its way is passed over.
+    // A message that was still in flight is ignored.
     handler.message(request)
     await setImmediate()
     expect([services.longLived.size, questions.size, endings.length]).toEqual([
@@ -123,7 +124,7 @@ function answer({ questions }: Scene, grantedSeconds: number): void {
 }
 
 describe('a watch', () => {
-  test('whose client does not keep up goes on where it stopped, once it does', async () => {
+  test('resumes where it stopped when a slow client catches up', async () => {
     const made = scene(WATCH)
     const { store, tellWatchers, client, handler } = made
     const write = async (count: number) => {
@@ -137,7 +138,7 @@ describe('a watch', () => {
     heard(made)
     client.isReady = false
     await write(5)
-    // What it had no room for was sent all the same: that is how it learns.
+    // The first event is still sent, because only a send reveals the backpressure.
     const events = heard(made).flatMap((answer) => answer.events)
     expect(events).toHaveLength(1)
     client.isReady = true
@@ -149,7 +150,7 @@ describe('a watch', () => {
     expect(events.map(({ kv }) => kv?.version)).toEqual([1, 2, 3, 4, 5, 6])
   })
 
-  test('that is cancelled hears nothing more, and leaves its id to others', async () => {
+  test('gets no events after it is cancelled, and frees its ID', async () => {
     const made = scene(WATCH)
     const { store, tellWatchers, handler } = made
     handler.message(creation(5n))
@@ -165,7 +166,7 @@ describe('a watch', () => {
   })
 })
 
-test('a watcher whose past is compacted keeps neither its id nor the progress of others from them', async () => {
+test('a watcher at a compacted revision frees its ID and does not block progress notifications', async () => {
   const made = scene(WATCH)
   const { store, tellWatchers, handler } = made
   for (let i = 0; i < 3; i++) store.put({ key: KEY, value: KEY })
@@ -182,8 +183,8 @@ test('a watcher whose past is compacted keeps neither its id nor the progress of
   ])
 })
 
-describe('renewals of leases', () => {
-  test('are answered when their client keeps up again', () => {
+describe('lease renewals', () => {
+  test('get their responses when the client keeps up again', () => {
     const made = scene(KEEP_ALIVE)
     const { client, handler } = made
     client.isReady = false
@@ -197,7 +198,7 @@ describe('renewals of leases', () => {
     expect(made.endings).toEqual([OK])
   })
 
-  test('end with the first that fails, and there are only so many at a time', () => {
+  test('end at the first failure, and are limited in number', () => {
     const failing = scene(KEEP_ALIVE)
     for (let i = 0; i < 3; i++) failing.handler.message(RENEWAL)
     const [, second] = failing.questions
@@ -222,13 +223,13 @@ describe('renewals of leases', () => {
   })
 })
 
-test('an observed leader is told once, however long ago it was elected', async () => {
+test('an observer is notified of the leader once, however long ago it was elected', async () => {
   const made = scene(OBSERVE)
   const { store, tellWatchers, handler } = made
   for (const key of ['a/1', 'b', 'b', 'b']) store.put({ key: Buffer.from(key), value: KEY })
   tellWatchers()
   store.compact(store.revision)
-  // Told the same for ever, a client that keeps up would let this test never end.
+  // If the server repeated the notification forever, a client that keeps up would hang this test.
   made.client.isReady = false
   handler.message(encodeLeaderRequest({ name: KEY }))
   for (let i = 0; i < 3; i++) {
@@ -244,7 +245,7 @@ test('an observed leader is told once, however long ago it was elected', async (
   handler.closed()
 })
 
-test('whoever waits in a queue for long leaves no trace of what has passed', async () => {
+test('a long wait in a lock queue leaks no listeners or watchers', async () => {
   const store = new Store()
   const { member, tellWatchers } = loneMember(store)
   const { signal } = new AbortController()
@@ -262,7 +263,7 @@ test('whoever waits in a queue for long leaves no trace of what has passed', asy
   expect([getEventListeners(signal, 'abort').length, count]).toEqual([0, 0])
 })
 
-test('whoever has gone already does not begin to wait in a queue', async () => {
+test('an aborted call does not begin to wait in a lock queue', async () => {
   const { member } = loneMember(new Store())
   const queue = new LockQueue(
     { caller: undefined, mustHave() {}, member, signal: AbortSignal.abort(), timeoutMs: 1000 },
@@ -281,7 +282,7 @@ test.each<[string, (handler: CallHandler) => void, string]>([
     },
     'grpc: more than one request in a call that takes one',
   ],
-])('%s where one belongs ends the call', (_, send, message) => {
+])('sending %s to a method that takes one request ends the call', (_, send, message) => {
   const { handler, endings, services } = scene(OBSERVE)
   expect(handler.needsMessage).toBe(true)
   send(handler)
@@ -289,9 +290,9 @@ test.each<[string, (handler: CallHandler) => void, string]>([
   expect([handler.needsMessage, services.longLived.size]).toEqual([false, 0])
 })
 
-test('there are only so many at a time of those that may wait for ever', () => {
+test('calls that may wait forever are limited in number', () => {
   const { begin, endings, handler } = scene(OBSERVE)
-  // These take no place of them.
+  // Watches do not count towards this limit.
   for (let i = 0; i < 10_000; i++) begin(WATCH)
   for (let i = 1; i < 10_000; i++) begin()
   expect(endings).toEqual([])

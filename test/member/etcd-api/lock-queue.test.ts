@@ -1,4 +1,5 @@
-// A place in a queue: it is at the front when nobody is left before it, and not kept by a call that has failed.
+// An entry of a lock queue reaches the front when all earlier entries are gone, and is removed when
+// its call fails.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -10,7 +11,7 @@ import { type Slices, Store } from '../../../member/src/mvcc/store.ts'
 import { openAccess } from '../../support/open-access.ts'
 import { loneMember } from './lone-member.ts'
 
-test('a call that cannot wait on leaves the queue, and tells why it could not', async () => {
+test('a call that cannot keep waiting leaves the queue and reports why', async () => {
   const proposed: RequestBody[] = []
   const lost = new RaftbaseError('NO_LEADER', 'no leader')
   const txn = { ok: true, revision: 5, succeeded: true, responses: [] }
@@ -32,7 +33,7 @@ test('a call that cannot wait on leaves the queue, and tells why it could not', 
   })
 })
 
-test('waits for everybody in front, also when the one right before it gives up', async () => {
+test('a call waits for all earlier entries, even if its immediate predecessor gives up', async () => {
   const store = new Store()
   const { member, tellWatchers } = loneMember(store)
   const { signal } = new AbortController()
@@ -48,7 +49,7 @@ test('waits for everybody in front, also when the one right before it gives up',
   const leave = async (number: number): Promise<void> => {
     store.delete({ key: places[number]!.key })
     tellWatchers()
-    // The call looks at the queue again.
+    // The call checks the queue again.
     await setImmediate()
   }
   let isFirst = false

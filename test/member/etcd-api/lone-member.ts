@@ -1,4 +1,5 @@
-// Services of a member that is nothing but a key space: a test writes to that directly, and no request is refused.
+// Provides the services of a member that has only a key space. Tests write to the store directly,
+// and no request is refused.
 
 import { systemClock } from '../../../lib/clock.ts'
 import { Services } from '../../../member/src/etcd-api/service-context.ts'
@@ -14,9 +15,9 @@ interface LoneMember {
   readonly store: Store
   readonly timers: ManualTimers
   readonly member: ServingMember
-  /** For calls that last: these take no place of others. */
+  /** Suitable only for long-lived calls, which need no admission slot. */
   readonly services: Services
-  /** To be called after a write. */
+  /** Notifies the watchers. Call it after each write. */
   readonly tellWatchers: () => void
 }
 

@@ -24,7 +24,7 @@ test.each<[string, string, readonly object[]]>([
     'id: 6\n\ndata: a\n\nid: 7\ndata: b\n\n',
     [{ id: '6' }, { data: 'a' }, { id: '7', data: 'b' }],
   ],
-])('%s is read the same however it is cut', async (_what, text, events) => {
+])('%s is parsed the same however it is split into chunks', async (_what, text, events) => {
   for (const chunkBytes of [1, 5, 100]) expect(await parse(text, chunkBytes)).toEqual(events)
 })
 

@@ -1,4 +1,4 @@
-// Membership, hand-over, status, probes and metrics over a member in memory.
+// Tests membership, leadership transfer, status, probes and metrics on an in-memory member.
 
 import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
@@ -16,7 +16,7 @@ import { metric, testApp } from './support.ts'
 const json = { 'content-type': 'application/json' }
 
 describe('GET /cluster/nodes', () => {
-  test("lists every member in the original's shape", async () => {
+  test("lists every member in the original API's format", async () => {
     const { app } = testApp()
     const got = await app.inject({ url: '/cluster/nodes' })
     expect(got.headers['content-type']).toBe('application/json')
@@ -40,7 +40,7 @@ describe('GET /cluster/nodes', () => {
 })
 
 describe('GET /cluster and /v1/status', () => {
-  test('tell ids, term, leader and revision, and leave the leader out while there is none', async () => {
+  test('report the IDs, term, leader and revision, and omit the leader while there is none', async () => {
     const { app, node } = testApp()
     for (const leader of [MEMBER_IDS[1], undefined]) {
       node.leader = leader
@@ -54,10 +54,10 @@ describe('GET /cluster and /v1/status', () => {
     }
   })
 
-  test('each figure of the status is the one of its name', async () => {
+  test('every numeric field of the status has the value of the same name', async () => {
     const { app, node } = testApp()
     const status = node.status()
-    // Each number another one.
+    // Every field gets a different number.
     const numbers = Object.keys({ ...status, quotaBytes: 0 })
       .filter((name) => name === 'quotaBytes' || typeof Reflect.get(status, name) === 'number')
       .map((name, i) => [name, 100 + i] as const)
@@ -67,7 +67,7 @@ describe('GET /cluster and /v1/status', () => {
     const shown = (await app.inject({ url: '/v1/status' })).json<Record<string, unknown>>()
     expect(numbers.map(([name]) => [name, shown[name]])).toEqual(numbers)
     expect([shown['diskBytes'], shown['diskFreeBytes'], shown['tls']]).toEqual([2, 1, tls])
-    // Before it has read its log a member knows none of them.
+    // A member does not know these numbers until it has read its log.
     node.status = () => ({ ...changed, isLogRead: false })
     expect((await app.inject({ url: '/v1/status' })).json()).not.toHaveProperty('applied')
   })
@@ -83,7 +83,7 @@ describe('GET /cluster and /v1/status', () => {
 })
 
 describe('probes', () => {
-  test('healthz is the text ok, and looks at the process only', async () => {
+  test('healthz returns the text ok and checks only the process', async () => {
     const { app, node } = testApp()
     for (const state of ['recovering', 'running', 'stopping', 'failed'] as const) {
       node.state = state
@@ -93,7 +93,7 @@ describe('probes', () => {
     }
   })
 
-  test('readyz is ok on a member that can serve, and otherwise a problem with the reason', async () => {
+  test('readyz is ok if the member can serve, and otherwise returns a problem with the reason', async () => {
     const { app, node } = testApp()
     expect((await app.inject({ url: '/readyz' })).body).toBe('ok')
     node.leader = undefined
@@ -108,7 +108,7 @@ describe('probes', () => {
     expect(reasons).toEqual(['noLeader', 'recovering', 'stopping', 'failed'])
   })
 
-  test('nothing that is asked for diagnosis is handed to the cluster', async () => {
+  test('diagnostic endpoints send no request to the cluster', async () => {
     const { app, node } = testApp()
     node.mode = 'stuck'
     for (const url of [
@@ -140,7 +140,7 @@ describe('probes', () => {
     expect(got.body).toContain(
       'raftbase_rest_request_duration_seconds_count{route="/v1/kv/{key}",method="PUT"} 1\n',
     )
-    // The scrape itself.
+    // The one request in flight is the scrape itself.
     expect(got.body).toContain('raftbase_rest_in_flight_requests 1\n')
     expect(got.body).not.toContain('secret')
   })
@@ -153,7 +153,7 @@ describe('POST /cluster/leader', () => {
     ['{"target":"n2"}', 'n2'],
     [`{"target":"${MEMBER_IDS[1]}"}`, 'n2'],
     ['{"target":"n1"}', 'n1'],
-  ])('with the body %s the answer is the confirmed leader, %s', async (payload, leaderName) => {
+  ])('the body %s returns the confirmed leader, %s', async (payload, leaderName) => {
     const { app } = testApp()
     const body = payload === undefined ? {} : { payload, headers: json }
     const got = await app.inject({ method: 'POST', url: '/cluster/leader?timeout=1s', ...body })
@@ -162,7 +162,7 @@ describe('POST /cluster/leader', () => {
     expect(got.json()).toMatchObject({ leaderName })
   })
 
-  test('from a leader that does not lead any more is done already, and asks nobody', async () => {
+  test('a transfer away from a member that no longer leads succeeds without a request to the cluster', async () => {
     const { app, node } = testApp()
     for (const [body, asked] of [
       [{ from: MEMBER_IDS[1] }, []],
@@ -179,7 +179,7 @@ describe('POST /cluster/leader', () => {
     }
   })
 
-  test('is done already for a leader only to whom nobody in particular is to follow', async () => {
+  test('a transfer counts as already done only on the leader and only without a target', async () => {
     const { app, node } = testApp()
     const [, from, other] = MEMBER_IDS
     const ask = async (body: object): Promise<number> =>
@@ -189,7 +189,7 @@ describe('POST /cluster/leader', () => {
     expect(await ask({ from })).toBe(409)
   })
 
-  test('goes to the member of an id before one that is called so', async () => {
+  test('a target matches a member ID before a member name', async () => {
     const { app, node } = testApp()
     const [one, two, three] = node.nodes()
     node.nodes = () => [one!, { ...three!, name: two!.id, status: 'follower' }, two!]
@@ -197,7 +197,7 @@ describe('POST /cluster/leader', () => {
     expect(got.json()).toMatchObject({ leader: two!.id })
   })
 
-  test('for another membership than it is is refused with the epoch', async () => {
+  test('a stale expectedEpoch is refused with the current epoch', async () => {
     const { app, node } = testApp()
     node.epoch = 12
     const got = await app.inject({ method: 'POST', url: '/cluster/leader?expectedEpoch=3' })
@@ -208,7 +208,7 @@ describe('POST /cluster/leader', () => {
     expect(node.asked).toEqual([])
   })
 
-  test("a follower refuses and tells the leader's API address", async () => {
+  test("a follower refuses and reports the leader's API address", async () => {
     const { app, node } = testApp()
     node.leader = MEMBER_IDS[1]
     const got = await app.inject({ method: 'POST', url: '/cluster/leader' })
@@ -223,7 +223,7 @@ describe('POST /cluster/leader', () => {
     })
   })
 
-  test('without a leader nobody is pointed to', async () => {
+  test('the refusal names no leader if there is none', async () => {
     const { app, node } = testApp()
     node.leader = undefined
     const got = await app.inject({ method: 'POST', url: '/cluster/leader' })
@@ -264,7 +264,7 @@ describe('POST /cluster/leader', () => {
   })
 
   test.each(['text/plain', 'application/x-www-form-urlencoded', ';;', undefined])(
-    'a body of type %s is read as JSON, for curl -d says that it is a form',
+    'a body of type %s is read as JSON, because curl -d labels it as a form',
     async (type) => {
       const { app } = testApp()
       const done = await app.inject({
@@ -280,7 +280,7 @@ describe('POST /cluster/leader', () => {
     },
   )
 
-  test('a body from a file is read as editors save it, or refused with the line', async () => {
+  test('a body is accepted as editors save it, or refused with the line number', async () => {
     for (const text of ['\uFEFF{"target": "n2"}\r\n', '{"target": "n2",}', '{“target”: “n2”}']) {
       expect((await transfer(text)).statusCode).toBe(200)
     }
@@ -300,7 +300,7 @@ describe('POST /cluster/leader', () => {
     expect((await post('{}'.padEnd(16_385))).statusCode).toBe(413)
   })
 
-  test('a hand-over that is not confirmed in time ends at its deadline, and is measured in seconds', async () => {
+  test('an unconfirmed leadership transfer ends at its deadline, and its duration is recorded in seconds', async () => {
     const { app, node, metrics } = testApp()
     node.mode = 'stuck'
     const got = await app.inject({ method: 'POST', url: '/cluster/leader?timeout=20ms' })
@@ -323,7 +323,7 @@ const post = (app: ReturnType<typeof testApp>['app'], url: string, payload?: str
   })
 
 describe('POST /cluster/finalize', () => {
-  test('raises the level to what every member understands, or to the one that is named', async () => {
+  test('raises the feature level to the highest that all members support, or to the requested one', async () => {
     const { app, node } = testApp()
     const got = await post(app, '/cluster/finalize')
     expect([got.statusCode, got.json()]).toEqual([200, { featureLevel: 1, epoch: node.epoch }])
@@ -333,7 +333,7 @@ describe('POST /cluster/finalize', () => {
     expect(node.asked).toEqual(['finalize {}', 'finalize {"level":3}'])
   })
 
-  test('in the membership that is meant', async () => {
+  test('passes expectedEpoch on to the cluster', async () => {
     const { app, node } = testApp()
     await post(app, '/cluster/finalize?expectedEpoch=7')
     expect(node.asked).toEqual(['finalize {"expectedEpoch":7}'])
@@ -348,7 +348,7 @@ describe('POST /cluster/finalize', () => {
     '{"lvl":1}',
     '[]',
     '{',
-  ])('a body of %s is refused and nobody is asked', async (payload) => {
+  ])('the body %s is refused before it reaches the cluster', async (payload) => {
     const { app, node } = testApp()
     const got = await post(app, '/cluster/finalize', payload)
     expect([got.statusCode, got.json()]).toEqual([

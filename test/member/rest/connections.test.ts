@@ -1,4 +1,4 @@
-// How connections of the REST API end: after silence, after garbage, and when the member stops.
+// Tests how REST connections end: when idle, after garbage, and when the member stops.
 
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
@@ -8,7 +8,7 @@ import { listen, metric, RawClient, testApp } from './support.ts'
 
 const PUT = 'PUT /v1/kv/k?timeout=1m HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\nab'
 
-test('a connection is closed when it has been silent for long after a put', async () => {
+test('a connection that stays idle after a put is closed', async () => {
   const { app } = testApp({ keepAliveTimeoutMs: 1 })
   // A real put waits for the disk. If the response leaves while Node.js 24.0 still parses the
   // request, that version applies the longer idle timeout instead.
@@ -40,7 +40,7 @@ test('a stop also ends the connections that another server accepted', async () =
   expect(await client.untilClosed()).toBe('')
 })
 
-test('a put that was refused for the garbage behind it is not carried out (promise 4)', async () => {
+test('a put that was refused because garbage followed it is not applied (guarantee 4)', async () => {
   const { app, node } = testApp()
   // With a `data` listener, node:http parses the whole chunk before the put can be proposed.
   app.server.on('connection', (socket) => socket.on('data', () => undefined))

@@ -1,4 +1,5 @@
-// Problem documents: every error code has one, says whether a write certainly did not happen, and leaks nothing.
+// Tests problem documents. Every error code has one, which says whether a write was definitely not
+// applied and leaks no internals.
 
 import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
@@ -13,7 +14,7 @@ function problem(error: unknown) {
 
 describe('problem documents (RFC 9457)', () => {
   test.each(ERROR_CODES)(
-    '%s is a document of the contract that points to its explanation',
+    'the document for %s matches the schema and links to its explanation',
     (code) => {
       const { status, headers, json } = problem(new RaftbaseError(code, 'what happened'))
       expect(Value.Errors(ProblemSchema, json)).toEqual([])
@@ -21,7 +22,7 @@ describe('problem documents (RFC 9457)', () => {
       expect(json).toMatchObject({
         status,
         code,
-        // Absolute: it means the same whatever path was asked.
+        // The URI is absolute, so it does not depend on the request's path.
         type: `urn:raftbase:error:${code}`,
         see: `docs/errors.md#${code.toLowerCase()}`,
       })
@@ -29,7 +30,7 @@ describe('problem documents (RFC 9457)', () => {
   )
 
   test.each(['NO_LEADER', 'TIMEOUT', 'OVERLOADED', 'SHUTTING_DOWN'] as const)(
-    '%s is definite and worth another try (promise 4)',
+    '%s is definitely not applied and can be retried (guarantee 4)',
     (code) => {
       const { status, headers, json } = problem(new RaftbaseError(code, 'not now'))
       expect([503, 504]).toContain(status)
@@ -38,8 +39,9 @@ describe('problem documents (RFC 9457)', () => {
     },
   )
 
-  test('everything that a write cannot rule out says unknown and is not called worth repeating (promise 4)', () => {
-    // What MemberNode.put documents as definite, and what is refused before it is asked.
+  test('an error that may leave a write applied has an unknown outcome and no Retry-After (guarantee 4)', () => {
+    // These are the errors that MemberNode.put documents as definite, and those that occur before
+    // it is called.
     const definite: readonly string[] = [
       'INVALID_ARGUMENT',
       'METHOD_NOT_ALLOWED',
@@ -101,14 +103,14 @@ describe('problem documents (RFC 9457)', () => {
     })
   })
 
-  test('a store that was never compacted names no revision of a compaction', () => {
+  test('a store that was never compacted reports no compactRevision', () => {
     const details = { revision: 1, compactRevision: -1 }
     const { json } = problem(new RaftbaseError('REVISION_FUTURE', 'no', { details }))
     expect(json).toHaveProperty('revision', 1)
     expect(json).not.toHaveProperty('compactRevision')
   })
 
-  test('a failure of the member tells neither its text nor its stack (X13)', () => {
+  test('an internal failure exposes neither its message nor its stack (X13)', () => {
     const failures = [
       new TypeError('cannot read /secret/path'),
       new RaftbaseError('DISK_FAILED', 'flush of /secret/path', { details: { field: '/secret' } }),

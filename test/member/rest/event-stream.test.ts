@@ -1,11 +1,11 @@
-// A stream of events whose reader has gone before it began: nothing may be kept for it.
+// An event stream must keep no resources for a client that disconnected before it began.
 
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
 import { EventStream } from '../../../member/src/rest/event-stream.ts'
 
-test('a reader that has gone already is left at once', async () => {
+test('a stream closes immediately if its client has already disconnected', async () => {
   const response = new ServerResponse(new IncomingMessage(new Socket()))
   response.destroy()
   await new Promise((resolve) => setImmediate(resolve))

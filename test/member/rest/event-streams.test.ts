@@ -1,4 +1,5 @@
-// Server-sent events to readers that read, do not, or have gone: each costs a bounded amount for a bounded time.
+// Tests server-sent events with clients that read, stall or disconnect. Each client costs bounded
+// memory for a bounded time.
 
 import { createServer, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
@@ -12,11 +13,11 @@ import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
-/** More than any buffer on the way takes. */
+/** Larger than all the buffers between the server and the client. */
 const LARGE = 'x'.repeat(12 * 1024 * 1024)
 const REQUEST = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n'
 
-/** Keeps what it hears but for LARGE. */
+/** A client that records everything it receives except LARGE. */
 class Reader {
   readonly socket: Socket
   heard = ''
@@ -35,7 +36,7 @@ class Reader {
   }
 }
 
-/** Hands each response to `serve`; returns the port. */
+/** Starts a server that passes each response to `serve`, and returns its port. */
 async function listen(serve: (response: ServerResponse) => void): Promise<number> {
   const server = createServer((_request, response) => serve(response))
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
@@ -46,7 +47,7 @@ async function listen(serve: (response: ServerResponse) => void): Promise<number
   return (server.address() as AddressInfo).port
 }
 
-test('a reader is cut off once it has taken nothing for three heartbeats in a row', async () => {
+test('a client is disconnected after reading nothing for three heartbeats in a row', async () => {
   let stream: EventStream | undefined
   let response: ServerResponse | undefined
   let [drains, ends] = [0, 0]
@@ -82,7 +83,7 @@ const KV: KeyValue = {
   version: 1,
 }
 
-/** Streams of a key space whose changes the test tells. */
+/** Returns key streams whose changes the test injects. */
 async function keyStreams() {
   const timers = new ManualTimers()
   const watches: { listener: KeyListener; resumed: number }[] = []
@@ -100,7 +101,7 @@ async function keyStreams() {
   return { timers, watches, streams, open, port }
 }
 
-test('watches of keys live on a heartbeat, are only so many, and leave nothing when they end', async () => {
+test('key watches get heartbeats, are limited in number, and release everything when they end', async () => {
   const { timers, watches, open, port } = await keyStreams()
   for (let round = 0; round < 2; round++) {
     const clients = [new Reader(port), new Reader(port)]
@@ -114,7 +115,7 @@ test('watches of keys live on a heartbeat, are only so many, and leave nothing w
   }
 })
 
-test('watches that are refused take no place', () => {
+test('refused watches do not count towards the limit', () => {
   const error = new Error('compacted')
   const watch = (): never => {
     throw error
@@ -127,7 +128,7 @@ test('watches that are refused take no place', () => {
   expect(timers.count).toBe(0)
 })
 
-test('a slow reader of keys is waited for, and what came before its answer began is in it', async () => {
+test('a key watch applies backpressure to a slow client, and delivers changes from before the response began', async () => {
   const { watches, streams, port } = await keyStreams()
   const early = streams.open({ prefix: new Uint8Array(0) })
   const change = { key: KV.key, modRevision: 2, kv: KV }
@@ -143,7 +144,7 @@ test('a slow reader of keys is waited for, and what came before its answer began
   expect(listener.changed([change])).toBe(true)
   slow.socket.pause()
   const large = { ...change, kv: { ...KV, value: Buffer.from(LARGE) } }
-  // The last change of a revision has its number: whoever comes back with it has missed nothing.
+  // The last change of a revision carries its ID, so a client that resumes from it misses nothing.
   expect(listener.changed([large, { ...change, kv: undefined }])).toBe(false)
   slow.socket.resume()
   await eventually(() => watches[1]!.resumed === 2)
@@ -153,7 +154,7 @@ test('a slow reader of keys is waited for, and what came before its answer began
   expect(await slow.until('\r\n0\r\n\r\n')).toContain('data: {"compactRevision":9}')
 })
 
-test('a slow reader of the status is told the newest, and never again what was before it', async () => {
+test('a slow client of the status stream gets the newest status, and never an older one afterwards', async () => {
   const node = new MemoryMemberNode()
   const status = node.status()
   let name = ''
@@ -173,7 +174,7 @@ test('a slow reader of the status is told the newest, and never again what was b
   ] as const) {
     client.socket.pause()
     await change(LARGE + first)
-    // Only the last of these is waited for.
+    // Only the last of these changes is kept for the client.
     for (let id = first + 1; id <= second; id++) await change(`${id}`)
     client.socket.resume()
     await client.until(`id: ${second}\n`)

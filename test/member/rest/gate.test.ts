@@ -1,5 +1,5 @@
-// Too much to do, as a client of the REST API meets it (docs/testing.md, F43): requests wait for their turn or are refused before
-// their bodies are read, and a connection that sends request upon request without waiting for answers is closed.
+// Tests overload as a REST client sees it (docs/testing.md, F43). Requests queue or are refused
+// before their bodies are read, and a connection that pipelines too many requests is closed.
 
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
@@ -23,12 +23,12 @@ const PATIENT = { ...ONE, waitMsMax: 20_000 }
 const ABORTED_PUTS =
   'raftbase_rest_requests_total{route="/v1/kv/{key}",method="PUT",result="aborted"}'
 
-/** All of a PUT but the last two bytes of its body. */
+/** Returns a PUT request without the last two bytes of its body. */
 function beginOfPut(key: string): string {
   return `PUT /v1/kv/${key} HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n1`
 }
 
-/** Resolves when the server has seen it. */
+/** Disconnects the client, and resolves when the server has noticed. */
 async function goAway(client: RawClient, metrics: Registry): Promise<void> {
   client.socket.destroy()
   await eventually(async () => (await metric(metrics, ABORTED_PUTS)) === 1)
@@ -38,7 +38,7 @@ function codeIn(text: string): unknown {
   return (JSON.parse(text.slice(text.indexOf('{'))) as { code: string }).code
 }
 
-test('a request waits for its turn, and is carried out then', async () => {
+test('a queued request runs when a slot becomes free', async () => {
   const { app, node, admission } = testApp({}, PATIENT)
   const port = await listen(app)
   node.mode = 'stuck'
@@ -68,7 +68,7 @@ test('a body that arrives in pieces while its request waits is stored whole', as
   expect((await send(port, 'GET', '/v1/kv/b')).body.toString()).toBe('123')
 })
 
-test('requests whose passwords wait to be checked keep no place from a known user (X11)', async () => {
+test('requests that wait for a password check take no slot from an authenticated user (X11)', async () => {
   const caller: Caller = { user: 'shop', revision: 1 }
   const checked = Promise.withResolvers<Caller>()
   const deadlines: number[] = []
@@ -97,7 +97,7 @@ test('requests whose passwords wait to be checked keep no place from a known use
   await eventually(() => admission.running === 0)
 })
 
-test('one that waits too long is refused, certainly not done, and its connection goes on', async () => {
+test('a request that queues too long is refused as not applied, and its connection stays open', async () => {
   const { app, node, metrics, admission } = testApp({}, { ...ONE, waitMsMax: 50 })
   const port = await listen(app)
   node.mode = 'stuck'
@@ -121,7 +121,7 @@ test('one that waits too long is refused, certainly not done, and its connection
   expect(await metric(metrics, 'raftbase_rest_held_body_bytes')).toBe(0)
 })
 
-test('what it has waited is gone from its deadline', async () => {
+test("the time in the queue counts against a request's deadline", async () => {
   const { app, node, admission } = testApp({}, PATIENT)
   const port = await listen(app)
   expect(admission.maybeEnter()).toBe(true)
@@ -147,7 +147,7 @@ test('a wait that outlasts the deadline ends as TIMEOUT, without a body to a HEA
   await first
 })
 
-test('whoever goes away while waiting is never carried out', async () => {
+test('a request whose client disconnects while it is queued never runs', async () => {
   const { app, node, admission, metrics } = testApp({}, PATIENT)
   const port = await listen(app)
   node.mode = 'stuck'
@@ -164,20 +164,20 @@ test('whoever goes away while waiting is never carried out', async () => {
   expect((await send(port, 'GET', '/v1/kv/b')).status).toBe(404)
 })
 
-test('a body that is slow to arrive keeps no place, and waits in line when it is there (X3)', async () => {
+test('a request with a slow body holds no slot, and queues once the body has arrived (X3)', async () => {
   const { app, node, admission, metrics } = testApp({}, PATIENT)
   const port = await listen(app)
   const slow = ['a', 'b', 'c'].map((key) => new RawClient(port).send(beginOfPut(key)))
   await eventually(() => admission.running === 1)
   expect((await send(port, 'PUT', '/v1/kv/d', Buffer.from('4'))).status).toBe(200)
   await eventually(() => admission.running === 0 && admission.waiting === 0)
-  // All of it has come, and somebody else is being served: it waits.
+  // The body is complete while another request is running, so this request queues.
   node.mode = 'stuck'
   const first = send(port, 'GET', '/v1/kv/d?timeout=20s')
   await node.waiting(1)
   slow[0]!.send('11')
   await eventually(() => admission.waiting === 1)
-  // One of them goes while it waits.
+  // One client disconnects while its request is queued.
   slow[1]!.send('11')
   await eventually(() => admission.waiting === 2)
   await goAway(slow[1]!, metrics)
@@ -201,7 +201,7 @@ test('a long queue of invalid requests is answered without overflowing the stack
   expect(new Set((await answers).map(({ statusCode }) => statusCode))).toEqual(new Set([400]))
 })
 
-test('whoever looks after the member does not wait in line', async () => {
+test('administrative requests bypass the queue', async () => {
   const { app, node } = testApp({}, ONE)
   const port = await listen(app)
   node.mode = 'stuck'
@@ -256,7 +256,7 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
     '11',
   ],
 ])(
-  'garbage behind a write that had to wait %s ends the connection without a word (promise 4)',
+  'garbage after a write that had to wait %s closes the connection without a response (guarantee 4)',
   async (_, begin, rest) => {
     const { app, node, admission } = testApp({}, PATIENT)
     const port = await listen(app)
@@ -269,12 +269,12 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
     first.socket.destroy()
     await eventually(() => node.asked.length === 2)
     write.send('garbage\r\n\r\n')
-    // An answer here would be read as the answer to the write, whose outcome is still open.
+    // The client would take any response for that of the write, whose outcome is still unknown.
     expect(await write.untilClosed()).toBe('')
   },
 )
 
-/** A gate whose only place is taken, and a request of 1000 bytes at it. */
+/** Returns a gate whose only slot is taken, and a request of 1000 bytes for it. */
 function fullGate() {
   const timers = new ManualTimers()
   const admission = new Admission({ limits: ONE, clock: timers, timers, read: async () => {} })
@@ -291,7 +291,7 @@ function fullGate() {
   return { admission, gate, scope: ledger.enter(reply as FastifyReply, 0) }
 }
 
-test('what is held of a body while it waits is charged for as long, and not twice', async () => {
+test('a queued body is charged to the budget once, and only while it is queued', async () => {
   const { admission, gate, scope } = fullGate()
   let begun = 0
   gate.pass(scope, () => begun++)
@@ -304,7 +304,7 @@ test('what is held of a body while it waits is charged for as long, and not twic
   expect(admission.running).toBe(0)
 })
 
-test('nobody waits on for a client that goes while its slow body waits in line', async () => {
+test('a queued request with a slow body stops waiting when its client disconnects', async () => {
   const { admission, gate, scope } = fullGate()
   admission.leave()
   expect(admission.maybeEnter()).toBe(true)
@@ -316,17 +316,17 @@ test('nobody waits on for a client that goes while its slow body waits in line',
   await eventually(() => admission.waiting === 1)
   scope.abort()
   await expect(received).rejects.toThrow('client has gone')
-  // Whoever asks only now learns it as well.
+  // A signal that is first read after the disconnect is aborted too.
   const { scope: gone } = fullGate()
   gone.abort()
   expect(gone.signal.aborted).toBe(true)
 })
 
-test('a write keeps its place until it is over, and no timer outlives a request or the server', async () => {
+test('a write keeps its slot until it ends, and no timer outlives a request or the server', async () => {
   const timers = new ManualTimers()
   const { app, node, admission } = testApp({ closeGraceMs: 10 ** 9 }, ONE, timers)
   node.exportChunks = async function* () {
-    // More than the connection takes at a time.
+    // This is more than the connection buffers.
     for (let i = 0; i < 20; i++) yield new Uint8Array(1_000_000)
   }
   const port = await listen(app)
@@ -341,7 +341,7 @@ test('a write keeps its place until it is over, and no timer outlives a request 
   expect(timers.count).toBe(0)
   const watch = new RawClient(port).send('GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n')
   await watch.untilReceived(/id: /)
-  // Whoever watches is not waited for.
+  // Closing does not wait for watches.
   await app.close()
   await watch.untilClosed()
   expect(timers.count).toBe(0)

@@ -1,4 +1,4 @@
-// What hostile, slow and broken clients meet: raw sockets against a listening app.
+// Tests hostile, slow and broken clients with raw sockets against a listening app.
 
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
@@ -18,7 +18,7 @@ function codeIn(text: string): string | undefined {
   return /"code":"([A-Z_]+)"/.exec(text)?.[1]
 }
 
-describe('clients that go away', () => {
+describe('clients that disconnect', () => {
   test('a disconnect ends the wait for the cluster and is counted once', async () => {
     const { app, node, metrics } = testApp()
     const client = new RawClient(await listen(app))
@@ -35,7 +35,7 @@ describe('clients that go away', () => {
     ).toEqual([0, 0, 1])
   })
 
-  test('answers that queue behind another one are given up with it', async () => {
+  test('a disconnect aborts all pipelined requests', async () => {
     const { app, node, metrics } = testApp()
     const client = new RawClient(await listen(app))
     node.mode = 'stuck'
@@ -48,7 +48,7 @@ describe('clients that go away', () => {
     ).toEqual([0, 0, 3])
   })
 
-  test('a body that breaks off is never proposed', async () => {
+  test('a truncated body is never proposed', async () => {
     const { app, node, metrics } = testApp()
     const client = new RawClient(await listen(app))
     client.send(putText('abc', { length: 100 }))
@@ -70,7 +70,7 @@ describe('slow clients (X3)', () => {
     await eventually(async () => (await metric(metrics, 'raftbase_rest_open_connections')) === 0)
   })
 
-  test('headers that dribble in are cut off with 408, however steadily they dribble', async () => {
+  test('headers that trickle in are cut off with 408, however steadily they arrive', async () => {
     const { app } = testApp(limits)
     const client = new RawClient(await listen(app))
     client.send('GET /healthz HTTP/1.1\r\nhost: x\r\nx-dribble: ')
@@ -82,7 +82,7 @@ describe('slow clients (X3)', () => {
     expect(text).toContain('connection: close\r\n')
   })
 
-  test('a body that dribbles in is cut off with 408 and never proposed', async () => {
+  test('a body that trickles in is cut off with 408 and never proposed', async () => {
     const { app, node, metrics } = testApp(limits)
     const client = new RawClient(await listen(app))
     client.send(putText('', { length: 10_000 }))
@@ -96,11 +96,11 @@ describe('slow clients (X3)', () => {
     expect(await metric(metrics, held)).toBe(0)
   })
 
-  test('a refused body that goes on dribbling is cut off without a second answer', async () => {
-    // Its first request must be read in time, also on a busy machine.
+  test('a refused body that keeps trickling in is cut off without a second response', async () => {
+    // The first request must be read in time, even on a busy machine.
     const { app } = testApp({ ...limits, headersTimeoutMs: 1500, requestTimeoutMs: 1500 })
     const client = new RawClient(await listen(app))
-    // Also behind a request that was whole.
+    // The rule also holds after a complete request on the same connection.
     client.send('GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n')
     await client.untilReceived(/ok$/)
     client.send(putText('', { length: 2_000_000 }))
@@ -122,14 +122,14 @@ describe('slow clients (X3)', () => {
       { key: Buffer.from('large'), consistency: 'serializable' },
       { timeoutMs: 1 },
     )
-    // What a state does with its memory once a read is over.
+    // The store may reuse its memory like this once a read has ended.
     kv!.value.fill(0x7a)
     client.socket.resume()
     await eventually(() => client.received.length > 4_500_000)
     expect(client.received.slice(0, 4_500_000)).not.toContain('zz')
   })
 
-  test('a client that does not read its answers is closed after the idle time', async () => {
+  test('a client that does not read its responses is disconnected after the idle timeout', async () => {
     const { app, node, metrics } = testApp({
       deadlineMsDefault: 50,
       deadlineMsMax: 100,
@@ -166,7 +166,7 @@ describe('garbage on the port (F41)', () => {
     ['a negative length', 'PUT /v1/kv/k HTTP/1.1\r\nhost: x\r\ncontent-length: -1\r\n\r\n', 400],
     ['headers above 32 KiB', `GET / HTTP/1.1\r\nhost: x\r\nx: ${'a'.repeat(40_000)}\r\n\r\n`, 431],
     ['a path above 32 KiB', `GET /v1/kv/${'a'.repeat(40_000)} HTTP/1.1\r\nhost: x\r\n\r\n`, 431],
-  ])('%s is answered with a problem and the end', async (_what, bytes, status) => {
+  ])('%s gets a problem document, and the connection closes', async (_what, bytes, status) => {
     const { app, node, metrics } = testApp()
     const port = await listen(app)
     const text = await new RawClient(port).send(bytes).untilClosed()
@@ -177,14 +177,14 @@ describe('garbage on the port (F41)', () => {
     expect((await send(port, 'GET', '/healthz')).status).toBe(200)
   })
 
-  test('garbage behind a write that is under way ends the connection without a word (promise 4)', async () => {
+  test('garbage after a write in flight closes the connection without a response (guarantee 4)', async () => {
     const { app, node } = testApp()
     const client = new RawClient(await listen(app))
     node.mode = 'stuck'
     client.send(putText('x'))
     await node.waiting(1)
     client.send('garbage\r\n\r\n')
-    // An answer here would be read as the answer to the put, whose outcome is still open.
+    // The client would take any response for that of the put, whose outcome is still unknown.
     expect(await client.untilClosed()).toBe('')
     await node.waiting(0)
   })
@@ -201,7 +201,7 @@ describe('garbage on the port (F41)', () => {
 })
 
 describe('bounds', () => {
-  test('requests in flight: at the limit served, above it OVERLOADED, probes always answered', async () => {
+  test('requests above the in-flight limit get OVERLOADED, but probes are always served', async () => {
     const { app, node } = testApp({ requestsInFlightMax: 2 })
     const port = await listen(app)
     node.mode = 'stuck'
@@ -220,7 +220,7 @@ describe('bounds', () => {
     expect((await send(port, 'PUT', '/v1/kv/k', Buffer.from('3'))).status).toBe(200)
   })
 
-  test('bodies held: one more than fits is OVERLOADED, and there is room again afterwards', async () => {
+  test('a body that exceeds the memory budget gets OVERLOADED until memory is released', async () => {
     const { app, node, metrics } = testApp({
       requestBytesMax: 40_000,
       budgetBytes: 40_000,
@@ -238,7 +238,7 @@ describe('bounds', () => {
     expect(await metric(metrics, held)).toBe(0)
   })
 
-  test('a body that comes in parts is held once', async () => {
+  test('a body that arrives in parts is charged once', async () => {
     const { app, metrics } = testApp({ requestBytesMax: 40_000, budgetBytes: 40_000 })
     const part = 'a'.repeat(19_000)
     const client = new RawClient(await listen(app)).send(putText(part, { length: 38_000 }))
@@ -246,7 +246,7 @@ describe('bounds', () => {
     expect(await client.send(part).untilReceived(/revision/)).toMatch(/^HTTP\/1.1 200 /)
   })
 
-  test('memory follows what arrived, not what was promised', async () => {
+  test('memory use follows the bytes received, not the declared length', async () => {
     const { app, metrics } = testApp()
     const client = new RawClient(await listen(app))
     client.send(putText('a', { length: 1_500_000 }))
@@ -264,7 +264,7 @@ describe('bounds', () => {
     expect((await send(port, 'GET', '/v1/kv/k')).body.toString()).toBe('z'.repeat(10_000))
   })
 
-  test('connections: one above the limit is dropped and counted', async () => {
+  test('a connection above the limit is dropped and counted', async () => {
     const { app, metrics } = testApp()
     app.server.maxConnections = 2
     const port = await listen(app)
@@ -276,8 +276,8 @@ describe('bounds', () => {
   })
 })
 
-describe('what a client may expect of HTTP', () => {
-  test('an error before a request reaches its handler ends that request alone, with a line', async () => {
+describe('HTTP semantics', () => {
+  test('an error before the handler fails only that request, and is logged', async () => {
     const { app, admission, lines } = testApp()
     const port = await listen(app)
     const bug = new TypeError('no such thing')
@@ -292,7 +292,7 @@ describe('what a client may expect of HTTP', () => {
     expect((await send(port, 'GET', '/healthz')).status).toBe(200)
   })
 
-  test('a client that asks before it sends is told to go on, or why not', async () => {
+  test('a request with Expect: 100-continue gets either 100 Continue or the refusal', async () => {
     const { app } = testApp()
     const port = await listen(app)
     const expectation = 'expect: 100-continue\r\n'
@@ -329,7 +329,7 @@ describe('what a client may expect of HTTP', () => {
     ['QUERY', '/v1/kv/k', 'GET, HEAD, PUT, DELETE'],
     ['GET', '/cluster/leader', 'POST'],
     ['PUT', '/cluster', 'GET, HEAD'],
-  ])('%s %s is 405 and tells what is allowed', async (method, path, allow) => {
+  ])('%s %s gets 405 with the allowed methods', async (method, path, allow) => {
     const { app } = testApp()
     const got = await send(await listen(app), method, path)
     expect([got.status, got.headers.allow]).toEqual([405, allow])
@@ -347,7 +347,7 @@ describe('what a client may expect of HTTP', () => {
     '/%FF',
     '/%',
     '*',
-  ])('%s is no path of this API', async (path) => {
+  ])('%s is not a route of this API', async (path) => {
     const { app } = testApp()
     const got = await send(await listen(app), 'GET', path)
     expect([got.status, codeIn(got.body.toString())]).toEqual([404, 'ROUTE_NOT_FOUND'])
@@ -367,7 +367,7 @@ describe('what a client may expect of HTTP', () => {
     ['/etcdserverpb.KV/Range', '/v1/kv/{key}'],
     [`/${'/'.repeat(30_000)}x`, undefined],
     [`/x${'/'.repeat(30_000)}x`, undefined],
-  ])('%s: the answer names what was meant', async (path, instead) => {
+  ])('the response for %s suggests the intended path', async (path, instead) => {
     const { app } = testApp()
     const got = await app.inject({ url: path })
     expect([got.statusCode, got.json<Record<string, unknown>>()['instead']]).toEqual([404, instead])
@@ -382,7 +382,10 @@ describe('what a client may expect of HTTP', () => {
   )
 })
 
-/** The statuses of three changes with these headers, at a member that advertises a name. */
+/**
+ * Sends three writes with these headers to a member that advertises a host name, and returns the
+ * status codes.
+ */
 async function changes(headers: Readonly<Record<string, string>>): Promise<number[]> {
   const { app, node } = testApp()
   const apiUrls = ['http://n1.advertised.example:8080']
@@ -394,7 +397,7 @@ async function changes(headers: Readonly<Record<string, string>>): Promise<numbe
   return [post, put, deleted].map((got) => got.statusCode)
 }
 
-describe('pages of other sites (X9)', () => {
+describe('cross-site requests (X9)', () => {
   test.each([
     [{ origin: 'http://evil.example' }, 403],
     [{ origin: 'null' }, 403],
@@ -407,13 +410,14 @@ describe('pages of other sites (X9)', () => {
     [{ origin: 'http://localhost:9090' }, 403],
     [{ 'sec-fetch-site': 'none' }, 200],
     [{}, 200],
-  ] as const)('a change with the headers %j is answered with %d', async (headers, status) => {
+  ] as const)('a write with the headers %j gets %d', async (headers, status) => {
     const got = await changes({ host: 'localhost:8080', ...headers })
     expect(got).toEqual([status, status, status])
   })
 
   test.each([
-    // Names that lead here because of us, of the network, or of nobody who could make them do so.
+    // These names are advertised by the member or belong to the local network, so an outsider
+    // cannot point them here.
     ['127.0.0.1:8080', 200],
     ['[::1]:8080', 200],
     ['10.0.0.7', 200],
@@ -423,7 +427,7 @@ describe('pages of other sites (X9)', () => {
     ['ip-10-0-0-7.ec2.internal:8080', 200],
     ['n1.advertised.example:8080', 200],
     ['N1.Advertised.Example.', 200],
-    // Names that their owner can make lead anywhere.
+    // The owner of these names can point them at any address.
     ['evil.example:8080', 403],
     ['localhost.evil.example', 403],
     ['advertised.example', 403],
@@ -436,7 +440,7 @@ describe('pages of other sites (X9)', () => {
     }
   })
 
-  test('over https any name will do: a certificate was shown for it, by us or by a proxy', async () => {
+  test('any host name is accepted over HTTPS, because the member or a proxy presented a certificate for it', async () => {
     const origin = 'https://db.example'
     expect(await changes({ host: 'db.example', origin })).toEqual([200, 200, 200])
     expect(await changes({ host: 'db.example:443', origin })).toEqual([200, 200, 200])
@@ -444,7 +448,7 @@ describe('pages of other sites (X9)', () => {
     expect(await changes(proxied)).toEqual([200, 200, 200])
   })
 
-  test('no answer invites another site to read it', async () => {
+  test('no response has CORS headers', async () => {
     const { app } = testApp()
     const headers = { origin: 'http://evil.example', 'access-control-request-method': 'PUT' }
     for (const method of ['GET', 'OPTIONS'] as const) {
@@ -457,7 +461,7 @@ describe('pages of other sites (X9)', () => {
 })
 
 describe('stopping', () => {
-  test('requests in flight are answered, and what comes behind them is not carried out', async () => {
+  test('requests in flight get a response, and later requests are not executed', async () => {
     const { app, node } = testApp()
     const client = new RawClient(await listen(app))
     node.mode = 'stuck'
@@ -473,7 +477,7 @@ describe('stopping', () => {
     expect(node.asked).toEqual(['put'])
   })
 
-  test('a request that outlasts the grace is cut', async () => {
+  test('a request that outlasts the grace period is cut off', async () => {
     const { app, node, lines, metrics } = testApp({ closeGraceMs: 50 })
     const client = new RawClient(await listen(app))
     node.mode = 'stuck'

@@ -1,4 +1,5 @@
-// /v1/kv and /v1/watch over a member in memory: what is asked for, how it is shown, and how a reader goes on.
+// Tests /v1/kv and /v1/watch on an in-memory member: parameters, output format, paging and
+// resuming.
 
 import { expect, test } from 'vitest'
 import { Value } from 'typebox/value'
@@ -27,7 +28,7 @@ test('the keys below a prefix are listed in pages, text as text and other bytes 
   expect(rest).not.toHaveProperty('next')
 })
 
-test('a list is as new, as old and as long as it is asked to be', async () => {
+test('a list respects consistency, revision and limit', async () => {
   const { app, node } = testApp()
   for (let i = 0; i < 101; i++) {
     await app.inject({ method: 'PUT', url: `/v1/kv/${100 + i}`, payload: 'x' })
@@ -56,7 +57,7 @@ test.each([
   expect(refused.json()).toMatchObject({ code: 'INVALID_ARGUMENT', field })
 })
 
-test('changes come as events whose ids say where to go on', async () => {
+test('changes arrive as events whose IDs let a client resume', async () => {
   const { app, node } = testApp()
   const port = await listen(app)
   const url = `http://127.0.0.1:${port}/v1/watch?prefix=a&since=3`

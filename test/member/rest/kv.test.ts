@@ -1,4 +1,5 @@
-// /v1/kv/{key} over a member in memory: raw bytes, revisions, consistency, deadlines and limits.
+// Tests /v1/kv/{key} on an in-memory member: raw bytes, revisions, consistency, deadlines and
+// limits.
 
 import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
@@ -11,7 +12,9 @@ import { listen, metric, send, testApp } from './support.ts'
 
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte))
 
-/** Without what depends on the moment or on what the client asked of the connection. */
+/**
+ * Returns the headers except those that depend on the time or on the client's connection options.
+ */
 function stableHeaders(response: Response): [string, string][] {
   const unstable = ['date', 'connection', 'keep-alive']
   return [...response.headers].filter(([name]) => !unstable.includes(name))
@@ -34,7 +37,7 @@ describe('values and keys are raw bytes', () => {
     expect(got.headers.get('x-content-type-options')).toBe('nosniff')
   })
 
-  test('each of the 256 bytes is a key of its own, and all of them together are one', async () => {
+  test('each of the 256 bytes is a distinct key, and so is their concatenation', async () => {
     const { app } = testApp()
     const port = await listen(app)
     for (let byte = 0; byte < 256; byte++) {
@@ -50,7 +53,7 @@ describe('values and keys are raw bytes', () => {
     expect((await send(port, 'GET', pathOf(ALL_BYTES))).body.toString()).toBe('value of all')
   })
 
-  test('dots in a key are dots, as long as the client leaves them alone', async () => {
+  test('dot segments in a key are kept if the client does not normalize them', async () => {
     const { app } = testApp()
     const port = await listen(app)
     const keys = ['..', '.', 'a/../b', 'a//b', '%2e%2e/x', 'a;b', 'a#b']
@@ -60,7 +63,7 @@ describe('values and keys are raw bytes', () => {
     }
   })
 
-  test('a slash in a key may be written or escaped, and so may everything else', async () => {
+  test('a slash or any other character in a key may be literal or escaped', async () => {
     const { app, node } = testApp()
     await app.inject({ method: 'PUT', url: '/v1/kv/a%2Fb/%63', payload: 'x' })
     for (const url of ['/v1/kv/a/b/c', '/v1/kv/%61%2fb%2Fc', '/v1/kv/a/b/c?timeout=1s']) {
@@ -104,7 +107,7 @@ describe('values and keys are raw bytes', () => {
 })
 
 describe('revisions', () => {
-  test('a put tells its revision, the version and where the key was created', async () => {
+  test('a put returns its revision, the version and the create revision', async () => {
     const { app } = testApp()
     const first = await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: '1' })
     const second = await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: '2' })
@@ -120,7 +123,7 @@ describe('revisions', () => {
     })
   })
 
-  test('a delete tells how many keys it deleted, and a key that is gone is NOT_FOUND with the revision', async () => {
+  test('a delete returns the number of deleted keys, and a missing key is NOT_FOUND with the revision', async () => {
     const { app } = testApp()
     await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: '1' })
     const deleted = await app.inject({ method: 'DELETE', url: '/v1/kv/k' })
@@ -135,7 +138,7 @@ describe('revisions', () => {
     expect(got.json()).toMatchObject({ code: 'NOT_FOUND', revision: 3 })
   })
 
-  test('a read at a revision sees the past; compacted and future ones are told apart', async () => {
+  test('a read at a revision returns the old value, and compacted and future revisions get different errors', async () => {
     const { app, node } = testApp()
     await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: 'old' })
     await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: 'new' })
@@ -150,7 +153,7 @@ describe('revisions', () => {
     expect(compacted.body).not.toContain('internalOffset')
   })
 
-  test('HEAD answers as GET does, without the body', async () => {
+  test('HEAD responds like GET, without the body', async () => {
     const { app } = testApp()
     const url = `http://127.0.0.1:${await listen(app)}/v1/kv/k`
     await fetch(url, { method: 'PUT', body: 'twelve bytes' })
@@ -162,7 +165,7 @@ describe('revisions', () => {
     expect([missing.status, await missing.text()]).toEqual([404, ''])
   })
 
-  test('an unchanged value is not sent again to who has its tag (RFC 9110 §13.1.2)', async () => {
+  test('an unchanged value is not sent again to a client that has its ETag (RFC 9110 §13.1.2)', async () => {
     const { app } = testApp()
     await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: 'x' })
     const get = (tags: string) =>
@@ -172,16 +175,17 @@ describe('revisions', () => {
       const got = await get(tags)
       expect([got.statusCode, got.body, got.headers['etag']]).toEqual([304, '', tag])
     }
-    // As 0.1.0 made them: they name a revision, which a restored cluster gives to another value.
+    // Version 0.1.0 issued ETags like these. They contain only a revision, which a restored cluster
+    // can reuse for another value.
     for (const tags of ['"2"', 'W/"2"']) expect((await get(tags)).statusCode).toBe(200)
   })
 
-  test('another value under a revision that was known before has another tag', async () => {
+  test('a different value at a reused revision has a different ETag', async () => {
     expect(await tagOf('before')).not.toBe(await tagOf('after'))
     expect(await tagOf('before')).toBe(await tagOf('before'))
   })
 
-  test('a write happens only to the value that its client has seen', async () => {
+  test('a conditional write applies only to the value that its client has seen', async () => {
     const { app } = testApp()
     const write = async (headers: Record<string, string>, method: 'PUT' | 'DELETE' = 'PUT') => {
       const payload = method === 'PUT' ? { payload: 'v' } : {}
@@ -215,14 +219,14 @@ test.each([
   ['DELETE', { 'if-none-match': '*' }],
   ['PUT', { 'if-none-match': '"1"' }],
   ['PUT', { 'if-none-match': '*', 'if-match': '*' }],
-] as const)('a %s with %j, which cannot be kept, is refused', async (method, headers) => {
+] as const)('a %s with the unsupported condition %j is refused', async (method, headers) => {
   const { app, node } = testApp()
   const refused = await app.inject({ method, url: '/v1/kv/k', headers })
   expect([refused.statusCode, refused.json()]).toMatchObject([400, { field: 'if-none-match' }])
   expect(node.asked).toEqual([])
 })
 
-/** Of a cluster of its own, whose second revision is this value. */
+/** Returns the ETag of this value as the second revision of a new cluster. */
 async function tagOf(payload: string) {
   const { app } = testApp()
   const put = await app.inject({ method: 'PUT', url: '/v1/kv/k', payload })
@@ -231,7 +235,7 @@ async function tagOf(payload: string) {
 }
 
 describe('consistency and deadlines', () => {
-  test('reads are linearizable unless they ask not to be', async () => {
+  test('reads are linearizable by default', async () => {
     const { app, node } = testApp()
     for (const query of ['', '?consistency=linearizable', '?consistency=serializable']) {
       await app.inject({ url: `/v1/kv/k${query}` })
@@ -239,7 +243,7 @@ describe('consistency and deadlines', () => {
     expect(node.asked).toEqual(['get linearizable', 'get linearizable', 'get serializable'])
   })
 
-  test('a serializable read is answered without a leader', async () => {
+  test('a serializable read succeeds without a leader', async () => {
     const { app, node } = testApp()
     await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: 'x' })
     node.mode = 'noLeader'
@@ -258,7 +262,7 @@ describe('consistency and deadlines', () => {
     ['PUT', '/v1/kv/%', 'key', 'hex'],
     ['DELETE', '/v1/kv/a%2', 'key', 'hex'],
   ] as const)(
-    '%s %s is refused, names %s and tells what is accepted',
+    '%s %s is refused, names %s and lists the accepted values',
     async (method, url, field, accepted) => {
       const { app, node } = testApp()
       const refused = await app.inject({
@@ -294,7 +298,7 @@ describe('consistency and deadlines', () => {
     ['unknown', 504, 'OUTCOME_UNKNOWN', 'unknown'],
     ['broken', 500, 'INTERNAL', 'unknown'],
   ] as const)(
-    'a put while the cluster is %s ends as %d %s, %s (promise 4)',
+    'a put while the cluster is %s ends as %d %s, %s (guarantee 4)',
     async (mode, status, code, outcome) => {
       const { app, node, lines } = testApp()
       node.mode = mode
@@ -303,7 +307,7 @@ describe('consistency and deadlines', () => {
       expect(Value.Errors(ProblemSchema, put.json())).toEqual([])
       expect(put.json()).toMatchObject({ code, outcome })
       expect(put.body).not.toContain('secret')
-      // Nothing above debug for a request, unless the member itself is at fault.
+      // A request logs nothing above debug level unless the member itself is at fault.
       const loud = lines.filter(({ level }) => level !== 'debug')
       expect(loud.map(({ level }) => level)).toEqual(mode === 'broken' ? ['error'] : [])
       const { kv } = await node.get(
@@ -374,7 +378,7 @@ const post = (app: ReturnType<typeof testApp>['app'], payload: string) =>
   })
 
 describe('compaction', () => {
-  test('is asked of the cluster with its deadline, and says what can be read from now on', async () => {
+  test('is sent to the cluster with its deadline, and returns the oldest readable revision', async () => {
     const { app, node } = testApp()
     for (const payload of ['a', 'b', 'c'])
       await app.inject({ method: 'PUT', url: '/v1/kv/k', payload })
@@ -384,7 +388,7 @@ describe('compaction', () => {
     expect(node.lastOptions?.timeoutMs).toBe(2000)
   })
 
-  test('that has happened, or is of the future, is refused with the revisions there are', async () => {
+  test('refuses a compacted or future revision, and reports the valid bound', async () => {
     const { app } = testApp()
     await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: 'a' })
     await post(app, '{"revision":2}')

@@ -1,4 +1,4 @@
-// The limits that users plan by, as docs/rest.md has them, are those in force.
+// Checks that the limits documented in docs/rest.md are the ones in force.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -13,7 +13,7 @@ function seconds(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${ms / 1000} s`
 }
 
-test('each limit in the table of the REST API is kept to', () => {
+test("every limit in the REST API's table matches the code", () => {
   const page = readFileSync(new URL('../../../docs/rest.md', import.meta.url), 'utf8')
   const table = page.slice(page.indexOf('## Limits'), page.indexOf('## Browsers'))
   const rows = table.split('\n').filter((line) => line.startsWith('| '))
@@ -45,6 +45,6 @@ test('each limit in the table of the REST API is kept to', () => {
     return after !== undefined && !/^,?\d/.test(after) ? limit : row
   })
   expect(told).toEqual(Object.values(expected))
-  // Nothing is promised beside these but the head of the table and its line.
+  // The table has no other rows than its header and separator.
   expect(rows).toHaveLength(told.length + 2)
 })

@@ -1,4 +1,5 @@
-// What others do while a request of the REST API is under way: they write its key, change its user, or come and go as readers.
+// Tests what can happen during a REST request: another client writes its key, its user changes, or
+// other stream clients connect and disconnect.
 
 import type { ServerResponse } from 'node:http'
 import { Writable } from 'node:stream'
@@ -35,7 +36,7 @@ test.each(['PUT', 'DELETE'] as const)(
   },
 )
 
-/** Each admission gives a caller of the next revision. */
+/** Returns an app in which each admission yields a caller with the next auth revision. */
 function withUsers() {
   const access = {
     isEnabled: true,
@@ -60,7 +61,7 @@ test.each<[string, readonly RaftbaseError[], number, readonly number[]]>([
   ['a user that is gone', [unauthenticated('userNotFound')], 401, [1]],
   ['an unknown outcome', [new RaftbaseError('OUTCOME_UNKNOWN', 'late')], 504, [1]],
 ])(
-  'a write that meets %s is judged anew only while that can help',
+  'a write that encounters %s is reauthorized only while a retry can help',
   async (_, errors, code, callers) => {
     const { app, node } = withUsers()
     const put = vi.spyOn(node, 'put')
@@ -74,7 +75,7 @@ test.each<[string, readonly RaftbaseError[], number, readonly number[]]>([
   },
 )
 
-test('a request that began before authentication was turned on is judged then, and goes on', async () => {
+test('a request that began before authentication was enabled is then authorized and continues', async () => {
   const { app, node, access } = withUsers()
   access.isEnabled = false
   vi.spyOn(node, 'put').mockImplementationOnce(() => {
@@ -97,7 +98,7 @@ test.each([
   ['DELETE', MEMBER, undefined],
   ['POST', `${MEMBER}/promote`, {}],
 ] as const)(
-  '%s %s gives the cluster its user, its deadline and its signal',
+  '%s %s passes its user, deadline and abort signal to the cluster',
   async (method, path, body) => {
     const { app, node } = withUsers()
     await app.inject({ method, url: `${path}?timeout=1m`, payload: JSON.stringify(body) ?? '' })
@@ -106,7 +107,7 @@ test.each([
   },
 )
 
-test('a change of members whose right goes while it waits for its turn is refused (X10)', async () => {
+test('a membership change is refused if its permission is revoked while it is queued (X10)', async () => {
   const { app, node, access } = withUsers()
   vi.spyOn(node, 'changeMembership').mockImplementation(async (_request, options) => {
     access.refusal = new RaftbaseError('PERMISSION_DENIED', 'no')
@@ -117,7 +118,7 @@ test('a change of members whose right goes while it waits for its turn is refuse
   expect((await app.inject({ method: 'DELETE', url: MEMBER })).statusCode).toBe(403)
 })
 
-/** Takes each piece once `take` lets it. */
+/** Returns a response that accepts each chunk when `take` calls `done`. */
 function reader(take = (done: () => void): void => done()) {
   const heard: string[] = []
   const stream = new Writable({
@@ -131,7 +132,7 @@ function reader(take = (done: () => void): void => done()) {
 }
 
 test.each(['keys', 'status'])(
-  'a reader of the %s is served whether others have left before it, or leave beside it',
+  'a client of the %s stream is served although others disconnect before or during its stream',
   async (what) => {
     const [timers, node] = [new ManualTimers(), new MemoryMemberNode()]
     const keys = new KeyStreams({ keys: node.keys, timers, streamsMax: 2 })
@@ -160,7 +161,7 @@ test.each(['keys', 'status'])(
   },
 )
 
-test('a reader of the status that has lost its right is told no further change, and the others are', async () => {
+test('a status client that loses its permission gets no further events, but other clients do', async () => {
   const node = new MemoryMemberNode()
   const streams = new StatusStreams({ node, timers: new ManualTimers(), streamsMax: 2 })
   const [refused, other] = [reader(), reader()]
@@ -175,7 +176,7 @@ test('a reader of the status that has lost its right is told no further change, 
   expect([told, refused.response.writableEnded, streams.count]).toEqual([[false, true], true, 1])
 })
 
-test('a reader of a snapshot has its time anew for each piece', async () => {
+test('the stall timeout of a snapshot download restarts with each chunk', async () => {
   const [timers, node] = [new ManualTimers(), new MemoryMemberNode()]
   node.exportChunks = async function* () {
     for (let i = 0; i < 5; i++) yield new Uint8Array(2000)

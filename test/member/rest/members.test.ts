@@ -1,4 +1,5 @@
-// /cluster/members over a member in memory: what is asked of the cluster, and what is refused before.
+// Tests /cluster/members on an in-memory member: which requests reach the cluster, and which are
+// refused first.
 
 import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
@@ -11,7 +12,7 @@ const [A, B, C] = MEMBER_IDS.map(String) as [string, string, string]
 const added = { name: 'n4', peerUrls: ['http://n4:2380'] }
 
 describe('GET /cluster/members', () => {
-  test('tells who has a vote, who learns, and the epoch', async () => {
+  test('reports the voters, the learners and the epoch', async () => {
     const { app, node } = testApp()
     node.epoch = 5
     const got = (await app.inject({ url: '/cluster/members' })).json<Record<string, unknown>>()
@@ -26,7 +27,7 @@ describe('GET /cluster/members', () => {
   })
 })
 
-describe('changes', () => {
+describe('membership changes', () => {
   test.each([
     [
       'POST',
@@ -60,7 +61,7 @@ describe('changes', () => {
       { by: C },
       { type: 'replace', removed: B, promoted: C },
     ],
-  ] as const)('%s %s %j is asked of the cluster', async (method, url, body, asked) => {
+  ] as const)('%s %s %j is sent to the cluster', async (method, url, body, asked) => {
     const { app, node } = testApp()
     const request = body === undefined ? {} : { payload: JSON.stringify(body), headers: json }
     const got = await app.inject({ method, url: `${url}?expectedEpoch=0&timeout=2s`, ...request })
@@ -76,7 +77,7 @@ describe('changes', () => {
     expect(node.lastOptions).toMatchObject({ timeoutMs: 2000, expectedEpoch: 0 })
   })
 
-  test('are answered with the epoch that they made, also before the member has seen it', async () => {
+  test('return the new epoch, even before the member has applied it', async () => {
     const { app, node } = testApp()
     const status = node.status()
     node.status = () => status
@@ -84,7 +85,7 @@ describe('changes', () => {
     expect([status.membershipEpoch, got.json()]).toMatchObject([0, { epoch: 7 }])
   })
 
-  test('for another membership than it is are refused with the epoch', async () => {
+  test('with a stale expectedEpoch are refused with the current epoch', async () => {
     const { app, node } = testApp()
     node.epoch = 12
     const got = await app.inject({ method: 'DELETE', url: `/cluster/members/${B}?expectedEpoch=3` })
@@ -97,7 +98,7 @@ describe('changes', () => {
     })
   })
 
-  test('asked of another member name the leader', async () => {
+  test("sent to a follower are refused with the leader's name", async () => {
     const { app, node } = testApp()
     node.leader = MEMBER_IDS[1]
     const got = await app.inject({ method: 'DELETE', url: `/cluster/members/${B}` })
@@ -140,15 +141,18 @@ describe('changes', () => {
       undefined,
       'expectedEpoch',
     ],
-  ])('with %s are refused and nobody is asked', async (_what, method, url, body, field) => {
-    const { app, node } = testApp()
-    const request = body === undefined ? {} : { payload: JSON.stringify(body), headers: json }
-    const got = await app.inject({ method, url, ...request })
-    expect([got.statusCode, got.json()]).toMatchObject([400, { code: 'INVALID_ARGUMENT', field }])
-    expect(node.asked).toEqual([])
-  })
+  ])(
+    'with %s are refused before they reach the cluster',
+    async (_what, method, url, body, field) => {
+      const { app, node } = testApp()
+      const request = body === undefined ? {} : { payload: JSON.stringify(body), headers: json }
+      const got = await app.inject({ method, url, ...request })
+      expect([got.statusCode, got.json()]).toMatchObject([400, { code: 'INVALID_ARGUMENT', field }])
+      expect(node.asked).toEqual([])
+    },
+  )
 
-  test('of a page of another site are refused, and other paths do not exist', async () => {
+  test('from another site are refused, and other paths do not exist', async () => {
     const { app, node } = testApp()
     const foreign = await app.inject({
       method: 'DELETE',

@@ -1,6 +1,6 @@
-// What somebody may write into a change of the membership who means no good (docs/testing.md, threats): oversized, reserved
-// names, paths, addresses that would make a member call somewhere else, and numbers at the edges. All of it is refused before
-// anybody is asked; the edges that are allowed are asked as they are.
+// Tests malicious membership changes (docs/testing.md, threats): oversized fields, reserved names,
+// paths, addresses that would make a member connect elsewhere, and boundary numbers. All are
+// refused before they reach the cluster. Valid boundary values are passed on unchanged.
 
 import { describe, expect, test } from 'vitest'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
@@ -16,7 +16,7 @@ async function post(body: string, url = '/cluster/members') {
   return { got, node }
 }
 
-describe('an addition is refused', () => {
+describe('adding a member is refused', () => {
   test.each<[string, unknown]>([
     ['nine addresses (X5)', { name: 'n4', peerUrls: Array.from({ length: 9 }, () => peerUrls[0]) }],
     ['a name of 254 characters (X5)', { name: 'n'.repeat(254), peerUrls }],
@@ -71,7 +71,7 @@ describe('an addition is refused', () => {
     expect(({} as Record<string, unknown>)['incarnation']).toBeUndefined()
   })
 
-  test('that is longer than a body of JSON may be (X5)', async () => {
+  test('if the body exceeds the JSON size limit (X5)', async () => {
     const { got, node } = await post(
       JSON.stringify({ name: 'n4', peerUrls, x: 'y'.repeat(20_000) }),
     )
@@ -104,14 +104,14 @@ test.each([
   ['an id of 17 digits (X5)', '0'.repeat(17)],
   ['an id in capitals', 'ABCDEF0123456789'],
   ['an id with a NUL (X8)', '%00'],
-])('%s is no member', async (_what, id) => {
+])('%s is not accepted as a member ID', async (_what, id) => {
   const { app, node } = testApp()
   const got = await app.inject({ method: 'DELETE', url: `/cluster/members/${id}` })
   expect([400, 404]).toContain(got.statusCode)
   expect(node.asked).toEqual([])
 })
 
-test('the largest incarnation, name and epoch that there may be are asked as they are (X20)', async () => {
+test('the largest valid incarnation, name and epoch are passed on unchanged (X20)', async () => {
   const { app, node } = testApp()
   const addition = { name: 'n'.repeat(63), peerUrls, incarnation: Number.MAX_SAFE_INTEGER }
   const got = await app.inject({
@@ -120,7 +120,7 @@ test('the largest incarnation, name and epoch that there may be are asked as the
     payload: JSON.stringify(addition),
     headers: json,
   })
-  // Asked for another membership than it is: refused by the cluster, not by a rounding.
+  // The cluster refuses this epoch because it is not the current one, not because it was rounded.
   expect(got.json()).toMatchObject({
     code: 'MEMBERSHIP_CONFLICT',
     expectedEpoch: 999_999_999_999_999,

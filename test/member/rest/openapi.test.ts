@@ -1,4 +1,4 @@
-// The committed OpenAPI document is the generated one and covers every route.
+// Checks that the committed OpenAPI document equals the generated one and covers every route.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { RouteOptions } from 'fastify'
@@ -38,7 +38,7 @@ test('the document describes every route and method, and no other', async () => 
   expect(described.sort()).toEqual(expected.sort())
 })
 
-test('operations have ids of their own, and every reference leads somewhere', async () => {
+test('operation IDs are unique, and every reference resolves', async () => {
   const { got, paths, components } = await served()
   const ids = Object.values(paths).flatMap((item) =>
     Object.values(item).map(({ operationId }) => operationId),

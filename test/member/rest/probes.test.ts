@@ -1,4 +1,4 @@
-// The probes an operator's kubelet asks, on the API and on their own listener.
+// Tests the kubelet's probes, on the REST API and on the probe listener.
 
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -26,7 +26,7 @@ async function probeListener(): Promise<{ port: number; node: MemoryMemberNode }
 }
 
 describe('startupz', () => {
-  test('is ok when the member takes part, or is parked for a reason it knows, and not before', async () => {
+  test('is ok once the member has started or has parked for a known reason, and not before', async () => {
     const { app, node } = testApp()
     const phases: readonly NodeStatus['startupPhase'][] = [
       'openingDirectory',
@@ -63,7 +63,7 @@ describe('livez', () => {
     }
   })
 
-  test('fails when the core has not been given its time for 20 s, or the member has failed', async () => {
+  test('fails when the core has not ticked for 20 s, or the member has failed', async () => {
     const { app, node } = testApp()
     node.tickAge = 19_000
     expect((await app.inject({ url: '/livez' })).statusCode).toBe(200)
@@ -79,7 +79,7 @@ describe('livez', () => {
     expect([failed.statusCode, failed.json<{ reason: string }>().reason]).toEqual([503, 'failed'])
   })
 
-  test('gives a process that was stopped a moment to make up for it', async () => {
+  test('gives a process that was paused a moment to tick again', async () => {
     const { app, node } = testApp()
     node.tickAge = 60_000
     const answer = app.inject({ url: '/livez' })
@@ -89,7 +89,7 @@ describe('livez', () => {
     expect((await answer).statusCode).toBe(200)
   })
 
-  test('is answered at once by a member whose cluster answers nothing', async () => {
+  test('responds immediately although the cluster is stuck', async () => {
     const { app, node } = testApp({ requestsInFlightMax: 1 })
     node.mode = 'stuck'
     const stuck = app.inject({ url: '/v1/kv/a?timeout=60s' })
@@ -123,7 +123,7 @@ describe('the probe listener', () => {
     })
   })
 
-  test('serves nothing else, and nothing that changes anything', async () => {
+  test('serves no other route and accepts no writes', async () => {
     const { port, node } = await probeListener()
     for (const path of ['/', '/v1/status', '/v1/kv/a', '/cluster', '/cluster/nodes', '/livez/x']) {
       expect((await send(port, 'GET', path)).status).toBe(404)

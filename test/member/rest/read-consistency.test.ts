@@ -1,4 +1,5 @@
-// Every read that a request makes, also on the way to a write, is linearizable unless the request asks otherwise (promise 2).
+// Every read that a request makes, including the read before a conditional write, is linearizable
+// unless the request opts out (guarantee 2).
 
 import { expect, test } from 'vitest'
 import { testApp } from './support.ts'
@@ -10,7 +11,7 @@ test.each([
   ['GET', '/v1/kv/k', 'if-none-match'],
   ['PUT', '/v1/kv/k', 'if-match'],
   ['DELETE', '/v1/kv/k', 'if-match'],
-] as const)('%s %s with the condition %s reads nothing old', async (method, url, condition) => {
+] as const)('%s %s with the condition %s reads linearizably', async (method, url, condition) => {
   const { app, node } = testApp()
   await app.inject({ method: 'PUT', url: '/v1/kv/k', payload: 'v' })
   const etag = String((await app.inject({ url: '/v1/kv/k' })).headers['etag'])

@@ -1,5 +1,5 @@
-// GET /v1/snapshot over a member in memory: what is said of it, that its end tells whether it is whole, and that no client
-// holds it for ever (docs/testing.md, X3, X5).
+// Tests GET /v1/snapshot on an in-memory member: its headers, that a truncated download is
+// detectable, and that no client can hold a snapshot forever (docs/testing.md, X3, X5).
 
 import { connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
@@ -18,7 +18,7 @@ async function served(limits: Parameters<typeof testApp>[0] = {}) {
   return { ...made, port: await listen(made.app) }
 }
 
-test('streams the file with what is known of it, and lets the state go', async () => {
+test('the snapshot is streamed with its metadata in headers, and then released', async () => {
   const { node, port } = await served()
   node.exportChunks = () => pieces(40)
   const answer = await send(port, 'GET', '/v1/snapshot')
@@ -40,7 +40,7 @@ test('streams the file with what is known of it, and lets the state go', async (
   expect(node.asked.at(-1)).toBe('export serializable')
 })
 
-test('refuses what it cannot mean before anything is captured', async () => {
+test('an invalid request is refused before a snapshot is taken', async () => {
   const { node, port } = await served()
   const wrong = await send(port, 'GET', '/v1/snapshot?consistency=eventual')
   expect(wrong.status).toBe(400)
@@ -49,7 +49,7 @@ test('refuses what it cannot mean before anything is captured', async () => {
   expect(node.asked).toEqual([])
 })
 
-test('what fails in the middle ends without an end, and is logged once', async () => {
+test('a download that fails midway has no final chunk, and is logged once', async () => {
   const { node, port, lines } = await served()
   node.exportChunks = async function* () {
     yield PIECE
@@ -64,7 +64,7 @@ test('what fails in the middle ends without an end, and is logged once', async (
   expect(lines.filter(({ message }) => message === 'response aborted')).toHaveLength(1)
 })
 
-test('a client that goes away lets the state go', async () => {
+test('the snapshot is released when its client disconnects', async () => {
   const { node, port, lines } = await served()
   let made = 0
   node.exportChunks = async function* () {
@@ -86,28 +86,31 @@ test('a client that goes away lets the state go', async () => {
 test.each([
   ['stops reading', { snapshotStallMs: 50 }],
   ['takes too long altogether', { snapshotMsMax: 2000 }],
-])('a client that %s is cut off, and holds no more than the connection does', async (_, limits) => {
-  const { node, port, lines } = await served(limits)
-  let made = 0
-  node.exportChunks = async function* () {
-    for (;;) {
-      made++
-      yield PIECE
+])(
+  "a client that %s is cut off, and holds no more memory than the connection's buffers",
+  async (_, limits) => {
+    const { node, port, lines } = await served(limits)
+    let made = 0
+    node.exportChunks = async function* () {
+      for (;;) {
+        made++
+        yield PIECE
+      }
     }
-  }
-  const socket = connect(port, '127.0.0.1')
-  onTestFinished(() => void socket.destroy())
-  socket.on('error', () => undefined)
-  socket.pause()
-  socket.write('GET /v1/snapshot HTTP/1.1\r\nhost: a\r\n\r\n')
-  await eventually(() => made > 0)
-  await eventually(() => node.openExports === 0)
-  // The kernel's buffers on both sides, and one piece of ours.
-  expect(made * PIECE.length).toBeLessThan(16 * 1024 * 1024)
-  expect(lines.map(({ message }) => message)).toContain('response aborted')
-})
+    const socket = connect(port, '127.0.0.1')
+    onTestFinished(() => void socket.destroy())
+    socket.on('error', () => undefined)
+    socket.pause()
+    socket.write('GET /v1/snapshot HTTP/1.1\r\nhost: a\r\n\r\n')
+    await eventually(() => made > 0)
+    await eventually(() => node.openExports === 0)
+    // The bound covers the kernel's buffers on both sides and one chunk in the member.
+    expect(made * PIECE.length).toBeLessThan(16 * 1024 * 1024)
+    expect(lines.map(({ message }) => message)).toContain('response aborted')
+  },
+)
 
-test('a client that has gone before the answer begins is no reason to make one', async () => {
+test('no snapshot data is produced for a client that disconnects before the response begins', async () => {
   const { node, port } = await served()
   const gate = Promise.withResolvers<void>()
   const open = node.exportSnapshot.bind(node)

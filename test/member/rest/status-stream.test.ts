@@ -1,4 +1,5 @@
-// GET /v1/status/stream over a member in memory: what is told, when, and what becomes of readers that do not read.
+// Tests GET /v1/status/stream on an in-memory member: which events are sent and when, and what
+// happens to clients that do not read.
 
 import { connect } from 'node:net'
 import { Value } from 'typebox/value'
@@ -21,7 +22,7 @@ async function watched(limits: Parameters<typeof testApp>[0] = {}) {
   return { ...made, port, watch }
 }
 
-test('says how the member is, and again when something has changed', async () => {
+test("the stream sends the member's status at first and after each change", async () => {
   const { node, watch } = await watched()
   const reader = watch()
   await eventually(() => reader.events.length === 1)
@@ -45,7 +46,7 @@ test('says how the member is, and again when something has changed', async () =>
   node.changed()
   await eventually(() => reader.events.length === 2)
   expect(reader.newest).toMatchObject({ role: 'follower', leaderName: 'n2', ready: true })
-  // Nothing that is told has changed: no event.
+  // No reported field has changed, so there is no event.
   node.changed()
   node.state = 'parked'
   node.changed()
@@ -54,7 +55,7 @@ test('says how the member is, and again when something has changed', async () =>
   expect(reader.events.map(({ event }) => event)).toEqual(['status', 'status', 'status'])
 })
 
-test('what changes in one turn is one event, the same for every watcher', async () => {
+test('the changes of one event loop turn form one event, the same for every client', async () => {
   const { node, watch } = await watched()
   const readers = [watch(), watch(), watch()]
   await eventually(() => readers.every(({ events }) => events.length === 1))
@@ -66,14 +67,14 @@ test('what changes in one turn is one event, the same for every watcher', async 
   for (const { newest } of readers) expect(newest).toMatchObject({ leader: MEMBER_IDS[2] })
 })
 
-test('a reader that does not read holds the newest event and no more', async () => {
+test('only the newest event is kept for a client that does not read', async () => {
   const { app, node, port } = await watched()
   const socket = connect(port, '127.0.0.1')
   onTestFinished(() => void socket.destroy())
   socket.pause()
   socket.write('GET /v1/status/stream HTTP/1.1\r\nhost: a\r\n\r\n')
   await eventually(() => node.listenerCount > 0)
-  // Far more than the buffers of a connection hold.
+  // This is far more than a connection's buffers hold.
   const changes = 40_000
   for (let i = 0; i < changes; i++) {
     node.leader = MEMBER_IDS[i % 2]
@@ -97,7 +98,7 @@ test('a reader that does not read holds the newest event and no more', async () 
   await app.close()
 })
 
-test('there is room for so many and the next is refused; one that leaves makes room', async () => {
+test('a stream above the limit is refused until another client disconnects', async () => {
   const { port, watch, node } = await watched({ statusStreamsMax: 2 })
   const readers = [watch(), watch()]
   await eventually(() => readers.every(({ events }) => events.length === 1))
@@ -114,7 +115,7 @@ test('there is room for so many and the next is refused; one that leaves makes r
   await eventually(() => node.listenerCount === 0)
 })
 
-test('a stop is told, and ends the streams without waiting for anybody', async () => {
+test('a stopping member sends its status and ends the streams without waiting for clients', async () => {
   const { app, node, watch } = await watched()
   const reader = watch()
   await eventually(() => reader.events.length === 1)

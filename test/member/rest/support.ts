@@ -1,5 +1,5 @@
-// What the REST tests share: an app over an in-memory member, listening or not, and a raw HTTP/1.1 client that sends
-// exactly the bytes it is given.
+// Shared helpers of the REST tests: an app on an in-memory member, and a raw HTTP/1.1 client that
+// sends exactly the bytes it is given.
 
 import { type IncomingHttpHeaders, request as httpRequest } from 'node:http'
 import { connect, type Socket } from 'node:net'
@@ -73,7 +73,7 @@ export async function listen(app: RestApp): Promise<number> {
   return (await listenOnLoopback({ http: app.server })).port
 }
 
-/** The value of one series as /metrics shows it; undefined when it is not there. */
+/** Returns the value of one series in /metrics, or undefined if the series is absent. */
 export async function metric(registry: Registry, series: string): Promise<number | undefined> {
   const line = (await registry.render()).split('\n').find((text) => text.startsWith(`${series} `))
   return line === undefined ? undefined : Number(line.slice(series.length + 1))
@@ -85,7 +85,10 @@ export interface Received {
   readonly body: Buffer
 }
 
-/** One request whose path goes out as it is: fetch would resolve dots in it. An array is a chunked body. */
+/**
+ * Sends one request with its path unchanged, whereas fetch would resolve dot segments. An array is
+ * sent as a chunked body.
+ */
 export function send(
   port: number,
   method: string,
@@ -144,7 +147,7 @@ export class RawClient {
     return this
   }
 
-  /** Everything that came until the server closed the connection. */
+  /** Waits until the server closes the connection, and returns everything received. */
   async untilClosed(): Promise<string> {
     await eventually(() => this.#isClosed)
     return this.#received

@@ -1,4 +1,5 @@
-// Request targets, percent-decoding, query parameters and numbers, over every byte and at every edge.
+// Tests request targets, percent-decoding, query parameters and numbers, for every byte and
+// boundary.
 
 import { describe, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -67,7 +68,7 @@ describe('percent-decoding', () => {
 })
 
 describe('query', () => {
-  test('parameters are decoded; empty parts and an empty query are nothing', () => {
+  test('parameters are decoded, and empty parts and an empty query are ignored', () => {
     expect(parseQuery('&a=1+1=2&&b=%C3%BC')).toEqual({ a: '1+1=2', b: 'ü' })
     expect(parseQuery('')).toEqual({})
     expect(parseQuery('a')).toEqual({ a: '' })

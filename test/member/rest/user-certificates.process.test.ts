@@ -1,5 +1,5 @@
-// Certificates at the REST API once authentication is on: the common name is a user, and the operator keeps its rights and gets
-// no others (X1, X10).
+// Tests client certificates on the REST API with authentication enabled. The common name is a user,
+// and the operator keeps its permissions but gains no others (X1, X10).
 
 import { writeFileSync } from 'node:fs'
 import { Agent } from 'node:https'
@@ -29,14 +29,14 @@ function isOfOperator(path: string): boolean {
   return STATUS.includes(path) || path.startsWith('/cluster')
 }
 
-test('members know the common name that the operator gives itself, and no other of its certificates has it', () => {
+test("members know the operator's common name, and no other certificate that it issues has that name", () => {
   const tls = { peer: { duration: '24h' }, client: { duration: '24h' } }
   const cluster = { metadata: { name: 'raftbase-operator' }, spec: { tls } } as RaftCluster
   const named = leavesOf(cluster).filter(({ commonName }) => commonName === OPERATOR_COMMON_NAME)
   expect(named.map(({ use }) => use)).toEqual(['operator'])
 })
 
-describe.each([true, false])('a member whose operator exists: %s', (hasOperator) => {
+describe.each([true, false])('a member managed by an operator: %s', (hasOperator) => {
   let operated: Operated
   let api: string
   let admin: UserAdmin
@@ -70,7 +70,7 @@ describe.each([true, false])('a member whose operator exists: %s', (hasOperator)
       statusOf(`${api}${path}`, { method, headers, agent })
   }
 
-  /** The requests that are not refused. */
+  /** Returns the requests that are not refused. */
   async function pathsOpenTo(pair: CertificatePair, headers = {}): Promise<readonly string[]> {
     const send = showing(pair)
     const open = new Set<string>()
@@ -84,8 +84,8 @@ describe.each([true, false])('a member whose operator exists: %s', (hasOperator)
     ['its own certificate', client(OPERATOR_COMMON_NAME)],
     ['that of the members', own],
     ['a renewed one', leaf(ca, { commonName: 'demo-server', hosts: [...HOSTS, 'more.svc'] })],
-  ])('the operator with %s administers, and has no keys', async (_, pair) => {
-    // A header that names nobody: what is left is what the certificate opens beside its user.
+  ])('the operator with %s can administer the cluster but cannot read keys', async (_, pair) => {
+    // The header names no valid user, so only the permissions of the certificate itself remain.
     const open = await pathsOpenTo(pair, { authorization: 'Bearer none' })
     expect(open).toEqual(hasOperator ? lines(isOfOperator) : [])
     expect(await showing(pair)('GET', '/v1/kv/shop/a')).toBe(403)
@@ -96,7 +96,7 @@ describe.each([true, false])('a member whose operator exists: %s', (hasOperator)
     ['as the operator makes it', client('demo-client')],
     ['with the subject of the members', leaf(ca, { commonName: 'demo-server' })],
     ['with their names', leaf(ca, { commonName: 'demo-client', hosts: HOSTS })],
-  ])('the certificate of an application %s changes nothing', async (_, pair) => {
+  ])('an application certificate %s cannot change the cluster', async (_, pair) => {
     const open = await pathsOpenTo(pair, { authorization: 'Bearer none' })
     expect(open).toEqual(hasOperator ? lines((path) => STATUS.includes(path)) : [])
     expect(await showing(pair)('POST', '/cluster/finalize')).toBe(403)

@@ -1,4 +1,4 @@
-// One request for each method of each endpoint, and the status that it gets.
+// Builds one request for each method of each endpoint, and fetches its status code.
 
 import { readFileSync } from 'node:fs'
 import { request } from 'node:http'
@@ -22,7 +22,7 @@ export function requestsOf(endpoints: typeof ENDPOINTS) {
   )
 }
 
-/** Does not wait for the body, which a stream never ends. */
+/** Returns the status code without waiting for the body, because a stream's body never ends. */
 export function statusOf(url: string, options: RequestOptions = {}): Promise<number> {
   return new Promise((resolve, reject) => {
     const start = url.startsWith('https:') ? requestSecurely : request

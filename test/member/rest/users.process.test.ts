@@ -1,4 +1,5 @@
-// The REST API and the commands of three real members whose authentication is on (X1, X10, X11).
+// Tests the REST API and the commands on three real members with authentication enabled (X1, X10,
+// X11).
 
 import { once } from 'node:events'
 import { request } from 'node:http'
@@ -14,9 +15,9 @@ import { ENDPOINTS, requestsOf, statusOf } from './users-support.ts'
 const ROOT = basic(ROOT_LOGIN)
 const WRONG = basic({ user: 'root', password: 'x' })
 const PATIENCE = { timeout: 30_000 }
-/** Everything else needs credentials, also what is added later. */
+/** Every other route needs credentials, including routes that are added later. */
 const OPEN = ['/healthz', '/startupz', '/livez', '/readyz', '/metrics']
-/** Everything else needs more than a user without a role. */
+/** Every other route needs a user with a role. */
 const FOR_ANY_USER = /^(GET|HEAD) \/(v1\/status|v1\/revision|cluster|openapi)/
 
 let cluster: ProcessCluster
@@ -30,7 +31,7 @@ beforeAll(async () => {
   cluster = await ProcessCluster.create(3, ['-bcrypt-cost=4'])
   cluster.startAll()
   const leader = await cluster.agreedLeader()
-  // Users change at one member, and are asked for at another.
+  // Users are changed on one member and authenticate on another.
   api = cluster.members.find((member) => member !== leader)!.api
   admin = new UserAdmin(`http://127.0.0.1:${leader.clientPort}`)
   await admin.addRoot()
@@ -56,7 +57,7 @@ function send(line: string, headers: Record<string, string> = {}): Promise<numbe
   return statusOf(`${api}${path}`, { method, headers })
 }
 
-/** What a stream has told so far, and whether it has ended. */
+/** Opens a stream, and returns the text received so far and whether the stream has ended. */
 async function follow(path: string, headers: Record<string, string>) {
   const stream = { text: '', isOver: false }
   const sent = request(`${api}${path}`, { headers, agent: false }, (response) => {
@@ -72,7 +73,7 @@ test('the header was ignored while authentication was off', () => {
   expect(statusWhileOff).toBe(200)
 })
 
-test.each(OPEN)('%s needs no credentials, and minds no wrong ones', async (path) => {
+test.each(OPEN)('%s needs no credentials and ignores wrong ones', async (path) => {
   const both = () => Promise.all([send(`GET ${path}`), send(`GET ${path}`, WRONG)])
   await expect.poll(both, PATIENCE).toEqual([200, 200])
 })
@@ -86,7 +87,7 @@ test.each(requestsOf(ENDPOINTS).filter(({ path }) => !OPEN.includes(path)))(
     expect(await send(line, WRONG)).toBe(401)
     expect(await send(line, { authorization: 'Bearer abcdefghijklmnop.1' })).toBe(401)
     expect(await send(line, basic(nobody))).toBe(FOR_ANY_USER.test(line) ? 200 : 403)
-    // Without a body, and about a member that does not exist: no member comes or goes.
+    // The request has no body and names a nonexistent member, so the membership does not change.
     expect([401, 403]).not.toContain(await send(line, ROOT))
   },
 )
@@ -106,7 +107,7 @@ test.each<[string, Record<string, string>, number]>([
   ['HEAD /v1/kv/inbox/a', {}, 403],
   ['GET /v1/kv/inbox/a?consistency=serializable', {}, 403],
   ['GET /v1/kv/inbox/a?revision=2', {}, 403],
-  // A condition would tell what is there.
+  // A condition would reveal what is stored.
   ['PUT /v1/kv/inbox/a', { 'if-none-match': '*' }, 403],
   ['PUT /v1/kv/inbox/a', { 'if-match': '"1-0"' }, 403],
   ['DELETE /v1/kv/inbox/a', { 'if-match': '*' }, 403],
@@ -126,7 +127,7 @@ test.each<[string, Record<string, string>, number]>([
     [`GET ${path}?prefix=`, {}, 403],
     [`GET ${path}?prefix=shop/&prefix=`, {}, 400],
   ]),
-])('%s with %j is judged by its range: %i (X10)', async (line, headers, status) => {
+])('%s with %j is authorized by its key range: %i (X10)', async (line, headers, status) => {
   expect(await send(line, { ...basic(shop), ...headers })).toBe(status)
 })
 
@@ -137,7 +138,7 @@ test('a list does not begin before its prefix, whatever `after` says', async () 
   expect(JSON.parse(body)).toMatchObject({ keys: [] })
 })
 
-test('a token of the client URL is good at once, and ends with its password (X11)', async () => {
+test('a token from the client URL is valid immediately, and until the password changes (X11)', async () => {
   const login = await admin.addUser('clerk', [{ may: 'READ', key: 'motto' }])
   const token = await admin.tokenOf(login)
   const ways = [{ authorization: `Bearer ${token}` }, { authorization: token }, basic(login)]
@@ -150,14 +151,14 @@ test('a token of the client URL is good at once, and ends with its password (X11
 })
 
 test.each(['Basic', 'Basic !!!', `Basic ${btoa('root')}`, `Basic ${btoa(':x')}`, 'Digest a=b c'])(
-  'the header "%s" is refused with what it should be',
+  'the header "%s" is refused as a malformed authorization header',
   async (authorization) => {
     const { body } = await ask(`${api}/cluster`, { headers: { authorization } })
     expect(JSON.parse(body)).toMatchObject({ status: 401, field: 'authorization' })
   },
 )
 
-test('streams end when their user loses the right, and tell nothing more (X10)', async () => {
+test('streams end without further events when their user loses the permission (X10)', async () => {
   const login = await admin.addUser('reader', [{ may: 'READ', prefix: 'news/' }])
   const keys = await follow('/v1/watch?prefix=news/', basic(login))
   const status = await follow('/v1/status/stream', basic(login))
@@ -173,7 +174,7 @@ test('streams end when their user loses the right, and tell nothing more (X10)',
   await expect.poll(() => status.isOver, PATIENCE).toBe(true)
 })
 
-test('a right that goes while the body is awaited is not used', async () => {
+test('a permission that is revoked while the body is awaited is not used', async () => {
   const login = await admin.addUser('deputy', [])
   await admin.ask('user/grant', { user: 'deputy', role: 'root' })
   const headers = { ...basic(login), expect: '100-continue', 'content-length': 2 }
@@ -234,7 +235,7 @@ test('commands work as a user, and say what to do when they are refused', async 
   }
 })
 
-test('a member that is left alone still knows its users, and has logged no password', async () => {
+test('a member without a quorum still knows its users, and has logged no password', async () => {
   const others = cluster.members.filter((member) => member.api !== api)
   const login = await admin.addUser('late', [{ may: 'READ', key: 'motto' }])
   await send('GET /v1/kv/motto', ROOT)
