@@ -1,5 +1,6 @@
-// `spec.auth` with nothing played but the kubelet: the operator's process, a real API server, and real members with TLS. What a
-// password is worth is asked of the members' REST API, which the operator does not use for users.
+// Tests `spec.auth` with the operator's process, a real API server and real members with TLS. Only
+// the kubelet is simulated. Passwords are checked through the members' REST API, which the operator
+// does not use to manage users.
 
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest'
 import { systemTimers } from '../../lib/clock.ts'
@@ -28,7 +29,7 @@ const CAN_RUN = hasApiServer(WHAT) && (await hasMemberPort(WHAT))
 
 const TOGETHER = { concurrent: true, timeout: 600_000 } as const
 const WAIT_MS = 120_000
-/** Answers about a key that does not exist. */
+/** The HTTP statuses for a key that does not exist, with and without a valid login. */
 const [LET_IN, NO_USER] = [404, 401]
 
 let server: ApiServer
@@ -62,14 +63,14 @@ class Demo {
     await client.patch(RAFT_CLUSTERS, this.#key, { spec }, { fieldManager: 'somebody' })
   }
 
-  /** As people do it. */
+  /** Creates a password Secret with kubectl, as a user would. */
   async give(name: string, password: string): Promise<void> {
     const where = `--namespace=${this.#key.namespace}`
     const literal = `--from-literal=password=${password}`
     await server.mustKubectl(['create', 'secret', 'generic', name, literal, where])
   }
 
-  /** Resolves once the status is about the newest spec, and as `isThere` wants it. */
+  /** Resolves once the status reflects the newest spec and satisfies `isThere`. */
   async shows(what: string, isThere: (status: RaftClusterStatus) => boolean): Promise<void> {
     let status: RaftClusterStatus = {}
     const probe = (cluster: KubeObject): true | undefined => {
@@ -95,7 +96,7 @@ class Demo {
     })
   }
 
-  /** As `etcdctl auth enable`. */
+  /** Does the same as `etcdctl auth enable`. */
   async enableByHand(): Promise<void> {
     const [address, trust] = [this.pods.addressOf(0), new MemberTrust()]
     trust.use(address, await this.#credentials())
@@ -116,7 +117,9 @@ class Demo {
     return { ...connectWith(secret!)!, servername: 'demo-client' }
   }
 
-  /** With the certificate of applications, whose name is no user. */
+  /**
+   * Returns the HTTP status of a read with the applications' certificate, whose name is not a user.
+   */
   async answerTo(password: string | undefined, ordinal = 0): Promise<number | undefined> {
     const url = `https://${this.pods.addressOf(ordinal)}:${PORTS.api}/v1/kv/absent`
     const login = password === undefined ? {} : { auth: `root:${password}` }
@@ -155,7 +158,7 @@ describe.runIf(CAN_RUN)('users of real members', () => {
   })
 
   test(
-    'auth is turned on, root gets another password, and auth is turned off, without a restart; turned on by hand, the cluster still grows',
+    'auth is enabled, the root password is rotated and auth is disabled without a restart; a cluster with manually enabled auth still grows',
     TOGETHER,
     async (context) => {
       const tls = { client: { source: 'SelfManaged' } }
@@ -185,7 +188,7 @@ describe.runIf(CAN_RUN)('users of real members', () => {
       expect(demo.pods.startCount).toBe(1)
       expect(JSON.stringify(operator.log)).not.toContain('Größe')
 
-      // The operator has no user now: its certificate has to do.
+      // The operator has no user now, so its certificate must suffice.
       await demo.enableByHand()
       await demo.change({ replicas: 3 })
       await demo.shows('three members', isWhole(3))
@@ -194,7 +197,7 @@ describe.runIf(CAN_RUN)('users of real members', () => {
   )
 
   test(
-    'founders that wait in a wrong DNS domain form once it is corrected',
+    'initial members that wait in a wrong DNS domain form a cluster once it is corrected',
     TOGETHER,
     async (context) => {
       const tls = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }

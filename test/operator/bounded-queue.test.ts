@@ -1,10 +1,10 @@
-// A queue with a limit against a plain array.
+// Compares the bounded queue with a plain array.
 
 import { expect, test } from 'vitest'
 import { BoundedQueue } from '../../operator/src/kube/bounded-queue.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 
-test.each([1, 3, 5000])('of at most %i items gives them back once each, in order', (limit) => {
+test.each([1, 3, 5000])('a queue of at most %i items returns each item once, in order', (limit) => {
   const prng = new SeededPrng(limit)
   const queue = new BoundedQueue<number>(limit)
   let model: number[] = []
@@ -12,7 +12,7 @@ test.each([1, 3, 5000])('of at most %i items gives them back once each, in order
   const expected: unknown[] = []
   let isFilling = true
   for (let step = 0; step < 40_000; step++) {
-    // Long and short by turns.
+    // The queue alternates between filling and draining.
     if (prng.next(2 * limit + 2) === 0) isFilling = !isFilling
     if (prng.next(20_000) === 0) {
       seen.push(...queue.drain())
@@ -33,7 +33,7 @@ test.each([1, 3, 5000])('of at most %i items gives them back once each, in order
   expect([firstWrong, seen.length]).toEqual([-1, expected.length])
 })
 
-test('without a limit there is none', () => {
+test('the limit must be a positive integer', () => {
   for (const limit of [0, -1, 1.5, Number.NaN]) {
     expect(() => new BoundedQueue(limit)).toThrow('queue limit')
   }

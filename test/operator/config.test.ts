@@ -1,4 +1,4 @@
-// The operator's settings: precedence, defaults, what is refused and how it is said.
+// Tests the operator's settings: precedence, defaults, validation and error messages.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -29,7 +29,7 @@ function problemsOf(...sources: Parameters<typeof load>): string[] {
 }
 
 describe('defaults', () => {
-  test('without any setting it is the ServiceAccount, every namespace and the documented durations', () => {
+  test('the defaults are the ServiceAccount, every namespace and the documented durations', () => {
     expect(configOf([])).toEqual({
       kubeconfig: undefined,
       namespace: undefined,
@@ -48,7 +48,7 @@ describe('defaults', () => {
     })
   })
 
-  test('a pod tells its name and namespace; its ServiceAccount wins over KUBECONFIG, a flag over both', () => {
+  test('a pod supplies its name and namespace; its ServiceAccount overrides KUBECONFIG, and a flag overrides both', () => {
     const pod = { POD_NAME: 'op-1', POD_NAMESPACE: 'ops', KUBERNETES_SERVICE_HOST: '10.0.0.1' }
     expect(configOf([], { ...pod, KUBECONFIG: '/x' })).toMatchObject({
       identity: 'op-1',
@@ -59,7 +59,7 @@ describe('defaults', () => {
     expect(configOf(['-kubeconfig', '/y'], { ...pod, KUBECONFIG: '/x' }).kubeconfig).toBe('/y')
   })
 
-  test('variables that Kubernetes makes for services are none of ours', () => {
+  test('the variables that Kubernetes sets for Services are ignored', () => {
     const loaded = load([], {
       RAFTBASE_OPERATOR_SERVICE_HOST: '10.0.0.7',
       RAFTBASE_OPERATOR_PORT_8080_TCP_ADDR: '10.0.0.7',
@@ -84,7 +84,7 @@ describe('values', () => {
     })
   })
 
-  test('namespaces are sorted, once each; none means all', () => {
+  test('namespaces are sorted and deduplicated, and an empty list means all', () => {
     expect(configOf(['-watch-namespaces', 'b, a,b']).watchNamespaces).toEqual(['a', 'b'])
     const empty = { RAFTBASE_OPERATOR_WATCH_NAMESPACES: '' }
     expect(configOf([], empty).watchNamespaces).toBeUndefined()
@@ -112,7 +112,7 @@ describe('values', () => {
   })
 })
 
-describe('where the documents lie', () => {
+describe('the documentation URL', () => {
   test.each([
     ['https://git.example.org/raftbase/docs', 'https://git.example.org/raftbase/docs'],
     ['https://git.example.org/raftbase/docs/', 'https://git.example.org/raftbase/docs'],
@@ -136,7 +136,7 @@ describe('where the documents lie', () => {
 })
 
 describe('refusals', () => {
-  test('all problems are told together, each under the name its user wrote', () => {
+  test('all problems are reported together, each under the name that the user wrote', () => {
     const problems = problemsOf(
       ['-workers', '0', '-lease-duration', 'soon', '-watch-namespaces', 'a,B'],
       { RAFTBASE_OPERATOR_METRICS_ADDR: 'example.org:80', RAFTBASE_OPERATOR_LOG_LEVEL: 'loud' },
@@ -157,11 +157,11 @@ describe('refusals', () => {
     ],
     [['-renew-deadline', '2s'], '-renew-deadline is not longer than retry-period'],
     [['-retry-period', '50ms'], '-retry-period is too short'],
-  ])('%j: two operators could act at once', (argv, problem) => {
+  ])('%j is refused, because two operators could act at once', (argv, problem) => {
     expect(problemsOf(argv)).toContain(problem)
   })
 
-  test('every accepted range is told with its refusal', () => {
+  test('a refusal states the accepted range', () => {
     const loaded = load(['-kube-qps', '0'])
     expect(loaded).toMatchObject({ problems: [{ given: '0', accepted: '1 to 1000' }] })
   })

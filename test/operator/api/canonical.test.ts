@@ -1,10 +1,10 @@
-// Objects and amounts as text and numbers that can be compared.
+// Tests canonical JSON, fingerprints, and the parsing of quantities and durations.
 
 import { expect, test } from 'vitest'
 import { canonicalJson, fingerprint, isSameJson } from '../../../operator/src/api/canonical.ts'
 import { bytesOf, millisecondsOf } from '../../../operator/src/api/quantity.ts'
 
-test('objects are told apart by content, not by the order of their fields', () => {
+test('objects are compared by content, not by the order of their fields', () => {
   expect(canonicalJson({ b: [1, { d: 1, c: 2 }], a: undefined })).toBe('{"b":[1,{"c":2,"d":1}]}')
   expect(fingerprint({ a: 1, b: 2 })).toBe(fingerprint({ b: 2, a: 1 }))
   const prints = Array.from({ length: 2000 }, (_, count) => fingerprint({ count }))
@@ -22,7 +22,7 @@ test.each([
   ['49f231fbb9075862', ['Größe', '😀', '\ud800']],
   ['4045be5680c062d7', { b: [1.5, null, undefined, true], a: { c: undefined, 9: 0, 10: -0 } }],
   ['cc3a89e1dae6893f', MANY_FIELDS],
-])('fingerprint %s stays, because stored objects carry such ones', (stored, value) => {
+])('fingerprint %s is stable, because stored objects carry fingerprints', (stored, value) => {
   expect(fingerprint(value)).toBe(stored)
 })
 

@@ -1,4 +1,5 @@
-// Whether an object has what we want of it: the comparison that decides if something is written again.
+// Tests the comparison of a live object with the desired one, which decides whether the operator
+// writes the object again.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -8,7 +9,7 @@ import {
   storedOf,
 } from '../../../operator/src/api/differences.ts'
 
-describe('an object has what is wanted', () => {
+describe('a live object includes the desired one', () => {
   test.each<[string, unknown, unknown]>([
     ['with fields beside it', { a: 1, b: 2 }, { a: 1 }],
     ['with defaults inside of list items', [{ name: 'x', p: 1, q: 2 }], [{ name: 'x', p: 1 }]],
@@ -44,7 +45,7 @@ describe('an object has what is wanted', () => {
   })
 })
 
-describe('an object lacks what is wanted', () => {
+describe('a live object differs from the desired one', () => {
   test.each<[string, unknown, unknown]>([
     ['with another value', { a: 1 }, { a: 2 }],
     ['with a text that only looks alike', { a: 'x1' }, { a: 'x2' }],
@@ -70,7 +71,7 @@ describe('an object lacks what is wanted', () => {
   })
 })
 
-test('differences are told by the names of the fields', () => {
+test('differences are described by field path', () => {
   const live = { spec: { list: [{ name: 'x', image: 'a' }], replicas: 5 }, notes: { 'a.b/c': '1' } }
   const desired = {
     spec: { list: [{ name: 'x', image: 'b' }], replicas: 3 },
@@ -83,7 +84,7 @@ test('differences are told by the names of the fields', () => {
   expect(describeDifferences(many)).toMatch(/^a is absent instead of 1, .*, 2 more$/)
 })
 
-test('what was stored of a write is the same until one of its fields changes', () => {
+test('an object matches the stored result of a write until one of the written fields changes', () => {
   const written = { image: 'a', list: [{ key: 'a' }, { key: 'b' }], gone: 'x', empty: '', on: true }
   const stored = { image: 'mirror/a', list: [{ key: 'a' }], on: true, beside: 1 }
   const known = storedOf(stored, written)

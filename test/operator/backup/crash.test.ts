@@ -1,5 +1,6 @@
-// Every story of backups again, with an operator that dies after each of its changes, or never hears the answer, and whose
-// caches lag. Each must end as it does without a fault, and break no promise on the way.
+// Replays every backup story with lagging caches and an operator that crashes, or loses the
+// response, after each of its writes. Each run must end like the run without faults, and violate no
+// invariant on the way.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'

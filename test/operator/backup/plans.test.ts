@@ -1,5 +1,5 @@
-// Every decision about backups as a golden file: testdata/STORY.txt says what the operator does and tells, and what is left in the
-// end. UPDATE_GOLDEN=1 writes the files anew.
+// Records every backup decision in a golden file: testdata/STORY.txt lists the operator's actions
+// and events, and the final state. UPDATE_GOLDEN=1 rewrites the files.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -62,15 +62,15 @@ test('the Jobs of a cluster of 0.1.0 with TLS and users run the newer image with
   expect(text).toBe(golden('jobs.yaml', text))
 })
 
-test('the operator looks again before a run is due, and not later', async () => {
+test('the operator reconciles again before a run is due', async () => {
   const world = new World()
   world.schedule()
   world.at('2027-01-02T02:29:00Z')
-  // The controller adds up to a tenth.
+  // The controller adds up to 10% of jitter.
   expect((await world.settle())! * 1.1).toBeLessThan(60_000)
 })
 
-test('the metrics tell of the last good backup, and of a failure after it', async () => {
+test('the metrics report the last good backup and a failure after it', async () => {
   const world = new World()
   world.schedule()
   world.at('2027-01-02T02:30:00Z')
@@ -123,7 +123,7 @@ describe('a timetable', () => {
   )
 })
 
-test('a backup says why Kubernetes refuses its pod, and goes on when it is admitted', async () => {
+test('a backup reports why Kubernetes refuses its pod, and continues once the pod is admitted', async () => {
   const world = new World()
   world.backup('a')
   await world.settle()

@@ -1,5 +1,6 @@
-// RaftBackups and their schedules on a real API server: the rules of their definitions, and a real operator with the rights of the
-// chart and no others. The test plays the RaftCluster's members, the Job controller and the kubelet.
+// Tests RaftBackups and their schedules on a real API server: the CRDs' validation rules, and a
+// real operator that has only the chart's permissions. The test simulates the RaftCluster's
+// members, the Job controller and the kubelet.
 
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -84,7 +85,7 @@ function taken(revision: number) {
   }
 }
 
-/** A cluster that serves, by its status. */
+/** Creates a RaftCluster whose status says that it is serving. */
 async function playCluster(): Promise<void> {
   const spec = { version: '0.2.0', backup: BUCKET }
   await must('POST', `${OURS}/raftclusters`, objectOf('RaftCluster', 'demo', spec))
@@ -103,7 +104,9 @@ async function install(...values: readonly string[]): Promise<void> {
   expect(await helm('upgrade', '--install', ...args)).toMatchObject({ code: 0 })
 }
 
-/** Of the operator's ClusterRole. */
+/**
+ * Removes all other rules from the operator's ClusterRole. Returns a function that restores them.
+ */
 async function keepRights(
   keep: (resources: readonly string[]) => boolean,
 ): Promise<() => Promise<unknown>> {
@@ -128,7 +131,7 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     await server?.stop()
   })
 
-  test('an operator without the new definitions and rights serves RaftClusters, and backups once they are there', async () => {
+  test('an operator without the backup CRDs and permissions serves RaftClusters, and serves backups once both exist', async () => {
     const restore = await keepRights(([first]) => !/^(raftbackup|jobs|storageclasses)/.test(first!))
     const token = await server.mustKubectl([
       'create',
@@ -184,7 +187,7 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     expect(answer).toMatchObject({ status: 422, body: { message: expect.stringContaining(said) } })
   })
 
-  test('names leave room for those of backups and Jobs, and the example is accepted', async () => {
+  test('name limits allow for the suffixes of backups and Jobs, and the example is accepted', async () => {
     const statusOf = async (kind: string, length: number, spec: object) => {
       const body = objectOf(kind, 'a'.repeat(length), { clusterRef, ...spec })
       const path = `${OURS}/${kind.toLowerCase()}s?dryRun=All`
@@ -206,8 +209,8 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     expect(output).toMatch(/\/store created.*\/store-nightly created/s)
   })
 
-  test('a backup is taken, fails and expires with the rights of the chart', async () => {
-    // Without this right the operator leaves the status alone that the test plays.
+  test("a backup is taken, fails and expires with the chart's permissions", async () => {
+    // Without this permission, the operator cannot overwrite the status that the test sets.
     await keepRights(([first]) => first !== 'raftclusters/status')
     await vi.waitFor(async () => {
       const as = '--as=system:serviceaccount:raftbase-system:raftbase-operator'

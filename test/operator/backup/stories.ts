@@ -1,4 +1,4 @@
-// What happens to the backups of a cluster, story by story. Each is a golden file of plans, and a case of the crash-point suite.
+// Backup scenarios. Each has a golden file of plans and is a case of the crash-point suite.
 
 import {
   JOBS,
@@ -9,7 +9,7 @@ import {
 import { BUCKET, type Fate, servingStatus, type World } from './world.ts'
 
 export interface Story {
-  /** Of its golden file. */
+  /** The name of the story's golden file. */
   readonly name: string
   readonly title: string
   readonly play: (world: World) => Promise<void>
@@ -17,7 +17,7 @@ export interface Story {
   readonly leaves: readonly string[]
 }
 
-/** The runs of these days of January. */
+/** Performs the scheduled runs of these days in January. */
 async function nights(
   world: World,
   days: readonly number[],

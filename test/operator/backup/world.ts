@@ -1,5 +1,6 @@
-// The reconciler of backups among everything it depends on, in this process: an API server, caches that may lag, Jobs with their
-// pods, and a storage that behaves as the command promises. What must never happen is checked after every change.
+// An in-process environment for the backup reconciler: an API server, caches that may lag, Jobs
+// with their pods, and storage that behaves as the backup command documents. The invariants are
+// checked after every change.
 
 import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
 import {
@@ -32,10 +33,10 @@ type Fields = Record<string, Json | undefined>
 export const NAMESPACE = 'prod'
 export const BUCKET = { s3: { bucket: 'backups', credentialsSecretRef: { name: 's3' } } }
 const PASSES_MAX = 60
-/** Of all worlds: it only spares arithmetic. */
+/** All environments share this cache, which only saves computation. */
 const TIMETABLES = new Timetables()
 
-/** Of a cluster that serves. */
+/** Returns the status of a cluster that is serving. */
 export function servingStatus(clusterId = 'c1'): Fields {
   const holds = {
     status: 'True',
@@ -57,7 +58,10 @@ export function servingStatus(clusterId = 'c1'): Fields {
   }
 }
 
-/** How a Job ends. `pod-gone`: it succeeds, and its pod vanishes before anybody has read it. */
+/**
+ * The outcome of a Job. With `pod-gone` it succeeds, but its pod vanishes before the operator reads
+ * it.
+ */
 export type Fate =
   | 'success'
   | 'full'
@@ -77,21 +81,21 @@ export interface Fault {
 
 export class World {
   readonly store = new FakeApiStore()
-  /** The mark of each stored file, by its URL. */
+  /** The backup ID of each stored file, by URL. */
   readonly files = new Map<string, string>()
-  /** What the operator did and told. */
+  /** The operator's actions and events. */
   readonly lines: string[] = []
   readonly breaches: string[] = []
   nowMs = Date.parse('2027-01-01T12:00:00Z')
   effectCount = 0
-  /** By which the creation of these objects is refused. */
+  /** The message with which the API server refuses to create objects of each type. */
   readonly refusals = new Map<ResourceType, string>()
   readonly #fault: Fault | undefined
-  /** How many waiting changes of a kind reach the caches before a pass. */
+  /** Returns how many pending changes of a kind reach the caches before a reconcile. */
   readonly #lag: () => number
   #caches = new SimCaches(this.store)
   #isActing = false
-  /** Changes that the operator has asked for, refused ones too. */
+  /** The number of changes that the operator has requested, including refused ones. */
   #askedCount = 0
   #revision = 100
 
@@ -149,14 +153,14 @@ export class World {
     this.lines.push(`-- ${time}`)
   }
 
-  /** Passes until one changes nothing; how long that one asks to wait. */
+  /** Reconciles until nothing changes. Returns the delay that the last reconcile requested. */
   async settle(): Promise<number | undefined> {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       this.#caches.deliver(this.#lag)
       const [isCurrent, askedBefore] = [this.#caches.isCurrent, this.#askedCount]
       const revision = this.store.revision
       const waitMs = await this.#pass()
-      // It saw everything and did nothing: the next pass would be the same one again.
+      // A reconcile that saw current caches and did nothing would only repeat itself.
       const isIdle = this.#askedCount === askedBefore && this.store.revision === revision
       if (isCurrent && isIdle && waitMs !== 'again') return waitMs
       this.#caches.deliver(() => Infinity)
@@ -167,12 +171,12 @@ export class World {
     throw new Error(`it does not come to rest:\n${this.lines.slice(-10).join('\n')}`)
   }
 
-  /** Goes on until no Job is left to run. */
+  /** Reconciles and ends Jobs until no Job is left to run. */
   async run(fates: { readonly take?: Fate; readonly discard?: Fate } = {}): Promise<void> {
     for (await this.settle(); this.endJobs(fates) > 0; ) await this.settle()
   }
 
-  /** Lets every Job that has not ended meet its fate; how many there were. */
+  /** Ends every active Job with the given outcome. Returns the number of Jobs. */
   endJobs({ take = 'success', discard = 'success' }: { take?: Fate; discard?: Fate } = {}): number {
     const active = this.#activeJobs()
     for (const job of active) {
@@ -190,7 +194,7 @@ export class World {
     return active.length
   }
 
-  /** As `kubectl get` would show it, and what is stored. */
+  /** Lists schedules and backups as `kubectl get` would, followed by the stored files. */
   table(): string {
     const backups = this.backups.map(({ metadata, status }) => `${metadata.name} ${status.verdict}`)
     const schedules = this.all(RAFT_BACKUP_SCHEDULES)

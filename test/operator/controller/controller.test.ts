@@ -1,5 +1,5 @@
-// The controller as a whole against the API server of the tests: which change wakes which cluster, one worker a key, what
-// becomes of each kind of result, how it stops.
+// Tests the whole controller against the fake API server: which change queues which cluster, one
+// worker per key, the handling of each kind of result, and shutdown.
 
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
@@ -56,7 +56,7 @@ function newController(options: { namespaces?: readonly string[]; reconcileMsMax
   return controller
 }
 
-/** Reconciles with `answer` and keeps what was reconciled. */
+/** Starts workers that reconcile with `answer`. Returns a growing list of the reconciled keys. */
 async function work(
   controller: Controller,
   answer: (name: string, signal: AbortSignal) => Promise<ReconcileResult>,
@@ -88,7 +88,7 @@ function create(
   )
 }
 
-test('what is there when the workers start is reconciled once each, and so is what comes later', async () => {
+test('existing clusters and those created later are each reconciled once', async () => {
   create(CLUSTERS, 'a')
   create(CLUSTERS, 'b')
   const passes = await work(newController(), done)
@@ -107,7 +107,7 @@ test.each([
   ['v1/persistentvolumeclaims', 'a volume claim'],
   ['policy/v1/poddisruptionbudgets', 'a disruption budget'],
 ])(
-  '%s: %s with our label wakes its cluster when made, changed and deleted; others do not',
+  '%s: %s queues its cluster when created, changed or deleted, but only if it has our label',
   async (collection) => {
     const passes = await work(newController(), done)
     const target = { collection, namespace: 'default', name: 'child' }
@@ -133,7 +133,7 @@ function putPod(name: string): void {
   server.store.create(target, { kind: 'Pod', metadata: { name, labels }, spec })
 }
 
-test('of a pod only what is read is held in memory, whether it was listed or watched', async () => {
+test('the cache keeps only the pod fields that the operator reads, whether the pod was listed or watched', async () => {
   putPod('listed')
   const controller = newController()
   await eventually('all is watched', () => server.watchCount === WATCHES.length)
@@ -145,7 +145,7 @@ test('of a pod only what is read is held in memory, whether it was listed or wat
   }
 })
 
-test('the status of a RaftCluster wakes nobody; its spec, labels, annotations, finalizers and deletion do', async () => {
+test('the status of a RaftCluster queues no reconcile; its spec, labels, annotations, finalizers and deletion do', async () => {
   create(CLUSTERS, 'demo')
   const passes = await work(newController(), done)
   await eventually('the first pass', () => passes.length === 1)
@@ -166,7 +166,7 @@ test('the status of a RaftCluster wakes nobody; its spec, labels, annotations, f
   expect(passes.length).toBe(6)
 })
 
-test('a cluster is never reconciled twice at the same time; changes meanwhile make one more pass', async () => {
+test('a cluster is never reconciled concurrently, and changes during a reconcile queue one more', async () => {
   create(CLUSTERS, 'demo')
   let running = 0
   let most = 0
@@ -186,7 +186,7 @@ test('a cluster is never reconciled twice at the same time; changes meanwhile ma
   expect([most, passes.length]).toEqual([1, 2])
 })
 
-test('wait looks again after its time, retry and errors after growing ones, done not before a change', async () => {
+test('wait requeues after its delay, retry and errors back off, and done waits for a change', async () => {
   for (const name of ['wait', 'retry', 'throw', 'done']) create(CLUSTERS, name)
   const passes = await work(newController(), (name) => {
     switch (name) {
@@ -205,11 +205,11 @@ test('wait looks again after its time, retry and errors after growing ones, done
   expect(count('done')).toBe(1)
 })
 
-test('clusters that wait for the same time do not come back together', async () => {
+test('clusters that wait for the same delay are requeued with jitter', async () => {
   const names = Array.from({ length: 12 }, (_, i) => `c${i}`)
   for (const name of names) create(CLUSTERS, name)
   const controller = newController()
-  // The delays that it asks for: after a stall, timers fire together whatever they were set to.
+  // Record the requested delays, because after a stall timers fire together whatever their delay.
   const delays: number[] = []
   const addAfter = controller.queue.addAfter.bind(controller.queue)
   controller.queue.addAfter = (key, delayMs) => {
@@ -223,7 +223,7 @@ test('clusters that wait for the same time do not come back together', async () 
   expect(Math.max(...delays) - Math.min(...delays)).toBeGreaterThan(20)
 })
 
-test('a server that asks for patience is given it', async () => {
+test("a retry honours the server's Retry-After", async () => {
   create(CLUSTERS, 'demo')
   const times: number[] = []
   await work(newController(), () => {
@@ -234,7 +234,7 @@ test('a server that asks for patience is given it', async () => {
   expect(times[1]! - times[0]!).toBeGreaterThanOrEqual(395)
 })
 
-test('a pass that takes too long is ended through its signal', async () => {
+test('a reconcile that takes too long is aborted through its signal', async () => {
   create(CLUSTERS, 'demo')
   const passes = await work(newController({ reconcileMsMax: 50 }), (_name, signal) => {
     return new Promise((_resolve, reject) => {
@@ -245,7 +245,7 @@ test('a pass that takes too long is ended through its signal', async () => {
   expect(passes.length).toBeGreaterThanOrEqual(2)
 })
 
-test('stopping waits for the passes under way and begins no other', async () => {
+test('shutdown waits for running reconciles and starts no new ones', async () => {
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) create(CLUSTERS, name)
   const gate = Promise.withResolvers<void>()
   const passes = await work(newController(), async () => {
@@ -263,7 +263,7 @@ test('stopping waits for the passes under way and begins no other', async () => 
   expect(passes.length).toBe(4)
 })
 
-test('only the named namespaces are watched, each by itself', async () => {
+test('only the named namespaces are watched, each separately', async () => {
   create(CLUSTERS, 'a', {}, 'one')
   create(CLUSTERS, 'b', {}, 'two')
   create(CLUSTERS, 'c', {}, 'three')
@@ -275,7 +275,7 @@ test('only the named namespaces are watched, each by itself', async () => {
   expect(controller.caches.of(PODS).hasSynced).toBe(true)
 })
 
-test('workers do not start on caches that are not complete', async () => {
+test('workers do not start before the caches have synced', async () => {
   server.fail(/pods/, { kind: 'refuse', status: 403 })
   const controller = newController()
   await eventually('the others have synced', () => server.watchCount === WATCHES.length - 1)
@@ -285,7 +285,7 @@ test('workers do not start on caches that are not complete', async () => {
   ).rejects.toThrow('caches that are not complete')
 })
 
-test('a namespace that is gone took its rights along, and keeps nobody waiting', async () => {
+test('a deleted namespace, whose permissions are gone with it, does not block the cache sync', async () => {
   create(CLUSTERS, 'a', {}, 'one')
   server.fail(/namespaces\/gone\//, { kind: 'refuse', status: 403 })
   const controller = newController({ namespaces: ['one', 'gone'] })
@@ -322,7 +322,7 @@ test('clusters whose namespace cannot be read wait until it can; others do not',
   expect(passes).toEqual(['a', 'b'])
 })
 
-test('a kind that is not installed is waited for, and named', async () => {
+test('the controller waits for a kind that is not installed, and names it', async () => {
   server.fail(/raftclusters/, { kind: 'refuse', status: 404 })
   const controller = newController({ namespaces: ['one'] })
   const missing =

@@ -1,5 +1,5 @@
-// The informer against an API server that breaks on demand. The numbered tests are the ten ways in which the Kubernetes
-// client's own informer fails, each shown not to happen here.
+// Tests the informer against an API server that fails on demand. The numbered tests cover the ten
+// ways in which the Kubernetes client's own informer fails, and show that ours does not.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
@@ -103,7 +103,7 @@ function start(
   return result
 }
 
-/** As somebody else would change it: straight in the store. */
+/** Changes a ConfigMap directly in the store, as another client would. */
 function put(name: string, data: Record<string, string> = {}, labels = {}): void {
   const target = { collection: 'v1/configmaps', namespace: 'default', name }
   const content = { ...configMap(name, data, { labels }) } as never
@@ -120,7 +120,7 @@ async function synced(runningNow: Running): Promise<void> {
   await eventually('it watches', () => server.watchCount > 0)
 }
 
-describe('what the client of Kubernetes does wrong', () => {
+describe('faults that break the informer of the Kubernetes client', () => {
   test.each([
     ['a reset', () => server.cutWatches('reset')],
     ['the end of a watch', () => server.cutWatches('end')],
@@ -129,7 +129,7 @@ describe('what the client of Kubernetes does wrong', () => {
       'an error event',
       () => server.sendRaw('{"type":"ERROR","object":{"code":500,"reason":"InternalError"}}\n'),
     ],
-  ])('1: %s does not stop it; it goes on from where it was', async (_what, breakIt) => {
+  ])('1: after %s, the informer resumes from its last position', async (_what, breakIt) => {
     put('a')
     const informer = start()
     await synced(informer)
@@ -143,7 +143,7 @@ describe('what the client of Kubernetes does wrong', () => {
   })
 
   test.each([401, 403, 429, 500, 503])(
-    '1: watches refused with %i for a while do not stop it',
+    '1: the informer survives watches that are refused with %i for a while',
     async (status) => {
       const informer = start()
       await synced(informer)
@@ -155,7 +155,7 @@ describe('what the client of Kubernetes does wrong', () => {
     },
   )
 
-  test('2: a first list that fails is not "synced"; it is tried again until it succeeds', async () => {
+  test('2: the informer is not synced after a failed first list, and retries until it succeeds', async () => {
     put('a')
     server.fail(/GET/, { kind: 'refuse', status: 500 }, 3)
     const informer = start()
@@ -165,7 +165,7 @@ describe('what the client of Kubernetes does wrong', () => {
     expect(informer.deltas).toEqual(['added a'])
   })
 
-  test('2: nobody listening is not "synced" either', async () => {
+  test('2: the informer is not synced while the API server is down', async () => {
     const { port } = server
     await server.stop()
     const informer = start()
@@ -175,7 +175,7 @@ describe('what the client of Kubernetes does wrong', () => {
     await eventually('it has synced', () => informer.informer.hasSynced)
   })
 
-  test('3: stopped while it waits to try again, it opens no watch and tells nothing', async () => {
+  test('3: an informer that is stopped during a backoff opens no watch and reports nothing', async () => {
     const informer = start()
     await synced(informer)
     server.fail((request) => request.isWatch, { kind: 'refuse', status: 500 })
@@ -190,7 +190,7 @@ describe('what the client of Kubernetes does wrong', () => {
     expect(informer.deltas).toEqual([])
   })
 
-  test('3: stopped while a list is under way, it tells nothing of it', async () => {
+  test('3: an informer that is stopped during a list reports none of its objects', async () => {
     put('a')
     server.fail(/GET/, { kind: 'delay', delayMs: 100 })
     const informer = start()
@@ -223,7 +223,7 @@ describe('what the client of Kubernetes does wrong', () => {
   })
 
   test.each(['in a watch', 'across a relist'])(
-    '6: an object deleted and made again %s is deleted and added, never updated',
+    '6: an object that is deleted and recreated %s is reported as deleted and added, never as updated',
     async (where) => {
       put('a')
       const informer = start()
@@ -257,7 +257,7 @@ describe('what the client of Kubernetes does wrong', () => {
     expect([listed?.kind, watched?.kind]).toEqual(['ConfigMap', 'ConfigMap'])
   })
 
-  test('8: fields we know nothing about are kept; only the field managers are left out', async () => {
+  test('8: unknown fields are kept, and only managedFields is dropped', async () => {
     const target = { collection: 'v1/configmaps', namespace: 'default', name: 'a' }
     server.store.create(target, {
       apiVersion: 'v1',
@@ -272,7 +272,7 @@ describe('what the client of Kubernetes does wrong', () => {
     expect(object?.metadata['managedFields']).toBeUndefined()
   })
 
-  test('9: "synced" is told after the whole list, with every object in the store', async () => {
+  test('9: the informer is synced only once the whole list is in the store', async () => {
     for (const name of ['a', 'b', 'c']) put(name)
     const seen: boolean[] = []
     const informer = start({ onDelta: () => seen.push(informer.informer.hasSynced) })
@@ -282,7 +282,7 @@ describe('what the client of Kubernetes does wrong', () => {
     expect(informer.store.count).toBe(3)
   })
 
-  test('10: a watch that has gone quiet without closing is found out and replaced', async () => {
+  test('10: a watch that goes silent without closing is detected and replaced', async () => {
     const informer = start({ times: { inactivityMs: 200 } })
     await synced(informer)
     server.holdWatches()
@@ -293,7 +293,7 @@ describe('what the client of Kubernetes does wrong', () => {
     expect(informer.deltas).toEqual(['added a'])
   })
 
-  test('10: a watch in which nothing happens is no broken one, however rarely bookmarks come', async () => {
+  test('10: an idle watch is not treated as broken, however rarely bookmarks arrive', async () => {
     const time = new ManualTimers()
     const patient = clientOf(plainAccess(server.url), { time })
     const informer = start({ overrides: { api: patient, clock: time, timers: time } })
@@ -322,7 +322,7 @@ describe('what the client of Kubernetes does wrong', () => {
     patient.close()
   })
 
-  test('10: a server that does not end a watch in its time is not waited for', async () => {
+  test('10: the informer abandons a watch that the server does not end in time', async () => {
     const time = new ManualTimers()
     const patient = clientOf(plainAccess(server.url), { time })
     const informer = start({ overrides: { api: patient, clock: time, timers: time } })
@@ -340,7 +340,7 @@ describe('what the client of Kubernetes does wrong', () => {
     patient.close()
   })
 
-  test('10: it lists anew from time to time, and counts what the watches had missed', async () => {
+  test('10: the informer relists periodically and counts the changes that its watches missed', async () => {
     put('a')
     put('b')
     // Drops one event and one deletion, as a broken server would.
@@ -379,7 +379,7 @@ function dropping(api: KubeClient, isDropped: (name: string) => boolean): KubeCl
 }
 
 describe('positions', () => {
-  test('a position that is too old leads to a new list, and what was deleted meanwhile is deleted', async () => {
+  test('an expired position causes a relist, which reports the objects deleted in between', async () => {
     put('a')
     put('b')
     const informer = start()
@@ -396,7 +396,7 @@ describe('positions', () => {
     expect(informer.missed).toBe(0)
   })
 
-  test('a bookmark moves the position: what was compacted before it costs no list', async () => {
+  test('a bookmark advances the position, so an earlier compaction causes no relist', async () => {
     const informer = start()
     await synced(informer)
     server.store.create(
@@ -413,7 +413,7 @@ describe('positions', () => {
     expect(informer.restarts).not.toContain('expired')
   })
 
-  test('a long list comes in pages, and a token that expires on the way starts it anew', async () => {
+  test('a long list is paged, and restarts if its continue token expires', async () => {
     for (let i = 0; i < 1200; i++) put(`map-${String(i).padStart(4, '0')}`)
     server.fail(/continue=/, { kind: 'refuse', status: 410, reason: 'Expired' }, 1)
     const informer = start()
@@ -430,7 +430,7 @@ describe('positions', () => {
     expect(informer.restarts).toEqual(['expired'])
   })
 
-  test('a server that ends every watch at once is not asked in a tight loop', async () => {
+  test('the informer backs off from a server that ends every watch immediately', async () => {
     const informer = start()
     await synced(informer)
     server.fail((request) => request.isWatch, { kind: 'garbage', body: '' })
@@ -442,7 +442,7 @@ describe('positions', () => {
     expect(perSecond).toBeLessThan(50)
   })
 
-  test('watches are asked to bring bookmarks and to end after a random time', async () => {
+  test('watches request bookmarks and a random timeout', async () => {
     const informer = start()
     await synced(informer)
     const watch = server.requests.find(({ isWatch }) => isWatch)!

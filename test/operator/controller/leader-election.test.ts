@@ -1,5 +1,5 @@
-// The election, on a clock that the test moves, against the API server of the tests. What matters: never do two processes
-// think at the same time that they lead, whatever is stopped, slow, unreachable or wrong about the date.
+// Tests leader election against the fake API server on a manual clock. Two processes must never
+// both believe that they lead, despite pauses, slow or unreachable servers, and wrong dates.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
@@ -70,7 +70,9 @@ function launch(name: string, options: { startMs?: number; isIdle?: true } = {})
   return process
 }
 
-/** Waits until every request has been answered, but for those that are left hanging, and its answer been dealt with. */
+/**
+ * Waits until every request that is not left hanging has a response, and the response is handled.
+ */
 async function settle(): Promise<void> {
   let quietTurns = 0
   while (quietTurns < 3) {
@@ -97,7 +99,7 @@ function counted(client: KubeClient): KubeClient {
   })
 }
 
-/** The same time passes for every process, in steps; checks at each that at most one may act. */
+/** Advances every process's clock in steps, and checks after each that at most one may act. */
 async function pass(ms: number, stepMs = 250): Promise<void> {
   for (let passed = 0; passed < ms; passed += stepMs) {
     for (const { time } of processes) time.pass(stepMs)
@@ -116,7 +118,7 @@ function leaseSpec(): Record<string, unknown> {
 }
 
 describe('one leader', () => {
-  test('the loop has an age from its first round on: what comes before may take for ever', async () => {
+  test('the round age counts from the first round, so startup may take any time', async () => {
     const { election, time, aborter } = launch('one', { isIdle: true })
     time.pass(3_600_000)
     expect(election.roundAgeMs).toBe(0)
@@ -141,7 +143,7 @@ describe('one leader', () => {
     expect(leaseSpec()['renewTime']).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/)
   })
 
-  test('two that start together are one leader and one that waits', async () => {
+  test('of two processes that start together, one leads and the other waits', async () => {
     launch('one')
     launch('two')
     await settle()
@@ -163,7 +165,7 @@ describe('one leader', () => {
     expect(leaseSpec()).toMatchObject({ holderIdentity: 'two', leaseTransitions: 1 })
   })
 
-  test('a leader that leaves in order is replaced within the time of one look', async () => {
+  test('a leader that shuts down gracefully is replaced within one retry period', async () => {
     const one = launch('one')
     await settle()
     const two = launch('two')
@@ -177,7 +179,7 @@ describe('one leader', () => {
     expect(two.election.isLeader()).toBe(true)
   })
 
-  test('a leader that leaves while nobody waits any more for the answer to its last renewal gives its Lease back', async () => {
+  test('a leader that shuts down after losing the response to its last renewal releases its Lease', async () => {
     const one = launch('one')
     await settle()
     const two = launch('two')
@@ -194,7 +196,7 @@ describe('one leader', () => {
     expect(two.election.isLeader()).toBe(true)
   })
 
-  test('a Lease that somebody took while its holder was leaving stays theirs', async () => {
+  test('a leader that shuts down does not release a Lease that another process has taken', async () => {
     const one = launch('one')
     await settle()
     await pass(1000)
@@ -205,7 +207,7 @@ describe('one leader', () => {
     expect(leaseSpec()['holderIdentity']).toBe('somebody')
   })
 
-  test('a leader that gives its Lease back during a renewal has stopped, not lost', async () => {
+  test('a leader that releases its Lease during a renewal reports stopped, not lost', async () => {
     const one = launch('one')
     await settle()
     server.fail(/PUT/, { kind: 'hang' }, 1)
@@ -226,7 +228,7 @@ describe('one leader', () => {
 })
 
 describe('losing leadership', () => {
-  test('a process that was stopped (SIGSTOP) does not act when it continues, and ends', async () => {
+  test('a process that resumes after SIGSTOP does not act, and loses leadership', async () => {
     const one = launch('one')
     await settle()
     const two = launch('two')
@@ -235,13 +237,13 @@ describe('losing leadership', () => {
     await pass(17_000)
     expect(leaderNames()).toEqual(['two'])
     one.time.isStopped = false
-    // Not a single timer of it has run yet: what asks before acting is told no all the same.
+    // None of its timers has fired yet, but the check before each action must already fail.
     expect(one.election.isLeader()).toBe(false)
     await pass(250)
     expect([one.state, two.state]).toEqual(['lost', 'leading'])
   })
 
-  test('a process that was stopped beyond its deadline ends even when nobody has taken the Lease', async () => {
+  test('a process that was paused beyond its deadline loses leadership even if the Lease was not taken', async () => {
     const one = launch('one')
     await settle()
     await pass(4000)
@@ -252,7 +254,7 @@ describe('losing leadership', () => {
     expect([one.state, leaseSpec()['holderIdentity']]).toEqual(['lost', 'one'])
   })
 
-  test('a stall shorter than the deadline costs nothing', async () => {
+  test('a leader survives a stall that is shorter than the deadline', async () => {
     const one = launch('one')
     await settle()
     launch('two')
@@ -264,7 +266,7 @@ describe('losing leadership', () => {
     expect(leaderNames()).toEqual(['one'])
   })
 
-  test('a leader that cannot reach the API server stops acting before anybody may take the Lease', async () => {
+  test('a leader that cannot reach the API server stops acting before another may take the Lease', async () => {
     const one = launch('one')
     await settle()
     await pass(4000)
@@ -280,7 +282,7 @@ describe('losing leadership', () => {
   })
 
   test.each([500, 429, 401])(
-    'answers of %i for less than the deadline cost nothing',
+    'a leader survives responses of %i for less than the deadline',
     async (status) => {
       const one = launch('one')
       await settle()
@@ -293,7 +295,7 @@ describe('losing leadership', () => {
     },
   )
 
-  test('a renewal whose answer is lost was a renewal: the next one goes on from it', async () => {
+  test('a renewal whose response is lost still counts, and the next one builds on it', async () => {
     const one = launch('one')
     await settle()
     server.fail(/PUT/, { kind: 'loseAnswer' }, 2)
@@ -301,7 +303,7 @@ describe('losing leadership', () => {
     expect([one.state, one.election.isLeader()]).toEqual(['leading', true])
   })
 
-  test('a Lease that somebody else took by hand ends leadership at the next renewal', async () => {
+  test("a manual change of the Lease's holder ends leadership at the next renewal", async () => {
     const one = launch('one')
     await settle()
     await pass(2000)
@@ -314,7 +316,7 @@ describe('losing leadership', () => {
     ])
   })
 
-  test('a Lease that somebody deletes is made again', async () => {
+  test('a deleted Lease is recreated', async () => {
     const one = launch('one')
     await settle()
     await pass(2000)
@@ -352,7 +354,7 @@ describe('time', () => {
     expect(two.election.isLeader()).toBe(true)
   })
 
-  test('the holder may have promised a longer duration than ours', async () => {
+  test('a candidate respects a lease duration that is longer than its own', async () => {
     server.store.create(TARGET, {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',
@@ -370,7 +372,7 @@ describe('time', () => {
     ['no spec', {}],
     ['nonsense', { spec: { holderIdentity: 7, leaseDurationSeconds: 'x', leaseTransitions: -1 } }],
     ['an empty holder', { spec: { holderIdentity: '' } }],
-  ])('a Lease with %s belongs to nobody', async (_what, fields) => {
+  ])('a Lease with %s has no holder', async (_what, fields) => {
     const kind = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' }
     server.store.create(TARGET, { ...kind, metadata: { name: LEASE.name }, ...fields })
     const one = launch('one')
@@ -378,11 +380,11 @@ describe('time', () => {
     expect(one.election.isLeader()).toBe(true)
   })
 
-  test('a MicroTime has six digits of the second', () => {
+  test('a MicroTime has six fractional digits', () => {
     expect(microTime(1_700_000_000_007)).toBe('2023-11-14T22:13:20.007000Z')
   })
 
-  test('times under which two could act at once are refused', () => {
+  test('timings that would let two processes act at once are refused', () => {
     const api = clientOf(plainAccess(server.url))
     const time = new ProcessTime(0)
     const make = (times: typeof ELECTION_TIMES) =>
@@ -400,7 +402,7 @@ describe('time', () => {
   })
 })
 
-test('under random stops, refusals, lost answers and clocks of different speed, never two at once', async () => {
+test('two processes never lead at once under random pauses, refusals, lost responses and clock skew', async () => {
   const prng = new SeededPrng(42)
   for (const name of ['one', 'two', 'three']) launch(name, { startMs: prng.next(5000) })
   for (let step = 0; step < 600; step++) {
@@ -417,7 +419,7 @@ test('under random stops, refusals, lost answers and clocks of different speed, 
     }
     await pass(1000, 500)
     for (const process of processes.filter(({ state }) => state === 'lost')) {
-      // As in a cluster: who lost leadership exits and is started again under a new name.
+      // As in Kubernetes, a process that lost leadership exits and restarts under a new name.
       processes.splice(processes.indexOf(process), 1)
       launch(`${process.name}'`, { startMs: prng.next(5000) })
     }
@@ -428,7 +430,7 @@ test('under random stops, refusals, lost answers and clocks of different speed, 
   expect(leaderNames().length).toBe(1)
 })
 
-test('with real timers: acquire, renew, hand over', async () => {
+test('a process acquires, renews and releases the Lease with real timers', async () => {
   const times = { leaseMs: 60_000, renewDeadlineMs: 40_000, retryMs: 100 }
   const make = (identity: string) =>
     new LeaderElection({

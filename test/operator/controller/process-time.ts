@@ -1,4 +1,5 @@
-// A clock and timers of one process: the test moves them, can stop them like SIGSTOP, and sets its date.
+// The clock and timers of one process. A test advances them, pauses them as SIGSTOP would, and sets
+// the date.
 
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 

@@ -1,4 +1,4 @@
-// client-go's semantics, one test for each sentence of them, on clocks that stand still until moved.
+// Tests each rule of client-go's work queue semantics on a manual clock.
 
 import { beforeEach, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -23,7 +23,7 @@ beforeEach(() => {
   })
 })
 
-/** What `get` has handed out by now. */
+/** Returns the result of a `get`, or 'none' if it is still pending. */
 async function settled(promise: Promise<string | undefined>): Promise<string | undefined> {
   return Promise.race([promise, new Promise<'none'>((resolve) => setImmediate(resolve, 'none'))])
 }
@@ -41,7 +41,7 @@ test('a worker that waits gets the next key', async () => {
   expect(await waiting).toBe('a')
 })
 
-test('a key that is worked on is given to nobody else; added meanwhile, it comes once more when done', async () => {
+test('a key in progress goes to no other worker, and is requeued when done if it was added again', async () => {
   queue.add('a')
   await queue.get()
   queue.add('a')
@@ -77,7 +77,7 @@ test('a key added at once does not wait for its delay, nor come again after it',
   expect([queue.depth, queue.delayedCount]).toEqual([0, 0])
 })
 
-test('a delay that ends while the key is worked on brings it once more', async () => {
+test('a key whose delay ends while it is in progress is requeued when done', async () => {
   queue.add('a')
   await queue.get()
   queue.addAfter('a', 100)
@@ -87,7 +87,7 @@ test('a delay that ends while the key is worked on brings it once more', async (
   expect(await queue.get()).toBe('a')
 })
 
-test('failures in a row wait ever longer up to a minute, and forget starts anew', () => {
+test('consecutive failures back off up to a minute, and forget resets the backoff', () => {
   const longest = (attempts: number) => {
     let delayMs = 0
     for (let i = 0; i < attempts; i++) delayMs = Math.max(delayMs, queue.addRateLimited('a'))
@@ -103,7 +103,7 @@ test('failures in a row wait ever longer up to a minute, and forget starts anew'
   expect(retries).toBe(93)
 })
 
-test('a server that asks for more time gets it', () => {
+test('a delay that the server requests overrides a shorter backoff', () => {
   expect(queue.addRateLimited('a', 7000)).toBe(7000)
 })
 
@@ -113,7 +113,7 @@ test('many failing keys together are retried at ten a second after a burst of a 
   expect(delays[149]).toBeCloseTo(5000, 0)
 })
 
-test('shutting down hands out nothing more and waits for what is being worked on', async () => {
+test('shutdown hands out no more keys and waits for those in progress', async () => {
   queue.add('a')
   queue.add('b')
   queue.addAfter('c', 10)
@@ -131,7 +131,7 @@ test('shutting down hands out nothing more and waits for what is being worked on
   expect(time.count).toBe(0)
 })
 
-test('how long keys waited and how many are waiting is told', async () => {
+test('the queue reports its depth and how long keys waited', async () => {
   queue.add('a')
   time.advance(40)
   await queue.get()
@@ -139,11 +139,11 @@ test('how long keys waited and how many are waiting is told', async () => {
   expect([queue.depth, queue.processingCount]).toEqual([0, 1])
 })
 
-test('done for a key that nobody works on is a bug and says so', () => {
+test('done throws for a key that is not in progress', () => {
   expect(() => queue.done('a')).toThrow('key was not being processed')
 })
 
-test('against a model: never two workers on a key, never a key lost, none left over', async () => {
+test('a random run never has two workers on a key, and neither loses nor invents a key', async () => {
   const prng = new SeededPrng(11)
   const keys = ['a', 'b', 'c', 'd']
   const working = new Set<string>()
@@ -185,7 +185,7 @@ test('full jitter lies between a tenth of the base and the doubled ceiling', () 
   }
 })
 
-test('decorrelated jitter grows from its base, stays below its limit and starts anew after a reset', () => {
+test('decorrelated jitter grows from its base, stays below its limit and starts over after a reset', () => {
   const backoff = new DecorrelatedBackoff({ baseMs: 100, maxMs: 5000, prng: new SeededPrng(5) })
   const delays = Array.from({ length: 200 }, () => backoff.nextMs())
   expect(Math.min(...delays)).toBeGreaterThanOrEqual(100)

@@ -1,4 +1,4 @@
-// Rollouts of a user's program, with an operator that dies, acts twice or sees late.
+// Tests rollouts of a user's program with an operator that crashes, acts twice or has stale caches.
 
 import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'

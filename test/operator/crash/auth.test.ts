@@ -1,5 +1,6 @@
-// Users with an operator that dies, acts twice or sees late: auth is turned on, root gets other passwords, auth is turned off, and
-// no pod restarts for it. Members here know the operator by its password alone, as they do without client certificates.
+// Tests auth with an operator that crashes, acts twice or has stale caches. Auth is enabled, the
+// root password is rotated and auth is disabled, all without a pod restart. These members
+// authenticate the operator by password alone, as they do without client certificates.
 
 import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
@@ -21,7 +22,7 @@ const SPEC = { tls: TLS, auth: AUTH }
 const ONE = { ...SPEC, replicas: 1 }
 const GIVEN = { collection: 'v1/secrets', namespace: KEY.namespace, name: 'demo-root' }
 const RECORD = { ...GIVEN, name: 'demo-operator-auth' }
-/** After which the operator reads Secrets anew. */
+/** The interval after which the operator reads Secrets again. */
 const READ_AGAIN_MS = 30_000
 
 function give(world: World, password: string): void {
@@ -42,7 +43,7 @@ function recordOf(world: World): Readonly<Record<string, string>> {
   return (world.store.find(RECORD)?.['data'] ?? {}) as Record<string, string>
 }
 
-/** Root has it, and the record says so. */
+/** Waits until root has this password and the operator has recorded that. */
 async function inForce(world: World, password: string): Promise<void> {
   await world.until(`root has ${password}`, () => {
     const isRecorded = atob(recordOf(world)['root-fingerprint'] ?? '').length === 64
@@ -56,7 +57,7 @@ async function secured(world: World): Promise<void> {
   give(world, 'first')
   world.createCluster()
   await world.until('it has formed', () => world.members.raft !== undefined)
-  // As members of one version do by themselves.
+  // Members of one version raise the feature level by themselves.
   world.members.raft!.level = 1
   await inForce(world, 'first')
 }
@@ -90,7 +91,7 @@ describeScenarios([
       for (const password of ['second', 'first']) {
         give(world, password)
         world.skip(READ_AGAIN_MS)
-        // The next one comes while the operator may be in the middle of this one.
+        // The next password arrives while the operator may still be applying this one.
         await world.until('it is set', () => world.auth.admits(`root:${password}`))
       }
       await inForce(world, 'first')
@@ -165,7 +166,7 @@ describeRareScenarios([
   ['users come together with TLS, and go with it', {}, comeAndGoWithTls, 50],
 ])
 
-test('a running cluster gets users, another password and loses them without a restart, and each is told', async () => {
+test('enabling auth, rotating the password and disabling auth restart no pod, and each emits an event', async () => {
   const world = new World({ seed: 1, spec: { tls: TLS } })
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
@@ -197,7 +198,7 @@ test('a running cluster gets users, another password and loses them without a re
   ])
 })
 
-test('a cluster at rest is not logged in to, and an operator that starts finds it as it was', async () => {
+test('the operator does not log in to an idle cluster, and a new operator keeps its conditions', async () => {
   const world = new World({ seed: 1, spec: SPEC })
   await secured(world)
   await world.pass(20)
@@ -210,7 +211,7 @@ test('a cluster at rest is not logged in to, and an operator that starts finds i
 })
 
 test.each(['setPassword', 'enable'])(
-  'a crash after %s and another password in the Secret are no change by hand',
+  'a crash after %s followed by a new password in the Secret is not taken for a manual change',
   async (change) => {
     const world = new World({ seed: 1, spec: ONE })
     await secured(world)
@@ -224,7 +225,7 @@ test.each(['setPassword', 'enable'])(
   },
 )
 
-test('a record that the API server refuses turns nothing on, and a change of size goes on', async () => {
+test("auth stays off while the API server refuses the operator's record, and scaling continues", async () => {
   const world = new World({ seed: 1, spec: { tls: TLS, replicas: 1 } })
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
@@ -238,7 +239,7 @@ test('a record that the API server refuses turns nothing on, and a change of siz
   await inForce(world, 'first')
 })
 
-test('auth that somebody else has turned on stays on without spec.auth, and no Secret is made', async () => {
+test('manually enabled auth stays on without spec.auth, and no Secret is created', async () => {
   const world = new World({ seed: 1, spec: { tls: TLS, replicas: 1 } })
   await bootstrap(world)
   world.auth.byHand({ type: 'addUser', user: 'root', password: 'theirs' })

@@ -1,5 +1,5 @@
-// Certificates with an operator that dies, acts twice or sees late: they are made, renewed and exchanged, and nobody ever
-// stops trusting somebody who is needed.
+// Tests certificates with an operator that crashes, acts twice or has stale caches. They are
+// issued, renewed and rotated, and no party ever stops trusting one that it needs.
 
 import { expect } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
@@ -9,7 +9,7 @@ import { bootstrap, describeScenarios, isSettled, type NamedScenario } from './s
 import type { World } from './world.ts'
 
 const TLS = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
-/** What each phase of an exchange lasts at least. */
+/** The minimum duration of each phase of a CA rotation. */
 const PHASE_MS = 181_000
 const KUBELETS_MS = 45_000
 const LEAVES = ['peer-tls', 'server-tls', 'client-tls', 'operator-tls'] as const
@@ -50,10 +50,10 @@ async function exchange(world: World): Promise<void> {
   )
   world.skip(PHASE_MS)
   await world.until('it is alone', () => field(world, 'ca', 'previous.crt') === undefined)
-  // No status of before may count.
+  // Let the status catch up, so that an earlier one does not satisfy the wait.
   await world.pass(4)
   await world.until('every certificate is in force', isIssued(world))
-  // The own one of the Secret, and nobody else's.
+  // Each Secret trusts only the current CA.
   for (const secret of LEAVES) {
     expect(field(world, secret, 'ca.crt')).toBe(field(world, 'ca', 'tls.crt'))
   }
@@ -61,10 +61,10 @@ async function exchange(world: World): Promise<void> {
 
 const GIVEN = { source: 'Secret', secretRef: { name: 'company' } }
 const GIVEN_SECRET = { collection: 'v1/secrets', namespace: KEY.namespace, name: 'company' }
-/** Made once: what is given matters, not its keys. */
+/** These CAs are created once, because the tests do not depend on their keys. */
 const COMPANIES = ['first', 'second', 'third'].map((name) => company(name))
 
-/** As `kubectl apply` of the user's Secret; what lies in it then. */
+/** Writes the user's Secret as `kubectl apply` would. Returns its new certificate. */
 function give(world: World, authority: CertificatePair): string {
   world.note('the user gives another certificate')
   const data = givenData(memberLeaf(authority), [authority])
@@ -77,7 +77,7 @@ function give(world: World, authority: CertificatePair): string {
   return data['tls.crt']!
 }
 
-/** The certificate is in force, and nobody trusts anybody but whom the user names. */
+/** Waits until the given certificate is in use and only the user's CA is trusted. */
 async function isTaken(world: World, leaves: readonly string[], given: string): Promise<void> {
   await quickly(world)
   await world.until('it is taken', () =>
@@ -86,12 +86,12 @@ async function isTaken(world: World, leaves: readonly string[], given: string): 
   await world.until('whoever was before is forgotten', () =>
     leaves.every((leaf) => authoritiesIn(world, leaf) === 1),
   )
-  // No status of before may count.
+  // Let the status catch up, so that an earlier one does not satisfy the wait.
   await world.pass(4)
   await world.until('it is in force', isIssued(world))
 }
 
-/** Each phase as soon as the slowest kubelet has come by. */
+/** Runs each phase just long enough for the slowest kubelet to refresh its mounts. */
 async function quickly(world: World): Promise<void> {
   for (let phase = 0; phase < 3; phase += 1) {
     await world.pass(4)
@@ -159,7 +159,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       await isTaken(world, leaves, give(world, first))
       give(world, second)
       await world.until('another is trusted', () => authoritiesIn(world, 'peer-tls') === 2)
-      // Before anything of it has been taken.
+      // The third certificate arrives before the second is in use.
       await isTaken(world, leaves, give(world, third))
       expect(field(world, 'ca', 'tls.crt')).toBeUndefined()
     },

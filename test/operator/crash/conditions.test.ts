@@ -1,5 +1,5 @@
-// Troubles come and go in a seeded order. The status must name each while it lasts, and every
-// condition must be as before once the cause is gone. Following the advice must end the trouble.
+// Problems come and go in a seeded order. The status must name each while it lasts, and every
+// condition must be as before once the cause is gone. Following the advice must end the problem.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -121,7 +121,7 @@ test('the values that NoSpace advises give a larger quota without a warning', as
   expect(world.status.problem).toBeUndefined()
 })
 
-test('a restore says why its pod is refused, and goes on when it is admitted', async () => {
+test('a restore reports why its pod is refused, and continues once the pod is admitted', async () => {
   const restore = { url: 'https://example.org/demo.snap' }
   const world = new World({ seed: 1, spec: { replicas: 1, bootstrap: { restore } } })
   world.kubernetes.refusesPods = true

@@ -1,4 +1,5 @@
-// A `spec.storage` that no volume comes of is corrected, whatever waits for that volume.
+// Tests correcting a `spec.storage` that cannot be provisioned, in each operation that waits for a
+// volume.
 
 import { expect, test } from 'vitest'
 import { STATEFUL_SET } from './scene.ts'
@@ -27,7 +28,7 @@ async function correct(
 test.each([
   ['a first start', {}],
   ['a restore', { bootstrap: { restore: { url: 'https://example.org/demo.snap' } } }],
-])('%s goes on with another class', async (_what, spec) => {
+])('%s continues with a corrected storage class', async (_what, spec) => {
   const world = new World({ seed: 1, spec: { ...RETIRED, ...spec } })
   world.data.addClass('fast')
   retire(world, 'retired')
@@ -36,7 +37,7 @@ test.each([
   expect(world.members.formedCount).toBe(1)
 })
 
-test('a replacement goes on with another class', async () => {
+test('a replacement continues with a corrected storage class', async () => {
   const world = new World({ seed: 2, spec: { ...RETIRED, ...QUICK } })
   world.data.addClass('fast')
   await bootstrap(world)
@@ -47,7 +48,7 @@ test('a replacement goes on with another class', async () => {
   expect(world.members.raft?.voters).toHaveLength(3)
 })
 
-test('a move goes on with a smaller size', async () => {
+test('a volume migration continues with a corrected size', async () => {
   const world = new World({ seed: 3, spec: QUICK })
   world.data.isExpandable = false
   await bootstrap(world)
@@ -57,7 +58,7 @@ test('a move goes on with a smaller size', async () => {
   expect(world.members.raft?.voters).toHaveLength(3)
 })
 
-test('nobody moves to a larger volume of a class that is gone', async () => {
+test('no member migrates to a larger volume if the storage class is missing', async () => {
   const world = new World({ seed: 4, spec: { ...RETIRED, ...QUICK } })
   world.data.isExpandable = false
   await bootstrap(world)
@@ -67,7 +68,7 @@ test('nobody moves to a larger volume of a class that is gone', async () => {
   expect(world.members.raft?.configuration.epoch).toBe(0)
 })
 
-test('a protected cluster that is deleted while it has no StatefulSet gets one, and goes on', async () => {
+test('a protected cluster that is deleted while it has no StatefulSet gets a new one and keeps its pods', async () => {
   const world = new World({ seed: 5, spec: { deletionProtection: true } })
   await bootstrap(world)
   const pods = world.kubernetes.pods().map(({ metadata }) => metadata.uid)

@@ -1,5 +1,6 @@
-// The life of a cluster with an operator that dies, acts twice or sees late: one cluster, as it was asked for, or nothing
-// left of it. Changes of size, replacements and rollouts are in operations.test.ts (docs/testing.md, F56).
+// Tests a cluster's lifecycle with an operator that crashes, acts twice or has stale caches. The
+// result is exactly one cluster that matches the spec, or nothing after a deletion. Scaling,
+// replacements and rollouts are in operations.test.ts (docs/testing.md, F56).
 
 import { describe, expect, test } from 'vitest'
 import { CLUSTER, KEY, MEMBERSHIP, replicasOf, STATEFUL_SET } from './scene.ts'
@@ -183,7 +184,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     async (world) => {
       await bootstrap(world)
       await destroy(world)
-      // A new token: its cluster is another one.
+      // The new RaftCluster has a new token, so it is a different cluster.
       world.members.formedCount = 0
       world.invariants.forget()
       await bootstrap(world)
@@ -194,7 +195,7 @@ const SCENARIOS: readonly NamedScenario[] = [
 
 describeScenarios(SCENARIOS)
 
-describe('objects of others', () => {
+describe('foreign objects', () => {
   test('a StatefulSet under our name is never touched, and the cluster starts when it goes', async () => {
     const world = new World({ seed: 1 })
     const target = STATEFUL_SET

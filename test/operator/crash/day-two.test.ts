@@ -1,5 +1,6 @@
-// Hibernation, backups before upgrades, restores, adoptions, recoveries and changes of volumes with an operator that dies, acts
-// twice or sees late: the same end every time, and no promise broken on the way.
+// Tests hibernation, pre-upgrade backups, restores, adoptions, recoveries and volume changes with
+// an operator that crashes, acts twice or has stale caches. Every run must reach the same end state
+// and violate no invariant on the way.
 
 import { describe, expect, test } from 'vitest'
 import { conditionOf, type ConditionType } from '../../../operator/src/api/conditions.ts'
@@ -48,7 +49,7 @@ async function resize(
   world.invariants.checkSize()
 }
 
-/** Of three members, only this one keeps its volume. */
+/** Bootstraps three members and destroys every volume but the survivor's. */
 async function loseMajority(world: World, survivor: number): Promise<void> {
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
@@ -61,7 +62,10 @@ async function loseMajority(world: World, survivor: number): Promise<void> {
   )
 }
 
-/** A request that meets a survivor whose pod is just away is refused, and the user asks again. */
+/**
+ * Repeats the request as a user would, because it is refused while the survivor's pod is briefly
+ * down.
+ */
 async function askForRecovery(world: World): Promise<void> {
   for (let count = 1; world.status.recovery?.previousClusterId === undefined; count += 1) {
     await world.until('somebody is left', () => world.status.survivors !== undefined)
@@ -80,7 +84,7 @@ async function expectRecovered(world: World): Promise<void> {
   expect(world.members.fence.recovered).toEqual([world.status.clusterId])
 }
 
-/** A RaftCluster of the same name, after the one before was deleted and has left its volumes. */
+/** Deletes the RaftCluster, keeps its volumes, and creates another of the same name. */
 async function recreate(world: World, spec: Readonly<Record<string, unknown>>): Promise<void> {
   await destroy(world)
   await world.until(
@@ -92,7 +96,7 @@ async function recreate(world: World, spec: Readonly<Record<string, unknown>>): 
   world.createCluster(spec)
 }
 
-/** Status and note are gone at once. */
+/** Wipes both the status and its copy in the StatefulSet's annotation. */
 function wipeAll(world: World): void {
   world.wipeStatus()
   if (world.store.find(STATEFUL_SET) === undefined) return
@@ -217,7 +221,7 @@ const SCENARIOS: readonly NamedScenario[] = [
 describeSparseScenarios(SCENARIOS)
 
 describe('a hibernation', () => {
-  test('warns of nothing, holds a new version back, and wakes at the size before it grows', async () => {
+  test('emits no warning, defers a new version, and wakes at its previous size before it grows', async () => {
     const world = new World({ seed: 1, spec: QUICK })
     await bootstrap(world)
     await hibernate(world)
@@ -237,7 +241,7 @@ describe('a hibernation', () => {
     expect(warningsOf(world).filter((reason) => reason !== 'SpecDeferred')).toEqual([])
   })
 
-  test('lets a change of size end first', async () => {
+  test('waits for scaling to finish', async () => {
     const world = new World({ seed: 2 })
     await bootstrap(world)
     world.scale(5)
@@ -246,7 +250,7 @@ describe('a hibernation', () => {
     expect([world.status.hibernatedReplicas, world.members.raft?.voters.length]).toEqual([5, 5])
   })
 
-  test('from the beginning makes nothing until there shall be members', async () => {
+  test('from the start creates nothing until replicas is raised', async () => {
     const world = new World({ seed: 3, spec: { replicas: 0 } })
     world.createCluster()
     await world.pass(20)
@@ -272,7 +276,7 @@ test('an upgrade whose backup fails changes nothing until another one has comple
 })
 
 describe('a restore', () => {
-  test('of a damaged file makes nothing, and goes on with another one', async () => {
+  test('of a damaged file creates nothing, and continues with another file', async () => {
     const world = new World({ seed: 1, spec: RESTORE })
     world.data.isFileDamaged = true
     world.createCluster()
@@ -290,7 +294,7 @@ describe('a restore', () => {
   })
 
   test.each(['Checking', 'Restoring', 'Starting', 'Growing'])(
-    'goes on when the status is wiped in phase %s',
+    'continues when the status is wiped in phase %s',
     async (phase) => {
       const world = new World({ seed: 2, spec: RESTORE })
       world.createCluster()
@@ -313,7 +317,7 @@ describe('a restore', () => {
 })
 
 describe('an adoption', () => {
-  test('without volumes makes no empty cluster', async () => {
+  test('without volumes creates no empty cluster', async () => {
     const world = new World({ seed: 1, spec: { bootstrap: { adopt: {} } } })
     world.createCluster()
     await world.pass(30)
@@ -323,7 +327,7 @@ describe('an adoption', () => {
     ])
   })
 
-  test('under another cluster id starts nobody and deletes nothing', async () => {
+  test('with the wrong cluster ID starts no member and deletes nothing', async () => {
     const world = new World({ seed: 2 })
     await bootstrap(world)
     const { clusterId } = world.status
@@ -369,7 +373,7 @@ describe('an adoption', () => {
 })
 
 describe('a recovery', () => {
-  test('that was asked for in good times does not happen in bad ones, whatever is wiped', async () => {
+  test('that was requested while the cluster was healthy does not run after a later loss, even if the status is wiped', async () => {
     const world = new World({
       seed: 1,
       spec: { recovery: { requestId: 'early', acceptDataLoss: true } },
@@ -382,7 +386,7 @@ describe('a recovery', () => {
     }
   })
 
-  test('does not happen again at the next loss, whatever is wiped', async () => {
+  test('does not run again at the next loss, even if the status is wiped', async () => {
     const world = new World({ seed: 2 })
     await loseMajority(world, 0)
     await askForRecovery(world)
@@ -397,7 +401,7 @@ describe('a recovery', () => {
   })
 
   test.each([0, 1, 2, 3, 5, 8, 12])(
-    'ends once when everything is wiped %i steps after its order',
+    'completes once when the status is wiped %i steps after it was ordered',
     async (steps) => {
       const world = new World({ seed: 3 + steps })
       await loseMajority(world, 1)
@@ -412,7 +416,7 @@ describe('a recovery', () => {
     },
   )
 
-  test('takes the member with most of the log, and gives the others new volumes when they come back', async () => {
+  test('picks the member with the longest log, and gives the others new volumes when they return', async () => {
     const world = new World({ seed: 4, spec: { replicas: 5 } })
     world.members.levels.set('0.1.0', 1)
     await bootstrap(world)
@@ -436,7 +440,7 @@ describe('a recovery', () => {
     expect(incarnations).toEqual([2, 2, 2, 1, 2])
   })
 
-  test('can be taken back while members are being fenced', async () => {
+  test('can be cancelled while members are being fenced', async () => {
     const world = new World({ seed: 5 })
     await loseMajority(world, 0)
     await askForRecovery(world)
@@ -447,7 +451,7 @@ describe('a recovery', () => {
   })
 })
 
-test('a class that does not exist disturbs nobody', async () => {
+test('a storage class that does not exist disrupts no pod', async () => {
   const world = new World({ seed: 1 })
   await bootstrap(world)
   const before = uidsOf([...world.kubernetes.pods(), world.store.get(STATEFUL_SET)])

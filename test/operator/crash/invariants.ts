@@ -1,4 +1,4 @@
-// What must hold at every moment, however the operator died and whoever else acted.
+// The invariants that must hold at every moment, despite operator crashes and other actors.
 
 import type { StoredObject } from '../../support/fake-api-store.ts'
 import { Messages } from './messages.ts'
@@ -8,7 +8,7 @@ import { CLUSTER, KEY, phaseTold, replicasOf, type Scene, STATEFUL_SET } from '.
 import { untruthIn } from './status-oracle.ts'
 import { Truth } from './truth.ts'
 
-/** How late the caches of this suite may be. */
+/** The maximum lag of the caches in this suite. */
 const WATCH_MS = 10_000
 
 export class Invariants {
@@ -29,7 +29,7 @@ export class Invariants {
     this.truth = new Truth(world)
   }
 
-  /** From now on nobody may touch it. */
+  /** Marks an object as foreign. From now on it must not change. */
   protect(collection: string, name: string): void {
     const target = { collection, namespace: KEY.namespace, name }
     this.#foreign.set(`${collection}/${name}`, this.#world.store.get(target))
@@ -41,7 +41,7 @@ export class Invariants {
     this.#wasFormed = false
   }
 
-  /** What was protected may be touched again. */
+  /** Allows changes to the protected objects again. */
   release(): void {
     this.#foreign.clear()
   }
@@ -98,7 +98,7 @@ export class Invariants {
     if (untruth !== undefined) this.#holds(false, `the status says ${untruth} (9)`)
   }
 
-  /** About a change an operator is going to ask for. */
+  /** Checks a change that an operator is about to request. */
   checkEffect({ verb, target }: SideEffect): void {
     const { cluster } = this.#world
     if (verb === 'applyStatus') return
@@ -112,7 +112,7 @@ export class Invariants {
     if (verb === 'apply') {
       this.#replicasBefore = replicasOf(this.#world.store.find(STATEFUL_SET))
       const finalizers = cluster?.metadata.finalizers ?? []
-      // A stale pass may try after the end; the garbage collector takes what it makes.
+      // A stale reconcile may write after the deletion. The garbage collector removes its objects.
       this.#holds(
         cluster === undefined || finalizers.includes('raftbase.io/cluster-cleanup'),
         'the finalizer comes before anything else',
@@ -126,7 +126,7 @@ export class Invariants {
     }
   }
 
-  /** About a change an operator has made. */
+  /** Checks a change that an operator has made. */
   checkAfter({ verb, target }: SideEffect): void {
     if (verb !== 'apply' || target.collection !== STATEFUL_SET.collection) return
     const now = replicasOf(this.#world.store.find(STATEFUL_SET))
@@ -139,7 +139,10 @@ export class Invariants {
     this.#holds(isStep, `the StatefulSet changes by one, not from ${before} to ${now} (6)`)
   }
 
-  /** Somebody else changes the StatefulSet in this scenario: it is set back at once. */
+  /**
+   * Skips the step checks for a scenario that edits the StatefulSet, which the operator reverts at
+   * once.
+   */
   allowTampering(): void {
     this.#isTouched = true
   }
@@ -153,7 +156,7 @@ export class Invariants {
     return Math.max(-1, ...ordinals) + 1
   }
 
-  /** After the end of a scenario: as many pods and voters as were asked for. */
+  /** Checks at the end of a scenario that the numbers of pods and voters match the spec. */
   checkSize(): void {
     const { store, cluster, members } = this.#world
     const wanted = replicasOf(cluster)
@@ -163,7 +166,10 @@ export class Invariants {
     this.#holds(raft?.voters.length === wanted && size === wanted, 'there are as many voters')
   }
 
-  /** An operator hears of it by its watch, a moment later. */
+  /**
+   * True if the cluster has been paused for long enough that the operator's watch must have seen
+   * it.
+   */
   #isPausedForLong(): boolean {
     const { cluster, nowMs } = this.#world
     const spec = cluster?.['spec'] as { paused?: boolean } | undefined
@@ -172,18 +178,22 @@ export class Invariants {
     return this.#pausedAtMs !== undefined && nowMs - this.#pausedAtMs > WATCH_MS
   }
 
-  /** A pod that serves is taken away only while every other voter serves, and its leadership is not taken with it (5, 8). */
+  /**
+   * Checks that a serving pod is deleted only if a majority keeps serving, and never while it leads
+   * (5, 8).
+   */
   #checkDisruption({ target }: SideEffect): void {
     const { cluster, kubernetes, members } = this.#world
     if (cluster === undefined || cluster.metadata.deletionTimestamp !== undefined) return
     const pods = kubernetes.pods().filter((pod) => isRunning(pod))
     const serving = pods.filter(({ metadata }) => members.isVoting(metadata.name))
     const own = serving.find(({ metadata }) => metadata.name === target.name)
-    // What ends already is asked to end once more.
+    // Deleting a pod that is already terminating disrupts nothing.
     if (own === undefined || own.metadata.deletionTimestamp !== undefined) return
     const voters = members.raft?.voters.length ?? 0
     const ending = serving.filter(({ metadata }) => metadata.deletionTimestamp !== undefined)
-    // What was lost in the moment in which this pass looked, nobody can know.
+    // The operator cannot know of a pod that was lost at the moment of this reconcile's
+    // observation.
     const unseen = this.#world.lostPodAtMs === this.#world.nowMs ? 1 : 0
     const left = serving.length - ending.length - 1 + unseen
     const isSpared = voters === 1 || left >= Math.floor(voters / 2) + 1
@@ -212,7 +222,7 @@ export class Invariants {
     this.#holds(pods.length === 0, 'volumes are deleted only after every member has ended (7)')
   }
 
-  /** Of a cluster that lives: only the disk of somebody who is not in its configuration. */
+  /** Checks that a live cluster loses only volumes that belong to no current member. */
   #checkScaledAway(member: string): void {
     const { members } = this.#world
     const id = members.idOn(member)

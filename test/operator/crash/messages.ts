@@ -16,7 +16,7 @@ const NAMED = [
   [CLAIMS, /\bdata-demo-\d+/g],
 ] as const
 const SAYS_ABSENT = /does not exist|was refused|would wait for/
-/** Caches are late, and a status is written before the actions of its pass. */
+/** Caches lag, and a reconcile writes the status before it acts. */
 const STALE_PASSES_MAX = 30
 
 export class Messages {

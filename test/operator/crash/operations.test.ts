@@ -1,5 +1,6 @@
-// Changes of size, replacements and rollouts with an operator that dies, acts twice or sees late: the same end every time,
-// and no promise broken on the way (docs/testing.md, F56).
+// Tests scaling, replacements and rollouts with an operator that crashes, acts twice or has stale
+// caches. Every run must reach the same end state and violate no invariant on the way
+// (docs/testing.md, F56).
 
 import { expect, test } from 'vitest'
 import { isRunning, tagOf, tagsOf } from './sim-kubernetes.ts'
@@ -201,7 +202,7 @@ const SCENARIOS: readonly NamedScenario[] = [
         'all is as it was',
         () => tagsOf(world.kubernetes.pods()).join() === '0.1.0' && world.status.ready === '3/3',
       )
-      // What runs because another version failed has proved nothing.
+      // A version that runs only because of a rollback does not count as proven.
       await world.pass(60)
       expect(world.status.rollbackVersion).toBe('0.1.0')
       world.upgrade('0.1.0')
@@ -299,7 +300,7 @@ const RARE: readonly NamedScenario[] = [
 describeRareScenarios(RARE)
 
 test.each([1, 2])(
-  'a version that does not start is taken back even after it has cost the majority, seed %i',
+  'a version that does not start is rolled back even after it has cost the majority, seed %i',
   async (seed) => {
     const update = { minHealthySeconds: 2, onFailure: 'Rollback', progressDeadlineSeconds: 20 }
     const world = new World({ seed, spec: { update } })

@@ -1,5 +1,6 @@
-// What `kubectl delete raftcluster --cascade=…` does to the members. After `orphan` they run on as they are, and a new RaftCluster
-// of the same name and spec takes them over. `foreground` does not get at those of a protected cluster.
+// Tests the effect of `kubectl delete raftcluster --cascade=…` on the members. After `orphan` they
+// keep running, and a new RaftCluster of the same name and spec adopts them. `foreground` does not
+// delete the members of a protected cluster.
 
 import { expect } from 'vitest'
 import { ownersOf } from '../../support/fake-api-store.ts'
@@ -17,7 +18,7 @@ const OWNED = [
   'v1/services',
 ]
 
-/** What operators did to pods and to their number. */
+/** Returns the operators' pod deletions and StatefulSet scalings. */
 function stopsIn(world: World): readonly string[] {
   return world.trace.filter((line) =>
     / (delete pods \S+|patch statefulsets \S+ \(spec\))/.test(line),
@@ -47,7 +48,7 @@ async function leaveAndAdopt(world: World): Promise<void> {
   expect(world.status.clusterId).toBe(clusterId)
 }
 
-/** In the foreground the garbage collector asks no finalizer. */
+/** In a foreground deletion, the garbage collector does not wait for the owner's finalizers. */
 async function protectedOutlives(world: World): Promise<void> {
   await bootstrap(world)
   world.deleteCluster('Foreground')

@@ -1,5 +1,6 @@
-// The API server refuses one kind of write to a cluster that has formed, as an admission policy, a quota or an immutable object does.
-// That write waits, and is told; the leader is labelled, and a changed size is carried out, all the same.
+// The API server refuses one kind of write for a running cluster, as an admission policy, a quota
+// or an immutable object would. That write is postponed and reported, but the operator still labels
+// the leader and scales the cluster.
 
 import { expect, test } from 'vitest'
 import { ROLE_LABEL, ROTATE_ANNOTATION } from '../../../operator/src/api/labels.ts'
@@ -15,7 +16,7 @@ const leader = (enabled: boolean): Spec => ({ services: { leader: { enabled } } 
 const budget = (pdb: string): Spec => ({ disruption: { pdb } })
 const CERTIFICATES: Spec = { tls: { client: { source: 'SelfManaged' } } }
 
-/** From which spec to which, and the write that is refused: its verb, and the kind and name of its object. */
+/** Each row has the old spec, the new spec, and the refused write: its verb, kind and name. */
 const REFUSED: readonly (readonly [string, Spec, Spec, RegExp])[] = [
   ['a new Service', {}, leader(true), /^apply \S+services demo-leader$/],
   ['the end of a Service', leader(true), leader(false), /^delete \S+services demo-leader$/],
@@ -31,7 +32,7 @@ const REFUSED: readonly (readonly [string, Spec, Spec, RegExp])[] = [
   ],
 ]
 
-/** By uid: a pod that was made anew has no label. */
+/** Returns the UIDs of the pods labelled as leader. A recreated pod has no label. */
 function labelled(world: World): readonly (string | undefined)[] {
   return world.kubernetes
     .pods()
@@ -46,16 +47,19 @@ function isOf(wanted: RegExp): (effect: SideEffect) => boolean {
   return ({ verb, target }) => wanted.test(`${verb} ${target.collection} ${target.name}`)
 }
 
-test.each(REFUSED)('goes on without %s', async (_what, before, wanted, refused) => {
-  const world = new World({ seed: 1, spec: before })
-  await bootstrap(world)
-  world.refuses = isOf(refused)
-  world.change(JSON.stringify(wanted), wanted)
-  expect(await eventsOfGoingOn(world)).toContain('Rejected')
-})
+test.each(REFUSED)(
+  'the operator continues when the API server refuses %s',
+  async (_what, before, wanted, refused) => {
+    const world = new World({ seed: 1, spec: before })
+    await bootstrap(world)
+    world.refuses = isOf(refused)
+    world.change(JSON.stringify(wanted), wanted)
+    expect(await eventsOfGoingOn(world)).toContain('Rejected')
+  },
+)
 
 test.each(['demo-ca', 'demo-server-tls'])(
-  'goes on with the authority it has where %s cannot be changed',
+  'the operator continues with the current CA if %s cannot be changed',
   async (secret) => {
     const world = new World({ seed: 1, spec: CERTIFICATES })
     await bootstrap(world)
@@ -65,7 +69,9 @@ test.each(['demo-ca', 'demo-server-tls'])(
   },
 )
 
-/** What was told until the next leader had its label, and a changed size was reached. */
+/**
+ * Replaces the leader and scales the cluster after a refusal. Returns the reasons of all events.
+ */
 async function eventsOfGoingOn(world: World): Promise<readonly string[]> {
   await world.until('it is refused', () => world.trace.some((line) => line.includes('refused: ')))
   await labelsTheNext(world)
@@ -83,7 +89,7 @@ async function labelsTheNext(world: World): Promise<void> {
   })
 }
 
-test('labels the leader, and adds no member, without what every pod needs', async () => {
+test("without the members' ServiceAccount, the operator labels the leader but adds no member", async () => {
   const world = new World({ seed: 1 })
   await bootstrap(world)
   world.refuses = isOf(/^apply \S+serviceaccounts/)

@@ -1,5 +1,6 @@
-// Operators of several versions over the same clusters, and configurations that change: pods are made anew when the spec or
-// somebody asks for it, and for nothing else; what members keep reaches them without that.
+// Tests operators of several versions on the same cluster, and configuration changes. Pods are
+// recreated only if the spec or the user requests it. Retention settings reach the members without
+// a restart.
 
 import { expect } from 'vitest'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
@@ -27,7 +28,7 @@ function reasonOf(status: RaftClusterStatus, type: string): string | undefined {
   return status.conditions?.find((condition) => condition.type === type)?.reason
 }
 
-/** Everything of the StatefulSet that restarts a pod when it changes. */
+/** Returns the part of the StatefulSet whose change restarts pods. */
 function templateOf(world: World): unknown {
   return (world.store.get(STATEFUL_SET)['spec'] as { template?: unknown }).template
 }
@@ -40,7 +41,7 @@ function revisionsOf(pods: readonly StoredObject[]): readonly unknown[] {
   )
 }
 
-/** Every member has it in force and has said so. */
+/** True if every member has applied the settings and reported that. */
 const isInForce = (world: World, settings: Readonly<Record<string, unknown>>) => () => {
   const names = (world.status.members ?? []).map(({ name }) => name)
   const wanted = JSON.stringify(settings)

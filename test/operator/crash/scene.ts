@@ -1,4 +1,4 @@
-// What the invariants look at, and where things are in it.
+// The view of the simulation that the invariants check, and the locations of its objects.
 
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
@@ -27,13 +27,13 @@ export interface Scene {
   readonly status: RaftClusterStatus
   readonly events: readonly { readonly message: string }[]
   readonly nowMs: number
-  /** When a pass ended last. */
+  /** The time at which the last reconcile ended. */
   readonly passedAtMs: number
   /** The status may describe any moment since then. */
   readonly horizonMs: number
-  /** When an accident took a pod. */
+  /** The time at which an injected fault destroyed a pod. */
   readonly lostPodAtMs: number | undefined
-  /** Everything that happened, below one sentence. */
+  /** Returns `what` followed by the trace of the run. */
   explain(what: string): string
 }
 
@@ -41,7 +41,7 @@ export function replicasOf(object: StoredObject | KubeObject | undefined): numbe
   return (object?.['spec'] as { replicas?: number } | undefined)?.replicas
 }
 
-/** The phase that the members are told. */
+/** Returns the phase in the membership file. */
 export function phaseTold(store: FakeApiStore): string | undefined {
   const data = store.find(MEMBERSHIP)?.['data'] as Record<string, string> | undefined
   return /"phase": "(\w+)"/.exec(data?.['membership.json'] ?? '')?.[1]

@@ -1,5 +1,6 @@
-// The API server of the crash-point suite, in this process: a FakeApiStore behind the operator's own interface. Every change
-// goes through one gate, where a test can count it, refuse it, or let the operator die right before or right after it.
+// The in-process API server of the crash-point suite: a FakeApiStore behind the operator's own
+// interface. Every change passes one gate, where a test can count it, refuse it, or crash the
+// operator just before or after it.
 
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import { apiVersionOf } from '../../../operator/src/api/resource-types.ts'
@@ -20,26 +21,28 @@ import { ApiRefusal, type FakeApiStore, type Target } from '../../support/fake-a
 
 type Fields = Record<string, Json | undefined>
 
-/** The operator's process ends here: nothing that catches errors of the world may catch it. */
+/** Ends the operator's process. Code that handles errors of its dependencies must not catch it. */
 export class Crash extends Error {}
 
 export interface SideEffect {
   readonly verb: 'create' | 'replace' | 'apply' | 'applyStatus' | 'patch' | 'delete' | 'change'
   readonly target: Target
-  /** What a patch changes: `metadata` or `spec`. */
+  /** The part that a patch changes: `metadata` or `spec`. */
   readonly part?: string
 }
 
-/** Called around each change the operator asks for. */
+/** Hooks that run around each change that the operator requests. */
 export interface Gate {
-  /** Other operators may get their turn here: a request takes its time. */
+  /** Simulates a request's latency, during which other operators may run. */
   travel(): Promise<void>
   before(effect: SideEffect): void
-  /** Unheard: it was carried out, and its answer gets lost. */
+  /** Returns 'unheard' if the change was applied but its response is lost. */
   after(effect: SideEffect): 'heard' | 'unheard'
 }
 
-/** A string that is made anew has to be hashed anew, at every look-up. */
+/**
+ * Caches the collection names, because a newly built string must be hashed again at every lookup.
+ */
 const COLLECTIONS = new WeakMap<ResourceType, string>()
 
 export function collectionOf(type: ResourceType): string {

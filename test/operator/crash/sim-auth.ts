@@ -1,4 +1,5 @@
-// The users of a cluster, by etcd's rules as far as the operator meets them. auth.process.test.ts asks real members the same.
+// Simulates a cluster's users by those of etcd's rules that affect the operator.
+// auth.process.test.ts checks the same behaviour on real members.
 
 import type {
   AuthResponse,
@@ -16,14 +17,14 @@ export class SimAuth {
   #revision = 1
   readonly #tokens = new Map<string, string>()
 
-  /** Whether `USER:PASSWORD` may do everything. */
+  /** True if `USER:PASSWORD` is a valid login with the root role. */
   admits(login = ''): boolean {
     const [name = '', ...rest] = login.split(':')
     const user = this.users.get(name)
     return user?.isRoot === true && user.password === rest.join(':')
   }
 
-  /** As an administrator with etcdctl. */
+  /** Applies a request as an administrator would with etcdctl. */
   byHand(request: AuthRequest): void {
     const answer = this.#change(request)
     if (answer.kind !== 'done') throw new Error(answer.detail)

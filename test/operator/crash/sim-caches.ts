@@ -1,4 +1,5 @@
-// Informers whose watches lag: each change arrives when the test delivers it, in order within a type, late across types.
+// Simulates informers whose watches lag. Each change arrives when the test delivers it: in order
+// within a type, but in any order across types.
 
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import type { CacheSet, ObjectCache } from '../../../operator/src/controller/cache.ts'
@@ -17,7 +18,7 @@ export class SimCaches implements CacheSet {
     )
   }
 
-  /** Complete from its first use on, as after a first list. */
+  /** Returns a cache that is synced from its first use, as after an initial list. */
   of(type: ResourceType): ObjectCache {
     const collection = collectionOf(type)
     let cache = this.#caches.get(collection)
@@ -28,17 +29,17 @@ export class SimCaches implements CacheSet {
     return cache
   }
 
-  /** Lets up to so many of the waiting changes of each type arrive. */
+  /** Delivers up to `countOf()` pending changes of each type. */
   deliver(countOf: () => number): void {
     for (const cache of this.#caches.values()) cache.deliver(countOf())
   }
 
-  /** No change waits. */
+  /** True if no change is pending. */
   get isCurrent(): boolean {
     return [...this.#caches.values()].every((cache) => cache.isCurrent)
   }
 
-  /** When the oldest change that has not arrived yet was made. */
+  /** The time of the oldest pending change. */
   get behindSinceMs(): number {
     return Math.min(...[...this.#caches.values()].map((cache) => cache.behindSinceMs))
   }
@@ -52,7 +53,7 @@ class SimCache implements ObjectCache {
   readonly hasSynced = true
   readonly #objects = new Map<string, KubeObject>()
   readonly #waiting: (Change & { readonly atMs: number })[] = []
-  /** In the order of their names; undefined after something has arrived. */
+  /** The objects sorted by name. A delivery resets this to undefined. */
   #sorted: readonly KubeObject[] | undefined
 
   constructor(objects: readonly KubeObject[]) {

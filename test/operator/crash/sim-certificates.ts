@@ -1,6 +1,7 @@
-// The certificates of a cluster as its pods have them: each kubelet brings a changed Secret late, an application's later still.
-// Everybody must be able to talk to everybody at every moment, whoever has the newest files and whoever those before, and a
-// key that signs must never get lost. The operator is a client like others: who does not trust it does not answer it.
+// Simulates the certificates that a cluster's pods have mounted. Each kubelet delivers a changed
+// Secret late, and an application's kubelet later still. All parties must be able to connect at
+// every moment, with any mix of old and new files, and a signing key must never be lost. The
+// operator is an ordinary client: a member that does not trust it does not respond.
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { Status } from '../../../member/src/rest/contract.ts'
@@ -9,15 +10,15 @@ import type { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
 import { isRunning, type SimKubernetes } from './sim-kubernetes.ts'
 
-/** Of the one cluster there is. */
+/** The simulation has only this cluster. */
 const [NAMESPACE, NAME] = ['prod', 'demo'] as const
-/** Between two looks of a kubelet at a Secret; no two have the same rhythm. */
+/** The interval at which a kubelet refreshes a Secret. Each kubelet has a different one. */
 const KUBELET_MS = 30_000
 const KUBELET_STAGGER_MS = 6500
-/** Of an application, which no exchange waits for. */
+/** The refresh interval of an application's pod, which no CA rotation waits for. */
 const APPLICATION_MS = 120_000
 
-/** What lies in one Secret. */
+/** The parsed contents of one Secret. */
 interface Files {
   readonly certificate: X509Certificate
   readonly fromMs: number
@@ -26,9 +27,9 @@ interface Files {
   readonly sha256: string
   readonly trusts: readonly X509Certificate[]
   readonly trustedSha256: readonly string[]
-  /** The same in one string. */
+  /** `trustedSha256` as one string. */
   readonly trustedText: string
-  /** By `trustedText` of others, whether they trust its certificate. */
+  /** Caches whether another party trusts this certificate, by that party's `trustedText`. */
   readonly trustedBy: Map<string, boolean>
 }
 
@@ -52,7 +53,7 @@ interface Authority {
 export class SimCertificates {
   readonly #store: FakeApiStore
   readonly #kubernetes: SimKubernetes
-  /** By uid of the pod. */
+  /** The mounts by pod UID. */
   readonly #mounts = new Map<string, Mount>()
   readonly #application: Mount = {
     name: 'an application',
@@ -63,7 +64,7 @@ export class SimCertificates {
     nextLookMs: 0,
   }
   readonly #read = new Map<string, Files>()
-  /** By what lies in the files: the same ones are shown again and again. */
+  /** Caches parsed files by content, because the same certificates are presented repeatedly. */
   readonly #parsed = new Map<string, Map<string, Files>>()
   readonly #certificates = new Map<string, X509Certificate>()
   readonly #parse: Parse = (pem) => {
@@ -74,7 +75,7 @@ export class SimCertificates {
   readonly #named = new Map<string, boolean>()
   #authority: Authority | undefined
   #authorityVersion: string | undefined
-  /** What must never happen and did. */
+  /** The invariant violations so far. */
   readonly breaches: string[] = []
 
   constructor(store: FakeApiStore, kubernetes: SimKubernetes) {
@@ -82,7 +83,7 @@ export class SimCertificates {
     this.#kubernetes = kubernetes
   }
 
-  /** Kubelets bring what has changed. */
+  /** Lets the kubelets deliver changed Secrets. */
   step(nowMs: number): void {
     const pods = this.#kubernetes.pods().filter((pod) => isRunning(pod))
     for (const uid of this.#mounts.keys()) {
@@ -94,7 +95,9 @@ export class SimCertificates {
     else this.#application.files.clear()
   }
 
-  /** After anything has changed: what every pod has must go together with what every other has. */
+  /**
+   * Checks that the files of all pods are compatible with each other. Call it after every change.
+   */
   check(nowMs: number): void {
     this.#checkAuthority()
     const mounts = [...this.#mounts.values()]
@@ -110,12 +113,12 @@ export class SimCertificates {
     }
   }
 
-  /** How many members speak to clients by https alone. */
+  /** The number of members that serve clients only over HTTPS. */
   get securedCount(): number {
     return [...this.#mounts.values()].filter(({ uses }) => uses.includes('server')).length
   }
 
-  /** Every pod has loaded what its Secrets hold now. */
+  /** True if every pod has loaded the current contents of its Secrets. */
   get areInUse(): boolean {
     return [...this.#mounts.values()].every(({ uses, files }) =>
       uses.every((use) => {
@@ -125,7 +128,7 @@ export class SimCertificates {
     )
   }
 
-  /** Whether a Secret holds a certificate that is in the last quarter of its life. */
+  /** True if a Secret holds a certificate in the last quarter of its validity. */
   isAging(nowMs: number): boolean {
     return ['peer', 'server'].some((use) => {
       const secret = this.#secret(`${NAME}-${use}-tls`)
@@ -134,7 +137,7 @@ export class SimCertificates {
     })
   }
 
-  /** What a member says of its certificates. */
+  /** Returns the `tls` field of a member's status. */
   tlsOf(podUid: string): Status['tls'] {
     const mount = this.#mounts.get(podUid)
     if (mount === undefined || mount.uses.length === 0) return undefined
@@ -148,7 +151,10 @@ export class SimCertificates {
     return { ...(peer === undefined ? {} : { peer }), ...(client === undefined ? {} : { client }) }
   }
 
-  /** A request of the operator: refused as the member's listener would, or the operator itself. */
+  /**
+   * Returns the TLS failure of an operator's request, if the member's listener or the operator
+   * would reject it.
+   */
   refusalOf(baseUrl: string, trust: MemberTrust, nowMs: number): MemberResponse | undefined {
     const url = new URL(baseUrl)
     const pod = this.#kubernetes.pods().find((one) => addressOf(one) === url.hostname)
@@ -215,7 +221,10 @@ export class SimCertificates {
     this.#holds(this.#meets(shown, trusting, nowMs), `${other.name} trusts its peer ${one.name}`)
   }
 
-  /** A key that signs stays until nobody needs it: the one of now stays, or the one that was next takes its place. */
+  /**
+   * Checks that a signing key stays while it is needed: the current CA remains, or the next CA
+   * replaces it.
+   */
   #checkAuthority(): void {
     const secret = this.#secret(`${NAME}-ca`)
     if (secret === undefined) {
@@ -324,7 +333,7 @@ function filesOf(certificate: string, authorities: string, parse: Parse): Files 
   }
 }
 
-/** Fingerprint of a certificate that lies there with its key. */
+/** Returns the fingerprint of a certificate if the Secret also holds its key. */
 function pairIn(secret: StoredObject, field: 'tls' | 'next', parse: Parse): string | undefined {
   const [certificate, key] = [textIn(secret, `${field}.crt`), textIn(secret, `${field}.key`)]
   if (certificate === undefined || key === undefined) return undefined

@@ -1,5 +1,5 @@
-// What works on a cluster's data beside its members, one small step at a time: a driver that enlarges volumes, the Jobs of a
-// restore, and backups.
+// Simulates, in small steps, the other components that work on a cluster's data: a storage driver
+// that expands volumes, restore Jobs and backups.
 
 import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
 import type { Json } from '../../support/fake-api-json.ts'
@@ -33,11 +33,11 @@ export class SimData {
   readonly #store: FakeApiStore
   readonly #kubernetes: SimKubernetes
   readonly #members: SimMembers
-  /** Whether the API server lets claims grow. */
+  /** True if the API server allows claims to expand. */
   isExpandable = true
   isFileDamaged = false
   backupsFail = false
-  /** How often a volume was filled from the file. */
+  /** The number of times that a volume was restored from the file. */
   restoredCount = 0
   /** The most volumes that were ever growing at one time. */
   growingMax = 0
@@ -57,7 +57,7 @@ export class SimData {
     })
   }
 
-  /** `SIZE CLASS` of each volume. */
+  /** Returns `SIZE CLASS` for each volume. */
   volumes(): readonly string[] {
     return this.#kubernetes.claims().map((claim) => {
       const { spec, status } = claim as unknown as Claim
@@ -82,7 +82,9 @@ export class SimData {
     }
   }
 
-  /** First the volume, then its file system. Whether it was growing. */
+  /**
+   * Expands the volume in one step and its file system in the next. Returns true if it was growing.
+   */
   #resize(claim: StoredObject): boolean {
     const { spec, status } = claim as unknown as Claim
     const { requests } = spec.resources
@@ -123,7 +125,7 @@ export class SimData {
     this.#store.patch(targetOf(JOBS, name), { status: { conditions } }, 'status')
   }
 
-  /** Undefined while its pod waits for the volume. */
+  /** Returns undefined while the Job's pod waits for the volume. */
   #resultOf(job: string): BackupMessage | undefined {
     if (this.isFileDamaged) {
       const cause = { detail: 'the file is damaged', cure: 'take another backup', retryable: false }

@@ -1,18 +1,18 @@
-// What a member with data does about the document it is told: it stays out of a cluster that is another one or is being
-// recovered, and makes a new one of itself when it is ordered to.
+// Simulates how a member with data reacts to the membership file. It parks if the cluster is
+// foreign or is being recovered, and forms a new cluster by itself if it is the chosen survivor.
 
 import { recoveredClusterIdOf } from '../../../lib/contracts/identity.ts'
 import type { MembershipDocument } from '../../../lib/contracts/membership-file.ts'
 import type { Disk, SimRaft } from './sim-raft.ts'
 
-/** Every entry of the simulated log has it. */
+/** The term of every entry in the simulated log. */
 export const LOG_TERM = 1
 
 export class SimFence {
   /** The ids of the clusters that survivors have made, the newest last. */
   readonly recovered: string[] = []
 
-  /** Why it takes no part; undefined when it does. */
+  /** Returns the reason for which the member parks, or undefined if it participates. */
   decide(
     disk: Disk,
     document: MembershipDocument,
@@ -30,7 +30,7 @@ export class SimFence {
     return 'Valid'
   }
 
-  /** Its data is not of a cluster that a recovery has left behind. */
+  /** True unless the disk belongs to a cluster that a recovery has superseded. */
   isCurrent({ clusterId }: Disk): boolean {
     return this.recovered.length === 0 || clusterId === this.recovered.at(-1)
   }

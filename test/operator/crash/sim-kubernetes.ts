@@ -1,5 +1,6 @@
-// The parts of Kubernetes a cluster lives on, one small step at a time: the StatefulSet controller (parallel, on delete, never
-// deletes a claim), binding and protection of volume claims, a kubelet that starts and ends pods, the garbage collector.
+// Simulates, in small steps, the parts of Kubernetes that a cluster depends on: the StatefulSet
+// controller (Parallel, OnDelete, never deletes a claim), binding and protection of volume claims,
+// a kubelet that starts and stops pods, and the garbage collector.
 
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import { fingerprint } from '../../../operator/src/api/canonical.ts'
@@ -14,9 +15,9 @@ const PODS = 'v1/pods'
 const CLAIMS = 'v1/persistentvolumeclaims'
 const VOLUMES = 'v1/persistentvolumes'
 const NODES = 'v1/nodes'
-/** Stands for a process that takes its time to end. */
+/** This finalizer stands for a process that takes time to exit. */
 const KUBELET = 'sim/kubelet'
-/** As Kubernetes protects a claim that a pod uses. */
+/** The finalizer with which Kubernetes protects a claim that a pod uses. */
 const PROTECTION = 'kubernetes.io/pvc-protection'
 
 interface StatefulSetSpec {
@@ -29,19 +30,22 @@ export class SimKubernetes {
   readonly #store: FakeApiStore
   readonly #network: string
   readonly #revisions = new WeakMap<object, string>()
-  /** Pods by name whose container must not run: no node has room. */
+  /** The names of the pods that must not run, because no node has capacity. */
   readonly unschedulable = new Set<string>()
   /** A ResourceQuota refuses every new pod. */
   refusesPods = false
   readonly #refused = new Set<string>()
-  /** Whether a claim gets no volume. */
+  /** Returns true for a claim that gets no volume. */
   isUnprovisioned: (claim: StoredObject) => boolean = () => false
   /** Tags of images that do not start. */
   readonly brokenTags = new Set<string>()
-  /** StatefulSets by name that no controller looks after. */
+  /** The names of the StatefulSets that the simulated controller ignores. */
   readonly ignored = new Set<string>()
 
-  /** `network`: the first three numbers of the pods' addresses; the last one is the ordinal and one. */
+  /**
+   * `network` is the first three octets of the pods' addresses. The last octet is the ordinal plus
+   * one.
+   */
   constructor(store: FakeApiStore, network = '10.0.0') {
     this.#store = store
     this.#network = network
@@ -66,7 +70,7 @@ export class SimKubernetes {
     }
   }
 
-  /** Where the disk behind a claim is; undefined when it can be used anywhere. */
+  /** Returns the node that has a claim's disk, or undefined if the disk can be used anywhere. */
   hostOf(claim: StoredObject | undefined): string | undefined {
     const name = (claim?.['spec'] as { volumeName?: string } | undefined)?.volumeName
     return name === undefined ? undefined : name.slice(name.lastIndexOf('.') + 1)
@@ -80,7 +84,7 @@ export class SimKubernetes {
     () => this.#store.collectGarbage(),
   ]
 
-  /** Of members. */
+  /** Returns the members' pods. */
   pods(): readonly StoredObject[] {
     return this.#store.list(PODS).filter(({ metadata }) => !metadata.name.includes('-restore-'))
   }
@@ -89,13 +93,16 @@ export class SimKubernetes {
     return this.#store.list(CLAIMS)
   }
 
-  /** As `kubectl delete pod`: it ends when its kubelet gets to it. */
+  /** Acts like `kubectl delete pod`: the pod ends at the kubelet's next step. */
   deletePod(name: string): void {
     const target = this.#target(PODS, name)
     if (this.#store.find(target) !== undefined) this.#store.delete(target)
   }
 
-  /** Machine and disk are gone at once, pod and claim with them. */
+  /**
+   * Removes a member's pod immediately, and with `withVolume` its claim, as if the machine were
+   * lost.
+   */
   lose(member: string, options: { readonly withVolume: boolean }): void {
     const targets = [this.#target(PODS, member)]
     if (options.withVolume) targets.push(this.#target(CLAIMS, `data-${member}`))
@@ -190,7 +197,7 @@ export class SimKubernetes {
     })
   }
 
-  /** Those that an earlier StatefulSet of its name has left. */
+  /** Adopts the pods that an earlier StatefulSet of the same name left behind. */
   #adoptPods(set: StoredObject): void {
     for (const { metadata } of this.pods()) {
       const owners = (metadata['ownerReferences'] ?? []) as readonly Json[]
@@ -210,7 +217,7 @@ export class SimKubernetes {
     }
   }
 
-  /** Bound at once; gone only when no pod uses it any more. */
+  /** Binds claims immediately, and releases a deleted claim only once no pod uses it. */
   #syncClaims(): void {
     const used = new Set(this.pods().map((pod) => `data-${pod.metadata.name}`))
     for (const claim of this.claims()) {
@@ -227,7 +234,7 @@ export class SimKubernetes {
     }
   }
 
-  /** To a disk of a node that has none of this cluster yet. */
+  /** Binds the claim to a disk on a node that has no volume of this cluster yet. */
   #bind(claim: StoredObject): void {
     const taken = new Set(this.claims().map((other) => this.hostOf(other)))
     const host = this.#store.list(NODES).find(({ metadata }) => !taken.has(metadata.name))
@@ -306,7 +313,7 @@ function clone(value: object): Fields {
   return cloneJson(value) as Fields
 }
 
-/** Whether the container of a pod runs. */
+/** True if the pod's container is running. */
 export function isRunning(pod: StoredObject | KubeObject | undefined): boolean {
   return (pod?.['status'] as { phase?: string } | undefined)?.phase === 'Running'
 }

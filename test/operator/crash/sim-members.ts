@@ -1,6 +1,6 @@
-// The members as the operator meets them, reduced to what matters here: what a volume remembers, who may start on it, when a
-// majority becomes a cluster, and what a member says of itself. A cluster that forms while another of the same token has
-// committed is the one thing that must never happen; each time one forms, it is counted.
+// Simulates members as the operator sees them: what a volume stores, which member may start on it,
+// when a majority forms a cluster, and the status that a member reports. A cluster must never form
+// after another with the same token has committed entries, so every formation is counted.
 
 import { type ParsedMembership, parseMembership } from '../../../lib/contracts/membership-file.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
@@ -36,20 +36,20 @@ export class SimMembers implements MemberClient {
   readonly #processes = new Map<string, Process>()
   /** How many clusters have ever formed. */
   formedCount = 0
-  /** The newest one. */
+  /** The cluster that formed last. */
   raft: SimRaft | undefined
   readonly fence = new SimFence()
   readonly programs: SimPrograms
   readonly #parsed = new Map<string, ParsedMembership>()
-  /** Promises to members that were broken, in words. */
+  /** Descriptions of the guarantees to members that the operator has violated. */
   readonly breaches: string[] = []
-  /** By tag of the image, the highest feature level of that version; 0 for others. */
+  /** The highest feature level of each image tag. Other tags have level 0. */
   readonly levels = new Map<string, number>()
-  /** Tags of images whose members run, answer, and never hear of each other. */
+  /** Tags of images whose members run and respond, but cannot reach their peers. */
   readonly deafTags = new Set<string>()
-  /** Members by name that do not answer the operator. */
+  /** The names of the members that do not respond to the operator. */
   readonly silent = new Set<string>()
-  /** Members by name that never get further than they are. */
+  /** The names of the members whose logs make no progress. */
   readonly stuck = new Set<string>()
   /** Every member reports this about its quota and volume. */
   space: Partial<
@@ -111,7 +111,7 @@ export class SimMembers implements MemberClient {
     return id === undefined ? undefined : this.raft?.configuration.members.get(id)
   }
 
-  /** Clusters that the volumes there are belong to. */
+  /** Returns the clusters that the existing volumes belong to. */
   clustersOnVolumes(): ReadonlySet<number> {
     const clusters = new Set<number>()
     for (const { metadata } of this.#kubernetes.claims()) {
@@ -128,7 +128,7 @@ export class SimMembers implements MemberClient {
     if (volume !== undefined) volume.isCorrupt = true
   }
 
-  /** It runs, and its vote counts. */
+  /** True if the member is running and its vote counts. */
   isVoting(name: string): boolean {
     const process = this.#processes.get(name)
     const id = process?.volume.id
@@ -144,7 +144,7 @@ export class SimMembers implements MemberClient {
     return this.#processes.has(name) && !this.silent.has(name)
   }
 
-  /** Its volume holds the intact data of a present member. */
+  /** True if the volume holds the intact data of a current voter. */
   hasDataOf(name: string): boolean {
     const { id = '', isCorrupt } = this.#volumes.get(this.#claimOf(name) ?? '') ?? {}
     return isCorrupt === false && this.raft?.voters.includes(id) === true
@@ -155,7 +155,7 @@ export class SimMembers implements MemberClient {
     return text === undefined || text === this.#file(name, 'config', 'member.json')
   }
 
-  /** Which member the disk under this name has taken part as. */
+  /** Returns the member ID that is stored on the volume of this name. */
   idOn(name: string): string | undefined {
     return this.#volumes.get(this.#claimOf(name) ?? '')?.id
   }
@@ -203,7 +203,7 @@ export class SimMembers implements MemberClient {
       ?.metadata.uid
   }
 
-  /** What lies under this name; undefined while there is no claim. */
+  /** Returns the volume of this name, or undefined while there is no claim. */
   volumeOf(name: string): Volume | undefined {
     const uid = this.#claimOf(name)
     if (uid === undefined) return undefined
@@ -231,7 +231,7 @@ export class SimMembers implements MemberClient {
     }
     this.#processes.set(name, process)
     const own = this.#entryOf(process)
-    // A file that is ahead of the disk means that the disk was given up.
+    // A newer incarnation in the file means that the disk was abandoned.
     if (volume.id !== undefined && own !== undefined && own.incarnation > volume.incarnation) {
       volume.isTombstoned = true
     }
@@ -260,7 +260,7 @@ export class SimMembers implements MemberClient {
     process.config = file
   }
 
-  /** What a member has in force. */
+  /** Returns the settings that a member has applied. */
   settingsOf(name: string): Readonly<Record<string, unknown>> | undefined {
     const text = this.#processes.get(name)?.config?.text
     return text === undefined ? undefined : (JSON.parse(text) as Record<string, unknown>)
@@ -292,8 +292,9 @@ export class SimMembers implements MemberClient {
   }
 
   /**
-   * As real members do: data goes by its data. Blank ones ask first whether they are known: whoever answers,
-   * or, once the cluster has formed, so many that no majority could be made without one of them.
+   * Decides whether a member starts or parks, as real members do. A member with data follows its
+   * data. A blank member first asks whether its peers know it: any peers that respond or, once the
+   * cluster has formed, enough of them to intersect every majority.
    */
   #decide(process: Process): void {
     const { volume, name } = process
@@ -348,7 +349,10 @@ export class SimMembers implements MemberClient {
     return parsed
   }
 
-  /** A majority of those a first start was told of makes a cluster, unless one of them has been in one. */
+  /**
+   * Forms a cluster from a majority of the initial members, unless one of them already belongs to
+   * one.
+   */
   #form(): void {
     const able = [...this.#processes.values()].filter(
       ({ volume, parked, isDeaf }) => volume.id !== undefined && parked === undefined && !isDeaf,

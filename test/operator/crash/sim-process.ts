@@ -4,11 +4,14 @@ import { memberIdOf } from '../../../lib/contracts/identity.ts'
 import type { MembershipDocument } from '../../../lib/contracts/membership-file.ts'
 import type { Configuration, Disk } from './sim-raft.ts'
 
-/** What lies on one volume, by the uid of its claim. */
+/** The contents of one volume, which is identified by the UID of its claim. */
 export interface Volume extends Disk {
-  /** The cluster it has committed entries of, by the order in which they formed. */
+  /**
+   * The cluster whose committed entries the volume holds. Clusters are numbered in order of
+   * formation.
+   */
   cluster: number | undefined
-  /** A restore has filled it, and no member has started on it before. */
+  /** True if a restore has filled the volume and no member had started on it before. */
   isRestored?: boolean
 }
 
@@ -16,14 +19,14 @@ export interface Process {
   readonly podUid: string
   readonly name: string
   readonly volume: Volume
-  /** As it is mounted. */
+  /** The membership file as it is mounted. */
   membership: string | undefined
-  /** Of its configuration file; undefined when its pod has none. */
+  /** The configuration file, or undefined if the pod has none. */
   config: { epoch: number; text: string } | undefined
-  /** What made the kubelet look last. */
+  /** The pod annotations that last triggered a kubelet refresh. */
   nudge: string | undefined
   nextLook: number
-  /** Why it takes no part. */
+  /** The reason for which the member is parked. */
   parked:
     | 'Fresh'
     | 'AwaitingReplacement'
@@ -33,13 +36,13 @@ export interface Process {
     | 'ForeignCluster'
     | undefined
   domain?: string | undefined
-  /** It hears nobody. */
+  /** True if the member cannot reach its peers. */
   isDeaf: boolean
-  /** As it has applied it. */
+  /** The membership that the member has applied. */
   known: Configuration | undefined
 }
 
-/** A founder stores its identity only after it has met its peers. */
+/** An initial member stores its identity only after it has met its peers. */
 export function isGated({ isDeaf, volume }: Process): boolean {
   return isDeaf && volume.id !== undefined && volume.cluster === undefined
 }

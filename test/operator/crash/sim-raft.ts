@@ -1,6 +1,7 @@
-// One Raft cluster as the operator meets it, reduced to its membership: who has a vote, which changes are refused, what is
-// acknowledged and on which disks it lies. A disk that votes under an identity which another disk has promised something
-// as, and an acknowledged write that no possible leader has, are counted: neither must ever happen.
+// Simulates one Raft cluster as the operator sees it, reduced to its membership: which members
+// vote, which changes are refused, and which disks hold the acknowledged entries. It records two
+// violations: a disk that votes under an identity that another disk has used, and an acknowledged
+// write that no possible leader has.
 
 import { unreachable } from '../../../lib/assert.ts'
 import { memberIdOf } from '../../../lib/contracts/identity.ts'
@@ -11,23 +12,23 @@ import type {
 
 const LEARNERS_MAX = 2
 const FIRST_ENTRIES = 5000
-/** Entries a learner gets in one step. */
+/** The number of entries that a learner receives in one step. */
 const CATCH_UP = 1500
 const PROMOTE_LAG_MAX = 1000
 
-/** What a disk remembers of the cluster; one for each volume. */
+/** The cluster state that one volume stores. */
 export interface Disk {
-  /** As which member it takes part; undefined while it is blank. */
+  /** The member ID, or undefined while the disk is blank. */
   id: string | undefined
   name: string
   incarnation: number
-  /** How much of the log it has. */
+  /** The number of log entries on the disk. */
   holds: number
   isTombstoned: boolean
   isCorrupt: boolean
   /** The highest feature level of the program that runs on it now. */
   knownLevel: number
-  /** Of the cluster that its data is of. */
+  /** The ID of the cluster that the data belongs to. */
   clusterId?: string | undefined
 }
 
@@ -47,15 +48,15 @@ export class SimRaft {
   configuration: Configuration
   committed = 0
   readonly removed = new Set<string>()
-  /** Which disk has taken part as which member. */
+  /** The disk that has participated under each member ID. */
   readonly #disks = new Map<string, Disk>()
   leader: string | undefined
   term = 0
-  /** Nobody wins an election while this is set. */
+  /** No member wins an election while this is set. */
   isElecting = false
-  /** Feature level in force. */
+  /** The active feature level. */
   level = 0
-  /** Broken promises, in words. */
+  /** Descriptions of the invariant violations so far. */
   readonly breaches: string[] = []
 
   constructor(token: string, founders: readonly string[]) {
@@ -72,7 +73,10 @@ export class SimRaft {
     return voters
   }
 
-  /** One moment of those disks that run and reach each other. */
+  /**
+   * Advances the cluster by one step. `running` are the disks whose members run and reach each
+   * other.
+   */
   step(running: readonly Disk[]): void {
     const old = running.find((disk) => this.#isMember(disk) && disk.knownLevel < this.level)
     if (old !== undefined) this.breaches.push(`${old.name} is too old for level ${this.level}`)
@@ -92,7 +96,10 @@ export class SimRaft {
     for (const disk of able) disk.holds = Math.min(this.committed, disk.holds + CATCH_UP)
   }
 
-  /** The survivor makes a cluster of itself: what it does not have is lost, and nobody else is a member ever again. */
+  /**
+   * Forms a cluster of the survivor alone. Entries that it lacks are lost, and all other members
+   * are removed for good.
+   */
   recover(survivor: Disk): void {
     for (const id of this.configuration.members.keys()) if (id !== survivor.id) this.removed.add(id)
     survivor.holds += 1
@@ -106,7 +113,9 @@ export class SimRaft {
     return id !== undefined && this.configuration.members.has(id)
   }
 
-  /** A member that joins keeps the promises of its identity from its first moment. */
+  /**
+   * A joining member is bound by its identity's earlier votes and acknowledgements from the start.
+   */
   #takesPart(disk: Disk): boolean {
     const { id } = disk
     if (id === undefined || !this.configuration.members.has(id)) return false
@@ -118,7 +127,7 @@ export class SimRaft {
     return true
   }
 
-  /** Whoever has most of the log: a majority never elects anybody else. */
+  /** Elects the voter with the longest log, because a majority never elects another. */
   #elect(voting: readonly Disk[]): void {
     const best = voting.toSorted((left, right) => right.holds - left.holds)[0]!
     this.term += 1
@@ -130,7 +139,10 @@ export class SimRaft {
     }
   }
 
-  /** As member/src/node/cluster/membership.ts answers. `running` are the ids that the leader hears. */
+  /**
+   * Responds as member/src/node/cluster/membership.ts does. `running` are the members that the
+   * leader hears.
+   */
   change(
     request: RaftRequest,
     options: { readonly asked: string; readonly epoch: number; readonly running: readonly Disk[] },
@@ -155,7 +167,7 @@ export class SimRaft {
     return { kind: 'done' }
   }
 
-  /** A change that is answered is on the disks of both majorities. */
+  /** A change that is acknowledged is on the disks of both majorities. */
   #commit(running: readonly Disk[], voters: ReadonlySet<string>): void {
     this.committed += 1
     for (const disk of running) {
@@ -171,7 +183,7 @@ export class SimRaft {
     return { kind: 'done' }
   }
 
-  /** On request only, and only to what every member understands. */
+  /** Raises the feature level only on request, and only to one that every member supports. */
   #finalize(
     level: number,
     { epoch, running }: { readonly epoch: number; readonly running: readonly Disk[] },
