@@ -27,7 +27,7 @@ function scene() {
   return { timers, budget, reasons, connect }
 }
 
-test('an answer larger than the budget may take its time while nobody waits', () => {
+test('a response larger than the budget may take its time while no other is waiting', () => {
   const { timers, budget, reasons, connect } = scene()
   connect(100 * MIB)
   timers.advance(60_000)
@@ -35,7 +35,7 @@ test('an answer larger than the budget may take its time while nobody waits', ()
   expect([connect().account.admit(1000), budget.hold(0, MIB)]).toEqual([true, true])
 })
 
-test('a waiting answer gets the room of a stalled client, and a reading client stays', () => {
+test('a waiting response gets the memory of a stalled client, and a reading client stays connected', () => {
   const { timers, reasons, connect } = scene()
   const [reading, stalled, { account }] = [connect(10 * MIB), connect(6 * MIB), connect()]
   timers.every(500, () => reading.read(MIB / 4))
@@ -57,7 +57,7 @@ test('a client that reads a trickle keeps others waiting for 20 seconds at most'
   expect([reasons, budget.waitingCount]).toEqual([['slow'], 0])
 })
 
-test('a slow download that holds little is not closed for what a reading client holds', () => {
+test('a slow download that holds little memory is not closed because another client holds much', () => {
   const { timers, reasons, connect } = scene()
   connect(MIB / 16)
   const reading = connect(100 * MIB)
@@ -67,14 +67,14 @@ test('a slow download that holds little is not closed for what a reading client 
   expect(reasons).toEqual([])
 })
 
-test('room that a resumed waiter does not use is taken back', () => {
+test('memory that a resumed waiter does not use is reclaimed', () => {
   const { timers, budget, connect } = scene()
   connect().account.wait({}, MIB, () => {})
   timers.advance(2 * POLL_MS)
   expect([budget.responseBytes, timers.count]).toEqual([0, 0])
 })
 
-test('the rows of a long answer count while its client stalls after a compaction', () => {
+test('the rows of a large response are charged while its client stalls after a compaction', () => {
   const { timers, budget, connect } = scene()
   const store = { compactRevision: 0 }
   const { account } = connect()
@@ -89,7 +89,7 @@ test('the rows of a long answer count while its client stalls after a compaction
   expect(charged).toEqual([0, 0, 1, 0, 1, 0])
 })
 
-test('only as many waiters resume as fit, the smaller answers first', () => {
+test('only as many waiters resume as fit, smaller responses first', () => {
   const { timers, connect } = scene()
   const resumed: number[] = []
   for (const size of [30, 20, 1]) connect().account.wait({}, size * MIB, () => resumed.push(size))
@@ -97,7 +97,7 @@ test('only as many waiters resume as fit, the smaller answers first', () => {
   expect(resumed).toEqual([1, 20])
 })
 
-test('answers that cannot wait are bounded at once, and so is the number of waiters', () => {
+test('responses that cannot wait are bounded immediately, and so is the number of waiters', () => {
   const { budget, connect } = scene()
   for (let i = 0; i < 100; i++) connect(MIB)
   expect(budget.unreadBytes).toBeLessThanOrEqual(33 * MIB)
@@ -106,7 +106,7 @@ test('answers that cannot wait are bounded at once, and so is the number of wait
   expect([socket.destroyed, budget.waitingCount]).toEqual([true, 0])
 })
 
-test('the watchers of one connection leave room for other watchers, requests and answers', () => {
+test('the watchers of one connection leave budget for other watchers, requests and responses', () => {
   const { budget, connect } = scene()
   const [{ account: greedy }, { account: other }] = [connect(), connect()]
   for (let i = 0; i < 20_000; i++) budget.maybeAddWatcher(1024, greedy)

@@ -32,7 +32,7 @@ describe.each(['own', 'node'])('with -client-http2=%s', (http2) => {
     await expectMixWithinBudget(await startSmallMember(http2), { seed, extraCount: 30 })
   })
 
-  test('readers that ask for many times the budget at once get everything', async () => {
+  test('readers that request many times the budget at once get everything', async () => {
     const { member, client } = await startSmallMember(http2)
     const gateway = `http://127.0.0.1:${member.clientPort}/v3/kv/range`
     const body = JSON.stringify({ key: btoa('a') })
@@ -80,7 +80,7 @@ test('a steady reader of pipelined lists gets all of them', async () => {
   expect(bytes).toBeGreaterThan(2 * listBytes)
 })
 
-test('a steady reader of an event above the budget stays, also if the member is paused', async () => {
+test('a steady reader of an event above the budget stays connected, even if the member is paused', async () => {
   const { member, client } = await startSmallMember('own')
   for (let i = 0; i < 15; i++) await client.put({ key: `x${i}`, value: VALUE })
   const create = { key: btoa('x'), range_end: btoa('y'), prev_kv: true }
@@ -103,7 +103,7 @@ test('a steady reader of an event above the budget stays, also if the member is 
 test('a reader of pipelined gateway ranges gets all of them', async () => {
   const { member } = await startSmallMember('own')
   const socket = connect(member.clientPort, '127.0.0.1')
-  // The later reads are serializable, so their answers would be ready before the first.
+  // The later reads are serializable, so their responses would be ready before the first.
   const requests = times(60, (i) => {
     const body = JSON.stringify({ key: btoa('a'), serializable: i > 0 })
     const head = `host: x\r\ncontent-length: ${body.length}${i === 59 ? '\r\nconnection: close' : ''}`

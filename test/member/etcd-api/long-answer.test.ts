@@ -1,4 +1,5 @@
-// Large answers of the KV service leave as their client reads, and say what they would have said in one go.
+// Large KV responses are sent at the pace of their client, and contain the same bytes as if they
+// were sent at once.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -16,7 +17,10 @@ import { loneMember } from './lone-member.ts'
 const ALL = { key: Buffer.from('a'), rangeEnd: Buffer.from('b') }
 const READ = kv.newRangeRequest({ ...ALL, serializable: true })
 
-/** With lengths, revisions and leases on both sides of where their encoding grows. */
+/**
+ * Returns a store whose lengths, revisions and leases lie on both sides of each varint size
+ * boundary.
+ */
 function filled(): Store {
   const store = new Store()
   for (let i = 0; i < 400; i++) {
@@ -27,7 +31,7 @@ function filled(): Store {
   return store
 }
 
-/** As a client that takes one piece at a time, or only whole messages. */
+/** Calls the method as a client that accepts either one chunk at a time or only whole messages. */
 function ask(store: Store, [method, request]: readonly [Method, Uint8Array], takesPieces = true) {
   const seen = { places: 0, pieces: [] as Uint8Array[], endings: [] as Status[] }
   const admission = {
@@ -59,7 +63,7 @@ test.each([
   { keysOnly: true, takesPieces: true },
   { keysOnly: false, takesPieces: false },
 ])(
-  'it is the same byte for byte, whatever is deleted and compacted meanwhile: %j',
+  'a large response stays identical, whatever is deleted and compacted while it is sent: %j',
   async ({ keysOnly, takesPieces }) => {
     const store = filled()
     const { services, member } = loneMember(store)
@@ -80,7 +84,7 @@ test.each([
   },
 )
 
-test('a client that does not read holds one piece and no place, and nothing once it has gone (X4)', async () => {
+test('a client that does not read holds one chunk and no slot, and nothing after it disconnects (X4)', async () => {
   const { seen, handler } = ask(filled(), [range, kv.encodeRangeRequest(READ)])
   expect(seen.places).toBe(0)
   handler.ready()
@@ -90,7 +94,7 @@ test('a client that does not read holds one piece and no place, and nothing once
   expect(seen.pieces.map(({ length }) => length < 2 * PIECE_BYTES)).toEqual([true])
 })
 
-test('a transaction whose answer no client could take is refused before any of it is encoded (X5)', () => {
+test('a transaction whose response is too large for any client is refused before it is encoded (X5)', () => {
   const store = new Store()
   for (let i = 0; i < 17; i++)
     store.put({ key: Buffer.from(`a${i}`), value: Buffer.alloc(1_000_000) })

@@ -1,4 +1,5 @@
-// What changes while a call waits, or has changed at another member before it: rights, keys, the leader, the feature level.
+// Tests changes that happen while a call waits, or on another member just before it: permissions,
+// keys, the leader and the feature level.
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
@@ -70,7 +71,7 @@ describe.each([
     lease.encodeLeaseTimeToLiveRequest({ ID: 7n, keys: true }),
   ],
 ])('%s, while it waits for the leader', (_, path, request) => {
-  test('is refused if its right goes (X10)', async () => {
+  test('is refused if its permission is revoked (X10)', async () => {
     const { member, revoke } = withUsers()
     expect((await member.ask(path, request, 'shop')).messages).not.toEqual([])
     const confirm = member.holdReads()
@@ -105,16 +106,19 @@ test.each([
 test.each([
   ['range', RANGE, range({ serializable: true })],
   ['transaction', TXN, txn(true)],
-])('a costly %s whose right goes while it stands in line is refused', async (_, path, request) => {
-  const { member, revoke } = withUsers({ keyCount: 5000 })
-  const client = member.open(path, { user: 'shop' })
-  client.handler.message(request)
-  revoke()
-  await setImmediate()
-  expect([client.messages.length, client.ending]).toEqual([0, expect.stringMatching(DENIED)])
-})
+])(
+  'a costly %s is refused if its permission is revoked while it is queued',
+  async (_, path, request) => {
+    const { member, revoke } = withUsers({ keyCount: 5000 })
+    const client = member.open(path, { user: 'shop' })
+    client.handler.message(request)
+    revoke()
+    await setImmediate()
+    expect([client.messages.length, client.ending]).toEqual([0, expect.stringMatching(DENIED)])
+  },
+)
 
-test('a range in pieces ends with the right to it', async () => {
+test('a streamed range ends when its permission is revoked', async () => {
   const { member, revoke } = withUsers({ keyCount: 300 })
   const client = member.open(RANGE_STREAM, { user: 'shop' })
   client.isReady = false
@@ -126,7 +130,7 @@ test('a range in pieces ends with the right to it', async () => {
   expect([client.messages.length, client.ending]).toEqual([1, expect.stringMatching(DENIED)])
 })
 
-test('each renewal of a call is judged by the rights of its own time', async () => {
+test('each renewal of a keep-alive call is authorized with the current permissions', async () => {
   const { member, revoke } = withUsers()
   const renewal = lease.encodeLeaseKeepAliveRequest({ ID: 7n })
   const client = await member.ask(KEEP_ALIVE, renewal, 'shop')
@@ -136,7 +140,7 @@ test('each renewal of a call is judged by the rights of its own time', async () 
   expect([client.messages.length, client.ending]).toEqual([1, expect.stringMatching(DENIED)])
 })
 
-test('each change of rights cancels all the watchers of a call that it concerns, and no other', async () => {
+test('a permission change cancels exactly the affected watchers of a call', async () => {
   const { member, revoke } = withUsers({ isOn: false })
   const other = { type: 'read', key: Buffer.from('c'), rangeEnd: NOTHING } as const
   member.changeUsers({ action: 'grantPermission', role: 'shop', permission: other })
@@ -158,7 +162,7 @@ test('each change of rights cancels all the watchers of a call that it concerns,
 test.each([
   [WATCH, creation('a')],
   ['/v3electionpb.Election/Observe', NAME],
-])('%s follows the users no longer than it lasts', async (path, request) => {
+])('%s stops listening for auth changes when it ends', async (path, request) => {
   const { member } = withUsers()
   let count = 0
   vi.spyOn(member.access, 'onChange').mockImplementation(() => {
@@ -176,7 +180,8 @@ test.each([
 async function intercepted(path: string, request: Uint8Array) {
   const { member } = withUsers()
   const confirm = member.holdReads()
-  // It shows nothing, and is let in once the member knows that authentication is off.
+  // The call has no credentials, and is admitted once the member knows that authentication is
+  // disabled.
   const client = await member.ask(path, request)
   member.behind.push({ type: 'auth', change: { action: 'disable' } })
   const catchUp = (): Promise<void> => {
@@ -187,7 +192,7 @@ async function intercepted(path: string, request: Uint8Array) {
 }
 
 describe('a call that waits until this member has caught up', () => {
-  test('is served like any other: later messages, a slow client and its end count', async () => {
+  test('handles later messages, backpressure and a disconnect like any other call', async () => {
     const { member, client, catchUp } = await intercepted(WATCH, creation('a1'))
     await catchUp()
     client.handler.message(creation('a2'))
@@ -202,7 +207,7 @@ describe('a call that waits until this member has caught up', () => {
     expect(member.watching.count).toBe(0)
   })
 
-  test('is not begun once its client has gone, or the member stops', async () => {
+  test('does not begin if its client has disconnected or the member stops', async () => {
     const write = kv.encodePutRequest(kv.newPutRequest({ key: KEYS.key }))
     const gone = await intercepted('/etcdserverpb.KV/Put', write)
     gone.client.handler.closed()
@@ -233,14 +238,17 @@ test.each<[string, Uint8Array, RequestBody]>([
   ['/etcdserverpb.Auth/UserList', NOTHING, NEW_USER],
   ['/etcdserverpb.Auth/UserGet', auth.encodeAuthUserGetRequest({ name: 'news' }), NEW_USER],
   [ALARM, NOTHING, RAISED as RequestBody],
-])('%s tells what another member has acknowledged (promise 2)', async (path, request, change) => {
-  const [lagging, current] = [new ApplyingMember(), new ApplyingMember()]
-  lagging.behind.push(change)
-  current.apply(change)
-  const { messages } = await current.ask(path, request)
-  expect(messages).not.toEqual([])
-  expect((await lagging.ask(path, request)).messages).toEqual(messages)
-})
+])(
+  '%s reflects a write that another member has acknowledged (guarantee 2)',
+  async (path, request, change) => {
+    const [lagging, current] = [new ApplyingMember(), new ApplyingMember()]
+    lagging.behind.push(change)
+    current.apply(change)
+    const { messages } = await current.ask(path, request)
+    expect(messages).not.toEqual([])
+    expect((await lagging.ask(path, request)).messages).toEqual(messages)
+  },
+)
 
 test.each([
   ['/etcdserverpb.Lease/LeaseGrant', lease.encodeLeaseGrantRequest({ ID: 1n, TTL: 5n })],
@@ -262,7 +270,7 @@ test.each([
 })
 
 test.each([WATCH, KEEP_ALIVE, '/v3lockpb.Lock/Lock', '/v3electionpb.Election/Observe'])(
-  '%s that needs a leader ends each time that there is none for long',
+  '%s with hasleader ends after every long period without a leader',
   (path) => {
     const member = new ApplyingMember()
     member.server.start()
@@ -280,7 +288,7 @@ test.each([WATCH, KEEP_ALIVE, '/v3lockpb.Lock/Lock', '/v3electionpb.Election/Obs
   },
 )
 
-test('each answer names the term of its own time', async () => {
+test('each response carries the current term', async () => {
   const member = new ApplyingMember()
   for (const term of [1, 2, 300]) {
     member.term = term

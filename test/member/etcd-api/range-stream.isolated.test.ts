@@ -1,4 +1,5 @@
-// A range in pieces, while others write: a client that reads slowly gets the keys as they were when it asked.
+// Tests RangeStream during writes. A slow client gets the keys as they were at the time of its
+// request.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
@@ -23,7 +24,7 @@ function keyOf(number: number): Buffer {
   return Buffer.from(`a${String(number).padStart(4, '0')}`)
 }
 
-test('all pieces are of one revision, whatever is written between them', async () => {
+test('all chunks come from one revision, whatever is written between them', async () => {
   const store = new Store()
   for (let i = 0; i < KEYS; i++) store.put({ key: keyOf(i), value: OLD })
   const { revision } = store
@@ -35,7 +36,7 @@ test('all pieces are of one revision, whatever is written between them', async (
   const call: Call = {
     path: '/etcdserverpb.KV/RangeStream',
     header: () => undefined,
-    // The client reads each piece before it takes the next.
+    // The client reads each chunk before it accepts the next.
     send(message) {
       take(message)
       return false
@@ -67,7 +68,7 @@ test('all pieces are of one revision, whatever is written between them', async (
   expect(pieces.at(-1)).toMatchObject({ header: { revision }, count: KEYS, more: false })
 })
 
-test('for a client that has gone nothing more is read', async () => {
+test('nothing more is read for a client that has disconnected', async () => {
   const store = new Store()
   for (let i = 0; i < 5 * KEYS; i++) store.put({ key: keyOf(i), value: OLD })
   const read = vi.spyOn(store, 'range')
@@ -87,24 +88,27 @@ test('for a client that has gone nothing more is read', async () => {
 test.each([
   [false, '14 etcdserver: no leader'],
   [true, '0 '],
-])('where it may be old (%s) nobody is asked whether it is new', async (serializable, said) => {
-  const { member, services } = loneMember(new Store())
-  const confirm = vi
-    .fn<() => Promise<void>>()
-    .mockRejectedValue(new RaftbaseError('NO_LEADER', 'x'))
-  Object.assign(member.requests, { confirm })
-  const ending = await new Promise<Status>((resolve) => {
-    const call: Call = { path: '', header: () => undefined, send: () => true, end: resolve }
-    const request = newRangeRequest({ key: keyOf(0), serializable })
-    rangeStream(call, services).message(encodeRangeRequest(request))
-  })
-  expect([`${ending.code} ${ending.message}`, confirm.mock.calls.length]).toEqual([
-    said,
-    serializable ? 0 : 1,
-  ])
-})
+])(
+  'a streamed range skips the read confirmation only if it is serializable (%s)',
+  async (serializable, said) => {
+    const { member, services } = loneMember(new Store())
+    const confirm = vi
+      .fn<() => Promise<void>>()
+      .mockRejectedValue(new RaftbaseError('NO_LEADER', 'x'))
+    Object.assign(member.requests, { confirm })
+    const ending = await new Promise<Status>((resolve) => {
+      const call: Call = { path: '', header: () => undefined, send: () => true, end: resolve }
+      const request = newRangeRequest({ key: keyOf(0), serializable })
+      rangeStream(call, services).message(encodeRangeRequest(request))
+    })
+    expect([`${ending.code} ${ending.message}`, confirm.mock.calls.length]).toEqual([
+      said,
+      serializable ? 0 : 1,
+    ])
+  },
+)
 
-test('a piece has ten thousand keys at most, however small they are', async () => {
+test('a chunk has at most ten thousand keys, however small they are', async () => {
   const store = new Store()
   for (let i = 0; i < 31_000; i++) store.put({ key: keyOf(i), value: OLD })
   const sizes: number[] = []

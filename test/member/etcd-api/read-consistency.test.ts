@@ -1,4 +1,5 @@
-// Which reads wait for the leader's word: all but those of which every part asks to be serializable (promise 2).
+// A read waits for the leader's confirmation unless all of its parts are serializable (guarantee
+// 2).
 
 import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
@@ -10,7 +11,7 @@ import * as kv from '../../../member/src/wire/kv.gen.ts'
 import { get } from '../../etcd-api/support/operations.ts'
 import { loneMember } from './lone-member.ts'
 
-/** Whether the answer came only after the read was confirmed. */
+/** Returns true if the response came only after the read was confirmed. */
 function waits(method: Method, request: Uint8Array): boolean {
   const { member, services } = loneMember(new Store())
   const waiting: WaitingRead[] = []
@@ -37,7 +38,7 @@ test.each([false, true])('a range waits unless it is serializable (%s)', (serial
   expect(waits(range, kv.encodeRangeRequest(request))).toBe(!serializable)
 })
 
-/** For each range of a branch, whether it is serializable. */
+/** Each branch lists the `serializable` flags of its ranges. */
 const BRANCHES = [[], [false], [true], [false, true], [true, false], [true, true]]
 
 function readsOf(branch: readonly boolean[]): kv.RequestOp[] {

@@ -1,5 +1,5 @@
-// The server of etcd's services over time: what it does about calls and connections that have nothing to say, without a leader,
-// and at a stop.
+// Tests the timers of the gRPC server: idle calls and connections, periods without a leader, and
+// shutdown.
 
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
@@ -83,7 +83,7 @@ function callOf(path: string): Buffer {
   return frame(HEADERS, END_HEADERS, 1, fields)
 }
 
-/** The fields of each answer; how the connection ended. */
+/** Returns the gRPC fields of each response, and 'goodbye' for each GOAWAY. */
 function said(frames: readonly Frame[]): unknown[] {
   return frames.flatMap<unknown>(({ type, flags, payload }) => {
     if (type === GOAWAY) return ['goodbye']
@@ -94,7 +94,7 @@ function said(frames: readonly Frame[]): unknown[] {
   })
 }
 
-test('calls that need a leader end once there has been none for three elections in a row, others never', () => {
+test('only calls that require a leader end after three election timeouts in a row without one', () => {
   const { timers, state, begin } = scene()
   const needy = begin({ hasleader: 'true' })
   const patient = begin()
@@ -129,7 +129,7 @@ test('a request that does not arrive ends within twenty seconds, a silent connec
   expect(said(await client.say())).toEqual(['goodbye'])
 })
 
-test('watchers that ask for it hear of their progress as often as is configured', () => {
+test('watchers that request progress notifications get them at the configured interval', () => {
   const { timers, server } = scene()
   let sent = 0
   const call: Call = {
@@ -149,7 +149,7 @@ test('watchers that ask for it hear of their progress as often as is configured'
   expect(heard).toEqual([1, 2, 2, 3])
 })
 
-test('a stop ends what lasts, refuses what is new, and waits for the rest only as long as it may', async () => {
+test('a stop ends long-lived calls, refuses new ones, and waits for the rest only for the grace period', async () => {
   const { timers, server, begin, connect } = scene()
   const lasting = begin()
   const client = await connect()
@@ -167,7 +167,7 @@ test('a stop ends what lasts, refuses what is new, and waits for the rest only a
   expect(timers.count).toBe(0)
 })
 
-test('a stop is over with the last connection', async () => {
+test('a stop completes when the last connection closes', async () => {
   const { timers, server, connect } = scene()
   const clients = [await connect(), await connect()]
   await clients[0]!.say(callOf('/etcdserverpb.KV/Put'))
@@ -189,7 +189,7 @@ test.each([
   ['6000000n', 6],
   ['1n', 1],
   ['0S', 1],
-  // Not understood: as if nothing was said.
+  // A value that cannot be parsed is treated as absent.
   ['99999999H', 4_000_000],
   ['123456789m', 4_000_000],
   ['5', 4_000_000],
@@ -197,12 +197,12 @@ test.each([
   ['5s', 4_000_000],
   ['', 4_000_000],
   [undefined, 4_000_000],
-])('a client that gives %s waits for %d ms, where the member waits for 4,000,000', (text, ms) => {
+])("a grpc-timeout of %s gives %d ms if the member's own timeout is 4,000,000 ms", (text, ms) => {
   const call = { header: () => text } as unknown as Call
   expect(timeoutOf(call, 4_000_000)).toBe(ms)
 })
 
-test('nothing is called undone over gRPC that may have happened, as over REST (promise 4)', () => {
+test('gRPC reports a request as not applied only if REST does too (guarantee 4)', () => {
   const undone = ERROR_CODES.filter((code) => {
     const error = new RaftbaseError(code, 'x')
     const { outcome } = JSON.parse(String(problemResponse(error).body)) as { outcome?: string }
@@ -213,7 +213,7 @@ test('nothing is called undone over gRPC that may have happened, as over REST (p
   expect(undone).toEqual(['TIMEOUT'])
 })
 
-test('clients go elsewhere by themselves after what only this member, or only now, cannot answer', () => {
+test('temporary and member-local errors map to UNAVAILABLE, so that clients try another member', () => {
   const { code: unavailable } = status('unavailable', '')
   const goElsewhere = ERROR_CODES.filter(
     (code) => failureStatus(new RaftbaseError(code, 'x'))?.code === unavailable,

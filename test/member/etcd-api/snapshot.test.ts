@@ -1,4 +1,5 @@
-// The state as a stream for clients of etcd: which bytes they get, and that no client keeps the state pinned for ever.
+// Tests etcd's Snapshot stream: which bytes a client gets, and that no client can pin the state
+// forever.
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -12,7 +13,7 @@ import { decodeSnapshotResponse } from '../../../member/src/wire/maintenance.gen
 import { fileOf, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'
 import { loneMember } from './lone-member.ts'
 
-/** A learner with values of these sizes. */
+/** Returns a learner that stores values of these sizes. */
 function memberWith(sizes: readonly number[]) {
   const state = stateOf(sizes.map((size, i) => [`key ${i}`, 'v'.repeat(size)]))
   const { member, services, timers } = loneMember(new Store())
@@ -43,7 +44,7 @@ function memberWith(sizes: readonly number[]) {
   return { state, timers, ask }
 }
 
-test('the stream is the file of a snapshot, with any padding, and its digest comes alone', async () => {
+test('the stream equals the snapshot file with any padding, and the digest is a message of its own', async () => {
   const small = Array.from({ length: 130 }, (_, i) => [4 * i])
   for (const sizes of [[], ...small, [700_000, 700_000]]) {
     const { state, timers, ask } = memberWith(sizes)
@@ -53,7 +54,7 @@ test('the stream is the file of a snapshot, with any padding, and its digest com
   }
 })
 
-test('a client that has gone, or reads nothing for 30 seconds, makes room for the next', async () => {
+test('a client that disconnects, or reads nothing for 30 seconds, frees its slot', async () => {
   const { timers, ask } = memberWith([100])
   const [gone, silent] = [await ask({ keepsUp: false }), await ask({ keepsUp: false })]
   expect((await ask({ keepsUp: true })).codes).toEqual([CODES.resourceExhausted])

@@ -80,7 +80,7 @@ async function secondsLeft(cluster: MemberCluster, host: Host): Promise<bigint> 
   return lease.decodeLeaseTimeToLiveResponse(answer).TTL
 }
 
-test('calls that are opened during an election are answered after it', async () => {
+test('calls that are opened during an election get their responses after it', async () => {
   const cluster = await withLease()
   const [host] = cluster.followers as [Host]
   cluster.kill(cluster.leader)
@@ -128,12 +128,12 @@ test('without a majority, new calls are refused after two election timeouts and 
   expect(open(cluster, host, 'watch').failure).toBeUndefined()
 })
 
-test('the first lease of a leader ends on time, and a client that asks just then is told', async () => {
+test('the first lease of a leader expires on time, and a query at that moment reports the expiry', async () => {
   const cluster = await withLease()
   const [host] = cluster.followers as [Host]
   await cluster.pass(10)
   expect(await secondsLeft(cluster, host)).toBe(1n)
-  // The renewal puts the deadline between two looks of the leader.
+  // The renewal puts the deadline between two of the leader's expiry checks.
   const renewal = open(cluster, cluster.leader, 'keepAlive')
   await cluster.until('the renewal', () => renewal.answer)
   await cluster.pass(TTL_MS)

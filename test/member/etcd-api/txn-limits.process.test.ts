@@ -1,4 +1,4 @@
-// Clients of a real member are told which limit a transaction exceeds, and what to do about it.
+// A real member reports which limit a transaction exceeds, and the remedy.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { EtcdClient, refusalOf } from '../../etcd-api/support/etcd-client.ts'

@@ -1,4 +1,4 @@
-// A call with one request and one answer, whose client may go away at any time: what it took is given back, always.
+// A unary call always releases its resources, whenever its client disconnects.
 
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -15,7 +15,7 @@ const PLACES = 2
 
 function scene(
   headers: Readonly<Record<string, string>> = {},
-  // Nothing of it is asked: these requests wait for the test.
+  // The member is never used, because these requests wait for the test.
   member: object | undefined = {},
   own: Partial<UnaryMethod<Uint8Array>> = {},
 ) {
@@ -65,20 +65,20 @@ function scene(
   return { admission, begun, endings, errors, arrive }
 }
 
-test('the places of clients that went away are there for others, however many went (promise 8)', () => {
+test('the slots of disconnected clients are released, however many there are (guarantee 8)', () => {
   const { admission, begun, endings, arrive } = scene()
   for (let i = 0; i < 10 * PLACES; i++) {
     const handler = arrive()
     expect(begun).toHaveLength(i + 1)
     handler.closed()
-    // What was begun runs its course all the same.
+    // A request that has begun still runs to its end.
     begun.at(-1)!.end(OK)
     expect(admission.running).toBe(0)
   }
   expect(endings).toEqual([])
 })
 
-test('an answer gives its place back once, and whoever waits begins', () => {
+test('a response releases its slot once, and a queued request begins', () => {
   const { admission, begun, endings, arrive } = scene()
   for (let i = 0; i < PLACES + 1; i++) arrive()
   expect([begun.length, admission.waiting]).toEqual([PLACES, 1])
@@ -88,7 +88,7 @@ test('an answer gives its place back once, and whoever waits begins', () => {
   expect(endings).toEqual([OK])
 })
 
-test('one that never gets its turn is told whether that was for time or for the crowd', () => {
+test('the error of a request that never gets a slot distinguishes a timeout from overload', () => {
   const { endings, arrive } = scene()
   for (const reason of ['timeout', 'overloaded'] as const) {
     const handler = arrive() as UnaryCall<Uint8Array>
@@ -100,7 +100,7 @@ test('one that never gets its turn is told whether that was for time or for the 
   ])
 })
 
-test('a deadline of the client says of a write that it was not done only where that is certain', () => {
+test('an expired client deadline reports a write as not applied only if that is certain', () => {
   const { begun, endings, arrive } = scene({ 'grpc-timeout': '100m' })
   for (const code of ['OUTCOME_UNKNOWN', 'TIMEOUT'] as const) {
     arrive()
@@ -157,7 +157,7 @@ test.each<[string, Parameters<typeof scene>[1], Parameters<typeof scene>[2], obj
     [],
   ],
 ])(
-  'a request that %s is answered once, and its place is free',
+  'a request that %s gets one response, and its slot is released',
   (_, member, own, ending, logged) => {
     const { admission, endings, errors, arrive } = scene({}, member, own)
     for (let i = 0; i < 2 * PLACES; i++) arrive().halfClosed()
@@ -167,7 +167,7 @@ test.each<[string, Parameters<typeof scene>[1], Parameters<typeof scene>[2], obj
   },
 )
 
-test('what a client that goes away has asked is taken back, unless it has been answered', () => {
+test('the request of a client that disconnects is abandoned, unless it has already settled', () => {
   const taken: unknown[] = []
   const entered: UnaryCall<Uint8Array>[] = []
   const enter = (call: UnaryCall<Uint8Array>) => {

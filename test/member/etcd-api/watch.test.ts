@@ -1,4 +1,5 @@
-// What a watcher is told of its progress: clients go on from there when they come back, and ask for nothing before it.
+// Tests progress notifications. A client that reconnects resumes from the notified revision and
+// requests nothing before it.
 
 import { expect, test } from 'vitest'
 import type { Call } from '../../../member/src/grpc/connection.ts'
@@ -20,7 +21,7 @@ const PROGRESS = encodeWatchRequest({
   requestUnion: { type: 'progressRequest', value: newWatchProgressRequest() },
 })
 
-test('progress is told once the watcher has heard everything before it', async () => {
+test('a progress notification is sent only after all earlier events', async () => {
   const store = new Store()
   for (let i = 0; i < 3; i++) store.put({ key: KEY, value: KEY })
   const { services } = loneMember(store)
@@ -38,13 +39,13 @@ test('progress is told once the watcher has heard everything before it', async (
   const value = newWatchCreateRequest({ key: KEY, startRevision: 2n, progressNotify: true })
   handler.message(encodeWatchRequest({ requestUnion: { type: 'createRequest', value } }))
   expect(answers.splice(0)).toMatchObject([{ created: true }])
-  // Its history is still to come.
+  // The watcher has not received its history yet.
   notifyProgress()
   handler.message(PROGRESS)
   expect(answers).toEqual([])
   await expect.poll(() => answers.flatMap(({ events }) => events)).toHaveLength(3)
   answers.length = 0
-  // It has just heard how far it is.
+  // The events have just shown the watcher its revision.
   notifyProgress()
   expect(answers).toEqual([])
   notifyProgress()
@@ -52,7 +53,7 @@ test('progress is told once the watcher has heard everything before it', async (
   handler.closed()
 })
 
-test('progress is told for all watchers of a call, or not at all', async () => {
+test('a progress notification covers all watchers of a call, or is not sent', async () => {
   const store = new Store()
   for (let i = 0; i < 3; i++) store.put({ key: KEY, value: KEY })
   const { services } = loneMember(store)
@@ -64,7 +65,7 @@ test('progress is told for all watchers of a call, or not at all', async () => {
     end: () => undefined,
   }
   const handler = watch(call, services)
-  // One hears what comes, the other has its history still to come.
+  // One watcher is up to date, and the other has not received its history yet.
   for (const startRevision of [0n, 2n]) {
     const value = newWatchCreateRequest({ key: KEY, startRevision })
     handler.message(encodeWatchRequest({ requestUnion: { type: 'createRequest', value } }))
@@ -77,7 +78,7 @@ test('progress is told for all watchers of a call, or not at all', async () => {
   handler.closed()
 })
 
-test('a client that asks and does not read is told its progress once, and sent away in the end', async () => {
+test('a client that requests progress without reading gets one notification, and is eventually cut off', async () => {
   const store = new Store()
   store.put({ key: KEY, value: KEY })
   const { services } = loneMember(store)
@@ -104,7 +105,7 @@ test('a client that asks and does not read is told its progress once, and sent a
   expect([answers, endings]).toMatchObject([[], [{ code: 8 }]])
 })
 
-test('a call has only so many watchers, and each that is cancelled makes room for one', () => {
+test('a call has a limited number of watchers, and each cancellation frees one slot', () => {
   let last: Uint8Array = new Uint8Array(0)
   const call: Call = {
     path: '/etcdserverpb.Watch/Watch',
@@ -160,7 +161,7 @@ test('watchers with different ids share the bytes of a large event', () => {
   expect(services.budget.watcherBytes).toBe(0)
 })
 
-test('watchers of one change share its bytes only where they are to hear the same', () => {
+test('watchers share the encoded bytes of a change only if their responses are identical', () => {
   const store = new Store()
   const other = Buffer.from('b')
   store.put({ key: KEY, value: Buffer.from('old') })

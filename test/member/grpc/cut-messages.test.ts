@@ -20,7 +20,7 @@ import {
 test.each([
   ['Node.js', NodeConnection],
   ['raftbase', OwnConnection],
-])('on HTTP/2 of %s a message is whole wherever it is cut', async (_, Connection) => {
+])('on HTTP/2 of %s a message is reassembled wherever it is split', async (_, Connection) => {
   const client = new FrameClient()
   const heard: string[] = []
   const accept: Accept = () => ({

@@ -50,7 +50,7 @@ test('calls take turns, and each keeps the order of its messages and its end', (
 test.each([
   [25, 5],
   [0, 1000],
-])('behind %d waiting messages, a call with %d is refused', (first, second) => {
+])('a call is refused if %d messages are already queued and it adds %d', (first, second) => {
   const { budget, open, turn } = scene()
   const waiting = open(
     'a',

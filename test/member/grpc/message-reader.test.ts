@@ -1,4 +1,5 @@
-// Messages come out as they were sent, however their bytes were cut, and none is larger than it may be.
+// Messages are read as they were sent, however their bytes are split, and none may exceed the size
+// limit.
 
 import assert from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
@@ -9,7 +10,7 @@ import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
 
 const BYTES_MAX = 100_000
 
-test('messages that come in pieces are whole, and leave nothing behind', () => {
+test('messages that arrive in chunks are reassembled, and leave no pending bytes', () => {
   const prng = new SeededPrng(3)
   for (let round = 0; round < 200; round++) {
     const sizes = [0, 1, 4, 5, 6, 300, prng.next(70_000), BYTES_MAX].filter(
@@ -20,7 +21,7 @@ test('messages that come in pieces are whole, and leave nothing behind', () => {
       messages.map((message) => prefixed(Buffer.concat([Buffer.alloc(5), message]))),
     )
     const heard: Buffer[] = []
-    // They may share the memory of what came, which is not written again.
+    // Messages may share memory with the input, which is not overwritten.
     const reader = new MessageReader({ message: (bytes) => void heard.push(Buffer.from(bytes)) })
     const longest = [2, 7, 1000, 200_000][prng.next(4)]!
     for (let at = 0; at < sent.length; ) {
@@ -34,13 +35,16 @@ test('messages that come in pieces are whole, and leave nothing behind', () => {
   }
 })
 
-test.each([1, 3, 5])('one byte too many is refused with its length, %d bytes at a time', (step) => {
-  const reader = new MessageReader({ message() {} })
-  const head = prefixed(Buffer.alloc(5 + BYTES_MAX + 1)).subarray(0, 5)
-  const told: unknown[] = []
-  for (let at = 0; at < 5; at += step)
-    told.push(reader.push(head.subarray(at, at + step), BYTES_MAX))
-  expect(told.filter((one) => one !== undefined)).toEqual([
-    { reason: 'tooLarge', bytes: BYTES_MAX + 1 },
-  ])
-})
+test.each([1, 3, 5])(
+  'a message one byte too large is refused with its length, in chunks of %d bytes',
+  (step) => {
+    const reader = new MessageReader({ message() {} })
+    const head = prefixed(Buffer.alloc(5 + BYTES_MAX + 1)).subarray(0, 5)
+    const told: unknown[] = []
+    for (let at = 0; at < 5; at += step)
+      told.push(reader.push(head.subarray(at, at + step), BYTES_MAX))
+    expect(told.filter((one) => one !== undefined)).toEqual([
+      { reason: 'tooLarge', bytes: BYTES_MAX + 1 },
+    ])
+  },
+)

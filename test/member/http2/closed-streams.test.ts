@@ -1,4 +1,5 @@
-// Frames on streams that are over: a mistake of the client is answered, and what was on its way is not (RFC 9113 §5.1).
+// Tests frames on closed streams. A client's mistake gets an error, but frames that were already in
+// flight are ignored (RFC 9113 §5.1).
 
 import { Buffer } from 'node:buffer'
 import { expect, test } from 'vitest'
@@ -20,7 +21,7 @@ const cancel = frame(RESET, 0, 1, uint32(8))
 test.each<[string, Buffer, readonly string[]]>([
   ['data', data(1), ['1:5']],
   ['headers', open(1), ['end:5']],
-])('%s behind a request and its answer are refused', async (_, late, expected) => {
+])('%s after a completed request and response are refused', async (_, late, expected) => {
   const { client, opened } = await serve()
   await client.say(open(1, END_STREAM))
   opened[0]!.stream.headers(STATUS, true)
@@ -29,13 +30,13 @@ test.each<[string, Buffer, readonly string[]]>([
   expect(opened).toHaveLength(1)
 })
 
-test('data behind a reset by the client is refused once (§6.1)', async () => {
+test('data after a reset by the client is refused once (§6.1)', async () => {
   const { client } = await serve()
   const said = await client.say(Buffer.concat([open(1), cancel, data(1), data(1)]))
   expect(endings(said)).toEqual(['1:5'])
 })
 
-test('what is on its way when we end a stream is passed over, however many we have ended since', async () => {
+test('frames in flight when the server ends a stream are ignored, however many streams it has ended since', async () => {
   const { client, opened } = await serve()
   const ids = Array.from({ length: 1500 }, (_, i) => 2 * i + 1)
   await client.say(Buffer.concat(ids.map((id) => open(id))))

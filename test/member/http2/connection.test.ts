@@ -1,4 +1,5 @@
-// Our side of HTTP/2 against the client of Node.js, and against clients that no library would be.
+// Tests our HTTP/2 server against the client of Node.js, and against clients that violate the
+// protocol.
 
 import { once } from 'node:events'
 import { type ClientHttp2Session, type ClientSessionOptions, connect, constants } from 'node:http2'
@@ -20,7 +21,7 @@ const LIMITS: Http2Limits = {
 const HEADERS = encodeLiterals([[':status', '200']])
 const TRAILERS = encodeLiterals([['x-end', 'yes']])
 
-/** Sends back what it gets, at the end of the request. */
+/** Echoes the request body when the request ends. */
 class Echo implements StreamUser {
   readonly #stream: Http2Stream
   readonly #parts: Uint8Array[] = []
@@ -45,7 +46,7 @@ class Echo implements StreamUser {
 
 interface Served {
   readonly port: number
-  /** The fields of each request, without those that HTTP/2 itself has. */
+  /** The headers of each request, without the pseudo-headers. */
   readonly asked: Record<string, string>[]
   readonly connections: ServerConnection[]
 }
@@ -87,9 +88,9 @@ async function echo(client: ClientHttp2Session, body: Buffer): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-describe('with a client as it should be', () => {
+describe('with a conforming client', () => {
   test.each([0, 1, 2048, 2049, 16_384, 16_385, 3_000_000])(
-    '%i bytes come and go, through windows of any size',
+    '%i bytes are echoed through windows of any size',
     async (length) => {
       const { port } = await serve()
       const body = Buffer.alloc(length, 'raftbase')
@@ -100,7 +101,7 @@ describe('with a client as it should be', () => {
     },
   )
 
-  test('many streams at a time have each its own', async () => {
+  test('many concurrent streams each get their own data', async () => {
     const { port } = await serve()
     const client = session(port)
     const bodies = Array.from({ length: 90 }, (_, i) => Buffer.alloc(1 + 700 * i, String(i)))
@@ -108,7 +109,7 @@ describe('with a client as it should be', () => {
     expect(echoes.map((one, i) => one.equals(bodies[i]!))).not.toContain(false)
   })
 
-  test('headers are read as they were sent, whatever both sides have remembered and forgotten', async () => {
+  test('headers are read as they were sent, whatever the dynamic table adds and evicts', async () => {
     const { port, asked } = await serve()
     const client = session(port)
     const prng = new SeededPrng(11)
@@ -126,7 +127,7 @@ describe('with a client as it should be', () => {
     expect(asked).toEqual(sent)
   })
 
-  test('a closing connection finishes what has begun and takes nothing new', async () => {
+  test('a closing connection finishes its open streams and accepts no new ones', async () => {
     const { port, connections } = await serve()
     const client = session(port)
     const first = client.request({ ':method': 'POST', ':path': '/' })
@@ -142,10 +143,10 @@ describe('with a client as it should be', () => {
     await once(client, 'close')
   })
 
-  test('more streams than are allowed are refused, not the others', async () => {
+  test('only the streams above the limit are refused', async () => {
     const { port } = await serve({ streamsMax: 2 })
     const client = session(port, { peerMaxConcurrentStreams: 10 })
-    // Before the client has read how many there may be.
+    // The streams open before the client has read the server's limit.
     const streams = Array.from({ length: 3 }, () =>
       client.request({ ':method': 'POST', ':path': '/' }),
     )
@@ -185,7 +186,10 @@ const REQUEST = encodeLiterals([
   [':path', '/'],
 ])
 
-/** Everything the server says until it cuts the connection, and the code of its GOAWAY. */
+/**
+ * Sends the bytes, reads until the server closes the connection, and returns the error code of its
+ * GOAWAY.
+ */
 async function told(port: number, bytes: readonly Buffer[]): Promise<number | undefined> {
   const socket = dial(port, '127.0.0.1')
   socket.on('error', () => undefined)
@@ -201,7 +205,7 @@ async function told(port: number, bytes: readonly Buffer[]): Promise<number | un
   return undefined
 }
 
-describe('with a client that', () => {
+describe('a client that', () => {
   test.each([
     ['speaks something else', [Buffer.from('PRI * HTTP/3.0\r\n\r\nSM\r\n\r\n')], 1],
     ['sends a frame that is too large', [PREFACE, frame(0, 0, 1, Buffer.alloc(16_385))], 6],
@@ -248,18 +252,21 @@ describe('with a client that', () => {
       ],
       1,
     ],
-  ] as const)('%s is told so, and cut off', async (_, bytes, code) => {
-    const { port } = await serve()
-    expect(await told(port, bytes)).toBe(code)
-  })
+  ] as const)(
+    '%s gets GOAWAY with the matching code and is disconnected',
+    async (_, bytes, code) => {
+      const { port } = await serve()
+      expect(await told(port, bytes)).toBe(code)
+    },
+  )
 
-  test('keeps no table is sent none', async () => {
+  test('disables the dynamic table gets headers that do not use it', async () => {
     const { port } = await serve()
     const client = session(port, { settings: { headerTableSize: 0 } })
     expect((await echo(client, Buffer.from('a'))).toString()).toBe('a')
   })
 
-  test('is odd in any way costs nobody else anything, from a seed', async () => {
+  test('sends seeded random frames does not affect other clients', async () => {
     const { port } = await serve()
     const client = session(port)
     for (let seed = 1; seed <= 150; seed++) {

@@ -1,4 +1,5 @@
-// What our HTTP/2 does with clients that cost much and ask little (X4), and that a client which is merely busy meets none of it.
+// Tests how our HTTP/2 server handles cheap frames that are costly to process (X4), and that a
+// merely busy client triggers none of these defences.
 
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
@@ -44,7 +45,7 @@ test.each<[string, (stream: number) => readonly Buffer[]]>([
   expect(endings(said).at(-1)).toBe('end:11')
 })
 
-test('few bytes that unpack to megabytes of headers are refused, and the table stays in step (X4)', async () => {
+test('a small block that decompresses to megabytes of headers is refused, and the table stays in sync (X4)', async () => {
   const { client, opened } = await serve()
   const remembered = Buffer.from(encodeLiterals([['x', 'y'.repeat(4000)]])).fill(0x40, 0, 1)
   const FIRST_REMEMBERED = 0x80 + 62
@@ -58,7 +59,7 @@ test('few bytes that unpack to megabytes of headers are refused, and the table s
   expect(opened.map(({ fields }) => fields.at(-1)![1].length)).toEqual([4000])
 })
 
-test('a client that never reads answers which are all headers is let go (X4)', async () => {
+test('a client that never reads its header-only responses is disconnected (X4)', async () => {
   const { client, opened } = await serve()
   const long = encodeLiterals([
     [':status', '404'],
@@ -73,7 +74,7 @@ test('a client that never reads answers which are all headers is let go (X4)', a
   expect(client.server.writableLength).toBeLessThan(9_000_000)
 })
 
-test('a client that takes huge frames may ping while one answer fills its socket', async () => {
+test('a client that accepts huge frames may ping while one response fills its socket', async () => {
   const { client, opened } = await serve()
   const large = 2 ** 30
   await client.say(
@@ -90,7 +91,7 @@ test('a client that takes huge frames may ping while one answer fills its socket
   expect(client.server.writableEnded).toBe(false)
 })
 
-test('a long answer takes turns with the others for the window of the connection', async () => {
+test('a large response takes turns with the others for the connection window', async () => {
   const { client, opened } = await serve()
   await client.say(setting(STREAM_WINDOW, 2 ** 30), open(1), open(3))
   opened[0]!.stream.send(Buffer.alloc(1_000_000))
@@ -101,7 +102,7 @@ test('a long answer takes turns with the others for the window of the connection
   expect(sent.map(({ stream }) => stream)).toEqual([1, 3, 1])
 })
 
-test('a busy client may cancel as many calls as are answered, and acknowledge every frame', async () => {
+test('a busy client may cancel as many calls as it completes, and acknowledge every frame', async () => {
   const { client, opened } = await serve()
   for (let first = 1; first < 8000; first += 1000) {
     const calls = many(250, (i) => [
@@ -115,7 +116,7 @@ test('a busy client may cancel as many calls as are answered, and acknowledge ev
   }
 })
 
-test('streams that are being answered may be cancelled again and again, others only once', async () => {
+test('streams whose response has begun may be cancelled in bulk repeatedly, others only once', async () => {
   const { client, opened } = await serve()
   const round = async (first: number, { isAnswered = false } = {}) => {
     await client.say(many(1500, (i) => [open(first + 2 * i)]))

@@ -1,4 +1,4 @@
-// Packed headers: the examples of RFC 7541, and whatever cannot be one.
+// Tests HPACK with the examples of RFC 7541 and with invalid input.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -18,7 +18,7 @@ function hex(text: string): Buffer {
   return Buffer.from(text.replaceAll(' ', ''), 'hex')
 }
 
-describe('reading', () => {
+describe('the header reader', () => {
   test.each([
     [
       'as text (C.3)',
@@ -36,7 +36,7 @@ describe('reading', () => {
         '8287 85bf 4088 25a8 49e9 5ba9 7d7f 8925 a849 e95b b8e8 b4bf',
       ],
     ],
-  ])('three requests on one connection, %s', (_, blocks) => {
+  ])('decodes three requests on one connection, %s', (_, blocks) => {
     const reader = new HeaderReader()
     const first: readonly Field[] = [
       [':method', 'GET'],
@@ -57,7 +57,7 @@ describe('reading', () => {
     ])
   })
 
-  test('gives the same for the same block, unless the table has changed between', () => {
+  test('returns the same fields for the same block, unless the table has changed', () => {
     const reader = new HeaderReader()
     reader.read(encodeWithIndexing([['a', '1']]), LIST_BYTES_MAX)
     const last = Buffer.of(FIRST_DYNAMIC_INDEX)
@@ -69,7 +69,7 @@ describe('reading', () => {
     expect(reader.read(last, LIST_BYTES_MAX)).toEqual([['b', '2']])
   })
 
-  test('more fields than are allowed are none, and change the table all the same', () => {
+  test('rejects a header list above the limit, but still updates the table', () => {
     const reader = new HeaderReader()
     expect(reader.read(encodeWithIndexing([['a', 'x'.repeat(200)]]), 100)).toBeUndefined()
     expect(reader.read(Buffer.of(FIRST_DYNAMIC_INDEX), 1000)).toEqual([['a', 'x'.repeat(200)]])
@@ -77,12 +77,12 @@ describe('reading', () => {
 
   test.each([
     ['is larger than the table', encodeWithIndexing([['b', 'x'.repeat(4100)]])],
-    // To nothing, and back to 4096 bytes.
+    // This shrinks the table to zero and grows it back to 4096 bytes.
     [
       'makes the table smaller for a moment',
       Buffer.concat([hex('20 3fe11f'), Buffer.of(STATUS_200)]),
     ],
-  ])('what %s leaves nothing in it', (_, block) => {
+  ])('empties the table after a block that %s', (_, block) => {
     const reader = new HeaderReader()
     reader.read(encodeWithIndexing([['a', '1']]), LIST_BYTES_MAX)
     reader.read(block, LIST_BYTES_MAX)
@@ -91,7 +91,7 @@ describe('reading', () => {
     expect(reader.read(Buffer.of(FIRST_DYNAMIC_INDEX), LIST_BYTES_MAX)).toEqual([['c', '3']])
   })
 
-  test('what nobody can have packed is refused, and nothing else happens', () => {
+  test('refuses invalid input, and throws no other error', () => {
     const prng = new SeededPrng(7)
     for (let i = 0; i < 20_000; i++) {
       const bytes = Buffer.from(Array.from({ length: 1 + prng.next(30) }, () => prng.next(256)))
@@ -108,9 +108,9 @@ describe('reading', () => {
   })
 })
 
-test('what we pack is read again, texts of every length too', () => {
+test('encoded headers decode to the same fields, for strings of every length', () => {
   const reader = new HeaderReader()
-  // Around each length that takes another byte to say.
+  // The lengths surround each point at which the length prefix needs another byte.
   for (const length of [...Array(300).keys(), 5000, 16_510, 16_511, 16_512]) {
     const fields: readonly Field[] = [
       ['grpc-status', '14'],

@@ -1,4 +1,4 @@
-// Many streams of one connection at a time, against a client that keeps its own account of every window.
+// Tests concurrent streams on one connection against a client that tracks every window itself.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -18,7 +18,7 @@ import { endings, LIMITS, ofType, open, serve, STATUS, STREAM_WINDOW, TRAILERS }
 const IDS = [1, 3, 5, 7]
 
 test.each([1, 2, 3, 4])(
-  'answers come whole and within the windows, whatever is cancelled and resized beside them (seed %d)',
+  'responses arrive complete and within the windows, while other streams are cancelled and windows resized (seed %d)',
   async (seed) => {
     const prng = new SeededPrng(seed)
     const { client, opened } = await serve()
@@ -42,7 +42,7 @@ test.each([1, 2, 3, 4])(
       hear(await client.say(frame(WINDOW_UPDATE, 0, id, uint32(more))))
     }
     for (const { stream } of opened) stream.headers(STATUS, false)
-    // Then only the windows of streams hold anything back.
+    // After this update, only the stream windows limit sending.
     if (seed > 2) await update(0, 10_000_000)
     for (let step = 0, initial = 65_535; step < 80; step++) {
       const at = prng.next(IDS.length)
@@ -69,7 +69,7 @@ test.each([1, 2, 3, 4])(
   },
 )
 
-test('requests many times as long as the windows go on, with their padding counted', async () => {
+test('requests many times larger than the windows keep flowing, and their padding counts', async () => {
   const { client, opened } = await serve()
   await client.say(open(1), open(3))
   const windows = [LIMITS.windowBytes, LIMITS.streamWindowBytes, 0, LIMITS.streamWindowBytes]
@@ -84,7 +84,7 @@ test('requests many times as long as the windows go on, with their padding count
   expect(opened.map(({ told }) => told.join('').length)).toEqual([300 * 799, 300 * 799])
 })
 
-test('a stream gives its place back however it ends, and a look forgives earlier settings', async () => {
+test('a stream frees its slot however it ends, and a periodic check resets the count of SETTINGS frames', async () => {
   const { client, opened, connection } = await serve({ streamsMax: 1 })
   const ways: readonly ((id: number) => readonly Buffer[] | void)[] = [
     () => opened.at(-1)!.stream.headers(STATUS, true),

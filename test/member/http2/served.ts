@@ -1,4 +1,5 @@
-// A connection of our HTTP/2 in memory, whose users note what they are told.
+// Provides an in-memory connection of our HTTP/2 server, whose stream handlers record their
+// callbacks.
 
 import { Buffer } from 'node:buffer'
 import { ServerConnection } from '../../../member/src/http2/connection.ts'
@@ -24,7 +25,7 @@ export const LIMITS: Http2Limits = {
   streamWindowBytes: 40_000,
   windowBytes: 100_000,
 }
-/** Names of settings. */
+/** Identifiers of HTTP/2 settings. */
 export const [STREAM_WINDOW, FRAME_SIZE] = [4, 5]
 export const STATUS = encodeLiterals([[':status', '200']])
 export const TRAILERS = encodeLiterals([['grpc-status', '0']])
@@ -32,7 +33,7 @@ export const TRAILERS = encodeLiterals([['grpc-status', '0']])
 export interface Opened {
   readonly stream: Http2Stream
   readonly fields: readonly Field[]
-  /** What its user was told. */
+  /** The callbacks that the stream's handler has received. */
   readonly told: string[]
 }
 
@@ -75,7 +76,7 @@ export function sum(frames: readonly Frame[]): number {
   return dataBytes(frames).reduce((a, b) => a + b, 0)
 }
 
-/** `stream:code` of each reset; `end:code` of a farewell. */
+/** Returns `stream:code` for each RST_STREAM and `end:code` for a GOAWAY. */
 export function endings(frames: readonly Frame[]): string[] {
   return frames.flatMap(({ type, stream, payload }) => {
     if (type === RESET) return `${stream}:${payload.readUInt32BE(0)}`

@@ -1,5 +1,5 @@
-// What a stream and its connection owe each other, frame by frame: windows, the end of an answer, and that a client which lives for
-// long is held to the same as one that has just come.
+// Tests streams and their connection frame by frame: windows, the end of a response, and that the
+// same limits apply to long-lived and new clients.
 
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
@@ -42,8 +42,8 @@ import {
   TRAILERS,
 } from './served.ts'
 
-describe('an answer', () => {
-  test('leaves as far as the window of its stream goes, and its user is told when all of it has', async () => {
+describe('a response', () => {
+  test('is sent as far as the stream window allows, and its handler is notified when all is sent', async () => {
     const { client, opened } = await serve()
     await client.say(setting(STREAM_WINDOW, 10), open(1, END_STREAM))
     const { stream, told } = opened[0]!
@@ -52,7 +52,7 @@ describe('an answer', () => {
     const grow = (bytes: number) => client.say(frame(WINDOW_UPDATE, 0, 1, uint32(bytes)))
     expect(dataBytes(await client.say())).toEqual([10])
     expect(dataBytes(await grow(30))).toEqual([30])
-    // A setting counts for the streams that are open too, and may leave one with less than nothing.
+    // A setting also applies to open streams, and can make a window negative.
     expect(dataBytes(await client.say(setting(STREAM_WINDOW, 50)))).toEqual([40])
     expect(dataBytes(await client.say(setting(STREAM_WINDOW, 0)))).toEqual([])
     expect(dataBytes(await grow(50))).toEqual([])
@@ -67,7 +67,7 @@ describe('an answer', () => {
     expect(told).toEqual(['<end>', '<closed>'])
   })
 
-  test('shares the window of the connection with the others, and goes on when that grows', async () => {
+  test('shares the connection window with the others, and continues when it grows', async () => {
     const { client, opened } = await serve()
     await client.say(setting(STREAM_WINDOW, 1_000_000), open(1), open(3))
     for (const { stream } of opened) {
@@ -80,7 +80,7 @@ describe('an answer', () => {
     expect(opened[1]!.told).toEqual(['<drained>'])
   })
 
-  test('that the socket does not take is waited for, and its user told when it does', async () => {
+  test('waits while the socket is full, and its handler is notified when it drains', async () => {
     const { client, opened } = await serve()
     const large = uint32(2 ** 30)
     await client.say(setting(STREAM_WINDOW, 2 ** 30), frame(WINDOW_UPDATE, 0, 0, large), open(1))
@@ -114,7 +114,7 @@ describe('an answer', () => {
     expect([bytes, ends()]).toEqual([5_000_000, 0])
   })
 
-  test('comes in frames as large as the client takes, its trailers too', async () => {
+  test("is split into frames of the client's maximum size, including its trailers", async () => {
     const { client, opened } = await serve()
     await client.say(setting(STREAM_WINDOW, 1_000_000), open(1, END_STREAM), open(3))
     for (const { stream } of opened) stream.headers(STATUS, false)
@@ -137,12 +137,12 @@ describe('an answer', () => {
     expect(new HeaderReader().read(block, 100_000)).toEqual(fields)
   })
 
-  test('that is over before its request frees its client from sending the rest', async () => {
+  test('that ends before its request lets the client stop sending', async () => {
     const { client, opened } = await serve()
     await client.say(open(1))
     opened[0]!.stream.headers(Buffer.concat([STATUS, TRAILERS]), true)
     expect(endings(await client.say())).toEqual(['1:0'])
-    // What was on its way is taken off the window all the same, and given back.
+    // Data in flight still counts against the window, and is credited back.
     let credit = 0
     for (let i = 0; i < 50; i++) {
       const said = await client.say(frame(DATA, 0, 1, Buffer.alloc(10_000)))
@@ -157,7 +157,7 @@ describe('an answer', () => {
 })
 
 describe('a request', () => {
-  test('may come in pieces, with padding and a priority; of these its user hears nothing', async () => {
+  test('may arrive in fragments with padding and a priority, which its handler does not see', async () => {
     const { client, opened } = await serve()
     const fields: readonly Field[] = [
       [':method', 'POST'],
@@ -172,7 +172,7 @@ describe('a request', () => {
       frame(CONTINUATION, 0, 1, block.subarray(4, 100)),
       frame(CONTINUATION, END_HEADERS, 1, block.subarray(100)),
       frame(DATA, PADDED, 1, Buffer.from('\x02ab\0\0', 'latin1')),
-      // Fields behind the data end it.
+      // Trailers end the request.
       frame(HEADERS, END_HEADERS | END_STREAM, 1, encodeLiterals([['late', 'x']])),
     )
     expect(opened.map((one) => [one.fields, one.told])).toEqual([[fields, ['ab', '<end>']]])
@@ -204,7 +204,7 @@ describe('a request', () => {
     ],
     ['an even number', [open(2)], ['end:1']],
     ['more padding than there is', [open(1), frame(DATA, PADDED, 1, Buffer.of(1))], ['end:1']],
-  ])('with %s costs no other', async (_, frames, expected) => {
+  ])('with %s does not affect other requests', async (_, frames, expected) => {
     const { client, opened, ends } = await serve({ streamWindowBytes: 10_000 })
     expect(endings(await client.say(...frames))).toEqual(expected)
     if (ends() > 0) return
@@ -213,7 +213,7 @@ describe('a request', () => {
   })
 })
 
-describe('a malformed request reaches no user', () => {
+describe('a malformed request reaches no handler', () => {
   const HEAD: readonly Field[] = [
     [':method', 'POST'],
     [':scheme', 'http'],
@@ -235,7 +235,7 @@ describe('a malformed request reaches no user', () => {
     expect([endings(said), opened.map(({ stream }) => stream.id)]).toEqual([['1:1'], [3]])
   })
 
-  test.each([2, 4])('with 3 bytes where it has named %i', async (length) => {
+  test.each([2, 4])('with 3 bytes and a content-length of %i', async (length) => {
     const { client, opened } = await serve()
     const head = encodeLiterals([...HEAD, ['content-length', String(length)]])
     const said = await client.say(
@@ -246,8 +246,8 @@ describe('a malformed request reaches no user', () => {
   })
 })
 
-describe('over a long life', () => {
-  test('resets, and frames that say nothing, count against a client only while they come together', async () => {
+describe('on a long-lived connection', () => {
+  test('resets and no-op frames count against a client only in bursts', async () => {
     const { client, connection } = await serve()
     let id = 1
     const cancelled = () => [open(id), frame(RESET, 0, (id += 2) - 2, uint32(8))]
@@ -258,7 +258,7 @@ describe('over a long life', () => {
       expect(endings(await client.say(Buffer.concat([...resets, ...nothings])))).toEqual([])
       connection.check()
     }
-    // Data says something as well.
+    // A DATA frame also resets the count.
     await client.say(open((id += 2)))
     for (let round = 0; round < 4; round++) {
       const nothings = Array.from({ length: 400 }, () => priority)
@@ -271,7 +271,7 @@ describe('over a long life', () => {
     expect(endings(await client.say(Buffer.concat(resets)))).toEqual(['end:11'])
   })
 
-  test('answers that nobody wants any more take no memory from later ones', async () => {
+  test('cancelled responses take no memory from later ones', async () => {
     const { client, opened } = await serve()
     await client.say(setting(STREAM_WINDOW, 0))
     const answer = async (id: number) => {
@@ -290,7 +290,7 @@ describe('over a long life', () => {
     expect(holding.map(({ stream }) => stream.id)).toEqual([21])
   })
 
-  test('pings and settings are answered, answers are not', async () => {
+  test('pings and settings are acknowledged, but acknowledgements are not', async () => {
     const { client } = await serve()
     const payload = Buffer.from('raftbase')
     const said = await client.say(
@@ -314,7 +314,7 @@ describe('over a long life', () => {
       },
     ],
   ])(
-    'a client that only %s and never reads is let go before its answers take much',
+    'a client that only %s and never reads is disconnected before the responses use much memory',
     async (_, act) => {
       const { client, connection, opened, ends } = await serve()
       await client.say(
@@ -327,7 +327,7 @@ describe('over a long life', () => {
       }
       expect(client.server.writableEnded).toBe(true)
       expect(client.server.writableLength).toBeLessThan(2_000_000)
-      // It has a moment to take the last of them.
+      // The client gets a moment to read the last responses.
       connection.check()
       await setImmediate()
       expect([client.server.destroyed, ends()]).toEqual([false, 0])
@@ -348,36 +348,42 @@ describe('at the end', () => {
       },
     ],
     ['its client says goodbye', () => [frame(GOAWAY, 0, 0, Buffer.alloc(8))]],
-  ])('%s: what has begun is finished, nothing new is, and then it is over', async (_, closing) => {
-    const { client, connection, opened, ends } = await serve()
-    await client.say(open(1))
-    expect(endings(await client.say(...closing(connection)))).toEqual(['end:0'])
-    expect(endings(await client.say(open(3)))).toEqual(['3:7'])
-    expect([opened.length, ends()]).toEqual([1, 0])
-    await client.say(frame(DATA, END_STREAM, 1, Buffer.from('a')))
-    opened[0]!.stream.headers(Buffer.concat([STATUS, TRAILERS]), true)
-    const last = await client.say()
-    expect(last.map(({ type, stream }) => [type, stream])).toEqual([[HEADERS, 1]])
-    expect([opened[0]!.told, ends()]).toEqual([['a', '<end>', '<closed>'], 1])
-  })
+  ])(
+    '%s: open streams finish, new ones are refused, and then the connection closes',
+    async (_, closing) => {
+      const { client, connection, opened, ends } = await serve()
+      await client.say(open(1))
+      expect(endings(await client.say(...closing(connection)))).toEqual(['end:0'])
+      expect(endings(await client.say(open(3)))).toEqual(['3:7'])
+      expect([opened.length, ends()]).toEqual([1, 0])
+      await client.say(frame(DATA, END_STREAM, 1, Buffer.from('a')))
+      opened[0]!.stream.headers(Buffer.concat([STATUS, TRAILERS]), true)
+      const last = await client.say()
+      expect(last.map(({ type, stream }) => [type, stream])).toEqual([[HEADERS, 1]])
+      expect([opened[0]!.told, ends()]).toEqual([['a', '<end>', '<closed>'], 1])
+    },
+  )
 
   test.each<[string, (client: FrameClient) => void]>([
     ['goes away', ({ socket }) => void socket.end()],
     ['is cut off', ({ server }) => void server.destroy()],
     ['breaks the rules', ({ socket }) => void socket.write(frame(DATA, 0, 0))],
-  ])('a client that %s leaves nothing behind: each user is told, once', async (_, leave) => {
-    const { client, opened, ends } = await serve()
-    await client.say(setting(STREAM_WINDOW, 0), open(1), open(3, END_STREAM), open(5))
-    opened[0]!.stream.send(Buffer.alloc(100))
-    opened[2]!.stream.headers(STATUS, true)
-    leave(client)
-    await client.say().catch(() => undefined)
-    expect(opened.map(({ told }) => told)).toEqual([
-      ['<closed>'],
-      ['<end>', '<closed>'],
-      ['<closed>'],
-    ])
-    expect(ends()).toBe(1)
-    expect(opened.map(({ stream }) => stream.send(Buffer.of(1)))).toEqual([true, true, true])
-  })
+  ])(
+    'a client that %s leaves nothing behind, and each handler is notified once',
+    async (_, leave) => {
+      const { client, opened, ends } = await serve()
+      await client.say(setting(STREAM_WINDOW, 0), open(1), open(3, END_STREAM), open(5))
+      opened[0]!.stream.send(Buffer.alloc(100))
+      opened[2]!.stream.headers(STATUS, true)
+      leave(client)
+      await client.say().catch(() => undefined)
+      expect(opened.map(({ told }) => told)).toEqual([
+        ['<closed>'],
+        ['<end>', '<closed>'],
+        ['<closed>'],
+      ])
+      expect(ends()).toBe(1)
+      expect(opened.map(({ stream }) => stream.send(Buffer.of(1)))).toEqual([true, true, true])
+    },
+  )
 })
