@@ -1,4 +1,4 @@
-// When the log warns of a founder that has never joined.
+// Tests when the log warns about an initial member that has never joined.
 
 import { expect, test, vi } from 'vitest'
 import { absentInitialMemberCheck } from '../../../member/src/boot/absent-initial-members.ts'

@@ -1,4 +1,5 @@
-// The limit on descriptors, and what it leaves for the connections of clients (docs/testing.md, F45).
+// Tests the file descriptor limit, and how many client connections it allows (docs/testing.md,
+// F45).
 
 import { expect, test } from 'vitest'
 import { descriptorsMax, parseDescriptorsMax } from '../../../member/src/metrics/descriptors.ts'
@@ -17,7 +18,7 @@ test('the limit in force is the soft one', () => {
   expect(parseDescriptorsMax('')).toBe(undefined)
 })
 
-test.runIf(process.platform === 'linux')('this process knows its own', () => {
+test.runIf(process.platform === 'linux')('the process reads its own descriptor limit', () => {
   expect(descriptorsMax()).toBeGreaterThan(16)
 })
 
@@ -43,8 +44,11 @@ test.each([
   [256, 24, ['-max-client-connections=10000'], 134],
   [1024, 0, [], 800],
   [1024, 216, [], 152],
-])('%i MiB with a store of %i and %j leave connections %i', (limit, store, flags, room) => {
-  const memory = { memoryLimitBytes: limit * 2 ** 20, clientMemoryBytes: limit * 2 ** 16 }
-  const bytes = connectionMemoryBytes({ ...configOf(...flags), ...memory }, store * 2 ** 20)
-  expect(Math.round(bytes / 2 ** 20)).toBe(room)
-})
+])(
+  '%i MiB with a store of %i MiB and %j leave %i MiB for connections',
+  (limit, store, flags, room) => {
+    const memory = { memoryLimitBytes: limit * 2 ** 20, clientMemoryBytes: limit * 2 ** 16 }
+    const bytes = connectionMemoryBytes({ ...configOf(...flags), ...memory }, store * 2 ** 20)
+    expect(Math.round(bytes / 2 ** 20)).toBe(room)
+  },
+)

@@ -105,7 +105,7 @@ function idleCalls(target: Target): () => void {
   return () => client.close()
 }
 
-/** Each starts a client that never reads, and returns what ends it. */
+/** Each function starts a client that never reads, and returns a function that closes it. */
 const STALLED_CLIENTS: readonly ((target: Target) => () => void)[] = [
   idleCalls,
   (target) => unreadGrpc(target, 'Range'),

@@ -1,4 +1,5 @@
-// Answers that leave in slices have the same bytes as whole ones, and count until they have left.
+// Responses that are sent in slices have the same bytes as whole ones, and count against the budget
+// until they are sent.
 
 import { PassThrough, Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
@@ -31,7 +32,7 @@ test('a stream is given one slice at a time, in order, and the rest is charged',
   expect(budget.responseBytes).toBe(0)
 })
 
-test('an entry is cut neither within a character nor within base64', () => {
+test('an entry is split neither within a character nor within a base64 group', () => {
   const [key, value] = [Buffer.alloc(20_000, 0xff), '😀\u0001"é\ufeff'.repeat(20_000)]
   const numbers = { createRevision: 1, modRevision: 2, version: 3 }
   const slices = slicesOfTexts(entryJson({ key, value: Buffer.from(value), lease: '', ...numbers }))
@@ -39,7 +40,7 @@ test('an entry is cut neither within a character nor within base64', () => {
   expect(Buffer.concat([...slices]).toString()).toBe(whole)
 })
 
-test('a message of a watch has the same JSON field by field', () => {
+test('a watch message that is encoded field by field has the same JSON', () => {
   const { response } = routeOf({ method: 'POST', path: '/v3/watch' })!
   const kv = { key: 'YQ==', mod_revision: '2' }
   const events = [{ kv }, { type: 'DELETE', kv, prev_kv: kv }]
@@ -49,7 +50,7 @@ test('a message of a watch has the same JSON field by field', () => {
   expect(line).toBe(`{"result":${toJson(response, message)}}\n`)
 })
 
-test('the event loop turns while a client takes a long answer as fast as it is encoded (X12)', async () => {
+test('the event loop keeps running while a client reads a large response as fast as it is encoded (X12)', async () => {
   let count = 0
   const stream = new Writable({ write: (_chunk, _encoding, done) => done() })
   const writer = new SlicedWriter(stream, undefined)

@@ -1,4 +1,4 @@
-// Where a command takes its user and password from, and that no message shows the password.
+// Tests where a command takes its user and password from, and that no message shows the password.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -18,7 +18,10 @@ function file(content: string | Uint8Array): string {
   return join(directory, 'password')
 }
 
-/** Runs a command against a server that takes everything, and tells what that was sent. */
+/**
+ * Runs a command against a server that accepts everything, and returns the credentials that the
+ * server received.
+ */
 async function run(argv: readonly string[], environment: Environment = {}) {
   const sent: string[] = []
   const server = createServer(({ headers }, response) => {
@@ -43,7 +46,7 @@ test.each<[readonly string[], Environment, string]>([
   [[], { RAFTBASE_USER: 'shop', RAFTBASE_PASSWORD: 'pä$$ #1' }, 'shop:pä$$ #1'],
   [[], { RAFTBASE_USER: '"shop:a"' }, 'shop:a'],
   [['--user', 'root:a'], { RAFTBASE_USER: 'shop', RAFTBASE_PASSWORD: 'b' }, 'root:a'],
-])('%j with %j is %j', async (argv, environment, login) => {
+])('%j with %j sends the credentials %j', async (argv, environment, login) => {
   expect(await run(argv, environment)).toMatchObject({ code: 0, sent: [login] })
 })
 
@@ -52,7 +55,7 @@ test.each([
   ['with one', ' pä ss\n'],
   ['with a mark and line ends of Windows', '\uFEFF pä ss\r\n\r\n'],
   ['in UTF-16', Buffer.from('\uFEFF pä ss\r\n', 'utf16le')],
-])('a password file %s has the same password', async (_, content) => {
+])('a password file %s yields the same password', async (_, content) => {
   const ran = await run(['--user', 'shop'], { RAFTBASE_PASSWORD_FILE: file(content) })
   expect(ran).toMatchObject({ code: 0, sent: ['shop: pä ss'] })
 })
@@ -65,7 +68,7 @@ test.each<[string, () => readonly string[]]>([
   ['-password-file: does not exist', () => ['--user=a', '--password-file', `${file('')}-not`]],
   ['-password-file: is empty', () => ['--user=a', '--password-file', file('\n')]],
   ['has more than one line', () => ['--user=a', '--password-file', file('a\nhidden\n')]],
-])('"%s" is said before anything is sent', async (message, argv) => {
+])('"%s" is reported before anything is sent', async (message, argv) => {
   const { stderr, ...ran } = await run(argv())
   expect(ran).toMatchObject({ code: 2, sent: [] })
   expect(stderr).toContain(message)

@@ -1,4 +1,5 @@
-// What a command says when TLS keeps it from a member: the cause, and the flag or the clock that cures it.
+// When TLS prevents a connection to a member, a command reports the cause and the flag or clock to
+// fix.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -28,7 +29,7 @@ for (const [name, text] of Object.entries({
   writeFileSync(path(name), text)
 }
 
-/** What `raftbase status` says of an API that answers nothing useful, whatever comes. */
+/** Returns the error output of `raftbase status` against a server that is not a member. */
 async function statusOf(server: Server, scheme: string, flags: readonly string[] = []) {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   onTestFinished(() => void server.close())
@@ -65,21 +66,21 @@ test.each([
   [leaf(ca, { hosts: ['db.example'] }), 'ca', /is for DNS:db.example, not for 127.0.0.1: use an/],
   [leaf(ca, { usages: ['client'] }), 'ca', /is not valid for servers \(extended key usage/],
   [own, 'other', /not signed by a CA in the file of -cacert: add the issuing CA/],
-  // Let in: what answers is no member.
+  // The handshake succeeds, but the server is not a member.
   [own, 'both', /does not answer as a member does/],
-])('a certificate of the member that is wrong is explained (%#)', async (pair, trusted, said) => {
+])('an invalid member certificate is explained (%#)', async (pair, trusted, said) => {
   expect(await statusOf(secure(pair), 'https', [`--cacert=${path(`${trusted}.crt`)}`])).toMatch(
     said,
   )
 })
 
-test('an authority that nobody named is asked for', async () => {
+test('an unknown CA yields a hint to pass -cacert', async () => {
   expect(await statusOf(secure(own), 'https')).toContain(
     "pass the issuing CA's certificate with -cacert",
   )
 })
 
-test('http where https is spoken, and the reverse, is said with the other URL', async () => {
+test('the wrong one of http and https yields a hint with the other URL', async () => {
   expect(await statusOf(secure(own), 'http')).toMatch(/try https:\/\/127.0.0.1:\d+ /)
   expect(await statusOf(createServer(), 'https')).toMatch(/does not speak TLS \(try http:\/\//)
 })
@@ -101,7 +102,7 @@ test.each([
   ],
   [['--cert=own.crt', '--key=other.key'], ['-key: is not the key of ']],
   [['--cert=own.crt'], ['-cert: needs -key as well']],
-])('files that cannot be used are refused by flag: %j', async (flags, said) => {
+])('unusable files are refused with the name of their flag: %j', async (flags, said) => {
   const argv = flags.map((flag) => flag.replace('=', `=${folder}/`))
   const { code, stderr } = await command('status', ...argv)
   expect(code).toBe(2)

@@ -1,4 +1,5 @@
-// The command line as a user meets it: real processes, exit codes, texts. Golden texts are rewritten with UPDATE_GOLDEN=1.
+// Tests the command line as a user sees it: real processes, exit codes and output. UPDATE_GOLDEN=1
+// rewrites the golden files.
 
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -60,12 +61,12 @@ test('--version prints four lines, the first for tools', async () => {
   })
 })
 
-test('the version is the one of the package', () => {
+test('the version matches package.json', () => {
   const manifest: unknown = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8'))
   expect(manifest).toMatchObject({ version: VERSION, bin: { raftbase: 'member/raftbase.js' } })
 })
 
-describe('a malformed command line ends with 2 and one line', () => {
+describe('a malformed command line exits with 2 and one line', () => {
   test.each([
     [['stauts'], 'raftbase: "stauts" is not a command; did you mean status?'],
     [['start'], 'raftbase: "start" is not a command; see raftbase --help'],
@@ -135,13 +136,13 @@ describe('a malformed command line ends with 2 and one line', () => {
       'raftbase status: -o: is not one of the accepted words (given "yaml"); accepted: table or json',
     ],
   ])('%j', async (argv, line) => {
-    // A member's own flags are read by a process: what is wrong with them may be a log line.
+    // A member's own flags need a real process, because their errors may be log lines.
     const ask = argv[0]!.startsWith('-') ? raftbase : command
     expect(await ask(...argv)).toEqual({ code: 2, stdout: '', stderr: `${line}\n` })
   })
 })
 
-test('refused values are log lines that name the field, and end with 1', async () => {
+test('invalid values are logged with their field, and the process exits with 1', async () => {
   const { code, stdout, stderr } = await raftbase('-name=a/b', '-api-addr=nowhere')
   const lines = stderr
     .trimEnd()
@@ -168,7 +169,7 @@ const status = (memberId: string, name: string, changed: object = {}) => ({
   ...changed,
 })
 
-/** Answers as the REST API of one member; the paths it does not know are 404. */
+/** Serves these routes as a member's REST API. Other paths return 404. */
 async function serve(routes: Record<string, unknown>): Promise<{ url: string; close: () => void }> {
   const listener: RequestListener = ({ url }, response) => {
     const body = routes[url ?? '']
@@ -216,7 +217,7 @@ describe('status', () => {
     expect(code).toBe(reason === undefined ? 0 : 1)
   })
 
-  test('shows every member, from its own answer where it gives one', async () => {
+  test("shows every member, using the member's own status where it responds", async () => {
     const second = await serve({ '/v1/status': status('b', 'n2', { applied: 15, ready: false }) })
     const gone = await serve({})
     gone.close()
@@ -256,7 +257,7 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
     ])
   })
 
-  test('asks a member by what was typed where its own address leads nowhere', async () => {
+  test('uses the given endpoint for a member whose advertised address is unusable', async () => {
     const routes: Record<string, unknown> = { '/v1/status': status('a', 'n1', { ready: false }) }
     const first = await serve(routes)
     routes['/cluster/nodes'] = { nodes: [node('n1', 'a', []), node('n2', 'b', [])] }
@@ -280,7 +281,7 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
     expect(stdout.split('\n')[1]).toMatch(/^n1 +a +leader +alarm: NOSPACE /)
   })
 
-  test('shows members that do not take part, with the reason', async () => {
+  test('shows parked members with the reason', async () => {
     const parked = await serve({
       '/cluster/nodes': { nodes: [] },
       '/v1/status': {
@@ -297,7 +298,7 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
     expect(stdout.split('\n')[1]).toMatch(/^n3 +- +- +not ready: parked \(AwaitingReplacement\) /)
   })
 
-  test('says why the endpoint does not answer, and ends with 1', async () => {
+  test('reports why the endpoint does not respond, and exits with 1', async () => {
     const gone = await serve({})
     gone.close()
     expect(await raftbase('status', `-endpoint=${gone.url}`)).toEqual({
@@ -307,7 +308,7 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
     })
   })
 
-  test('tells a stranger from a member', async () => {
+  test('recognizes a server that is not a member', async () => {
     const stranger = await serve({ '/cluster/nodes': { nodes: 'none' } })
     const { code, stderr } = await raftbase('status', '-endpoint', stranger.url)
     stranger.close()
@@ -319,7 +320,7 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
 describe.skipIf(!existsSync('/usr/bin/node'))(
   "the launcher under the machine's own Node.js",
   () => {
-    test('hands over to Node.js 24 and passes arguments and exit code on', async () => {
+    test('switches to Node.js 24 and passes on the arguments and the exit code', async () => {
       const version = await run('/usr/bin/node', [LAUNCHER, '--version'])
       expect(version).toMatchObject({ code: 0, stderr: '' })
       expect(version.stdout).toMatch(/^Node\.js Version: 24\./m)
@@ -328,7 +329,7 @@ describe.skipIf(!existsSync('/usr/bin/node'))(
   },
 )
 
-test('a working directory that was removed is told in one line', async () => {
+test('a removed working directory is reported in one line', async () => {
   const script = 'cd "$(mktemp -d)" && rmdir "$PWD" && exec "$0" "$@"'
   const ended = await run('sh', ['-c', script, process.execPath, LAUNCHER, '-data-dir=/none'])
   expect(ended).toEqual({
@@ -338,7 +339,7 @@ test('a working directory that was removed is told in one line', async () => {
   })
 })
 
-test('a closed standard output is no crash', async () => {
+test('a closed standard output causes no crash', async () => {
   const child = spawn(process.execPath, [LAUNCHER, '--version'], {
     stdio: ['ignore', 'pipe', 'pipe'],
   })

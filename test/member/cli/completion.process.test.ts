@@ -1,5 +1,6 @@
-// Completion as a shell does it: bash sources the script and is asked what it would offer. That of zsh is bash's behind a
-// shim; fish is asked where it is installed, and where it is not the test says so.
+// Tests completion in real shells. bash sources the script and is queried for its completions. zsh
+// uses the bash script behind a shim. fish is tested if it is installed, and the test reports when
+// it is not.
 
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
@@ -8,7 +9,7 @@ import { completionScript } from '../../../member/src/cli/completion.ts'
 import { hasPrograms } from '../../support/tools.ts'
 import { run } from './support.ts'
 
-/** What bash offers for the last of the words, for each line. */
+/** Returns, for each line, the completions that bash offers for its last word. */
 async function offered(lines: readonly (readonly string[])[]): Promise<readonly string[]> {
   const asked = lines.map((words) => `offer ${words.map((word) => `'${word}'`).join(' ')}`)
   const script = `${completionScript('bash', COMMAND_TABLE)}
@@ -39,7 +40,7 @@ test('bash offers commands, flags, and values where they are known', async () =>
   expect(await offered(cases.map(([words]) => words))).toEqual(cases.map(([, words]) => words))
 })
 
-test('bash finds its completion as its user installs it', async () => {
+test('bash registers the completion when it is installed as documented', async () => {
   const script = `source <("$NODE" member/raftbase.js completion bash) && complete -p raftbase`
   const { stdout } = await run('bash', ['--norc', '-c', script], { NODE: process.execPath })
   expect(stdout).toBe('complete -o default -F _raftbase raftbase\n')
@@ -55,7 +56,7 @@ test('every command and flag is in every script', () => {
   }
 })
 
-test.runIf(hasPrograms('completion in fish', 'fish'))('fish offers the same', () => {
+test.runIf(hasPrograms('completion in fish', 'fish'))('fish offers the same completions', () => {
   const lines = ['raftbase member ', 'raftbase status --output ', 'raftbase --initial-cluster-s']
   const asked = lines.map((line) => `complete -C '${line}' | cut -f 1 | sort | tr '\\n' ' '; echo`)
   const script = `${completionScript('fish', COMMAND_TABLE)}${asked.join('\n')}\n`

@@ -1,4 +1,5 @@
-// The parts of `raftbase dev` that decide: the plan, what stands in its way, what the table and the lines say.
+// Tests the decision logic of `raftbase dev`: the plan, the preflight checks, and the table and log
+// lines that it prints.
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -29,7 +30,7 @@ const plan = (count: number, portOffset = 0) =>
     isSecure: false,
   })
 
-test('a member of `raftbase dev` and one in the image run with the same flags of Node.js', () => {
+test('`raftbase dev` and the image run members with the same Node.js flags', () => {
   const dockerfile = readFileSync(new URL('../../../member/Dockerfile', import.meta.url), 'utf8')
   const [, entry] = /^ENTRYPOINT (.*)$/m.exec(dockerfile)!
   expect((JSON.parse(entry!) as string[]).slice(1, -1)).toEqual([...NODE_FLAGS])
@@ -52,13 +53,13 @@ describe('the plan', () => {
     ])
   })
 
-  test('moves every port by the offset, to the last one there is', () => {
+  test('shifts every port by the offset, up to the highest port', () => {
     const ports = plan(5, 57_000).flatMap((member) => member.ports.map(({ port }) => port))
     expect([ports[0], Math.max(...ports)]).toEqual([59_379, 65_084])
     expect(plan(1, 7)[0]!.argv.join(' ')).toContain('-client-url=http://127.0.0.1:2386')
   })
 
-  test.each([1, 3, 5])('of %i members is a configuration each of them accepts', (count) => {
+  test.each([1, 3, 5])('for %i members gives each of them a valid configuration', (count) => {
     for (const { name, argv, dataDir } of plan(count)) {
       const loaded = loadMemberConfig({
         argv,
@@ -71,7 +72,7 @@ describe('the plan', () => {
   })
 })
 
-/** The plan, moved to ports that were free a moment ago. */
+/** Returns the plan with ports that were free a moment ago. */
 async function freePlan(count: number): Promise<readonly PlannedMember[]> {
   const servers = Array.from({ length: 3 * count }, () => createServer())
   const ports = await Promise.all(
@@ -87,24 +88,27 @@ async function freePlan(count: number): Promise<readonly PlannedMember[]> {
   }))
 }
 
-describe('what stands in the way', () => {
-  test('nothing, on free ports and in a directory that can be made', async () => {
+describe('the preflight check', () => {
+  test('passes with free ports and a directory that can be created', async () => {
     expect(await findObstacle(await freePlan(3), join(directory, 'a/b'))).toBeUndefined()
   })
 
-  test.each(['127.0.0.1', '0.0.0.0', '::', '::1'])('a port taken on %s is named', async (host) => {
-    const members = await freePlan(1)
-    const { port } = members[0]!.ports[2]!
-    const server = createServer()
-    await new Promise<void>((resolve) => server.listen(port, host, resolve))
-    const obstacle = await findObstacle(members, directory)
-    await new Promise((resolve) => server.close(resolve))
-    expect(obstacle).toBe(
-      `this port is taken: ${port} (API port of n1); --port-offset moves them all`,
-    )
-  })
+  test.each(['127.0.0.1', '0.0.0.0', '::', '::1'])(
+    'names a port that is taken on %s',
+    async (host) => {
+      const members = await freePlan(1)
+      const { port } = members[0]!.ports[2]!
+      const server = createServer()
+      await new Promise<void>((resolve) => server.listen(port, host, resolve))
+      const obstacle = await findObstacle(members, directory)
+      await new Promise((resolve) => server.close(resolve))
+      expect(obstacle).toBe(
+        `this port is taken: ${port} (API port of n1); --port-offset moves them all`,
+      )
+    },
+  )
 
-  test('a directory that cannot be made is named with the reason', async () => {
+  test('names a directory that cannot be created, with the reason', async () => {
     writeFileSync(join(directory, 'file'), '')
     const obstacle = await findObstacle(await freePlan(1), join(directory, 'file/data'))
     expect(obstacle).toContain(
@@ -117,14 +121,14 @@ describe('what stands in the way', () => {
     [5, ['n1', 'n2', 'n3'], 3],
     [3, ['n1'], 1],
     [3, ['n1', 'n2', 'n3', 'n4', 'n5'], 5],
-  ])('%i members in a directory of %j', async (count, names, held) => {
+  ])('refuses %i members in a directory that holds %j', async (count, names, held) => {
     for (const name of names) mkdirSync(join(directory, name))
     expect(await findObstacle(await freePlan(count), directory)).toBe(
       `${directory} holds a cluster of ${held}: use --members ${held} or another --data-dir`,
     )
   })
 
-  test('the data of the same cluster is no obstacle', async () => {
+  test('accepts existing data of the same cluster', async () => {
     for (const name of ['n1', 'n2', 'n3']) mkdirSync(join(directory, name))
     expect(await findObstacle(await freePlan(3), directory)).toBeUndefined()
   })
@@ -167,7 +171,7 @@ describe('the leader', () => {
   })
 })
 
-test('the table is aligned, shows who ended, and never two leaders', () => {
+test('the table is aligned, shows members that exited, and never shows two leaders', () => {
   const views = [
     view(0, { role: 'leader', term: 1 }),
     view(1, { role: 'leader', term: 2 }),
@@ -208,11 +212,11 @@ describe('a log line', () => {
     ['Segmentation fault\u0007', 'Segmentation fault\\u0007'],
     ['{"half": ', '{"half": '],
     ['[1]', '[1]'],
-  ])('%j reads %s', (line, text) => {
+  ])('%j is rendered as %s', (line, text) => {
     expect(render(line)).toBe(text)
   })
 
-  test('has a length that a terminal can take', () => {
+  test('is truncated to fit a terminal', () => {
     expect(render({ level: 'warn', msg: 'x'.repeat(10_000) }).length).toBeLessThan(600)
   })
 

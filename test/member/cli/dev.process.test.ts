@@ -1,4 +1,5 @@
-// `raftbase dev` with real members: what it prints, what it leaves behind, and that nothing outlives it.
+// Tests `raftbase dev` with real members: what it prints, what it leaves behind, and that no
+// process outlives it.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -23,7 +24,7 @@ beforeEach(() => {
 afterEach(async () => {
   for (const dev of devs) dev.child.kill('SIGKILL')
   await Promise.all(devs.map((dev) => dev.ended))
-  // The members of a dev that was killed are on their way out.
+  // The members of a killed `raftbase dev` are still exiting.
   await Promise.all(devs.map((dev) => dev.allGone()))
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
 })
@@ -53,7 +54,7 @@ class Dev {
     devs.push(this)
   }
 
-  /** The rows of each table printed so far, by member name → role. */
+  /** The tables printed so far, each as a map from member name to role. */
   get tables(): Record<string, string>[] {
     const tables = this.stdout.split(/^NAME .*\n/m).slice(1)
     return tables.map((table) =>
@@ -96,10 +97,10 @@ class Dev {
   }
 }
 
-/** On ports that nobody uses: where some are taken it says so, and others are tried. */
+/** Starts `raftbase dev` on free ports. If it reports a taken port, another offset is tried. */
 async function startDev(members: number, flags: readonly string[] = []): Promise<Dev> {
   for (let attempt = 1; ; attempt++) {
-    // Below the range from which systems take the ports of outgoing connections.
+    // The ports stay below the range of ephemeral ports.
     const dev = new Dev(members, 1000 + Math.floor(Math.random() * 20_000), flags)
     const isUp = await Promise.race([dev.table(1).then(() => true), dev.ended.then(() => false)])
     if (isUp) return dev
@@ -116,7 +117,7 @@ async function run(...argv: string[]) {
   return { code, stdout, stderr }
 }
 
-/** Kills one of its children, told by its command line. */
+/** Kills the child process whose command line has this member's name. */
 async function killMember(dev: Dev, name: string): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<string>()
   const search = spawn('pgrep', ['-P', String(dev.child.pid), '-f', `name=${name} `])
@@ -131,7 +132,7 @@ async function killMember(dev: Dev, name: string): Promise<void> {
   )
 }
 
-test('three members: one table with a leader, a link to the console, nothing else, and a clean end on SIGINT', async () => {
+test('three members print only one table with a leader and a console link, and exit cleanly on SIGINT', async () => {
   const dev = await startDev(3)
   const roles = Object.values(await dev.table(1)).toSorted()
   expect(roles).toEqual(['follower', 'follower', 'leader'])
@@ -145,7 +146,7 @@ test('three members: one table with a leader, a link to the console, nothing els
   await dev.allGone()
 })
 
-test('with --tls everything is encrypted, and it shows how to connect', async () => {
+test('with --tls everything is encrypted, and the output shows how to connect', async () => {
   const dev = await startDev(3, ['--tls'])
   const lines = await eventually('how to connect', () => /^curl .*$/m.exec(dev.stdout)?.[0])
   const [, ca, cert, key, url] =
@@ -166,7 +167,7 @@ test('with --tls everything is encrypted, and it shows how to connect', async ()
   expect(await dev.ended).toBe(0)
 })
 
-test('when the leader is killed it says so, and shows the new one in a new table', async () => {
+test('a killed leader is reported, and a new table shows its successor', async () => {
   const dev = await startDev(3)
   const first = dev.leader(1)
   await killMember(dev, first)
@@ -179,7 +180,7 @@ test('when the leader is killed it says so, and shows the new one in a new table
   expect(dev.stdout).toContain('stopped 2 members')
 })
 
-test('a second one on the same ports is refused with one line, and the first goes on', async () => {
+test('a second instance on the same ports is refused with one line, and the first keeps running', async () => {
   const dev = await startDev(1)
   const second = new Dev(1, dev.portOffset)
   expect(await second.ended).toBe(1)
@@ -204,7 +205,7 @@ describe('one member', () => {
     expect(await dev.allGone()).toBe(true)
   })
 
-  test('that is killed is the end of all', async () => {
+  test('that is killed ends the whole command', async () => {
     const dev = await startDev(1)
     await killMember(dev, 'n1')
     expect(await dev.ended).toBe(1)
@@ -214,7 +215,7 @@ describe('one member', () => {
   })
 })
 
-test('once authentication is on it says how to look, and not that there is no leader', async () => {
+test('with authentication enabled, the output shows how to get the status and reports no missing leader', async () => {
   const dev = await startDev(1)
   dev.stderr = ''
   const admin = new UserAdmin(`http://127.0.0.1:${2379 + dev.portOffset}`)

@@ -1,5 +1,5 @@
-// `--endpoints` as people get it wrong: the scheme, the port, the authority, one of several that is down. Each answer says what
-// to type instead, and none repeats what OpenSSL says.
+// Tests common mistakes in `--endpoints`: the scheme, the port, the CA, and one of several
+// endpoints being down. Each error says what to type instead, and none repeats OpenSSL's message.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:https'
@@ -22,32 +22,32 @@ async function listAt(endpoints: string, ...flags: string[]): Promise<string> {
   return stderr + stdout
 }
 
-test('https where http is spoken', async () => {
+test('https to an http port suggests the http URL', async () => {
   const { url } = await member()
   const said = await listAt(url.replace('http:', 'https:'))
   expect(said).toContain(`(try ${url})`)
   expect(said).not.toMatch(/openssl|EPROTO/i)
 })
 
-test('an address without a scheme, and one of several that is down', async () => {
+test('an address without a scheme is accepted, and an endpoint that is down is skipped', async () => {
   const gone = await member()
   await gone.close()
   const { url } = await member()
   expect(await listAt(`${gone.url},${url.replace('http://', '')},`)).toContain('epoch 1')
 })
 
-test('nobody there', async () => {
+test('a refused connection is reported with a hint', async () => {
   const gone = await member()
   await gone.close()
   const { url } = gone
   const hint = 'is the member running, and is this its -api-addr?'
   expect(await listAt(url)).toContain(`${url}: connection refused; ${hint}`)
-  // Also for a command that asks for its change at once.
+  // The same holds for a command that sends its change without a lookup first.
   const { stderr } = await command('compaction', '5', '--endpoints', url)
   expect(stderr).toContain(`${url}: connection refused; ${hint}`)
 })
 
-test('the port of clients, and that of peers', async () => {
+test('the client port and the peer port both point to the REST API', async () => {
   const detail = 'this port serves gRPC and /health; the REST API is at http://n1:8080'
   const clients = await fakeMember(() => ({
     status: 404,
@@ -58,13 +58,13 @@ test('the port of clients, and that of peers', async () => {
   const peers = await fakeMember(() => ({ status: 404, json: peerProblem }))
   const said = 'peers are served here; give the address of the REST API (-api-addr, port 8080'
   expect(await listAt(peers.url)).toContain(said)
-  // It does not keep the others from being asked, neither for a look nor for a change.
+  // A wrong endpoint does not prevent trying the others, for a lookup or for a change.
   const { url } = await member()
   const { code } = await command('compaction', '5', '--endpoints', `${peers.url},${url}`)
   expect(code).toBe(0)
 })
 
-test('a member with a certificate, over http or without a scheme', async () => {
+test('a TLS member suggests https over http, and is reached without a scheme', async () => {
   const ca = authority()
   const { certificate: cert, key } = leaf(ca)
   const folder = mkdtempSync(join(tmpdir(), 'raftbase-endpoints-'))
@@ -81,7 +81,8 @@ test('a member with a certificate, over http or without a scheme', async () => {
   })
   const host = `127.0.0.1:${(server.address() as AddressInfo).port}`
   expect(await listAt(`http://${host}`)).toContain(`it speaks https, not http: try https://${host}`)
-  // What did not reach the member is not in doubt, and not repeated until time is up.
+  // A request that never reached the member has a definite outcome, and is not retried until the
+  // timeout.
   const { stderr } = await command('compaction', '5', '--endpoints', `http://${host}`)
   expect(stderr).toContain('(PEER_UNREACHABLE)')
   expect(await listAt(host, '--cacert', trusted)).toContain('epoch 1')

@@ -54,7 +54,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.destroy())
 
-test('history shows every life of a key with times and writers, and escapes its values', async () => {
+test('history shows every version of a key with times and writers, and escapes its values', async () => {
   await ask('PUT /v1/kv/shop/a', '\u001b[2J\n', shop)
   await ask('PUT /v1/kv/shop/a', Buffer.alloc(100_000, 0xff))
   await ask('DELETE /v1/kv/shop/a', null, shop)

@@ -1,5 +1,5 @@
-// `raftbase get`, `put`, `delete` and `watch` against servers that answer as members do: which of them are asked, and that no write
-// is sent twice that may have happened.
+// Tests `raftbase get`, `put`, `delete` and `watch` against fake members: which members are
+// contacted, and that a write that may have been applied is never sent twice.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -30,37 +30,45 @@ describe('a write', () => {
     ['is overloaded', problem(503, 'OVERLOADED')],
     ['has no leader', problem(503, 'NO_LEADER')],
     ['is stopping', problem(503, 'SHUTTING_DOWN')],
-  ])('that certainly did not happen, for the member %s, is sent to the next', async (_, reply) => {
-    const [first, second] = [await fakeMember(() => reply), await fakeMember(() => WRITTEN)]
-    expect(await putAt(await gone(), first.url, second.url)).toEqual({
-      code: 0,
-      stdout: 'revision 7\n',
-      stderr: '',
-    })
-    for (const { asked } of [first, second]) {
-      expect(asked.map(({ method, path }) => [method, path])).toEqual([['PUT', '/v1/kv/a%2Fb%20c']])
-    }
-    // Whoever is not the last leaves the others most of the time.
-    const timeouts = [first, second].map(({ asked }) => asked[0]!.query.get('timeout')!)
-    expect(timeouts[0]).toBe('3000ms')
-    expect(Number.parseInt(timeouts[1]!, 10)).toBeGreaterThan(3000)
-  })
+  ])(
+    'that was definitely not applied, because the member %s, is sent to the next member',
+    async (_, reply) => {
+      const [first, second] = [await fakeMember(() => reply), await fakeMember(() => WRITTEN)]
+      expect(await putAt(await gone(), first.url, second.url)).toEqual({
+        code: 0,
+        stdout: 'revision 7\n',
+        stderr: '',
+      })
+      for (const { asked } of [first, second]) {
+        expect(asked.map(({ method, path }) => [method, path])).toEqual([
+          ['PUT', '/v1/kv/a%2Fb%20c'],
+        ])
+      }
+      // Every endpoint but the last leaves most of the time to the others.
+      const timeouts = [first, second].map(({ asked }) => asked[0]!.query.get('timeout')!)
+      expect(timeouts[0]).toBe('3000ms')
+      expect(Number.parseInt(timeouts[1]!, 10)).toBeGreaterThan(3000)
+    },
+  )
 
   test.each([
     ['whose answer was lost', undefined],
     ['that lost its leader in the midst', problem(504, 'OUTCOME_UNKNOWN', 'unknown')],
     ['that met a failure of the member', problem(500, 'INTERNAL', 'unknown')],
-  ])('%s is sent to nobody else, and said to be in doubt', async (_, reply) => {
-    const [first, second] = [await fakeMember(() => reply), await fakeMember(() => WRITTEN)]
-    const { code, stderr } = await putAt(first.url, second.url)
-    expect([code, stderr]).toEqual([
-      1,
-      expect.stringMatching(/read the key before you retry.*\(OUTCOME_UNKNOWN\)\n$/),
-    ])
-    expect([first.asked.length, second.asked.length]).toEqual([1, 0])
-  })
+  ])(
+    '%s is not sent to another member, and its outcome is reported as unknown',
+    async (_, reply) => {
+      const [first, second] = [await fakeMember(() => reply), await fakeMember(() => WRITTEN)]
+      const { code, stderr } = await putAt(first.url, second.url)
+      expect([code, stderr]).toEqual([
+        1,
+        expect.stringMatching(/read the key before you retry.*\(OUTCOME_UNKNOWN\)\n$/),
+      ])
+      expect([first.asked.length, second.asked.length]).toEqual([1, 0])
+    },
+  )
 
-  test('that is refused for what it is is told at once, and one that nobody takes with each reason', async () => {
+  test('that is invalid fails at once, and one that no member accepts fails with each reason', async () => {
     const large = await fakeMember(() => problem(413, 'REQUEST_TOO_LARGE'))
     const other = await fakeMember(() => WRITTEN)
     const refused = await putAt(large.url, other.url)
@@ -75,7 +83,7 @@ describe('a write', () => {
     expect(nobody.stderr).toMatch(/why not.*connection refused.*\(PEER_UNREACHABLE\)\n$/)
   })
 
-  test('deletes what is there, and says so where nothing was', async () => {
+  test('that deletes a missing key says so', async () => {
     const { url } = await fakeMember(() => ({ json: { deleted: 0, revision: 7 } }))
     const ended = await command('delete', 'a', '--endpoints', url)
     expect(ended).toEqual({ code: 0, stdout: 'there is no such key\n', stderr: '' })
@@ -83,7 +91,7 @@ describe('a write', () => {
 })
 
 describe('a read', () => {
-  test('goes to the next member where one fails, and ends where one says that there is no key', async () => {
+  test('moves to the next member after a failure, but stops at NOT_FOUND', async () => {
     const failing = await fakeMember(() => problem(503, 'NO_LEADER'))
     const missing = await fakeMember(() => problem(404, 'NOT_FOUND'))
     const last = await fakeMember(() => ({ json: {} }))
@@ -117,7 +125,7 @@ test.each([
   ['as it asks', 410, JSON.stringify(GONE)],
   ['in the midst', 200, 'event: compacted\ndata: {"compactRevision":9}\n\n'],
 ])(
-  'a watch goes on behind what it has shown, at the next member, until it is told %s that this is compacted',
+  'a watch resumes after its last event on the next member, until it learns %s that the revision is compacted',
   async (_, status, end) => {
     let aheadMs = 0
     const now = performance.now.bind(performance)
@@ -127,18 +135,18 @@ test.each([
     const answers = [
       'retry: 500\n\nid: 5\n\n: heartbeat\n\nevent: put\nid: 6\ndata: {"key":"a","value":"é"}\n\nevent: put\nda',
       '',
-      // The first of two changes of a revision.
+      // This is the first of two changes in one revision.
       'id: 6\n\nevent: delete\ndata: {"key":"a","modRevision":7}\n\n',
       'id: 6\n\nevent: delete\ndata: {"key":"a","modRevision":7}\n\nevent: put\nid: 7\ndata: {"key":"b","value":"y"}\n\n',
     ]
     const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       asked.push(new URL(request.url!, 'http://member').searchParams.get('since'))
-      // Longer than it would try without an answer, all in all.
+      // In total, this exceeds the time for which the command retries without a response.
       aheadMs += 4000
       const answer = answers.shift()
       response.writeHead(answer === undefined ? status : 200)
       const bytes = Buffer.from(answer ?? end)
-      // In the midst of a letter, and each part by itself.
+      // The response is split within a character, and each part is sent separately.
       const cut = Math.max(0, bytes.indexOf(0xa9))
       response.write(bytes.subarray(0, cut))
       for (let turns = 0; turns < 20; turns++) await setImmediate()
@@ -161,7 +169,7 @@ test.each([
   },
 )
 
-test('a watch that has heard only heartbeats for long asks again when its answer ends', async () => {
+test('a watch that has long received only heartbeats reconnects when its response ends', async () => {
   let aheadMs = 0
   const now = performance.now.bind(performance)
   vi.spyOn(performance, 'now').mockImplementation(() => now() + aheadMs)

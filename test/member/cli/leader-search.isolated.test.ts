@@ -1,4 +1,4 @@
-// How a change finds the leader from any endpoint, and how long it tries.
+// Tests how a change finds the leader from any endpoint, and how long it retries.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
@@ -16,7 +16,7 @@ const membership = (epoch: number): Reply => ({ json: { epoch, members: [] } })
 const compact = (members: readonly FakeMember[], ...flags: readonly string[]) =>
   command('compaction', '5', '--endpoints', members.map(({ url }) => url).join(','), ...flags)
 
-test('whom a member names as the leader is asked next, and again later, though nobody names it any more', async () => {
+test('the leader that a member names is tried next, and again later although no member names it any more', async () => {
   let answers = 0
   const leader = await fakeMember(() => (answers++ === 0 ? problem(503, 'NO_LEADER') : DONE))
   let names = 0
@@ -33,7 +33,7 @@ test('whom a member names as the leader is asked next, and again later, though n
   expect([askedBefore, leader.asked.length]).toEqual([1, 2])
 })
 
-test('a member has three seconds and a little to say so, and nobody is asked once time is up', async () => {
+test('a member gets three seconds plus a margin to respond, and no member is tried after the deadline', async () => {
   const patience = vi.spyOn(systemTimers, 'after')
   const now = performance.now.bind(performance)
   let aheadMs = 0
@@ -51,11 +51,11 @@ test('a member has three seconds and a little to say so, and nobody is asked onc
   })
   expect([slow.asked.length, other.asked.length]).toEqual([1, 0])
   expect(slow.asked[0]!.query.get('timeout')).toBe('3000ms')
-  // The first timer bounds the answer, and the second the connection.
+  // The first timer bounds the response, and the second the connection.
   expect(patience.mock.calls.map(([delayMs]) => delayMs)).toEqual([3500, 2000])
 })
 
-test('the members are those that the leader has, whoever was asked', async () => {
+test("member list shows the leader's membership, whichever endpoint is given", async () => {
   const leader = await fakeMember(() => membership(8))
   const node = { id: 'a'.repeat(16), name: 'n1', status: 'leader', apiUrls: [leader.url] }
   const { url } = await fakeMember(({ path }) => {
@@ -66,7 +66,7 @@ test('the members are those that the leader has, whoever was asked', async () =>
   expect((await command('member', 'list', '--endpoints', url)).stdout).toContain('epoch 7')
 })
 
-test('a snapshot is asked of a follower first, which has less to do', async () => {
+test('a snapshot is requested from a follower first, because it has less load', async () => {
   const order: string[] = []
   const asked = (status: string, path: string): Reply => {
     if (path === '/v1/status') return { json: { clusterId: 'a'.repeat(16), dataDirectory: {} } }

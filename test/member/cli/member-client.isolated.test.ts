@@ -1,4 +1,5 @@
-// How long a command waits for a member: for the connection, for the beginning of an answer and between its pieces, each by itself.
+// Tests the separate timeouts of a command: for the connection, for the start of a response, and
+// between its chunks.
 
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -6,7 +7,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { MemberClient } from '../../../member/src/rest-client/member-client.ts'
 import { fakeMember } from './support.ts'
 
-// Its own timers stand still; connections go on.
+// The client's timers are frozen, while connections keep working.
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   return () => void vi.useRealTimers()
@@ -18,7 +19,7 @@ function client(): MemberClient {
   return made
 }
 
-test('a member that has taken the request has all the time it was given for the answer', async () => {
+test('a member that has accepted a request gets the full timeout to respond', async () => {
   const { url } = await fakeMember(() => {
     vi.advanceTimersByTime(10_000)
     return { json: { done: true } }
@@ -28,13 +29,13 @@ test('a member that has taken the request has all the time it was given for the 
   expect(vi.getTimerCount()).toBe(0)
 })
 
-test('an answer that is far too large is given up', async () => {
+test('a response that is far too large is aborted', async () => {
   const { url } = await fakeMember(() => ({ json: { a: 'x'.repeat(1024 * 1024) } }))
   const request = { method: 'GET', apiUrl: url, path: '/' } as const
   await expect(client().request(request)).rejects.toThrow('the response is too large')
 })
 
-test('a download lasts as long as something comes every thirty seconds', async () => {
+test('a download continues as long as data arrives every thirty seconds', async () => {
   let response: ServerResponse | undefined
   const server = createServer((_, opened) => {
     response = opened

@@ -1,5 +1,6 @@
-// `raftbase member …` and `raftbase leader …` against servers that answer as members do: who is asked, with what, how often,
-// and what comes of it. What members make of it is test/member/node's; the whole of it runs in test/faults/operations.test.ts.
+// Tests `raftbase member …` and `raftbase leader …` against fake members: which member gets which
+// request, how often, and the result. test/member/node tests how members handle these requests, and
+// test/faults/operations.test.ts tests them end to end.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -53,7 +54,10 @@ function described(members: readonly Described[], epoch = 12): object {
   }
 }
 
-/** Answers looks by itself; `n1` leads, at `leaderUrl()` or nowhere. */
+/**
+ * Starts a fake member that serves membership lookups itself. `n1` leads, and advertises
+ * `leaderUrl()` or no API URL.
+ */
 function cluster(
   change: (asked: Asked) => Reply,
   options: { readonly leaderUrl?: () => string; readonly epoch?: () => number } = {},
@@ -123,7 +127,7 @@ ${D}  n3    learner  http://n3:2380  -            -         0.1.0
     ],
     [['replace', 'n3'], `POST /cluster/members/${C}/replace at 12 {"by":"${D}"}`],
     [['replace', 'n2', 'n3'], `POST /cluster/members/${B}/replace at 12 {"by":"${D}"}`],
-  ])('%j asks for %s', async (argv, asked) => {
+  ])('%j sends %s', async (argv, asked) => {
     const member = await cluster(() => done)
     const { code, stderr } = await command('member', ...argv, '--endpoints', member.url)
     expect({ code, stderr, asked: changes(member) }).toEqual({
@@ -133,7 +137,7 @@ ${D}  n3    learner  http://n3:2380  -            -         0.1.0
     })
   })
 
-  test('add of a name that was removed takes its next incarnation, unless one is given', async () => {
+  test('add of a removed name uses its next incarnation, unless one is given', async () => {
     const member = await cluster(({ body }) => {
       const { incarnation } = body as { readonly incarnation: number }
       if (incarnation === 3) return { json: { ...described(MEMBERS, 13), id: D } }
@@ -152,7 +156,7 @@ ${D}  n3    learner  http://n3:2380  -            -         0.1.0
     })
   })
 
-  test('add of one that has a vote already says so, and what is meant if its disk was lost', async () => {
+  test('add of an existing voter says so, and explains what to do if its disk was lost', async () => {
     const member = await cluster(() => ({ json: { ...described(MEMBERS, 13), id: B } }))
     const argv = ['member', 'add', 'n2', '--peer-urls', 'http://n2:2380', '--endpoint', member.url]
     const { code, stdout } = await command(...argv)
@@ -167,7 +171,7 @@ if its disk was lost, add it again with a higher --incarnation
   test.each([
     ['n3', 'replace'],
     ['n4', 'promote'],
-  ])('add of %s tells what comes then: %s', async (name, then) => {
+  ])('add of %s suggests the next step: %s', async (name, then) => {
     const learner: Described = { id: 'e'.repeat(16), name, role: 'learner' }
     const answer = { ...described([...MEMBERS.slice(0, 3), learner]), id: learner.id }
     const { url } = await cluster(() => ({ json: answer }))
@@ -180,7 +184,7 @@ if its disk was lost, add it again with a higher --incarnation
     [['remove', 'n9'], 'there is no member n9; there are: n1, n2, n3, n3'],
     [['remove', 'n3'], `several members are called n3; give an id: ${C} (voter), ${D} (learner)`],
     [['replace', 'n2'], 'there is no learner called n2: add it first'],
-  ])('%j asks for nothing: %s', async (argv, reason) => {
+  ])('%j sends no change: %s', async (argv, reason) => {
     const member = await cluster(() => done)
     const { code, stderr } = await command('member', ...argv, '--endpoints', member.url)
     expect({ code, stderr }).toEqual({
@@ -192,7 +196,7 @@ if its disk was lost, add it again with a higher --incarnation
 })
 
 describe('a change', () => {
-  test('finds the leader from any endpoint, past those that are not there', async () => {
+  test('finds the leader from any endpoint, skipping unreachable ones', async () => {
     const gone = await fakeMember(() => undefined)
     await gone.close()
     const leader = await cluster(() => done)
@@ -209,7 +213,7 @@ describe('a change', () => {
     })
   })
 
-  test('is asked for again when its answer was lost, word for word', async () => {
+  test('is retried unchanged if its response was lost', async () => {
     let answers = 0
     const member = await cluster(() => (answers++ === 0 ? undefined : done))
     const { code, stdout } = await command('member', 'remove', 'n2', '--endpoint', member.url)
@@ -219,7 +223,7 @@ describe('a change', () => {
   })
 
   test.each(['NO_LEADER', 'OVERLOADED', 'OUTCOME_UNKNOWN', 'SHUTTING_DOWN', 'NOT_READY'])(
-    'is asked for again after %s',
+    'is retried after %s',
     async (code) => {
       let answers = 0
       const member = await cluster(() => (answers++ === 0 ? problem(503, code) : done))
@@ -228,7 +232,7 @@ describe('a change', () => {
     },
   )
 
-  test('is fenced by the epoch its names were looked up in, and looks again when that is over', async () => {
+  test('is fenced by the epoch of its name lookup, and repeats the lookup if the epoch has changed', async () => {
     let epoch = 12
     const member = await cluster(
       ({ query }) => {
@@ -243,7 +247,7 @@ describe('a change', () => {
     expect(changes(member)).toEqual([12, 13].map((n) => `DELETE /cluster/members/${B} at ${n}`))
   })
 
-  test('that means a membership of its own is refused once that is over', async () => {
+  test('with an explicit epoch is refused once the epoch has changed', async () => {
     const member = await cluster(() => problem(409, 'MEMBERSHIP_CONFLICT', { epoch: 13 }))
     const argv = ['member', 'remove', 'n2', '--expected-epoch=12', '--endpoint', member.url]
     expect(await command(...argv)).toEqual({
@@ -256,7 +260,7 @@ describe('a change', () => {
     expect(JSON.parse(json.stderr)).toMatchObject({ code: 'MEMBERSHIP_CONFLICT', epoch: 13 })
   })
 
-  test('of a learner that is behind is refused with the figures, or waits for it', async () => {
+  test('of a lagging learner is refused with its progress, or waits for it', async () => {
     const behind = problem(503, 'NOT_READY', { member: D, match: 5, lastIndex: 90_000 })
     let answers = 0
     const member = await cluster(() => (answers++ < 2 ? behind : done))
@@ -280,9 +284,9 @@ describe('a change', () => {
       ['member', 'promote', 'n3', '--wait'],
       { member: D, match: 5, lastIndex: 9 },
     ],
-  ])('keeps the reason of a refusal when its time ends while it %s', async (_, argv, fields) => {
+  ])('keeps the reason of a refusal if it times out while it %s', async (_, argv, fields) => {
     const member = await cluster(() => {
-      // The process stands still from within the pause until after the deadline.
+      // The process is frozen from within the retry delay until after the deadline.
       setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000), 50)
       return problem(503, 'NOT_READY', fields)
     })
@@ -293,9 +297,9 @@ describe('a change', () => {
   test.each([
     ['an answer', undefined],
     ['anybody who knows what became of it', problem(504, 'OUTCOME_UNKNOWN')],
-  ])('without %s in time is in doubt, and says so', async (_, reply) => {
+  ])('without %s in time reports an unknown outcome', async (_, reply) => {
     let answers = 0
-    // It is in doubt for good, whatever is said later.
+    // The outcome stays unknown, whatever later responses say.
     const member = await cluster(() => (answers++ === 0 ? reply : problem(503, 'NO_LEADER')))
     const argv = ['member', 'remove', 'n2', '--timeout=3s', '--endpoint', member.url]
     const { code, stderr } = await command(...argv)
@@ -303,7 +307,7 @@ describe('a change', () => {
     expect(changes(member).length).toBeGreaterThan(1)
   })
 
-  test('that is in doubt is not called refused because a new leader knows too little yet', async () => {
+  test("with an unknown outcome is not reported as refused because a new leader lacks the learner's progress", async () => {
     const behind = problem(503, 'NOT_READY', { member: D, match: 0, lastIndex: 9 })
     const answers = [problem(504, 'OUTCOME_UNKNOWN'), behind, done]
     const member = await cluster(() => answers.shift())
@@ -311,7 +315,7 @@ describe('a change', () => {
     expect([code, stderr, answers]).toEqual([0, '', []])
   })
 
-  test('asked of nobody ends at once', async () => {
+  test('fails at once if no endpoint is reachable', async () => {
     const gone = await fakeMember(() => undefined)
     await gone.close()
     const { code, stderr } = await command('member', 'remove', 'n2', '--endpoint', gone.url)
@@ -323,7 +327,7 @@ describe('a change', () => {
 })
 
 describe('leader transfer', () => {
-  test('to a learner is refused with what it needs first', async () => {
+  test('to a learner is refused with a hint to promote it first', async () => {
     const member = await cluster(() => done)
     const { stderr } = await command('leader', 'transfer', D, '--endpoint', member.url)
     expect(stderr).toContain(
@@ -332,7 +336,7 @@ describe('leader transfer', () => {
     expect(changes(member)).toEqual([])
   })
 
-  test('that was tried and failed is told at once, one to a silent member in the end', async () => {
+  test('that failed is reported at once, and one to an unresponsive member after the timeout', async () => {
     const failed = await cluster(() => problem(504, 'TIMEOUT'))
     const tried = await command('leader', 'transfer', 'n2', '--endpoint', failed.url)
     expect([tried.code, tried.stderr]).toEqual([1, 'raftbase leader transfer: why not (TIMEOUT)\n'])
@@ -352,7 +356,7 @@ describe('leader transfer', () => {
     expect([0, 1]).toContain(changes(other).length - changes(leader).length)
   })
 
-  test('names the target, or the leader that is to be relieved', async () => {
+  test('names the target, or the leader that should step down', async () => {
     const member = await cluster(() => ({ json: { leader: B, leaderName: 'n2' } }))
     const named = await command('leader', 'transfer', 'n2', '--endpoint', member.url)
     const any = await command('leader', 'transfer', '--endpoint', member.url, '-o=json')
@@ -366,7 +370,7 @@ describe('leader transfer', () => {
 })
 
 describe('finalize', () => {
-  test('tells the level that the cluster has then, fenced by the epoch it is given', async () => {
+  test('reports the resulting feature level, and is fenced by the given epoch', async () => {
     const member = await cluster(() => ({ json: { featureLevel: 3, epoch: 12 } }))
     const plain = await command('finalize', '--endpoint', member.url)
     const json = await command(
@@ -394,7 +398,7 @@ describe('finalize', () => {
 })
 
 describe('compaction', () => {
-  test('says what it did, and takes what has happened before for done', async () => {
+  test('reports its result, and treats an earlier compaction as success', async () => {
     let isDone = false
     const member = await fakeMember(({ method }) => {
       if (method !== 'POST') return { json: {} }
@@ -412,7 +416,7 @@ describe('compaction', () => {
     expect(changes(member)).toEqual(Array(2).fill('POST /v1/compaction {"revision":9}'))
   })
 
-  test('of a revision that is to come, or that is none, is refused', async () => {
+  test('of a future or invalid revision is refused', async () => {
     const member = await cluster(() => problem(400, 'REVISION_FUTURE', { revision: 12 }))
     const future = await command('compaction', '13', '--endpoint', member.url)
     expect([future.code, future.stderr]).toEqual([1, expect.stringContaining('revision 12')])

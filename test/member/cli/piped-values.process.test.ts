@@ -1,4 +1,4 @@
-// `raftbase put` with what is piped into it.
+// Tests `raftbase put` with a value from standard input.
 
 import { expect, test } from 'vitest'
 import { fakeMember, LAUNCHER, type Result, run } from './support.ts'
@@ -9,7 +9,7 @@ async function putPiped(input: string): Promise<Result> {
   return run('/bin/sh', ['-c', `${input} | ${put}`])
 }
 
-test('a value is written as it came', async () => {
+test('a piped value is written unchanged', async () => {
   expect(await putPiped('printf 5')).toMatchObject({ code: 0, stdout: 'revision 2\n' })
 })
 

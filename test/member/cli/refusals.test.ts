@@ -1,4 +1,5 @@
-// What people read when a member or a file refuses them: the cause and what to do, in their terms.
+// Tests the messages for refusals by a member and for invalid files. Each gives the cause and the
+// remedy in the user's terms.
 
 import { describe, expect, test } from 'vitest'
 import { describeRefusal, type KnownNodes } from '../../../member/src/rest-client/refusals.ts'
@@ -91,6 +92,6 @@ test.each([
     'is not a snapshot but text, perhaps a server\'s error response: {"code":"NO_LEADER"}',
   ],
   ['any other file', Buffer.from('hello'), 'is not a raftbase snapshot'],
-])('in place of a snapshot, %s is told by what it is', (_, head, kind) => {
+])('%s in place of a snapshot is identified', (_, head, kind) => {
   expect(kindOf(head)).toBe(kind)
 })

@@ -94,13 +94,16 @@ test.for([
   [{ 'peer-url': PEERS.a }, {}, /RAFTBASE_PEER_URL: .* but RAFTBASE_INITIAL_CLUSTER has b=/],
   [{ 'peer-url': 'http://0.0.0.0:2' }, {}, /RAFTBASE_PEER_URL: listens on every address/],
   [{}, { 'inital-cluster': LIST }, /inital-cluster: is not a setting/],
-] as const)('what a member refuses is refused: %j', async ([variables, file, expected]) => {
-  const { restore, json, directory } = await prepare()
-  setVariables({ ...SETTINGS, ...variables })
-  const stderr = expect.stringMatching(expected)
-  expect(await restore('--config', json(file))).toMatchObject({ code: 2, stderr })
-  expect(existsSync(directory)).toBe(false)
-})
+] as const)(
+  'a restore refuses the settings that a member refuses: %j',
+  async ([variables, file, expected]) => {
+    const { restore, json, directory } = await prepare()
+    setVariables({ ...SETTINGS, ...variables })
+    const stderr = expect.stringMatching(expected)
+    expect(await restore('--config', json(file))).toMatchObject({ code: 2, stderr })
+    expect(existsSync(directory)).toBe(false)
+  },
+)
 
 test("a restore warns about etcd's variables, and etcdutl about those that it does not read", async () => {
   const { restore, directory } = await prepare()

@@ -1,5 +1,5 @@
-// `raftbase snapshot …` as a user meets it: files, exit codes, and members that cut off, lie or are not there. Whole
-// clusters are saved and restored in test/faults/restore.test.ts.
+// Tests `raftbase snapshot …` as a user sees it: files, exit codes, and members that disconnect,
+// send corrupt data or are down. test/faults/restore.test.ts saves and restores whole clusters.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -26,7 +26,10 @@ beforeEach(async () => {
   return () => rm(directory, { recursive: true })
 })
 
-/** A follower that answers a request for a snapshot like this, and knows of one follower at `apiUrls`. */
+/**
+ * Starts a fake follower that serves snapshot requests with the given function, and lists one
+ * follower at `apiUrls`.
+ */
 async function member(
   answer: (response: ServerResponse, query: string) => void,
   { clusterId = SOURCE_CLUSTER, apiUrls = [] }: { clusterId?: string; apiUrls?: string[] } = {},
@@ -68,7 +71,7 @@ function save(name: string, endpoints: readonly string[], ...flags: string[]) {
   )
 }
 
-test('save writes the file and says what it is, and verify says the same and more (X19)', async () => {
+test('save writes and describes the file, and verify reports the same and more (X19)', async () => {
   const path = join(directory, 'a.snap')
   const saved = await save('a.snap', [await member(good)], '-o', 'json')
   expect({ ...saved, stdout: undefined }).toEqual({ code: 0, stderr: '', stdout: undefined })
@@ -76,7 +79,7 @@ test('save writes the file and says what it is, and verify says the same and mor
   const position = { index: 2, term: 2, revision: 3 }
   expect(JSON.parse(saved.stdout)).toMatchObject({ ...facts, ...position, memberCount: 2 })
   expect((await readFile(path)).equals(FILE)).toBe(true)
-  // Nobody but its owner reads it.
+  // Only the owner can read the file.
   expect((await stat(path)).mode & 0o777).toBe(0o600)
   const verified = await raftbase('snapshot', 'verify', path, '-o=json')
   expect(verified.code).toBe(0)
@@ -94,7 +97,7 @@ test('save writes the file and says what it is, and verify says the same and mor
   expect(table.stdout).toMatch(/^KEYS +2$/m)
 })
 
-test('save asks the next member when one cuts off, sends damage or refuses', async () => {
+test('save tries the next member when one disconnects, sends corrupt data or refuses', async () => {
   const damaged = Buffer.from(FILE)
   damaged[400]! ^= 4
   const asked: string[] = []
@@ -121,7 +124,7 @@ test.each([
   ['its own cluster', SOURCE_CLUSTER, 'follower'],
   ['another cluster', 'f'.repeat(16), 'endpoint'],
 ] as const)(
-  'where a follower’s address is of %s, save takes the right one',
+  'save picks the right source if a follower’s address belongs to %s',
   async (_, id, from) => {
     const follower = await member(good, { clusterId: id })
     const endpoint = await member(good, { apiUrls: [follower] })
@@ -138,7 +141,7 @@ test('save refuses endpoints of different clusters', async () => {
   expect(await readdir(directory)).toEqual([])
 })
 
-test('save leaves nothing behind when nobody hands out a whole one', async () => {
+test('save leaves no file when no member delivers a complete snapshot', async () => {
   const endpoints = [await member(cutOff), 'http://127.0.0.1:9']
   const { code, stderr } = await save('a.snap', endpoints, '--consistency=serializable')
   expect(code).toBe(1)
@@ -146,7 +149,7 @@ test('save leaves nothing behind when nobody hands out a whole one', async () =>
   expect(await readdir(directory)).toEqual([])
 })
 
-test('save says how to go on where no majority confirms what is read', async () => {
+test('save suggests a remedy when no majority confirms the read', async () => {
   const problem = { code: 'TIMEOUT', detail: 'no leader took the request', status: 504 }
   const url = await member((response) => response.writeHead(504).end(JSON.stringify(problem)))
   const { code, stderr } = await save('a.snap', [url])
@@ -156,7 +159,7 @@ test('save says how to go on where no majority confirms what is read', async () 
   ])
 })
 
-test('save replaces a file only when told to, and then only by a whole one', async () => {
+test('save replaces a file only with --force, and only with a complete snapshot', async () => {
   const path = join(directory, 'a.snap')
   await writeFile(path, 'mine')
   const refused = await save('a.snap', [await member(good)])
@@ -170,7 +173,7 @@ test('save replaces a file only when told to, and then only by a whole one', asy
   expect((await readFile(path)).equals(FILE)).toBe(true)
 })
 
-test('save cleans up when it is interrupted, and leaves a part that nobody takes for a snapshot when it is killed', async () => {
+test('save cleans up when it is interrupted, and leaves only a .part file when it is killed', async () => {
   const endpoint = await member((response) => {
     response.writeHead(200, HEADERS)
     response.write(FILE.subarray(0, 300))
@@ -192,7 +195,7 @@ test('save cleans up when it is interrupted, and leaves a part that nobody takes
   expect(await readdir(directory)).toEqual([expect.stringMatching(/^a\.snap\.[0-9a-f]{16}\.part$/)])
 })
 
-test('verify and restore refuse what is no whole snapshot, with file and offset, and touch nothing (F54)', async () => {
+test('verify and restore refuse a damaged snapshot, with file and offset, and change nothing (F54)', async () => {
   const path = join(directory, 'a.snap')
   const dataDir = join(directory, 'n1')
   const damaged = Buffer.from(FILE)
@@ -216,7 +219,7 @@ test('verify and restore refuse what is no whole snapshot, with file and offset,
   expect(missing.stderr).toContain('none does not exist (NOT_FOUND)')
 })
 
-test('restore makes a directory, says how to start, and refuses to make it twice', async () => {
+test('restore creates a directory, prints the start command, and refuses to run twice', async () => {
   const path = join(directory, 'a.snap')
   const dataDir = join(directory, 'data/n1')
   await writeFile(path, FILE)
@@ -241,7 +244,7 @@ test('restore makes a directory, says how to start, and refuses to make it twice
   })
 })
 
-test('restore -if-blank leaves what is this member’s, and only that, as it is', async () => {
+test('restore -if-blank keeps this member’s existing directory, and refuses any other', async () => {
   const path = join(directory, 'a.snap')
   const dataDir = join(directory, 'n1')
   await writeFile(path, FILE)
@@ -273,7 +276,7 @@ test.each([
   [['restore', 'f', '-mark-compacted'], '-mark-compacted: is given without -bump-revision'],
   [['restore', 'f', '-bump-revision', '9007199254740993', '-mark-compacted'], '-bump-revision: is'],
   [['verfy', 'f'], 'did you mean verify?'],
-])('a malformed command line ends with 2: %j', async (argv, problem) => {
+])('a malformed command line exits with 2: %j', async (argv, problem) => {
   const { code, stderr } = await raftbase('snapshot', ...argv)
   expect(code).toBe(2)
   expect(stderr).toContain(problem)

@@ -1,4 +1,4 @@
-// A command whose output is read slowly, only in part, or cannot be written.
+// Tests a command whose output is read slowly, is read only in part, or cannot be written.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,21 +16,24 @@ function printInto(redirection: string) {
   return spawn('/bin/bash', ['-o', 'pipefail', '-c', command, process.execPath, PROGRAM])
 }
 
-test('all of it arrives, however late it is read', async () => {
+test('all output arrives, however late it is read', async () => {
   const child = printInto('| { sleep 0.5; wc -c; }')
   expect((await text(child.stdout)).trim()).toBe(String(PRINTED))
 })
 
-test.skipIf(process.platform !== 'linux')('a full disk is a failure, in a sentence', async () => {
-  const child = printInto('>/dev/full')
-  const exited = once(child, 'exit')
-  expect(await text(child.stderr)).toMatch(
-    /^raftbase: the output could not be written: ENOSPC.*\n$/,
-  )
-  expect((await exited)[0]).toBe(1)
-})
+test.skipIf(process.platform !== 'linux')(
+  'a full disk fails the command with a one-line message',
+  async () => {
+    const child = printInto('>/dev/full')
+    const exited = once(child, 'exit')
+    expect(await text(child.stderr)).toMatch(
+      /^raftbase: the output could not be written: ENOSPC.*\n$/,
+    )
+    expect((await exited)[0]).toBe(1)
+  },
+)
 
-test('a reader that has read enough is none', async () => {
+test('a reader that closes the pipe early causes no failure', async () => {
   const child = printInto('| head -c 10')
   const exited = once(child, 'exit')
   expect([await text(child.stdout), await text(child.stderr)]).toEqual(['xxxxxxxxxx', ''])

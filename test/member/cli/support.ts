@@ -1,4 +1,4 @@
-// The command line as a process, and servers that answer it as a member's REST API would.
+// Helpers that run the command line, and fake members that serve the REST API to it.
 
 import { execFile } from 'node:child_process'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -22,8 +22,8 @@ export function raftbase(...argv: string[]): Promise<Result> {
 }
 
 /**
- * The same in this process, which costs a tenth of another one; one at a time. What a process adds, the start and the end with
- * the exit code, is tested by `raftbase`.
+ * Runs a command in this process, which costs a tenth of spawning one. Only one may run at a time.
+ * Use `raftbase` to test what a process adds: startup and the exit code.
  */
 export async function command(...argv: string[]): Promise<Result> {
   const written = { stdout: '', stderr: '' }
@@ -41,7 +41,7 @@ export async function command(...argv: string[]): Promise<Result> {
   }
 }
 
-/** With nothing in the environment but PATH and what is given. */
+/** Runs a program whose environment has only PATH and the given variables. */
 export function run(
   file: string,
   argv: readonly string[],
@@ -64,7 +64,7 @@ export interface Asked {
   readonly body: unknown
 }
 
-/** What to answer; undefined cuts the connection, as when an answer is lost. */
+/** The response to send. `undefined` closes the connection, which simulates a lost response. */
 export type Reply = { readonly status?: number; readonly json: object } | undefined
 
 export interface FakeMember {
@@ -73,7 +73,7 @@ export interface FakeMember {
   close(): Promise<void>
 }
 
-/** Closes when the test ends. */
+/** Starts a fake member, which closes when the test ends. */
 export async function fakeMember(
   answer: (asked: Asked) => Reply | Promise<Reply>,
 ): Promise<FakeMember> {

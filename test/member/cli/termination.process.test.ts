@@ -1,4 +1,5 @@
-// The line that a process leaves behind when it is refused, before anything was started.
+// Tests the termination message that a process writes when it refuses to start, and how the process
+// exits.
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +14,7 @@ import { freePorts } from '../../support/process-cluster.ts'
 
 const MAIN = fileURLToPath(new URL('../../../member/raftbase.js', import.meta.url))
 
-/** As an import names it. */
+/** Returns the path as a quoted import specifier. */
 function source(path: string): string {
   return JSON.stringify(new URL(path, import.meta.url).href)
 }
@@ -28,7 +29,7 @@ function run(...flags: readonly string[]) {
   return spawnSync(process.execPath, [MAIN, ...flags], { encoding: 'utf8', timeout: DEADLINE_MS })
 }
 
-test('names every problem of a configuration that is refused', () => {
+test('the termination message names every problem of a refused configuration', () => {
   const file = join(directory, 'end')
   const ended = run(`-termination-log=${file}`, '-heartbeat-interval=0', '-api-addr=nowhere')
   expect(ended.status).toBe(1)
@@ -38,7 +39,7 @@ test('names every problem of a configuration that is refused', () => {
   expect(message.detail).toContain('-api-addr')
 })
 
-test('names the address that is taken, with its details', async () => {
+test('the termination message names an address that is in use, with its details', async () => {
   const file = join(directory, 'end')
   const taken = createServer().listen(0, '127.0.0.1')
   await once(taken, 'listening')
@@ -54,7 +55,7 @@ test('names the address that is taken, with its details', async () => {
   })
 })
 
-test('that cannot be written is said in the log, and changes nothing else', () => {
+test('a termination message that cannot be written is logged, and changes nothing else', () => {
   const ended = run('-termination-log=/nonexistent/end', '-heartbeat-interval=0')
   expect(ended.status).toBe(1)
   expect(ended.stderr).toContain('termination message not written')
@@ -62,7 +63,7 @@ test('that cannot be written is said in the log, and changes nothing else', () =
   expect(ended.stderr).toContain('configuration refused')
 })
 
-test('a flush that does not return is named, and does not keep the process from ending (F26, F33)', async () => {
+test('a hung fsync is reported, and does not keep the process from ending (F26, F33)', async () => {
   const file = join(directory, 'end')
   const timing = ['-heartbeat-interval=10', '-election-timeout=50']
   const [client, peer, api] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
@@ -83,10 +84,10 @@ test('a flush that does not return is named, and does not keep the process from 
   expect(message.code).toBe('DISK_FAILED')
 })
 
-test('the end does not wait for what the pool of threads has under way, as an exit does', () => {
+test('endAtOnce does not wait for the thread pool, unlike process.exit', () => {
   const fifo = join(directory, 'fifo')
   execFileSync('mkfifo', [fifo])
-  // Nobody ever writes into it: opening it holds a thread for good.
+  // The FIFO has no writer, so opening it blocks a thread forever.
   const ending = (end: string, timeout: number) => {
     const program = `
       import { open } from 'node:fs'
@@ -100,7 +101,7 @@ test('the end does not wait for what the pool of threads has under way, as an ex
   expect(ending('endAtOnce()', DEADLINE_MS)).toBe('SIGKILL')
 })
 
-test('a process that fails, or throws what nobody caught, ends with its code, and ends while a disk hangs', () => {
+test('a process that fails or has an uncaught exception exits with its code, and ends even while a disk hangs', () => {
   const fifo = join(directory, 'fifo')
   execFileSync('mkfifo', [fifo])
   const ending = (isHung: boolean, start: string) => {
@@ -130,7 +131,7 @@ test('a process that fails, or throws what nobody caught, ends with its code, an
   expect(ends.map((start) => ending(true, start))).toEqual(['SIGKILL', 'SIGKILL', 'SIGKILL'])
 })
 
-test('collects its heap as the last thing, so that no compiler thread waits for that while the exit waits for the thread', () => {
+test('a process collects garbage last, so that its exit cannot deadlock with a compiler thread that waits for a collection', () => {
   const argv = ['--trace-gc', MAIN, '-heartbeat-interval=0']
   const { status, stdout } = spawnSync(process.execPath, argv, { encoding: 'utf8' })
   expect(status).toBe(1)

@@ -78,7 +78,7 @@ test.for([
   expect(await endOf(...line.split(' '))).toMatch(expected)
 })
 
-test('a bare path earns a warning where the environment is set up for S3', async () => {
+test('a bare path causes a warning if the environment is set up for S3', async () => {
   vi.stubEnv('AWS_ENDPOINT_URL', NOBODY)
   expect(await endOf('archive', 'status', 'bucket/a')).toMatch(/warning: .*write s3:\/\/bucket\/a/)
   expect(await endOf('archive', 'status', './bucket/a')).not.toContain('warning')
@@ -129,7 +129,7 @@ test('an undo does not run if a variable asks for a dry run', async () => {
   expect(await endOf(...argv)).toMatch(/^2 .*RAFTBASE_DRY_RUN: is not read: give -dry-run/)
 })
 
-test('neither a result nor a snapshot overwrites what is no place for it', async () => {
+test('neither a result nor a snapshot overwrites a file that is not meant for it', async () => {
   const file = await snapshotFile()
   const bytes = readFileSync(file)
   expect(await endOf('backup', 'verify', '--termination-log', file)).toMatch(/^2 .*would overwrite/)

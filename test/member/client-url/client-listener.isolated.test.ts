@@ -1,5 +1,5 @@
-// What the client URL answers over HTTP: health as etcd tells it, and where to go with everything else. What speaks HTTP/2
-// is handed over as it came.
+// Tests the HTTP endpoints of the client URL: etcd's health checks, and a pointer to the REST API
+// for all other paths. HTTP/2 connections are passed on unread.
 
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
@@ -57,18 +57,18 @@ async function serve(
   return { node, ask, errors, handedOver, port, server: service.http }
 }
 
-test('/health is as etcd has it', async () => {
+test('/health responds as in etcd', async () => {
   const { node, ask } = await serve()
   expect(await ask('/health')).toEqual([200, '{"health":"true","reason":""}'])
   node.leader = undefined
   expect(await ask('/health')).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}\n'])
   expect((await ask('/health?serializable=true'))[0]).toBe(200)
-  // Without a majority nothing else would be answered.
+  // Only a serializable read succeeds without a majority.
   expect(node.asked.at(-1)).toBe('get serializable')
   expect(await ask('/health', 'POST')).toEqual([405, 'Method Not Allowed\n'])
 })
 
-test('the redirect of an untidy path never leads to another host', async () => {
+test('the redirect of an unnormalized path never leads to another host', async () => {
   const { port } = await serve()
   const { status, headers } = await send(port, 'GET', '//\\other.example')
   expect([status, headers['location']]).toEqual([307, '/%5Cother.example'])
@@ -81,7 +81,7 @@ test('before anything is committed the version of the cluster is not decided', a
   expect(await ask('/version')).toEqual([200, versions])
 })
 
-test('a learner and a member with damaged data are alive, and not ready', async () => {
+test('a learner with corrupt data is live but not ready', async () => {
   const { node, ask } = await serve()
   const status = { ...node.status(), role: 'learner', alarms: ['CORRUPT'] } as const
   vi.spyOn(node, 'status').mockReturnValue(status)
@@ -98,7 +98,7 @@ test('a learner and a member with damaged data are alive, and not ready', async 
   expect(await ask('/health')).toEqual([503, '{"health":"false","reason":"ALARM CORRUPT"}\n'])
 })
 
-test('a read behind a probe that does not come back in time is its failure', async () => {
+test('a probe fails if its read times out', async () => {
   const { node, ask } = await serve()
   node.mode = 'stuck'
   const failure = 'etcdserver: request timed out'
@@ -117,7 +117,7 @@ test.each([
   ['begins with half of the preface of HTTP/2', 'PRI'],
   ['never ends its headers', 'GET /health HTTP/1.1\r\nHost: a\r\nX: '],
   ['never ends its body', 'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{'],
-])('a client that %s is cut off, however steadily it dribbles', async (_, opening) => {
+])('a client that %s is cut off, however steadily it trickles data', async (_, opening) => {
   const handler = { needsMessage: true, message() {}, halfClosed() {}, ready() {}, closed() {} }
   const { port, errors } = await serve(() => handler, { requestTimeoutMs: 200 })
   const client = new RawClient(port).send(opening)
@@ -141,12 +141,12 @@ test.each([
     400,
   ],
   ['no HTTP at all', 'hello\r\n\r\n', 400],
-])('%s is refused and cut', async (_, text, status) => {
+])('%s is refused, and the connection is closed', async (_, text, status) => {
   const { port } = await serve()
   expect(await new RawClient(port).send(text).untilClosed()).toContain(`HTTP/1.1 ${status} `)
 })
 
-test('JSON without an end is refused before it takes more memory than a request may', async () => {
+test('endless JSON is refused before it exceeds the memory limit of a request', async () => {
   const handler = { needsMessage: true, message() {}, halfClosed() {}, ready() {}, closed() {} }
   const { port } = await serve(() => handler)
   const head = 'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n'
@@ -154,25 +154,25 @@ test('JSON without an end is refused before it takes more memory than a request 
   expect(await client.untilReceived(/bytes of JSON/)).toContain('HTTP/1.1 429 ')
 })
 
-/** As a browser sends what a page at b.c wants. */
+/** Sends a POST as a browser does for a page at b.c. */
 function postFromPage(port: number): Promise<string> {
   const head =
     'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nOrigin: http://b.c\r\nContent-Length: 0\r\n\r\n'
   return new RawClient(port).send(head).untilReceived(/\r\n\r\n/)
 }
 
-test('pages are turned away unless they are invited, and one that is invited may write', async () => {
+test('a cross-origin request is refused unless CORS allows its origin, which may then write', async () => {
   const { port: closed } = await serve()
   const pages = new Pages({ corsOrigins: ['*'], hostWhitelist: ['*'], advertiseClientUrls: [] })
   const { port: open } = await serve((call) => raise(call.path), { pages })
   expect(await postFromPage(closed)).toMatch(/^HTTP\/1.1 403 /)
-  // It gets as far as the service, which is none here.
+  // The request reaches the service, which is a stub that throws.
   const answer = await postFromPage(open)
   expect(answer).toMatch(/^HTTP\/1.1 500 /)
   expect(answer.toLowerCase()).toContain('access-control-allow-origin: *')
 })
 
-test('everything else is told where the REST API is, whatever stands on the request line', async () => {
+test('every other path gets a 404 that points to the REST API', async () => {
   const { ask, errors } = await serve()
   const problem = expect.stringContaining('http://10.0.0.7:8080')
   for (const path of ['/etcdserverpb.KV/Range', '/v2/keys/a', '/v3alpha/kv/range']) {
@@ -184,33 +184,33 @@ test('everything else is told where the REST API is, whatever stands on the requ
   expect(errors).toEqual([])
 })
 
-test('/version names the etcd whose clients are served', async () => {
+test('/version reports the etcd version that the API is compatible with', async () => {
   const { ask } = await serve()
   const versions = '{"etcdserver":"3.7.0","etcdcluster":"3.7.0","storage":"3.7.0"}'
   expect(await ask('/version')).toEqual([200, versions])
   expect(await ask('/version', 'POST')).toEqual([405, 'Method Not Allowed\n'])
 })
 
-test('what the JSON gateway does not have is refused as etcd refuses it', async () => {
+test('the JSON gateway refuses unknown paths and methods as etcd does', async () => {
   const { ask } = await serve()
   expect(await ask('/v3/kv/nothing', 'POST')).toEqual([404, '{"code":5,"message":"Not Found"}'])
   expect(await ask('/v3/kv/range')).toEqual([501, '{"code":12,"message":"Method Not Allowed"}'])
 })
 
-test('a bug behind a request for the JSON gateway is a 500 and a line', async () => {
+test('a bug in a JSON gateway handler returns 500 and is logged', async () => {
   const { ask, errors } = await serve()
   expect((await ask('/v3/kv/range', 'POST'))[0]).toBe(500)
   expect(errors).toHaveLength(1)
 })
 
-test('a bug behind /health is a 500 and a line', async () => {
+test('a bug in /health returns 500 and is logged', async () => {
   const { node, ask, errors } = await serve()
   node.mode = 'broken'
   expect((await ask('/health'))[0]).toBe(500)
   expect(errors).toHaveLength(1)
 })
 
-test('a connection that speaks HTTP/2 is handed over with its first word still to be read', async () => {
+test('an HTTP/2 connection is passed on with its preface still unread', async () => {
   const { port, handedOver } = await serve()
   const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'
   const client = new RawClient(port).send(preface.slice(0, 2))
@@ -231,7 +231,7 @@ test.each([
   ['/v3/watch', 'a watch may be silent for as long as it likes', 0],
 ])('%s: %s', async (path, _, timeoutMs) => {
   const handler = { needsMessage: false, halfClosed() {}, ready() {}, closed() {} }
-  // More than any buffer on the way takes.
+  // This is larger than all the buffers between the server and the client.
   const value = new Uint8Array(32 * 1024 * 1024)
   const kv = { key: value.subarray(0, 1), value, lease: 0n }
   const kvs = [{ ...kv, createRevision: 1, modRevision: 1, version: 1 }]
@@ -255,7 +255,7 @@ test.each([
   client.socket.destroy()
 })
 
-/** Answers some calls, and fails in any case. */
+/** Completes Put calls, and then throws for every call. */
 const faulty: Accept = (call) => {
   if (call.path.endsWith('Put')) call.end(OK)
   return raise('a bug')
@@ -279,7 +279,7 @@ async function overHttp2(
       idleChecksMax: 2,
     }
     const log = { error() {}, debug() {} }
-    // The answers are those behind a TLS handshake.
+    // The server responds as it would after a TLS handshake.
     Object.assign(socket, { encrypted: true })
     void new Connection(socket, { accept, servePlain, limits, log, onClose() {} })
   }
@@ -300,7 +300,7 @@ describe.each<[string, Kind]>([
   ['Node.js', NodeConnection],
   ['raftbase', OwnConnection],
 ])('on HTTP/2 of %s', (_, kind) => {
-  test('a bug behind a request over HTTP/2 ends that request alone, also once it was answered', async () => {
+  test('a bug in a request over HTTP/2 ends only that request, even after its response', async () => {
     const { session, errors } = await overHttp2(kind, faulty)
     const statusOf = async (path: string): Promise<unknown> => {
       const stream = session.request({ ':method': 'POST', ':path': path })
@@ -315,7 +315,7 @@ describe.each<[string, Kind]>([
     expect(await statusOf('/v3/kv/range')).toBe(500)
   })
 
-  test('over HTTP/2 a request that stops half-way is cut, and a whole one waits on for its answer (X3)', async () => {
+  test('over HTTP/2 an incomplete request is cut off, while a complete one keeps waiting for its response (X3)', async () => {
     const calls: Call[] = []
     const { session } = await overHttp2(
       kind,
@@ -335,7 +335,7 @@ describe.each<[string, Kind]>([
   })
 
   test.each(['request', 'connection'])(
-    'a client that ends its %s of HTTP/2 in the middle of JSON is no failure',
+    'a client that ends its HTTP/2 %s in the middle of JSON causes no error',
     async (what) => {
       const closed = Promise.withResolvers<void>()
       const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {} }
@@ -349,13 +349,14 @@ describe.each<[string, Kind]>([
       await new Promise((resolve) => void session.ping(resolve))
       if (what === 'request') half.destroy()
       else session.destroy()
-      // What is thrown on the way reaches nobody, and fails the run as it would end a member.
+      // An exception here would be uncaught. It would fail the test run, just as it would end a
+      // member.
       await closed.promise
       expect(errors).toEqual([])
     },
   )
 
-  test('a long answer reaches a slow reader whole, and the answer to HEAD has no body', async () => {
+  test('a large response reaches a slow reader intact, and the response to HEAD has no body', async () => {
     const metrics = { render: async () => 'a_total 1\n'.repeat(200_000) }
     const { session } = await overHttp2(kind, UNASKED, 10_000, { metrics })
     const bodyOf = async (method: string): Promise<string> => {

@@ -1,5 +1,5 @@
-// What a connection to the client URL becomes: HTTP/2 is handed over free of the bounds of HTTP/1.1, and a stream of JSON waits for
-// its reader.
+// Tests connections to the client URL. HTTP/2 connections are passed on without the timeouts of
+// HTTP/1.1, and a JSON stream waits for its reader.
 
 import { Socket } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -49,7 +49,7 @@ const NOBODY: Accept = () => ({
   closed() {},
 })
 
-test('a connection of HTTP/2 may be silent for ever, ends with its client, and is cut at a stop', async () => {
+test('an HTTP/2 connection may idle forever, ends with its client, and is destroyed at a stop', async () => {
   const { listener, handedOver, port } = await serve(NOBODY)
   const clients = [1, 2].map(() =>
     new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'),
@@ -66,7 +66,7 @@ test('a connection of HTTP/2 may be silent for ever, ends with its client, and i
   expect(left.destroyed).toBe(true)
 })
 
-test('the system finds out when a client of HTTP/2 is gone without a word (X3)', async () => {
+test('TCP keep-alive detects an HTTP/2 client that has vanished (X3)', async () => {
   const keptAlive = vi.spyOn(Socket.prototype, 'setKeepAlive')
   onTestFinished(() => keptAlive.mockRestore())
   const { handedOver, port } = await serve(NOBODY)
@@ -75,12 +75,12 @@ test('the system finds out when a client of HTTP/2 is gone without a word (X3)',
   expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
 })
 
-test('a slow probe is no idle connection', async () => {
+test('a slow probe does not count as an idle connection', async () => {
   const { server } = await serve(NOBODY, { healthTimeoutMs: 250_000 })
   expect(server.timeout).toBe(500_000)
 })
 
-test('a message that is small enough is taken, though it is longer as JSON, in parts', async () => {
+test('a message within the size limit is accepted even if its JSON is longer and arrives in parts', async () => {
   const lengths: number[] = []
   const { port } = await serve((call) => ({
     ...NOBODY(call),
@@ -97,7 +97,7 @@ test('a message that is small enough is taken, though it is longer as JSON, in p
   expect(lengths).toEqual([903])
 })
 
-test('a watch as JSON stops for a client that does not read, and has the metadata of gRPC', async () => {
+test('a JSON watch pauses for a client that does not read, and receives gRPC metadata', async () => {
   let call: Call | undefined
   let [isPaused, ends] = [false, 0]
   const { port } = await serve((begun) => {
@@ -119,7 +119,7 @@ test('a watch as JSON stops for a client that does not read, and has the metadat
   client.send(`${head}Content-Length: 2\r\n\r\n{}`)
   await eventually(() => isPaused)
   expect(call!.header('hasleader')).toBe('true')
-  // The system finds out when a client is gone without a word.
+  // TCP keep-alive detects a client that has vanished.
   expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
   client.socket.resume()
   expect(await client.untilReceived(/\r\n0\r\n\r\n$/)).toContain('{"result":{}}\n')
@@ -128,7 +128,7 @@ test('a watch as JSON stops for a client that does not read, and has the metadat
   expect(call!.send(new Uint8Array(5))).toBe(true)
 })
 
-test('a client that does not read a long answer has as long as for a short one', async () => {
+test('a client has the same time to read a large response as a small one', async () => {
   const { server, port } = await serve((call) => ({
     ...NOBODY(call),
     message: () => void call.sendPiece!(new Uint8Array(5)),
@@ -141,7 +141,7 @@ test('a client that does not read a long answer has as long as for a short one',
   expect(socket!.timeout).toBe(60_000)
 })
 
-test('a list of names takes them however they are written, and invited pages are told apart by caches', async () => {
+test('allowed hosts match in any spelling, and CORS responses vary by origin', async () => {
   const pages = new Pages({
     ...PAGES,
     corsOrigins: ['http://page.example'],

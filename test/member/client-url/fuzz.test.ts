@@ -1,5 +1,5 @@
-// Requests for etcd's services that are damaged on their way, as protobuf and as JSON over HTTP: each is read, or refused with a
-// code that blames the client, and nothing of them stays.
+// Fuzzes etcd's services with corrupted requests, as protobuf and as JSON over HTTP. Each is
+// decoded or refused as a client error, and leaks nothing.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -36,28 +36,31 @@ const DECODERS = Object.entries({
 )
 
 describe('protobuf', () => {
-  test.each(DECODERS)('$type is read or malformed, whatever became of it', ({ type, decode }) => {
-    const prng = new SeededPrng(SEED)
-    let read = 0
-    for (let round = 0; round < 500; round++) {
-      const bytes = fromJson(type, JSON.stringify(randomMessage(prng, type, 3)))
-      const sent = bytes.slice(0, prng.next(3) === 0 ? prng.next(bytes.length + 1) : bytes.length)
-      for (let flips = prng.next(4); flips > 0 && sent.length > 0; flips--) {
-        sent[prng.next(sent.length)]! ^= 1 << prng.next(8)
+  test.each(DECODERS)(
+    'a corrupted $type is decoded or reported as malformed',
+    ({ type, decode }) => {
+      const prng = new SeededPrng(SEED)
+      let read = 0
+      for (let round = 0; round < 500; round++) {
+        const bytes = fromJson(type, JSON.stringify(randomMessage(prng, type, 3)))
+        const sent = bytes.slice(0, prng.next(3) === 0 ? prng.next(bytes.length + 1) : bytes.length)
+        for (let flips = prng.next(4); flips > 0 && sent.length > 0; flips--) {
+          sent[prng.next(sent.length)]! ^= 1 << prng.next(8)
+        }
+        try {
+          decode(sent)
+          read++
+        } catch (error) {
+          if (!isMalformed(error)) throw error
+        }
       }
-      try {
-        decode(sent)
-        read++
-      } catch (error) {
-        if (!isMalformed(error)) throw error
-      }
-    }
-    // Close enough to what clients send that some of it means something.
-    expect(read).toBeGreaterThan(50)
-  })
+      // The input is close enough to real requests that some of it decodes.
+      expect(read).toBeGreaterThan(50)
+    },
+  )
 })
 
-test('JSON over HTTP is answered or refused as wrong, however it is damaged and cut', async () => {
+test('JSON over HTTP succeeds or gets a client error, however it is corrupted and split', async () => {
   const prng = new SeededPrng(SEED)
   const errors: unknown[] = []
   const open = new Set<Call>()

@@ -1,4 +1,4 @@
-// A call as JSON whose client reads slowly, or stops half-way.
+// Tests JSON calls whose client reads slowly or stops midway.
 
 import { PassThrough, Writable } from 'node:stream'
 import { expect, test } from 'vitest'
@@ -7,7 +7,7 @@ import { fromJson, toJson } from '../../../member/src/client-url/json-messages.t
 import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 
-test('a reader that falls behind again and again is told each time that it may go on', () => {
+test('the handler is notified each time a slow reader catches up', () => {
   const [body, answer] = [new PassThrough(), new PassThrough()]
   let readyCount = 0
   serveJson(
@@ -30,7 +30,7 @@ test('a reader that falls behind again and again is told each time that it may g
   expect(readyCount).toBe(3)
 })
 
-test('half objects share one budget, and give it back however their calls end (X3, X5)', () => {
+test('partial objects share one budget, and release it however their calls end (X3, X5)', () => {
   const handler = { needsMessage: false, message() {}, halfClosed() {}, ready() {}, closed() {} }
   const options = {
     accept: () => handler,
@@ -55,7 +55,7 @@ test('half objects share one budget, and give it back however their calls end (X
   first.body.emit('data', Buffer.from('}'))
   const second = begin(10_000)
   second.answer.emit('close')
-  // A small one is taken although the budget is full.
+  // A small request is accepted although the budget is full.
   const taken = [first, second, begin(10_000), begin(100)]
   expect(taken.flatMap(({ statuses }) => statuses)).toEqual([])
 })

@@ -1,4 +1,4 @@
-// How a call as JSON ends once its answer has begun, and what probes say when their options meet.
+// Tests how a JSON call ends once its response has begun, and how the options of probes combine.
 
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
@@ -32,14 +32,14 @@ function begin(path: string) {
   return { body, answer, heard, statuses, call: calls[0]! }
 }
 
-test('a long answer that fails breaks off, and is never taken for whole', () => {
+test('a large response that fails is aborted, so it never looks complete', () => {
   const { answer, call } = begin('/v3/kv/range')
   call.sendPiece!(new Uint8Array(5))
   call.end(NO_LEADER)
   expect([answer.destroyed, answer.writableEnded]).toEqual([true, false])
 })
 
-test('a stream that fails says so on a line of its own', async () => {
+test('a stream that fails reports the error on a line of its own', async () => {
   const { answer, call, statuses } = begin('/v3/watch')
   call.send(new Uint8Array(5))
   call.end(NO_LEADER)
@@ -47,7 +47,7 @@ test('a stream that fails says so on a line of its own', async () => {
   expect([statuses, (await answer.toArray()).join('')]).toEqual([[200], lines])
 })
 
-test('a stream takes requests that are together far longer than one may be', () => {
+test('a stream accepts requests whose total size far exceeds the limit for one', () => {
   const { body, heard, statuses } = begin('/v3/lease/keepalive')
   for (let i = 0; i < 500; i++)
     for (const part of ['{"ID"', ':7}\n']) body.emit('data', Buffer.from(part))
@@ -62,7 +62,7 @@ test.each([
   ['/health', 'exclude=CORRUPT&exclude=NOSPACE&serializable=true', '"true"'],
   ['/readyz', 'exclude=data_corruption', '[-]linearizable_read'],
   ['/readyz', 'exclude=data_corruption&exclude=linearizable_read', 'ok'],
-])('with both alarms and no reads confirmed, %s?%s says %s', async (path, query, said) => {
+])('with both alarms and no reads confirmed, %s?%s reports %s', async (path, query, said) => {
   const node = new MemoryMemberNode()
   const status = node.status()
   node.status = () => ({ ...status, alarms: ['NOSPACE', 'CORRUPT'] })

@@ -1,4 +1,4 @@
-// Answers as JSON announce their length in bytes: a client reads no more than that.
+// JSON responses must declare their length in bytes, because a client reads no more than that.
 
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
@@ -26,15 +26,18 @@ function serve(exchange: Exchange): void {
 test.each<[string, (exchange: Exchange) => void]>([
   ['that is no JSON', serve],
   ['that nothing serves', (exchange) => respondWithError(exchange, status('notFound', TEXT))],
-])('the answer to a request %s is whole with letters beyond ASCII', async (_what, answerTo) => {
-  const [body, answer] = [new PassThrough(), new PassThrough()]
-  const lengths: number[] = []
-  const begin: Exchange['begin'] = (_status, headers) => {
-    lengths.push(Number(headers['content-length']))
-  }
-  answerTo({ headers: {}, body, answer, begin })
-  body.end(`{"${TEXT}" 1}`)
-  const sent = await buffer(answer)
-  expect(sent.toString()).toContain(TEXT)
-  expect(lengths).toEqual([sent.length])
-})
+])(
+  'the response to a request %s has the right length with non-ASCII characters',
+  async (_what, answerTo) => {
+    const [body, answer] = [new PassThrough(), new PassThrough()]
+    const lengths: number[] = []
+    const begin: Exchange['begin'] = (_status, headers) => {
+      lengths.push(Number(headers['content-length']))
+    }
+    answerTo({ headers: {}, body, answer, begin })
+    body.end(`{"${TEXT}" 1}`)
+    const sent = await buffer(answer)
+    expect(sent.toString()).toContain(TEXT)
+    expect(lengths).toEqual([sent.length])
+  },
+)

@@ -1,4 +1,5 @@
-// Messages as JSON: what protobuf's rules say, both ways, and a refusal that names the field for everything else.
+// Tests protobuf's JSON mapping in both directions. Invalid input is refused with the name of the
+// field.
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -18,7 +19,7 @@ import { randomMessage } from '../../support/random-message.ts'
 const PUT = 'etcdserverpb.PutRequest'
 const GRANT = 'etcdserverpb.LeaseGrantRequest'
 
-test('zeros are left out, numbers of 64 bits are text, bytes are base64', () => {
+test('zero values are omitted, 64-bit numbers are strings, and bytes are base64', () => {
   const kv = { key: Buffer.from('foo'), value: Buffer.alloc(0), lease: -1n }
   const kvs = [{ ...kv, createRevision: 2, modRevision: 2, version: 1 }]
   const bytes = encodeRangeResponse(newRangeResponse({ kvs, count: 1 }))
@@ -28,11 +29,11 @@ test('zeros are left out, numbers of 64 bits are text, bytes are base64', () => 
   expect(toJson('etcdserverpb.RangeResponse', new Uint8Array(0))).toBe('{}')
 })
 
-test('a million line ends before a wrong digit are refused without backtracking for hours', () => {
+test('a million newlines before an invalid base64 digit are refused without catastrophic backtracking', () => {
   expect(() => fromJson(PUT, JSON.stringify({ key: `${'\n'.repeat(1e6)}!` }))).toThrow('key')
 })
 
-describe('what is read', () => {
+describe('JSON input', () => {
   test.each([
     ['etcd names', '{"key":"Zm9v","prev_kv":true}'],
     ['camel case', '{"key":"Zm9v","prevKv":true}'],
@@ -45,8 +46,9 @@ describe('what is read', () => {
     expect(put).toMatchObject({ key: new Uint8Array(Buffer.from('foo')), prevKv: true })
   })
 
-  test('may have numbers of 64 bits as numbers, and loses none of their digits', () => {
-    // The first one that JavaScript has no number for, and one as long as they get.
+  test('may have 64-bit integers as numbers, and loses none of their digits', () => {
+    // These are the first integer that a JavaScript number cannot represent, and one of maximum
+    // length.
     for (const id of [2n ** 53n + 1n, 7587848390295162372n]) {
       for (const text of [`${id}`, `"${id}"`]) {
         const grant = decodeLeaseGrantRequest(fromJson(GRANT, `{"ID":${text},"TTL":60}`))
@@ -55,7 +57,7 @@ describe('what is read', () => {
     }
   })
 
-  test('may have enums by name and by number, and a choice that is zero', () => {
+  test('may have enums by name or by number, and a oneof whose value is zero', () => {
     const [byName, byNumber] = ['"GREATER"', '1'].map((result) =>
       decodeTxnRequest(
         fromJson(
@@ -101,12 +103,12 @@ test.each([
   expect(() => fromJson(type, text)).toThrow(message)
 })
 
-test('a comma behind the last field is read as it was meant', () => {
+test('a trailing comma after the last field is accepted', () => {
   const whole = fromJson(PUT, '{"key":"YQ==","value":"Yg=="}')
   expect(fromJson(PUT, '{"key":"YQ==","value":"Yg==",}')).toEqual(whole)
 })
 
-test('what is long and no JSON is refused before anybody reads it letter by letter', () => {
+test('long invalid JSON is refused without a character-by-character scan', () => {
   const text = `{${'"a":1,'.repeat(20_000)}}`
   expect(() => fromJson(PUT, text)).toThrow(/^the request is not JSON$/)
 })
@@ -115,12 +117,12 @@ function deep(levels: number): string {
   return `${'{"success":[{"request_txn":'.repeat(levels)}{}${'}]}'.repeat(levels)}`
 }
 
-test('nesting without end is refused', () => {
+test('excessive nesting is refused', () => {
   expect(() => fromJson('etcdserverpb.TxnRequest', deep(1000))).toThrow('nested too deep')
   expect(() => fromJson('etcdserverpb.TxnRequest', deep(100_000))).toThrow('nested too deep')
 })
 
-test('JSON of any message comes back as the same JSON, and damaged JSON is read or refused (random)', () => {
+test('the JSON of any message round-trips, and corrupted JSON is parsed or refused (random)', () => {
   const prng = new SeededPrng(7)
   const types = Object.keys(MESSAGES)
   let refused = 0
@@ -142,7 +144,7 @@ test('JSON of any message comes back as the same JSON, and damaged JSON is read 
   expect(refused).toBeGreaterThan(1000)
 })
 
-describe('a body is cut into its objects', () => {
+describe('a body is split into its objects', () => {
   const text = ' {"a":"}{\\"}"}\n{"b":[{},{"c":1}]}{} '
 
   test('however it arrives', () => {
@@ -157,7 +159,7 @@ describe('a body is cut into its objects', () => {
     }
   })
 
-  test('what is none is left for the parser to refuse, and nothing grows without end', () => {
+  test('with non-objects left for the parser to refuse, and a bounded buffer', () => {
     const stream = new JsonStream(10)
     expect(stream.push(Buffer.from('}null'))).toEqual(['}'])
     expect(stream.rest()).toBe('null')

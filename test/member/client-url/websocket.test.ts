@@ -1,4 +1,5 @@
-// Who may open a WebSocket on the gateway, and what an open one may hold.
+// Tests which clients may open a WebSocket on the gateway, and how much memory an open one may
+// hold.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -121,7 +122,7 @@ test.each([
   await released()
 })
 
-test('an unread answer counts against the budget, and arrives as one message', async () => {
+test('an unread response counts against the budget, and arrives as one message', async () => {
   const { open, budget, calls } = await serve()
   const socket = await open()
   const cancelReason = '€'.repeat(100_000)

@@ -1,4 +1,5 @@
-// The last value that each setting takes, and the first that it does not; and what a setting leads to where another is left out.
+// Tests the boundary values of each setting, and the defaults that one setting derives from
+// another.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -57,18 +58,18 @@ test.each<[string, string, string]>([
   ['watch-progress-notify-interval', '100ms', '99ms'],
   ['watch-progress-notify-interval', '24h', '24h1ms'],
   ['self-signed-cert-validity', '100', '101'],
-])('-%s takes a value at its edge, and none beyond (%#)', (name, last, beyond) => {
+])('-%s accepts its boundary value and refuses the next (%#)', (name, last, beyond) => {
   expect(load([`-${name}=${last}`]).kind).toBe('config')
   const refused = load([`-${name}=${beyond}`])
   expect(refused.kind === 'refused' && refused.problems.length).toBe(1)
 })
 
-test('a member alone is its own first cluster, under the URLs that it tells others', () => {
+test('a single member is its own initial cluster, with its advertised URLs', () => {
   const { initialCluster } = accept('-name=a', '-advertise-peer-url=http://a.example:2380')
   expect(initialCluster).toEqual([{ name: 'a', peerUrls: ['http://a.example:2380'] }])
 })
 
-test('the API is advertised where it listens, or as clients know the member where that is everywhere', () => {
+test('the API advertises its listen address, or the advertised client host if it listens on all addresses', () => {
   const known = '-advertise-client-url=http://a.example:2379'
   expect(accept(known, '-api-addr=10.0.0.7:81').advertiseApiUrls).toEqual(['http://10.0.0.7:81'])
   expect(accept(known, '-api-addr=:81').advertiseApiUrls).toEqual(['http://a.example:81'])
@@ -77,14 +78,14 @@ test('the API is advertised where it listens, or as clients know the member wher
   ])
 })
 
-test('where a refusal is to be left is known, whatever else is refused', () => {
+test('the path of the termination log is known even if other settings are refused', () => {
   expect(load(['-termination-log=t/log', '-name=..'])).toMatchObject({
     kind: 'refused',
     terminationLog: join(folder, 't/log'),
   })
 })
 
-test('each file and name of TLS is for what its setting says', () => {
+test('each TLS file and name is assigned to the role that its setting names', () => {
   const ca = authority()
   const { certificate, key } = leaf(ca)
   const crl = revocationList(ca, [])

@@ -1,4 +1,5 @@
-// What a member's configuration accepts, what it makes of it, and how it says no. Texts that etcd has are etcd's.
+// Tests what a member's configuration accepts, what it derives, and how it reports errors. Where
+// etcd has an error message, the same text is used.
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -38,7 +39,7 @@ function refuse(argv: readonly string[], given: Given = {}): string[] {
 
 const CLUSTER = 'n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382,n3=http://127.0.0.1:2384'
 
-test('all flags unset are one member on the addresses of the example (design 4)', () => {
+test('the defaults are a single member on the addresses of the example (design 4)', () => {
   const pings = { intervalMs: 7_200_000, timeoutMs: 20_000, spacingMs: 0 }
   expect(accept([])).toEqual({
     name: 'n1',
@@ -90,7 +91,7 @@ test('all flags unset are one member on the addresses of the example (design 4)'
 
 const keeping = (retentionRevisions: number) => ({ mode: 'revision', retentionRevisions })
 
-test('a retention means what the mode counts, in etcd’s words', () => {
+test('the retention is in the unit of the compaction mode, and errors use etcd’s wording', () => {
   const revisions = ['-auto-compaction-mode=revision', '-auto-compaction-retention']
   expect(accept([...revisions, '1000']).autoCompaction).toEqual(keeping(1000))
   expect(accept(['-auto-compaction-mode=revision']).autoCompaction).toEqual(keeping(0))
@@ -113,7 +114,7 @@ test('a membership file takes the place of the initial cluster, and both togethe
   }
 })
 
-test('the probes have listeners of their own when they are asked for, on ports of their own', () => {
+test('the probes get their own listeners on request, on separate ports', () => {
   const argv = ['-listen-metrics-urls', 'http://127.0.0.1:9090,http://[::1]:9090']
   expect(accept(argv).listenMetrics.map(({ url }) => url)).toEqual([
     'http://127.0.0.1:9090',
@@ -274,7 +275,7 @@ describe('values are read as people write them', () => {
     ['-client-url=127.0.0.1:1', 'has no scheme: write http://127.0.0.1:1, or https://'],
     ['-client-url=http://::1:1', 'has an IPv6 address without brackets'],
     ['-election-timeout=1.5', 'has no unit: write 1.5s for seconds or 1.5ms'],
-  ])('%s is no directory or URL by that name: it is refused with what to write', (flag, reason) => {
+  ])('%s is not taken literally, but refused with a correction', (flag, reason) => {
     expect(refuse([flag]).join('\n')).toContain(reason)
   })
 
@@ -392,32 +393,32 @@ describe('a value is refused with the field, the reason, what was given and what
 
 const problem = (argv: readonly string[]) => refuse(argv).map((text) => text.split(' (given')[0])
 
-describe('an initial cluster that cannot be meant is refused with what differs', () => {
-  test('own name missing', () => {
+describe('an inconsistent initial cluster is refused', () => {
+  test("if the member's own name is missing", () => {
     expect(problem(['-name=n4', `-initial-cluster=${CLUSTER}`])).toEqual([
       '-initial-cluster: couldn\'t find local name "n4" in the initial cluster configuration, which has n1, n2, n3: -name has to be one of them',
     ])
   })
 
-  test('a name twice', () => {
+  test('if a name appears twice', () => {
     expect(problem(['-initial-cluster=n1=http://127.0.0.1:2380,n1=http://127.0.0.1:2382'])).toEqual(
       ['-initial-cluster: error setting up initial cluster: the name n1 appears twice'],
     )
   })
 
-  test('a URL twice, however it is spelled', () => {
+  test('if a URL appears twice, however it is spelled', () => {
     expect(problem(['-initial-cluster=n1=http://A:2380,n2=http://a:2380/'])).toEqual([
       '-initial-cluster: initial cluster n1=http://A:2380,n2=http://a:2380/ has duplicate url http://a:2380, of n1 and of n2',
     ])
   })
 
-  test('another URL than the one advertised', () => {
+  test("if the member's URL differs from the advertised one", () => {
     expect(problem(['-advertise-peer-url=http://a:1', '-initial-cluster=n1=http://b:1'])).toEqual([
       '-advertise-peer-url: --initial-cluster has n1=http://b:1 but missing from --initial-advertise-peer-urls=http://a:1: both have to be the same',
     ])
   })
 
-  test('another URL than the one listened on, which is what is advertised', () => {
+  test("if the member's URL differs from the listen URL, which is advertised by default", () => {
     const argv = ['-peer-url', 'http://127.0.0.1:1', '-initial-cluster', CLUSTER]
     expect(refuse(argv)[0]).toContain(
       '-advertise-peer-url: --initial-cluster has n1=http://127.0.0.1:2380 but missing from --initial-advertise-peer-urls=http://127.0.0.1:1 (-peer-url, as nothing else is advertised): both have to be the same',
@@ -466,7 +467,7 @@ test('every problem is reported together, under the name its user wrote', () => 
   ])
 })
 
-test('variables that Kubernetes adds for services are nobody’s mistake', () => {
+test('the variables that Kubernetes adds for services cause no warning', () => {
   const environment = {
     RAFTBASE_SERVICE_HOST: '10.0.0.1',
     RAFTBASE_PEER_PORT: 'tcp://10.0.0.1:2380',
@@ -487,7 +488,7 @@ describe('a data directory', () => {
     )
   })
 
-  test('below a file is left to whoever opens it', () => {
+  test('below a file is accepted here and checked when it is opened', () => {
     writeFileSync(join(directory, 'parent'), '')
     expect(accept(['-data-dir=parent/n1'], { workingDirectory: directory }).dataDir).toBe(
       join(directory, 'parent/n1'),

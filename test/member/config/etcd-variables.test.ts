@@ -1,9 +1,9 @@
-// What becomes of the variables that a unit for etcd sets.
+// Tests how a member treats the ETCD_ variables of an etcd systemd unit.
 
 import { expect, test } from 'vitest'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 
-test('a variable of etcd earns a warning with the name that it has here, unless the setting is given', () => {
+test('an etcd variable causes a warning with its raftbase name, unless that setting is given', () => {
   const environment = {
     ETCD_NAME: 'n2',
     ETCD_DATA_DIR: '/var/lib/etcd',

@@ -1,4 +1,5 @@
-// What the settings for clients refuse, and what becomes of a file that is in the way of a Unix socket.
+// Tests which values the client-facing settings refuse, and what happens to a file at the path of a
+// Unix socket.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -67,7 +68,7 @@ test.each([
   expect(problemsOf(flags)).toEqual([])
 })
 
-test('a Unix socket takes the place of no file, and of no socket that is listened on', async () => {
+test('a Unix socket replaces neither a file nor a socket that is in use', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-socket-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const options = { field: 'client-url', log: { info() {}, warn() {} } }

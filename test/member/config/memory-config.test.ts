@@ -1,4 +1,4 @@
-// The defaults that follow the memory limit.
+// Tests the defaults that depend on the memory limit.
 
 import { expect, test } from 'vitest'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'

@@ -1,10 +1,10 @@
-// The names of settings, and values that are lists of pages and of hosts.
+// Tests the names of settings, and the parsing of lists of origins and hosts.
 
 import { expect, test } from 'vitest'
 import { parseHosts, parseOrigins } from '../../../member/src/config/setting-values.ts'
 import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../../../member/src/config/settings.ts'
 
-test('pages are kept as browsers write them, and hosts in lower case', () => {
+test('origins are normalized as browsers send them, and hosts to lower case', () => {
   expect(parseOrigins('HTTP://Page.example:80/, https://b.example:8443')).toEqual({
     ok: true,
     value: ['http://page.example', 'https://b.example:8443'],
@@ -23,7 +23,7 @@ test.each([
   [parseOrigins, 'file:///a'],
   [parseHosts, 'http://a.example'],
   [parseHosts, 'a b'],
-])('what is neither is refused by name: %s %s', (parse, part) => {
+])('an invalid list item is refused by name: %s %s', (parse, part) => {
   const reason = `has a part that is none of these: "${part}"`
   expect(parse(`${parse === parseHosts ? 'a' : 'http://a'},${part}`)).toEqual({ ok: false, reason })
 })

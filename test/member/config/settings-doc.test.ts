@@ -8,7 +8,10 @@ const PATH = new URL('../../../docs/configuration.md', import.meta.url)
 const SETTINGS: readonly Setting[] = MEMBER_SETTINGS
 const TABLE = /(?<=\| Flag and aliases .*\n\| --- .*\n)(\|.*\n)+/
 
-/** What another setting above accepts too, in words too long to say twice, is said by its name. */
+/**
+ * An `accepted` text longer than this is not repeated. The row refers to the earlier setting that
+ * has the same text.
+ */
 const REPEATED_FROM = 40
 
 function row(setting: Setting, position: number): string {
@@ -35,7 +38,7 @@ test('the table of docs/configuration.md is the table of settings', () => {
   expect(readFileSync(PATH, 'utf8').match(TABLE)?.[0]).toBe(table)
 })
 
-test('docs/configuration.md names the settings that change at once', () => {
+test('docs/configuration.md names the settings that take effect immediately', () => {
   const sentence =
     /^\* These settings take effect immediately: (.*?)\.\s/ms.exec(
       readFileSync(PATH, 'utf8'),

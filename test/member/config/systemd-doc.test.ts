@@ -1,4 +1,5 @@
-// The unit of docs/systemd.md works as it stands: its files exist, and a member takes the settings beside it.
+// Checks that the unit in docs/systemd.md works as written: its files exist, and a member accepts
+// its settings.
 
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -10,7 +11,7 @@ const text = readFileSync(new URL('docs/systemd.md', ROOT), 'utf8')
 const block = (language: string) =>
   new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 's').exec(text)![1]!
 
-/** Of lines NAME=VALUE. */
+/** Parses lines of the form NAME=VALUE. */
 function assignments(lines: readonly string[]): Record<string, string> {
   const pairs = lines.map((line) => /^(\w+)=(.*)$/.exec(line)).filter((match) => match !== null)
   return Object.fromEntries(pairs.map(([, name, value]) => [name, value]))

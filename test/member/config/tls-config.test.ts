@@ -1,4 +1,4 @@
-// What the TLS settings accept, and how they say no.
+// Tests what the TLS settings accept, and how they report errors.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -45,7 +45,7 @@ const PEER = ['-peer-cert-file=a.crt', '-peer-key-file=a.key', '-peer-trusted-ca
 const PEER_URL = '-peer-url=https://127.0.0.1:2380'
 const CLIENT_URL = '-client-url=https://127.0.0.1:2379'
 
-test('certificates make https URLs, and the REST API is advertised with it', () => {
+test('certificates enable https URLs, and the REST API is advertised with https', () => {
   const config = accept([...CLIENT, ...PEER, PEER_URL, CLIENT_URL])
   expect(config.listenPeer[0]).toMatchObject({ isSecure: true, url: 'https://127.0.0.1:2380' })
   expect(config.advertisePeerUrls).toEqual(['https://127.0.0.1:2380'])
@@ -57,13 +57,13 @@ test('certificates make https URLs, and the REST API is advertised with it', () 
   expect(config.tls.peer).toMatchObject({ requiresCertificate: true, isSelfSigned: false })
 })
 
-test('a client URL without TLS beside a certificate is noticed where others reach it', () => {
+test('a plain client URL beside a certificate is flagged unless it is on loopback', () => {
   const urls = '-client-url=http://127.0.0.1:1,http://[::1]:2,https://10.0.0.1:3,http://10.0.0.1:4'
   expect(plainClientUrls(accept([...CLIENT, urls]))).toEqual(['http://10.0.0.1:4'])
   expect(plainClientUrls(accept(['-client-url=http://10.0.0.1:4']))).toEqual([])
 })
 
-test('authorities alone demand certificates of clients; the flag that says so needs them', () => {
+test('a trusted CA alone requires client certificates, and -client-cert-auth needs one', () => {
   const only = accept([...CLIENT, '-trusted-ca-file=ca.crt'])
   expect(only.tls.client?.requiresCertificate).toBe(true)
   accept([...CLIENT, '-trusted-ca-file=ca.crt', '-client-cert-auth'])
@@ -73,7 +73,7 @@ test('authorities alone demand certificates of clients; the flag that says so ne
   accept([...CLIENT, '-client-cert-auth=false'])
 })
 
-test('switches that are true or false come from flags, variables and the file alike', () => {
+test('boolean settings are read from flags, variables and the file alike', () => {
   for (const config of [
     accept(['-auto-tls']),
     accept(['--auto-tls=true']),
@@ -86,7 +86,7 @@ test('switches that are true or false come from flags, variables and the file al
   expect(refuse(['-auto-tls=perhaps'])).toEqual(['-auto-tls: is neither true nor false'])
 })
 
-test('certificates of their own win over auto-TLS, as with etcd', () => {
+test('provided certificates win over auto-TLS, as in etcd', () => {
   const config = accept([...CLIENT, '-auto-tls', ...PEER, '-peer-auto-tls'])
   expect(config.tls.client?.isSelfSigned).toBe(false)
   expect(config.tls.peer?.isSelfSigned).toBe(false)
@@ -94,7 +94,7 @@ test('certificates of their own win over auto-TLS, as with etcd', () => {
   expect(made?.files.certificate).toBe(join(folder, 'd/fixtures/peer/cert.pem'))
 })
 
-describe('what does not fit together is refused', () => {
+describe('incompatible settings are refused', () => {
   test.each([
     [
       [CLIENT_URL],
@@ -148,7 +148,7 @@ describe('what does not fit together is refused', () => {
   })
 })
 
-describe('files that cannot be used are refused with everything else', () => {
+describe('unusable files are reported together with all other problems', () => {
   test.each([
     [['-cert-file=none.crt', '-key-file=a.key'], ['-cert-file: does not exist']],
     [['-cert-file=.', '-key-file=a.key'], ['-cert-file: is a directory, not a file']],

@@ -214,7 +214,7 @@ test('administrative requests bypass the queue', async () => {
   await first
 })
 
-test('a connection that leaves more answers to come than it may is answered so far, and closed', async () => {
+test('a connection that pipelines too many requests gets responses up to the limit, and is closed', async () => {
   const { app, node, admission, metrics } = testApp({ pipelinedMax: 3 })
   const port = await listen(app)
   node.mode = 'stuck'
