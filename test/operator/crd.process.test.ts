@@ -1,5 +1,6 @@
-// The CustomResourceDefinition on a real API server: what it accepts, refuses and says, its defaults, columns and status.
-// The tables are the contract of crds/raftclusters.yaml; each refusal is a sentence that a user reads.
+// Tests the CustomResourceDefinition on a real API server: validation and its messages, defaults,
+// columns and status. The tables are the contract of crds/raftclusters.yaml, and each refusal is a
+// sentence that a user reads.
 
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -37,7 +38,10 @@ const CRD = parse(readFileSync(DEFINITION, 'utf8')) as Json
 const MERGE = 'application/merge-patch+json'
 const PATH = '/apis/raftbase.io/v1alpha1/namespaces/default/raftclusters'
 
-/** Golden cases that between them have every field of day two in their status, and make every kind of object. */
+/**
+ * Together, these golden cases set every day-two field of the status and create every kind of
+ * object.
+ */
 const DAY_TWO_SCENES = [
   'backup-late',
   'hibernate-2-asleep',
@@ -49,7 +53,7 @@ const DAY_TWO_SCENES = [
   'volumes-3-without-majority',
 ]
 
-/** What the definition says needs no server. */
+/** These tests only read the definition, so they need no server. */
 describe('the definition of RaftCluster', () => {
   const version = (CRD['spec'] as { versions: readonly Json[] }).versions[0]!
   const root = (version['schema'] as { openAPIV3Schema: Json }).openAPIV3Schema
@@ -73,7 +77,7 @@ describe('the definition of RaftCluster', () => {
         value,
       ])
     }
-    // Without a default in the schema, so that a stored object says only what its user said.
+    // These have no default in the schema, so that a stored object has only what its user wrote.
     expect([services.client.type, services.leader.enabled]).toEqual(['ClusterIP', false])
     expect(clusterDomain).toBe('cluster.local')
     const none = { enabled: false, labels: {} }
@@ -84,14 +88,16 @@ describe('the definition of RaftCluster', () => {
     expect(JSON.stringify(CRD).length).toBeLessThan(200 * 1024)
   })
 
-  test('knows the phases the operator gives', () => {
+  test('lists the phases that the operator reports', () => {
     const { status } = root['properties'] as Record<string, Json>
     const { phase } = status!['properties'] as Record<string, Json>
     expect(phase!['enum']).toEqual([...PHASES])
   })
 })
 
-/** Paths without a description; what Kubernetes describes itself is left out. */
+/**
+ * Returns the paths without a description, except the standard fields that Kubernetes describes.
+ */
 function undescribed(schema: Json, path: string): string[] {
   const properties = (schema['properties'] ?? {}) as Record<string, Json>
   const items = schema['items'] as Json | undefined
@@ -172,7 +178,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     expect(answer.body['message']).toMatch(says)
   })
 
-  test.each(MISTYPED)('answers %s with one sentence', async (_what, spec, says) => {
+  test.each(MISTYPED)('refuses %s with one sentence', async (_what, spec, says) => {
     const made = await create(resource(spec))
     const object = resource({})
     const { name } = object['metadata'] as { name: string }
@@ -197,7 +203,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     ...[-1, '-1', '-0.1', '', '1GB', '1gi', '1K', '1 Gi', '1,5', '1e', '1e3Mi', '1.2.3'].map(
       (quantity) => [quantity, 422] as const,
     ),
-  ])('answers the quantity %j with %i for a member and a sidecar alike', async (cpu, code) => {
+  ])('with the quantity %j gets status %i, for a member and a sidecar alike', async (cpu, code) => {
     const resources = { limits: { cpu } }
     const sidecars = [{ name: 'app', image: 'app:1', resources }]
     for (const spec of [{ resources }, { pod: { sidecars } }]) {
@@ -220,14 +226,14 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     expect((await create(resource({}, `a${'b'.repeat(44)}`))).status).toBe(201)
   })
 
-  test('is refused with a field that does not exist, by its name', async () => {
+  test('is refused with an unknown field, which the message names', async () => {
     const answer = await create(resource({ replica: 3 }))
     expect(answer.status).toBe(400)
     expect(answer.body['message']).toMatch(/unknown field "spec\.replica"/)
   })
 
   test.each([...CHANGES, ...TLS_CHANGES, ...SERVER_CHANGES, ...AUTH_CHANGES, ...DAY_TWO_CHANGES])(
-    'may change, or not: %s',
+    'accepts or refuses a change: %s',
     async (...row) => {
       const [_what, before, patch, says] = row
       const object = resource(before)
@@ -264,7 +270,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     expect((await change(name, { version: '0.3.0' })).status).toBe(version === '0.1.0' ? 422 : 200)
   })
 
-  test.each(FIRST_START_CHANGES)('before it has formed, answers %s', async (...row) => {
+  test.each(FIRST_START_CHANGES)('that has not formed yet validates %s', async (...row) => {
     const [_what, before, patch, isDecided, expected] = row
     const name = `first-${(count += 1)}`
     await create(resource(before, name))
@@ -272,7 +278,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     expect((await change(name, patch)).status).toBe(expected)
   })
 
-  test.each(DAY_TWO_SCENES)('has room for what the plan of %s writes', async (scene) => {
+  test.each(DAY_TWO_SCENES)('accepts everything that the plan of %s writes', async (scene) => {
     const text = readFileSync(new URL(`testdata/${scene}/observed.yaml`, import.meta.url), 'utf8')
     const { status, actions } = plan(observationOf(parse(text) as Scene))
     const name = `planned-${(count += 1)}`
@@ -413,7 +419,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     ])
   })
 
-  test('is scaled by its scale subresource, which says who its pods are', async () => {
+  test('is scaled by its scale subresource, which reports its pod selector', async () => {
     const object = resource({})
     const { name } = object['metadata'] as { name: string }
     await create(object)

@@ -1,6 +1,6 @@
-// What an upgrade of the CustomResourceDefinition leaves of what is stored: objects made under an earlier definition
-// (testdata/definitions, one file for each that was ever published) are read, changed and given a status under today's, on a
-// real API server, and lose nothing.
+// Tests that an upgrade of the CustomResourceDefinition loses no stored data. On a real API server,
+// objects created under an earlier definition are read, changed and given a status under the
+// current one. testdata/definitions has one file for each definition that was ever published.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -41,10 +41,12 @@ function schemaOf(definition: Json, part: 'spec' | 'status'): Schema {
   return openAPIV3Schema.properties![part]!
 }
 
-/** Made at random from the earlier schema. */
+/** The number of specs that are generated from the earlier schema. */
 const RANDOM_SPECS = 40
 
-/** The mark tells this definition from those before, once the server publishes it. */
+/**
+ * Adds a mark that distinguishes this definition from earlier ones once the server publishes it.
+ */
 function marked(definition: Json, mark: string): Json {
   const copy = structuredClone(definition) as {
     spec: { versions: { schema: { openAPIV3Schema: { description: string } } }[] }
@@ -101,7 +103,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
   let before: readonly Json[] = []
   let specs: readonly Json[] = []
 
-  /** Without storing it, so that nothing is forgiven for having been there before. */
+  /** Validates in a dry run, so that no invalid field is tolerated because it is already stored. */
   const isTaken = async (spec: Json): Promise<ApiAnswer> =>
     await server.request('POST', `${PATH}?fieldValidation=Strict&dryRun=All`, {
       body: { ...objects[0], metadata: { name: 'new' }, spec },
@@ -149,7 +151,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     )
   })
 
-  // Its objects go with it.
+  // Deleting the definition deletes its objects.
   afterAll(async () => {
     if (!CAN_RUN) return
     await server.must('DELETE', `${DEFINITIONS}/${NAME}`)
@@ -158,13 +160,13 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     await eventually('the definition to go', async () => (await isGone()) || undefined)
   })
 
-  test('its objects say all that they could say', () => {
+  test('the sample objects use every field of the spec', () => {
     const { properties = {} } = schemaOf(read(`${earlier}.yaml`), 'spec')
     const used = new Set(objects.flatMap(({ spec }) => Object.keys(spec as Json)))
     expect(Object.keys(properties).filter((name) => !used.has(name))).toEqual([])
   })
 
-  describe.runIf(CAN_RUN)('to today’s', () => {
+  describe.runIf(CAN_RUN)('to the current one', () => {
     test('every version that objects are stored in is still served', async () => {
       const definition = (await server.request('GET', `${DEFINITIONS}/${NAME}`)).body
       const { storedVersions } = definition['status'] as { storedVersions: readonly string[] }
@@ -173,7 +175,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
       expect(storedVersions.filter((name) => !served.includes(name))).toEqual([])
     })
 
-    test('what is stored reads as before, but for defaults that are new', async () => {
+    test('stored objects read as before, except for new defaults', async () => {
       for (const [i, name] of names.entries()) {
         const { metadata, spec, status: told } = before[i] as Record<string, Json>
         expect(await get(name)).toMatchObject({
@@ -184,7 +186,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
       }
     })
 
-    test('it can be applied again as its user wrote it, and changed', async () => {
+    test('the original manifest can be applied again and changed', async () => {
       for (const [i, name] of names.entries()) {
         const text = JSON.stringify(objects[i])
         await server.mustKubectl(['apply', '--server-side', '--force-conflicts', '-f', '-'], text)
@@ -203,7 +205,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
       }
     })
 
-    test('an operator of before still writes its status, all of it', async () => {
+    test('an older operator can still write its whole status', async () => {
       for (const name of names) {
         const told = await setStatus(name, { ...status, ready: '2/3' })
         expect([told.status, told.body['message']]).toEqual([200, undefined])

@@ -1,5 +1,6 @@
-// docs/operator.md says of every field, condition, reason, event and status what there is, neither more nor less, and what a
-// message points at is there; docs/operator-install.md does of the chart's values.
+// Checks that docs/operator.md documents exactly the existing fields, conditions, reasons, events
+// and phases, and has every anchor that a message links to. docs/operator-install.md must document
+// exactly the chart's values.
 
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -18,7 +19,7 @@ function read(path: string): string {
 
 const PAGE = read('docs/operator.md')
 
-/** Cells of the rows of a section's tables. */
+/** Returns the cells of each table row in a section. */
 function rowsOf(heading: string, page = PAGE): readonly (readonly string[])[] {
   const section = page.split(/^## /m).find((part) => part.startsWith(`${heading}\n`)) ?? ''
   return section
@@ -40,7 +41,7 @@ function byLetters(left: string, right: string): number {
   return left.toLowerCase() < right.toLowerCase() ? -1 : 1
 }
 
-/** Paths of a schema that have no fields below them. */
+/** Returns the paths of a schema's leaf fields. */
 function leaves(schema: Schema, path: readonly string[] = []): readonly string[] {
   const fields = Object.entries(schema.properties ?? {})
   // The fields below these are those of a pod, which Kubernetes documents.
@@ -48,7 +49,7 @@ function leaves(schema: Schema, path: readonly string[] = []): readonly string[]
   return fields.flatMap(([name, child]) => leaves(child, [...path, name]))
 }
 
-/** Paths of a chart's values that have none below them. */
+/** Returns the paths of a chart's leaf values. */
 function valuePaths(values: object, path: readonly string[] = []): readonly string[] {
   return Object.entries(values).flatMap(([name, value]: [string, unknown]) => {
     const own = [...path, name]
@@ -79,7 +80,7 @@ describe('docs/operator.md', () => {
   test('has one paragraph for each reason, where its messages point, and none for another', () => {
     const reasons = new Set([...Object.values(CONDITION_REASONS).flat(), ...EVENT_REASONS])
     const headings = [...PAGE.matchAll(/^##+ (.+)$/gm)].map(([, heading]) => heading!)
-    // As a page of Markdown makes anchors of its headings.
+    // Derive anchors from the headings as a Markdown renderer does.
     const anchors = headings.map((heading) => heading.toLowerCase().replaceAll(' ', '-'))
     expect(new Set(anchors).size).toBe(anchors.length)
     const missing = [...reasons].filter((reason) => {
@@ -93,12 +94,12 @@ describe('docs/operator.md', () => {
       .slice(1)
     const names = own.map((paragraph) => paragraph.split('\n')[0]!)
     expect(names.filter((name) => !reasons.has(name as 'Healthy'))).toEqual([])
-    // In the order in which somebody looks for them, each with a sentence at least.
+    // The reasons must be in alphabetical order, and each needs at least one sentence.
     expect(names).toEqual(names.toSorted(byLetters))
     expect(own.filter((paragraph) => !/\n\n[A-Z`].*\.\n/s.test(paragraph))).toEqual([])
   })
 
-  test('has each status', () => {
+  test('has each phase', () => {
     const documented = rowsOf('Phases')
       .slice(1)
       .map(([status]) => status!)
@@ -114,7 +115,8 @@ test('docs/metrics.md has each gate', () => {
 })
 
 test('docs/operator-install.md has each value of the chart', () => {
-  // `image.repository`, `.tag`: what begins with a dot has the parent of the one before it.
+  // In a row such as `image.repository`, `.tag`, a name that begins with a dot shares the first
+  // name's parent.
   const documented = rowsOf(
     'Values',
     read('docs/operator-install.md').replaceAll('\n### ', '\n## '),
@@ -130,7 +132,7 @@ test('docs/operator-install.md has each value of the chart', () => {
   expect(documented.filter((name) => !values.some((path) => covers(name, path)))).toEqual([])
 })
 
-/** Whether a value of the chart is meant by this name, or by one above it. */
+/** True if `name` is the value at `path` or one of its parents. */
 function covers(name: string, path: string): boolean {
   return path === name || path.startsWith(`${name}.`)
 }

@@ -1,4 +1,5 @@
-// What the operator's kubelet and Prometheus ask, and what anybody else may send to that port.
+// Tests the operator's health port with requests from the kubelet and Prometheus, and with odd
+// input.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { HealthServer } from '../../operator/src/health-server.ts'
@@ -25,7 +26,7 @@ async function start(renderMetrics: () => string) {
   return { port: server.port, ask, errors, problems }
 }
 
-test('tells health, readiness and metrics', async () => {
+test('the server reports health, readiness and metrics', async () => {
   const { ask, problems } = await start(() => 'up 1\n')
   expect(await ask('/healthz?verbose')).toEqual([200, 'ok\n'])
   expect(await ask('/readyz')).toEqual([200, 'ok\n'])
@@ -36,7 +37,7 @@ test('tells health, readiness and metrics', async () => {
   expect(await ask('/healthz')).toEqual([503, 'a reconcile is stuck\n'])
 })
 
-test('metrics that cannot be rendered are a 500 and a line, and the operator lives on', async () => {
+test('a failure to render metrics returns 500 and is logged, and the operator keeps running', async () => {
   const bug = new Error('no figure')
   const { ask, errors } = await start(() => {
     throw bug
@@ -46,7 +47,7 @@ test('metrics that cannot be rendered are a 500 and a line, and the operator liv
   expect(await ask('/healthz')).toEqual([200, 'ok\n'])
 })
 
-test('outlives odd requests, and holds nothing of them', async () => {
+test('the server survives odd requests without leaking resources', async () => {
   const { port, ask, errors } = await start(() => 'up 1\n')
   await sendOddConnections({ port }, { seed: 15, count: 20 })
   const before = heldObjects()

@@ -1,6 +1,7 @@
-// Two operator processes and a cluster in the middle of an operation: the one that acts is frozen, or reaches its members but
-// not the API server, and the other ends what was begun. What the first still has under way changes nothing (F56).
-// CI shows one of each kind, the nightly run every operation with each.
+// Interrupts an operation with two operator processes. The leader is frozen, or reaches its members
+// but not the API server, and the other finishes the operation. Requests that the first still has
+// in flight must change nothing (F56). CI runs one case of each kind, and the nightly run combines
+// every operation with each.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -13,7 +14,10 @@ import { tagsOf } from './crash/sim-kubernetes.ts'
 
 const WHAT = 'operators that are cut off in the middle of an operation'
 const CAN_RUN = await hasMemberPort(WHAT)
-/** Between the deadline and the end of the Lease, a leader must have time to end on a busy machine. */
+/**
+ * A leader must have time to exit between its deadline and the end of the Lease, even on a busy
+ * machine.
+ */
 const QUICK = ['-lease-duration', '6s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const TEST_MS = 180_000
 
@@ -25,7 +29,10 @@ let operators: OperatorProcess[]
 interface Operation {
   readonly name: string
   readonly begin: () => void
-  /** So far that both what has been done and what is left matter. */
+  /**
+   * True once the operation is partly done, so that both the finished and the remaining steps
+   * matter.
+   */
   readonly isHalfWay: () => boolean
   readonly isOver: () => boolean
 }
@@ -77,7 +84,7 @@ function start(name: string): OperatorProcess {
   return operator
 }
 
-/** A healthy cluster of three and two operators that are ready; the first leads. */
+/** Starts a healthy cluster of three and two ready operators, of which the first leads. */
 async function startAll(): Promise<readonly [OperatorProcess, OperatorProcess]> {
   const one = start('one')
   await eventually('one leads', () => one.isLeading)
@@ -88,7 +95,7 @@ async function startAll(): Promise<readonly [OperatorProcess, OperatorProcess]> 
   return [one, two]
 }
 
-/** Requests that change something other than the Lease. */
+/** Returns the operator's write requests, except those for the Lease. */
 function changesBy({ identity }: OperatorProcess, from: number): string[] {
   return server.requests
     .slice(from)
@@ -102,88 +109,91 @@ function expectUnharmed(): void {
   expect(cluster.members.formedCount).toBe(1)
 }
 
-/** It reaches every member, and nothing of the API server. */
+/** Cuts the operator off from the API server. It still reaches every member. */
 function cutOff({ identity }: OperatorProcess): void {
   const isOwn = (request: ParsedRequest) => (request.headers['user-agent'] ?? '').includes(identity)
   server.fail(isOwn, { kind: 'hang' })
   server.cutWatches('reset')
 }
 
-describe.runIf(CAN_RUN)('two operators, one of them away in the middle (F56)', () => {
-  const cut = IS_NIGHTLY ? OPERATIONS : OPERATIONS.slice(2)
-  test.each(cut)(
-    'cut off from the API server while $name: it ends before the other acts, which goes on',
-    async ({ begin, isHalfWay, isOver }) => {
-      const [one, two] = await startAll()
-      begin()
-      await eventually('it is half-way', isHalfWay)
-      cutOff(one)
-      await eventually('two leads', () => two.isLeading)
-      expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
-        code: 'notLeading',
-      })
-      await eventually('one exits with 1', () => one.exit === 1)
-      await eventually('it is over', isOver)
-      expectUnharmed()
-      expect(two.exit).toBeUndefined()
-    },
-    TEST_MS,
-  )
+describe.runIf(CAN_RUN)(
+  'two operators, one of which is interrupted during an operation (F56)',
+  () => {
+    const cut = IS_NIGHTLY ? OPERATIONS : OPERATIONS.slice(2)
+    test.each(cut)(
+      'a leader cut off from the API server while $name exits before the other operator continues',
+      async ({ begin, isHalfWay, isOver }) => {
+        const [one, two] = await startAll()
+        begin()
+        await eventually('it is half-way', isHalfWay)
+        cutOff(one)
+        await eventually('two leads', () => two.isLeading)
+        expect(one.log.findLast(({ level }) => level === 'fatal')?.['err']).toMatchObject({
+          code: 'notLeading',
+        })
+        await eventually('one exits with 1', () => one.exit === 1)
+        await eventually('it is over', isOver)
+        expectUnharmed()
+        expect(two.exit).toBeUndefined()
+      },
+      TEST_MS,
+    )
 
-  // The last test freezes one, too.
-  const frozen = IS_NIGHTLY ? OPERATIONS : []
-  test.each(frozen)(
-    'frozen while $name, and awake after the other has ended it: it changes nothing more and ends',
-    async ({ begin, isHalfWay, isOver }) => {
-      const [one, two] = await startAll()
-      begin()
-      await eventually('it is half-way', isHalfWay)
-      one.signal('SIGSTOP')
-      await eventually('two leads', () => two.isLeading)
-      await eventually('it is over', isOver)
-      const [requests, changes] = [server.requests.length, cluster.changes.length]
-      one.signal('SIGCONT')
-      expect(await one.exited).toBe(1)
-      expect(changesBy(one, requests)).toEqual([])
-      expect(cluster.changes.slice(changes)).toEqual([])
-      expectUnharmed()
-      expect(two.exit).toBeUndefined()
-    },
-    TEST_MS,
-  )
+    // The last test freezes one, too.
+    const frozen = IS_NIGHTLY ? OPERATIONS : []
+    test.each(frozen)(
+      'a leader frozen while $name changes nothing and exits when it resumes after the other has finished',
+      async ({ begin, isHalfWay, isOver }) => {
+        const [one, two] = await startAll()
+        begin()
+        await eventually('it is half-way', isHalfWay)
+        one.signal('SIGSTOP')
+        await eventually('two leads', () => two.isLeading)
+        await eventually('it is over', isOver)
+        const [requests, changes] = [server.requests.length, cluster.changes.length]
+        one.signal('SIGCONT')
+        expect(await one.exited).toBe(1)
+        expect(changesBy(one, requests)).toEqual([])
+        expect(cluster.changes.slice(changes)).toEqual([])
+        expectUnharmed()
+        expect(two.exit).toBeUndefined()
+      },
+      TEST_MS,
+    )
 
-  test(
-    'a change of the membership that was under way when its operator froze is refused by its epoch',
-    async () => {
-      const [one, two] = await startAll()
-      const held = cluster.holdNext('add')
-      cluster.change({ replicas: 5 })
-      await eventually('one asks for a learner', () => cluster.heldCount === 1)
-      one.signal('SIGSTOP')
-      await eventually('two leads', () => two.isLeading)
-      const isJoining = () => (cluster.members.raft?.configuration.members.size ?? 0) > 3
-      await eventually('two has added it', isJoining)
-      cluster.change({ replicas: 3 })
-      const isBack = () => cluster.isSettledAt(3) && cluster.members.raft?.removed.size !== 0
-      await eventually('two has taken it back', isBack)
+    test(
+      'a membership change that was in flight when its operator froze is refused for its stale epoch',
+      async () => {
+        const [one, two] = await startAll()
+        const held = cluster.holdNext('add')
+        cluster.change({ replicas: 5 })
+        await eventually('one asks for a learner', () => cluster.heldCount === 1)
+        one.signal('SIGSTOP')
+        await eventually('two leads', () => two.isLeading)
+        const isJoining = () => (cluster.members.raft?.configuration.members.size ?? 0) > 3
+        await eventually('two has added it', isJoining)
+        cluster.change({ replicas: 3 })
+        const isBack = () => cluster.isSettledAt(3) && cluster.members.raft?.removed.size !== 0
+        await eventually('two has taken it back', isBack)
 
-      const before = structuredClone(cluster.members.raft!.configuration)
-      const count = cluster.changes.length
-      held.release()
-      await eventually('it arrives', () => cluster.changes.length > count)
-      expect(cluster.changes[count]).toMatchObject({
-        request: { type: 'add', name: 'demo-3', incarnation: 1 },
-        epoch: 0,
-        answer: { kind: 'refused', code: 'MEMBERSHIP_CONFLICT' },
-      })
-      // Not because this id has been used: it is not even looked at.
-      expect(cluster.changes[count]!.answer).not.toHaveProperty('reason')
-      expect(cluster.members.raft!.configuration).toEqual(before)
-      one.signal('SIGCONT')
-      expect(await one.exited).toBe(1)
-      expect(cluster.changes.length).toBe(count + 1)
-      expectUnharmed()
-    },
-    TEST_MS,
-  )
-})
+        const before = structuredClone(cluster.members.raft!.configuration)
+        const count = cluster.changes.length
+        held.release()
+        await eventually('it arrives', () => cluster.changes.length > count)
+        expect(cluster.changes[count]).toMatchObject({
+          request: { type: 'add', name: 'demo-3', incarnation: 1 },
+          epoch: 0,
+          answer: { kind: 'refused', code: 'MEMBERSHIP_CONFLICT' },
+        })
+        // The epoch causes the refusal. The member does not even check that this ID has been used.
+        expect(cluster.changes[count]!.answer).not.toHaveProperty('reason')
+        expect(cluster.members.raft!.configuration).toEqual(before)
+        one.signal('SIGCONT')
+        expect(await one.exited).toBe(1)
+        expect(cluster.changes.length).toBe(count + 1)
+        expectUnharmed()
+      },
+      TEST_MS,
+    )
+  },
+)

@@ -1,4 +1,5 @@
-// What the operator tells of each cluster: read from statuses as the cache has them, and counted pass by pass.
+// Tests the operator's per-cluster metrics: gauges from the cached statuses, and counters that each
+// reconcile updates.
 
 import { describe, expect, test } from 'vitest'
 import { Registry } from '../../lib/telemetry/metrics.ts'
@@ -29,7 +30,7 @@ async function scrape(status: object): Promise<readonly string[]> {
   })
 }
 
-test('the figures of a cluster say what its status says', async () => {
+test('the gauges of a cluster reflect its status', async () => {
   const conditions = [
     { type: 'Progressing', status: 'False', reason: 'Stalled' },
     { type: 'TLSReady', status: 'True', reason: 'Issued' },
@@ -61,7 +62,7 @@ test('the figures of a cluster say what its status says', async () => {
   ])
 })
 
-test('a status that makes no sense is left out', async () => {
+test('a malformed status yields no gauges', async () => {
   const operation = { type: 'Rollout', step: 'WaitReady', startedAt: 'yesterday' }
   const conditions = [{ type: 1 }, null, 'Ready']
   const status = { conditions, replicas: '3', members: 'none', operation }
@@ -83,7 +84,7 @@ function counted(): { readonly counts: ClusterCounts; readonly lines: () => Prom
   return { counts, lines }
 }
 
-describe('what happened to clusters', () => {
+describe('the counters of a cluster', () => {
   const key = { namespace: 'prod', name: 'demo' }
   test('a leader that is seen for the first time is no change, and counts from zero', async () => {
     const { counts, lines } = counted()
@@ -93,7 +94,7 @@ describe('what happened to clusters', () => {
     expect(await lines()).toEqual(['leader_changes_total{namespace="prod",name="demo"} 1'])
   })
 
-  test('a replacement counts once, when it is on record, and not when its hour is over', async () => {
+  test('a replacement counts once when it is recorded, and not again when its record expires', async () => {
     const { counts, lines } = counted()
     const [one, other] = [begun('demo-1'), begun('demo-2', 'NodeGone')]
     counts.written(key, {}, { replacements: [one] })
@@ -106,7 +107,7 @@ describe('what happened to clusters', () => {
     ])
   })
 
-  test('the figures of a cluster vanish with it', async () => {
+  test('the counters of a cluster are removed with it', async () => {
     const { counts, lines } = counted()
     counts.led(key, { isChange: true })
     counts.led({ namespace: 'prod', name: 'other' }, { isChange: false })
@@ -114,7 +115,7 @@ describe('what happened to clusters', () => {
     expect(await lines()).toEqual(['leader_changes_total{namespace="prod",name="other"} 0'])
   })
 
-  test('every gate is told, closed or not', async () => {
+  test('every gate has a series, even if it has denied nothing', async () => {
     const registry = new Registry()
     const counts = new ClusterCounts(registry)
     counts.denied('Quorum')

@@ -1,5 +1,6 @@
-// Two operator processes and one API server: who acts, how quickly the other takes over when one is killed, stopped or told
-// to end, and that never both act. The API server of the tests keeps every request with the name of who sent it.
+// Runs two operator processes against one API server. It tests which one acts, how quickly the
+// other takes over after SIGKILL, SIGSTOP or SIGTERM, and that they never both act. The fake API
+// server records every request with its sender.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
@@ -8,11 +9,11 @@ import { FakeApiServer } from '../support/fake-api-server.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 
-/** With the durations of production. */
+/** The takeover time with the production durations. */
 const HANDOVER_MS = 15_000
 /** The test sees the takeover a little late. leader-election.test.ts has the exact time. */
 const SLACK_MS = 500
-/** Tests in which the exact time does not matter do not wait for it. */
+/** Short durations for the tests in which the exact time does not matter. */
 const QUICK = ['-lease-duration', '5s', '-renew-deadline', '4s', '-retry-period', '300ms']
 const SLOW: readonly string[] = []
 const TEST_MS = 120_000
@@ -39,7 +40,7 @@ function start(name: string, args: readonly string[] = QUICK): OperatorProcess {
   return process
 }
 
-/** Two that are ready; the first leads. */
+/** Starts two ready operators, of which the first leads. */
 async function startPair(
   args: readonly string[] = QUICK,
 ): Promise<[OperatorProcess, OperatorProcess]> {
@@ -74,7 +75,7 @@ function hasStatefulSet(name: string): boolean {
   )
 }
 
-/** Changes other than of the Lease, by who sent them, in the order they arrived. */
+/** Returns the operator's write requests in order of arrival, except those for the Lease. */
 function changesBy({ identity }: OperatorProcess, from = 0): string[] {
   return server.requests
     .slice(from)
@@ -120,7 +121,7 @@ describe('two operators (F56)', () => {
   )
 
   test(
-    'the leader is told to end: it gives the Lease back and the other acts at once',
+    'the leader gets SIGTERM: it releases the Lease and the other acts at once',
     async () => {
       const [one, two] = await startPair()
       const toldAtMs = performance.now()
@@ -135,10 +136,10 @@ describe('two operators (F56)', () => {
   )
 
   test(
-    'the leader is stopped in the middle of a pass and continued after the other took over: it changes nothing more and ends',
+    'a leader that is paused during a reconcile and resumed after the takeover changes nothing more and exits',
     async () => {
       const [one, two] = await startPair()
-      // The pass hangs in the middle of its changes when the process is stopped.
+      // The reconcile is in the middle of its writes when the process is stopped.
       server.fail(
         ({ method, url }) => method === 'PATCH' && url.includes('/services/'),
         { kind: 'delay', delayMs: 500 },
@@ -171,7 +172,7 @@ describe('two operators (F56)', () => {
   )
 
   test(
-    'the API server vanishes: the leader ends before the other may act, and both recover',
+    'the API server vanishes: the leader exits before the other may act, and the other then leads',
     async () => {
       const [one, two] = await startPair()
       const { port, store } = server
@@ -189,7 +190,7 @@ describe('two operators (F56)', () => {
 
 describe('one operator (F56)', () => {
   test(
-    'an API server that is not there yet is waited for: alive, not ready, and it says for what',
+    'the operator waits for an absent API server, is live but not ready, and logs what it waits for',
     async () => {
       const { port, store } = server
       await server.stop()
@@ -207,7 +208,7 @@ describe('one operator (F56)', () => {
   )
 
   test(
-    'a pass that was cut off by a restart is finished by the next process',
+    'a reconcile that a restart interrupted is finished by the next process',
     async () => {
       const one = start('one')
       await eventually('one leads', () => one.isLeading)
@@ -228,7 +229,7 @@ describe('one operator (F56)', () => {
   )
 
   test(
-    'an API server that is slow and throws errors at random is outlived without a crash',
+    'the operator survives an API server that is slow and fails at random',
     async () => {
       const one = start('one')
       await eventually('one leads', () => one.isLeading)
@@ -262,7 +263,7 @@ describe('one operator (F56)', () => {
   )
 
   test(
-    'a mistyped flag is answered with the right one',
+    'a mistyped flag gets a suggestion',
     async () => {
       const one = start('one', ['-leese-name', 'x'])
       expect(await one.exited).toBe(2)
@@ -272,7 +273,7 @@ describe('one operator (F56)', () => {
   )
 
   test(
-    'a kubeconfig that does not exist is one clear line',
+    'a missing kubeconfig is reported in one clear line',
     async () => {
       const one = start('one', ['-kubeconfig', '/nonexistent/kubeconfig'])
       expect(await one.exited).toBe(1)

@@ -1,5 +1,5 @@
-// The operator's loop against a real API server. The cases lie in real-loop/ and share one server, because it is dear to start.
-// Each test has a namespace of its own.
+// Tests the reconcile loop against a real API server. The cases are in real-loop/ and share one
+// server, because it is expensive to start. Each test has its own namespace.
 
 import { afterAll, beforeAll, describe } from 'vitest'
 import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
@@ -18,14 +18,16 @@ describe.runIf(CAN_RUN)('on a real API server', () => {
 
   afterAll(() => server?.stop())
 
-  // First: these begin without the kinds of cert-manager and of the Prometheus operator.
+  // These run first, because they begin without the CRDs of cert-manager and the Prometheus
+  // operator.
   describe('a new cluster', () => {
     reconcileCases(() => server)
   })
-  describe('a spec made at random', () => {
+  describe('a random spec', () => {
     randomSpecCases(() => server)
   })
-  // Last: admission policies stay. Each test waits for the API server most of the time.
+  // These run last, because their admission policies remain. Each test mostly waits for the API
+  // server.
   describe('a cluster that has formed', { concurrent: true, timeout: 300_000 }, () => {
     driftCases(() => server)
   })

@@ -1,6 +1,6 @@
-// A real operator process with the rights that the chart gives it, and no others, on a real API server: from a new
-// RaftCluster to its deletion with everything it made, without one request refused. The parts that no controller plays here
-// (pods, volumes) are played by the test.
+// Runs a real operator process with only the chart's permissions on a real API server. No request
+// may be refused, from the creation of a RaftCluster to the deletion of all its objects. The test
+// simulates pods and volumes, because no controller runs.
 
 import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
@@ -27,7 +27,7 @@ const TLS = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' }
 type Condition = Readonly<Record<'type' | 'status' | 'reason' | 'message', string>>
 
 let server: ApiServer
-/** The served namespace. */
+/** The namespace that the operator serves. */
 let prod: NamespaceObjects
 const processes: OperatorProcess[] = []
 let installCount = 0
@@ -37,7 +37,8 @@ async function install(values: readonly string[]): Promise<void> {
   if (values === installed) return
   const where = ['--namespace', OPERATOR_NAMESPACE, '--kubeconfig', server.kubeconfig]
   const settings = values.flatMap((value) => ['--set', value])
-  // The install and the first upgrade are whole. The definitions stay after them, and are most of Helm's work.
+  // Only the install and the first upgrade include the CRDs. They persist, and are most of Helm's
+  // work.
   if (++installCount > 2) settings.push('--set=crds.enabled=false')
   const args = ['raftbase', CHART, '--create-namespace', '--history-max=2', ...where, ...settings]
   expect(await helm('upgrade', '--install', SERVER_VALIDATES, ...args)).toMatchObject({ code: 0 })
@@ -64,7 +65,10 @@ async function startAsAccount(name: string, args: readonly string[]): Promise<Op
   return process
 }
 
-/** The next operator does not wait for the Lease of a killed one, and has no RaftClusters but those of its test. */
+/**
+ * Deletes Leases and RaftClusters, so that the next operator neither waits for a killed one nor
+ * sees another test's clusters.
+ */
 async function clearAway(): Promise<void> {
   const leases = `/apis/coordination.k8s.io/v1/namespaces/${OPERATOR_NAMESPACE}/leases`
   expect(await server.request('DELETE', leases)).toMatchObject({ status: 200 })
@@ -81,7 +85,7 @@ async function refusals(process: OperatorProcess): Promise<string[]> {
   return [...requests.keys()].filter((labels) => /code="(401|403)"/.test(labels))
 }
 
-/** What the StatefulSet's controller and a kubelet would have made. */
+/** Creates the pod and claim that the StatefulSet controller and a kubelet would have created. */
 async function playPod(cluster: string, ordinal: number): Promise<void> {
   const labels = { 'raftbase.io/cluster': cluster, 'app.kubernetes.io/name': 'raftbase' }
   const uid = await prod.read('StatefulSet', cluster, 'metadata', 'uid')
@@ -106,7 +110,10 @@ async function playPod(cluster: string, ordinal: number): Promise<void> {
   }
 }
 
-/** A pod whose node is gone, and a claim whose volume is on another one that is gone: both are looked up. */
+/**
+ * Binds a pod to a node that is gone, and a claim to a volume on another such node. The operator
+ * looks up both.
+ */
 async function playDeadNodes(cluster: string): Promise<void> {
   const target = { apiVersion: 'v1', kind: 'Node', name: 'gone-1' }
   const binding = { metadata: { name: `${cluster}-1` }, target }
@@ -130,7 +137,7 @@ async function playDeadNodes(cluster: string): Promise<void> {
   await prod.merge('PersistentVolumeClaim', `${claim}/status`, { status: { phase: 'Bound' } })
 }
 
-/** One field of each item of a list in its status, with spaces between them. */
+/** Returns one field of each item of a status list, joined by spaces. */
 async function listed(cluster: string, list: string, field: string): Promise<string> {
   const items = await prod.read<Record<string, string>[]>('RaftCluster', cluster, 'status', list)
   return (items ?? []).map((item) => item[field]).join(' ')
@@ -141,7 +148,7 @@ async function conditionOf(name: string, type: string): Promise<Condition | unde
   return all?.find((one) => one.type === type)
 }
 
-/** What it says of its certificates. */
+/** Returns the reason and message of the TLSReady condition. */
 async function tlsReady(name: string): Promise<string> {
   const condition = await conditionOf(name, 'TLSReady')
   return condition === undefined ? '' : `${condition.reason}: ${condition.message}`
@@ -152,7 +159,7 @@ async function monitoring(): Promise<string | undefined> {
   return condition && `${condition.status} ${condition.reason}`
 }
 
-/** What cert-manager says of one of its objects; nothing when it is ready. */
+/** Sets the Ready condition of a cert-manager object. An empty message means that it is ready. */
 function tell(kind: 'Issuer' | 'Certificate', name: string, message: string): Promise<void> {
   const conditions = [{ type: 'Ready', status: message === '' ? 'True' : 'False', message }]
   return prod.merge(kind, `${name}/status`, { status: { conditions } })
@@ -165,7 +172,7 @@ function said(what: string): Promise<true> {
   )
 }
 
-/** What cert-manager does with a Certificate of an issuer that is ready. */
+/** Issues a Certificate as cert-manager would with a ready issuer. */
 async function playCertManager(name: string): Promise<X509Certificate> {
   const certificate = `${name}-authority`
   type Spec = { readonly commonName: string; readonly secretName: string }
@@ -185,13 +192,13 @@ async function playCertManager(name: string): Promise<X509Certificate> {
   return new X509Certificate(pair.certificate)
 }
 
-/** Of a Secret; undefined while there is none. */
+/** Returns the certificate in a Secret, or undefined while there is none. */
 async function certificateIn(secret: string): Promise<X509Certificate | undefined> {
   const text = await prod.read<string>('Secret', secret, 'data', 'tls.crt')
   return text === undefined ? undefined : new X509Certificate(Buffer.from(text, 'base64'))
 }
 
-/** The pods are gone, and with them what protects the volumes they used. */
+/** Deletes the pods and removes the finalizers that protect their claims. */
 async function playPodsGone(cluster: string): Promise<void> {
   for (const ordinal of ORDINALS) await prod.delete('Pod', `${cluster}-${ordinal}`)
   const unprotected = { metadata: { finalizers: null } }
@@ -203,7 +210,7 @@ async function playPodsGone(cluster: string): Promise<void> {
 const tlsSays = (what: string) =>
   eventually(`it says: ${what}`, async () => (await tlsReady('demo')).includes(what))
 
-describe.runIf(CAN_RUN)('with the rights of the chart', () => {
+describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   beforeAll(async () => {
     server = await ApiServer.start()
     prod = new NamespaceObjects(server, 'prod')
@@ -220,7 +227,7 @@ describe.runIf(CAN_RUN)('with the rights of the chart', () => {
   })
 
   test(
-    'an operator that is there before the definition of its resource waits, says so once, and goes on by itself',
+    'an operator that starts before its CRD exists waits, logs that once, and then continues',
     async () => {
       const process = new OperatorProcess({ name: 'early', kubeconfig: server.kubeconfig })
       processes.push(process)
@@ -235,7 +242,8 @@ describe.runIf(CAN_RUN)('with the rights of the chart', () => {
       await install(['rbac.scope=Cluster'])
       await eventually('it leads', () => process.isLeading)
       expect((await process.get('/readyz')).status).toBe(200)
-      // What it waits for is a line of its own, where that takes more than a moment.
+      // A separate line says what the operator is waiting for, if the wait lasts more than a
+      // moment.
       const warnings = process.log.filter(
         ({ level, waitingFor }) => level !== 'info' && waitingFor === undefined,
       )

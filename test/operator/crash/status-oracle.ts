@@ -11,7 +11,10 @@ import type { Fact, Truth } from './truth.ts'
 const SECRETS_MS = 30_000
 
 interface Evidence {
-  /** These say that the fact has been true, or false, since the horizon. Both can hold. */
+  /**
+   * These return true if the fact has been true, or false, at any moment since the horizon. Both
+   * can hold.
+   */
   readonly is: (fact: Fact, slackMs?: number) => boolean
   readonly not: (fact: Fact, slackMs?: number) => boolean
   readonly status: RaftClusterStatus
@@ -90,7 +93,7 @@ const PHASES: Readonly<Record<Phase, Definition>> = {
   Failed: ({ says, status }) => says('Progressing', 'False') && status.problem !== undefined,
 }
 
-/** The simulation cannot tell that the condition is wrong. */
+/** The simulation cannot prove this condition wrong. */
 const undecided: Definition = () => true
 
 type Definitions = Readonly<Record<'True' | 'False', Definition>>

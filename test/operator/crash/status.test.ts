@@ -1,5 +1,5 @@
-// Failures that the status has misreported, with an operator that reconciles only as often as a
-// real one. The oracle (status-oracle.ts) judges every step.
+// Replays failures that the status has misreported, with an operator that reconciles only as often
+// as a real one. The oracle (status-oracle.ts) checks every step.
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
@@ -12,7 +12,9 @@ import { seeds } from '../../support/seeds.ts'
 const NAMES = ['demo-0', 'demo-1', 'demo-2']
 const APPLICATION = { application: { image: 'app:1' }, update: { minHealthySeconds: 1 } }
 
-/** The operator has been idle for seven of the ten seconds between two passes. */
+/**
+ * Returns a cluster whose operator has been idle for seven of the ten seconds between reconciles.
+ */
 async function idle(spec: WorldOptions['spec'] = {}, seed = 1): Promise<World> {
   const world = new World({ seed, spec, isPaced: true, turnPercent: 100 })
   await bootstrap(world)
@@ -78,7 +80,7 @@ test('a full outage is NoQuorum, even while Kubernetes shows running pods', asyn
   expect(world.status.problem).toBe('Unobserved')
 })
 
-test('a container that is slow to start is no update', async () => {
+test('a container that is slow to start is not reported as an update', async () => {
   const world = await idle()
   setContainers(world, 'demo-1', [running(world), { name: 'proxy', ready: false }])
   expect(await phasesIn(world, 30)).toEqual(['Healthy', 'Degraded'])

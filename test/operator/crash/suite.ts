@@ -1,5 +1,6 @@
-// The harness of the crash suite: at each change the operator makes, something goes wrong, and every time the same end.
-// CI tries a fixed sample of the points and the nightly run all; SEEDS widens the search.
+// The harness of the crash suite. It injects a fault at each change that the operator makes, and
+// every run must reach the same end state. CI tries a fixed sample of the points and the nightly
+// run tries all. SEEDS widens the search.
 
 import { describe, expect, test } from 'vitest'
 import { defined } from '../../../lib/defined.ts'
@@ -10,9 +11,9 @@ import { type Accident, World, type WorldOptions } from './world.ts'
 import { seeds } from '../../support/seeds.ts'
 
 const POINTS_MAX = 600
-/** At least this often, where not every point is tried: the shortest lives have some 30 changes. */
+/** The largest stride between sampled points. The shortest scenarios have about 30 changes. */
 const EVERY_MAX = 45
-/** Of one test: every point of a long scenario takes minutes. */
+/** The timeout of one test. Trying every point of a long scenario takes minutes. */
 const TIMEOUT_MS = IS_NIGHTLY ? 1_200_000 : 600_000
 
 export type Scenario = (world: World) => Promise<void>
@@ -20,7 +21,7 @@ export type NamedScenario = readonly [
   name: string,
   spec: WorldOptions['spec'],
   scenario: Scenario,
-  /** One in so many points is tried; all of them at night. */
+  /** One in this many points is tried. The nightly run tries all of them. */
   stride: number,
 ]
 
@@ -28,7 +29,7 @@ interface Trouble {
   readonly accident: Omit<Accident, 'effect'>
   readonly operators?: 1 | 2
   readonly turnPercent?: number
-  /** How much rarer than a plain crash it is tried where not every point is. */
+  /** When points are sampled, this fault is tried this many times less often than a plain crash. */
   readonly rarity: number
 }
 
@@ -57,7 +58,9 @@ const TROUBLES: readonly (readonly [name: string, trouble: Trouble])[] = [
 export const isHealthy = (world: World) => () =>
   world.status.phase === 'Healthy' && world.status.clusterId !== undefined
 
-/** The members were told that their cluster runs, and the pods are labelled. */
+/**
+ * True if the cluster is healthy, the membership file says Running, and the pods have role labels.
+ */
 export const isSettled = (world: World) => () => {
   const labels = world.kubernetes
     .pods()
@@ -104,7 +107,10 @@ export async function destroy(world: World): Promise<void> {
 type Circumstances = Pick<WorldOptions, 'seed' | 'operators' | 'turnPercent'>
 type CalmLife = Pick<World, 'effectCount' | 'points'>
 
-/** The lives of one scenario. Up to its accident each is the same as the calm one, which so tells where accidents can happen. */
+/**
+ * The runs of one scenario. Up to its fault, each run is identical to the fault-free baseline, so
+ * the baseline shows where faults can be injected.
+ */
 class Lives {
   readonly #spec: WorldOptions['spec']
   readonly #scenario: Scenario
@@ -117,7 +123,7 @@ class Lives {
     this.#stride = stride
   }
 
-  /** Without an accident; it is lived once for all tests of the scenario. */
+  /** Returns the run without faults, which all tests of the scenario share. */
   async calm(circumstances: Circumstances): Promise<CalmLife> {
     const { seed, operators = 1, turnPercent } = circumstances
     const key = [seed, operators, turnPercent].join()
@@ -126,14 +132,14 @@ class Lives {
     return { effectCount, points }
   }
 
-  /** Returns how many points there were. */
+  /** Injects the fault at each selected point, and returns the number of injected faults. */
   async tryPoints(seed: number, { accident, rarity, ...others }: Trouble): Promise<number> {
     const calm = await this.calm({ seed, ...others })
     if (calm.effectCount > POINTS_MAX) throw new Error(`a life of more than ${POINTS_MAX} changes`)
     const isBefore = accident.operator === 'diesBefore'
     const points = isBefore ? calm.points.before : calm.points.after
     const every = IS_NIGHTLY ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
-    // The two plain crashes are tried at other points than each other where not all are.
+    // When points are sampled, the two plain crashes use different ones.
     const first = isBefore ? 1 : 1 + (every >> 1)
     let count = 0
     for (let effect = first; effect <= calm.effectCount; ) {
@@ -142,7 +148,7 @@ class Lives {
         if (world.accidentCount === 0) throw new Error(world.explain('unlike the calm life'))
         count += world.accidentCount
       }
-      // None where the change was refused: nothing had happened after which anybody could die. The next one is as good.
+      // A refused change has no point after it, so the next change is tried instead.
       effect += points.has(effect) ? every : 1
     }
     return count
@@ -159,7 +165,10 @@ function livesOf(scenarios: readonly NamedScenario[]): readonly (readonly [strin
   return scenarios.map((scenario) => [scenario[0], new Lives(scenario)])
 }
 
-/** Each scenario alone, with trouble at its changes, with two operators, with caches far behind. */
+/**
+ * Runs each scenario without faults, with a fault at its changes, with two operators, and with
+ * lagging caches.
+ */
 export function describeScenarios(scenarios: readonly NamedScenario[]): void {
   describe.each(livesOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (_name, lives) => {
     test.each(seeds(3))('without a crash, seed %i', async (seed) => {
@@ -187,13 +196,18 @@ export function describeScenarios(scenarios: readonly NamedScenario[]): void {
   })
 }
 
-/** Each scenario alone, beside a second operator and with late caches; with every trouble at every change only in the long form. */
+/**
+ * Runs each scenario without faults, with a second operator and with lagging caches. Only the
+ * nightly run also injects every fault at every change.
+ */
 export function describeRareScenarios(scenarios: readonly NamedScenario[]): void {
   if (IS_NIGHTLY) describeScenarios(scenarios)
   describeCalmLives(livesOf(scenarios))
 }
 
-/** The same, and killed after some of its changes. */
+/**
+ * Runs each scenario like `describeRareScenarios`, and also kills the operator after some changes.
+ */
 export function describeSparseScenarios(scenarios: readonly NamedScenario[]): void {
   if (IS_NIGHTLY) {
     describeRareScenarios(scenarios)

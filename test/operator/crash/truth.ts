@@ -38,7 +38,7 @@ type Facts = ReturnType<typeof specFacts> &
     readonly hidden: boolean
     /** The user has just edited the RaftCluster. */
     readonly edited: boolean
-    /** A member has just got its vote. It may not know yet, and caches may not show its pod. */
+    /** A member has just been promoted. It may not know yet, and caches may not show its pod. */
     readonly promoted: boolean
   }
 
@@ -63,7 +63,7 @@ export class Truth {
     this.#scene = scene
   }
 
-  /** The fact holds at this moment, even if no sample shows it. */
+  /** Records that the fact holds at this moment, even if no sample shows it. */
   note(fact: Fact): void {
     this.#changed.set(fact, { atMs: this.#scene.nowMs, generation: this.#before.generation })
   }
@@ -101,7 +101,10 @@ export class Truth {
     this.#before = { revision: store.revision, uid, generation, edit, voters: voters.join() }
   }
 
-  /** Whether the fact has had this value since then. An earlier spec is no excuse. */
+  /**
+   * True if the fact has had this value at any moment since `since`. An earlier spec does not
+   * count.
+   */
   was(fact: Fact, value: boolean, since: Moment): boolean {
     if (this.#now?.[fact] === value) return true
     const last = this.#changed.get(fact)

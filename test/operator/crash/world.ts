@@ -1,6 +1,7 @@
-// One RaftCluster in a simulated Kubernetes with one or two operators, from one seed. Time passes in steps; in each, every
-// part may or may not get its turn, in any order, and caches hear of changes late. After each step and before each change
-// the invariants (invariants.ts) are checked; a breach names the seed and everything that was done.
+// Simulates one RaftCluster in Kubernetes with one or two operators, from one seed. Time passes in
+// steps. In each step every component may or may not run, in any order, and caches receive changes
+// late. The invariants (invariants.ts) are checked after each step and before each change. A
+// violation reports the seed and the trace.
 
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { systemTimers } from '../../../lib/clock.ts'
@@ -36,25 +37,31 @@ import { ELECTION_MS } from './truth.ts'
 
 const STEP_MS = 500
 const STEPS_MAX = 1500
-/** The manual promises that a working operator's status is never older. */
+/** The manual guarantees that a working operator's status is never older than this. */
 const STALE_MS_MAX = 20_000
 
-/** What goes wrong around one change, counted from 1. */
+/** A fault that is injected around one change. Changes are counted from 1. */
 export interface Accident {
   readonly effect: number
-  /** The operator that asks for it dies before or after it; or lives, and does not hear that it was carried out. */
+  /**
+   * The operator that requests the change crashes before or after it, loses the response, or
+   * continues.
+   */
   readonly operator: 'diesBefore' | 'diesAfter' | 'hearsNothing' | 'goesOn'
-  /** A pod is lost right after it, whichever the count comes to; its volume stays. */
+  /**
+   * If true, a pod is lost right after the change, but its volume stays. The change's number
+   * selects the pod.
+   */
   readonly losesPod?: boolean
 }
 
 export interface WorldOptions {
   readonly seed: number
   readonly spec?: Readonly<Record<string, unknown>>
-  /** Two act at the same time when the Lease does not keep them apart. */
+  /** Two operators act at the same time, as if the Lease did not exclude one. */
   readonly operators?: 1 | 2
   readonly accident?: Accident
-  /** Share of the steps, in percent, in which a part gets its turn. */
+  /** The percentage of steps in which each component runs. */
   readonly turnPercent?: number
   /** The operator reconciles only when a real one would: after its own delay, or on an event. */
   readonly isPaced?: boolean
@@ -63,11 +70,11 @@ export interface WorldOptions {
 interface Operator {
   readonly reconciler: ClusterReconciler
   readonly caches: SimCaches
-  /** Its recent passes, each with the time up to which its caches were complete. */
+  /** The recent reconciles, each with the time up to which the caches were complete. */
   readonly passes: { readonly atMs: number; readonly viewMs: number }[]
   horizonMs: number
   dueAtMs: number
-  /** The leader and term at its last pass. The members' status streams report a change. */
+  /** The leader and term at the last reconcile. The members' status streams report a change. */
   leadership: string
 }
 
@@ -80,18 +87,21 @@ export class World implements Gate, Scene {
   readonly auth = new SimAuth()
   readonly invariants: Invariants
   readonly events: RecordedEvent[] = []
-  /** Changes that operators asked for, and what tests did. */
+  /** The changes that operators requested and the actions of the test. */
   readonly trace: string[] = []
   effectCount = 0
   accidentCount = 0
-  /** The changes before and after which an accident could have happened. One that is refused has no after. */
+  /**
+   * The changes before and after which a fault can be injected. A refused change has no point after
+   * it.
+   */
   readonly points = { before: new Set<number>(), after: new Set<number>() }
   passedAtMs = Number.NEGATIVE_INFINITY
   lostPodAtMs: number | undefined
   nowMs = Date.parse('2026-03-01T08:00:00Z')
-  /** What the API server refuses, as an admission policy or a quota would. */
+  /** Selects the changes that the API server refuses, as an admission policy or a quota would. */
   refuses: (effect: SideEffect) => boolean = () => false
-  /** Of operators that start from now on. */
+  /** The newest renderer revision of the operators that start from now on. */
   newestRenderer: number
   readonly #options: WorldOptions
   readonly #prng: Prng
@@ -107,7 +117,7 @@ export class World implements Gate, Scene {
     for (let count = options.operators ?? 1; count > 0; count -= 1) this.#startOperator()
   }
 
-  /** As `kubectl apply`, with the defaults that the API server fills in. */
+  /** Acts like `kubectl apply`, with the defaults that the API server fills in. */
   createCluster(given = this.#options.spec): void {
     const spec = withDefaults({ version: '0.1.0', ...given })
     this.note('the user creates the cluster')
@@ -119,19 +129,19 @@ export class World implements Gate, Scene {
     })
   }
 
-  /** As `kubectl scale raftcluster`. */
+  /** Acts like `kubectl scale raftcluster`. */
   scale(replicas: number): void {
     this.note(`the user asks for ${replicas} members`)
     this.store.patch(CLUSTER, { spec: { replicas } })
   }
 
-  /** As `kubectl patch raftcluster`. */
+  /** Sets the version like `kubectl patch raftcluster`. */
   upgrade(version: string): void {
     this.note(`the user asks for version ${version}`)
     this.store.patch(CLUSTER, { spec: { version } })
   }
 
-  /** As `kubectl patch raftcluster`. */
+  /** Acts like `kubectl patch raftcluster`. */
   change(what: string, spec: Readonly<Record<string, Json>>): void {
     this.note(`the user asks for ${what}`)
     this.store.patch(CLUSTER, { spec })
@@ -146,19 +156,19 @@ export class World implements Gate, Scene {
     for (let left = count; left > 0; left -= 1) this.#startOperator()
   }
 
-  /** As `kubectl annotate raftcluster`. */
+  /** Acts like `kubectl annotate raftcluster`. */
   annotate(annotations: Readonly<Record<string, string>>): void {
     this.note(`the user annotates ${JSON.stringify(annotations)}`)
     this.store.patch(CLUSTER, { metadata: { annotations } })
   }
 
-  /** As `kubectl delete raftcluster --cascade=…`. */
+  /** Acts like `kubectl delete raftcluster --cascade=…`. */
   deleteCluster(propagation: Propagation = 'Background'): void {
     this.note(`the user deletes the cluster: ${propagation}`)
     if (this.store.find(CLUSTER) !== undefined) this.store.delete(CLUSTER, {}, propagation)
   }
 
-  /** As a restore from a backup, or somebody's tool, does it. */
+  /** Removes the status, as a restore from a backup or another tool would. */
   wipeStatus(): void {
     this.note('somebody wipes the status')
     this.invariants.forget()
@@ -177,7 +187,9 @@ export class World implements Gate, Scene {
     return this.cluster?.metadata.uid ?? ''
   }
 
-  /** A stalled operator cannot be blamed for the age of its status, so this follows its passes. */
+  /**
+   * A stalled operator cannot be blamed for the age of its status, so this follows its reconciles.
+   */
   get horizonMs(): number {
     return Math.max(this.#horizonMs, this.#options.isPaced ? this.nowMs - STALE_MS_MAX : 0)
   }
@@ -186,7 +198,7 @@ export class World implements Gate, Scene {
     this.trace.push(`${((this.nowMs / 1000) % 10_000).toFixed(1)} ${line}`)
   }
 
-  /** Lets time pass until `isThere`; fails with everything that happened when that never comes. */
+  /** Steps until `isThere` holds. Throws with the trace if that never happens. */
   async until(what: string, isThere: () => boolean): Promise<void> {
     for (let step = 0; step < STEPS_MAX; step += 1) {
       if (isThere()) return
@@ -195,15 +207,16 @@ export class World implements Gate, Scene {
     throw new Error(this.explain(`never: ${what}`))
   }
 
-  /** So much time passes in which nobody acts but the kubelets. */
+  /** Advances the clock while only the kubelets act. */
   skip(durationMs: number): void {
     this.note(`${durationMs / 1000} s pass`)
-    // What they bring is what was there before, and not what is expired after.
+    // The kubelets deliver the Secrets as they were before the skip, not files that have expired
+    // after it.
     this.certificates.step(this.nowMs + durationMs)
     this.nowMs += durationMs
   }
 
-  /** Lets so many steps pass. */
+  /** Runs this many steps. */
   async pass(steps: number): Promise<void> {
     for (let step = 0; step < steps; step += 1) await this.step()
   }
@@ -234,7 +247,7 @@ export class World implements Gate, Scene {
     }
   }
 
-  /** The world goes on meanwhile. */
+  /** Simulates a request's latency, during which the members may take a step. */
   async travel(): Promise<void> {
     if (this.#prng.next(4) === 0) {
       const before = this.#leadership
@@ -298,7 +311,9 @@ export class World implements Gate, Scene {
     return `${what} (seed ${seed}, ${crash}, ${operators} operators)\n  ${done}\nstatus: ${status}`
   }
 
-  /** Machine and pod are gone at once; another one starts on the same volume. */
+  /**
+   * Destroys a pod immediately, as if its machine were lost. A new pod starts on the same volume.
+   */
   #losePod(turn: number): void {
     const names = this.kubernetes
       .pods()
@@ -311,7 +326,10 @@ export class World implements Gate, Scene {
     this.lostPodAtMs = this.nowMs
   }
 
-  /** At the same time: what one does between two requests of another is as good as never the same. */
+  /**
+   * Reconciles concurrently, so that the operators' requests interleave differently almost every
+   * time.
+   */
   async #reconcileAll(): Promise<void> {
     const acting = this.#operators.filter((operator) => this.#isTurn() && this.#isDue(operator))
     await Promise.all(acting.map((operator) => this.#reconcile(operator)))
@@ -325,7 +343,9 @@ export class World implements Gate, Scene {
     return !this.#options.isPaced || this.nowMs >= dueAtMs || leadership !== this.#leadership
   }
 
-  /** What a pass has seen must be in the status of any pass that comes five seconds later. */
+  /**
+   * Anything that a reconcile has seen must be in the status of any reconcile five seconds later.
+   */
   #passed(operator: Operator, viewMs: number): void {
     const { passes } = operator
     passes.push({ atMs: this.nowMs, viewMs })
@@ -345,7 +365,7 @@ export class World implements Gate, Scene {
       operator.dueAtMs = this.nowMs + (result.kind === 'wait' ? result.afterMs : 0)
       this.#passed(operator, viewMs)
     } catch (error) {
-      // As the controller does: what cannot be heard is looked at again.
+      // Like the controller, retry later when a response is lost.
       if (isKubeError(error, 'unavailable')) return
       if (!(error instanceof Crash)) throw error
       operator.caches.close()
@@ -361,13 +381,16 @@ export class World implements Gate, Scene {
     return Promise.resolve(refusal)
   }
 
-  /** For a change of the membership. By its password alone, as without client certificates. */
+  /**
+   * True if the operator may change the membership. Only its password counts, as without client
+   * certificates.
+   */
   #isLetIn(url: string, trust: MemberTrust): boolean {
     if (!this.auth.isEnabled) return true
     return url.startsWith('https:') && this.auth.admits(trust.of(new URL(url)).auth)
   }
 
-  /** Each change of users can be cut off too. */
+  /** Sends an auth request. A fault can be injected at each change of users too. */
   async #changeAuth(
     url: string,
     request: AuthRequest,
@@ -387,7 +410,7 @@ export class World implements Gate, Scene {
     return this.after({ verb: 'change', target }) === 'heard' ? answer : silence
   }
 
-  /** A change of the membership is one more thing that can be cut off before it happens, or after. */
+  /** Sends a membership change. A fault can be injected before or after it. */
   async #change(
     url: string,
     request: ChangeRequest,

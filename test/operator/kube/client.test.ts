@@ -1,5 +1,5 @@
-// The client against the API server of the tests, which breaks on demand. What a healthy server answers is the same suite
-// that real-api-server.process.test.ts runs against a real one.
+// Tests the client against the fake API server, which fails on demand. The cases for a healthy
+// server are the same that real-api-server.process.test.ts runs against a real one.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CONFIG_MAPS } from '../../../operator/src/api/resource-types.ts'
@@ -54,7 +54,7 @@ function watchFrom(resourceVersion: string, options: { inactivityMs?: number } =
   return { events, aborter }
 }
 
-describe('the API server of the tests keeps the promises of KubeApi', () => {
+describe('the fake API server meets the contract of KubeApi', () => {
   test.each(KUBE_API_PROMISES)('$name', async ({ run }) => {
     await expect(run(client, 'default')).resolves.toBeUndefined()
   })
@@ -88,7 +88,7 @@ describe('failures', () => {
     expect(await client.get(CONFIG_MAPS, KEY)).toBeDefined()
   })
 
-  test('nobody listening is unavailable', async () => {
+  test('a refused connection is unavailable', async () => {
     const { url } = server
     await server.stop()
     const failure = await failureOf(clientOf(plainAccess(url)).get(CONFIG_MAPS, KEY))
@@ -99,13 +99,13 @@ describe('failures', () => {
     server = await FakeApiServer.start()
   })
 
-  test('an answer that is not JSON is malformed', async () => {
+  test('a response that is not JSON is malformed', async () => {
     server.fail(/GET/, { kind: 'garbage', body: '<html>gateway</html>' })
     expect((await failureOf(client.get(CONFIG_MAPS, KEY))).code).toBe('malformed')
   })
 
   test.each(['"text"', '{}', '{"kind":"ConfigMap"}', '[]', 'null'])(
-    'the answer %s is malformed, as an object and as a list',
+    'the response %s is malformed, as an object and as a list',
     async (body) => {
       server.fail(/GET/, { kind: 'garbage', body })
       expect((await failureOf(client.get(CONFIG_MAPS, KEY))).code).toBe('malformed')
@@ -113,7 +113,7 @@ describe('failures', () => {
     },
   )
 
-  test('silence ends at the deadline as timeout', async () => {
+  test('a request without a response times out at its deadline', async () => {
     server.fail(/GET/, { kind: 'hang' })
     const failure = await failureOf(client.get(CONFIG_MAPS, KEY, { timeoutMs: 50 }))
     expect(failure.code).toBe('timeout')
@@ -153,7 +153,7 @@ describe('failures', () => {
     ])
   })
 
-  test('a change on such a connection is not repeated: it may have been carried out', async () => {
+  test('a write on such a connection is not repeated, because it may have been applied', async () => {
     await client.get(CONFIG_MAPS, KEY)
     server.fail(/POST/, { kind: 'reset' }, 1)
     const failure = await failureOf(client.create(CONFIG_MAPS, configMap('a')))
@@ -163,7 +163,7 @@ describe('failures', () => {
 })
 
 describe('credentials', () => {
-  test('a refused token is read anew once and the request repeated', async () => {
+  test('a refused token is reloaded once and the request is repeated', async () => {
     server.token = 'new'
     let token = 'old'
     const access = plainAccess(server.url, () => ({ authorization: `Bearer ${token}` }))
@@ -223,7 +223,7 @@ describe('watching', () => {
     expect((await next).code).toBe('malformed')
   })
 
-  test('bookmarks tell how far the watch has come', async () => {
+  test('bookmarks report the position of the watch', async () => {
     const { events, aborter } = watchFrom(String(server.store.revision))
     const next = events.next()
     await eventually('it watches', () => server.watchCount === 1)
@@ -235,7 +235,7 @@ describe('watching', () => {
     aborter.abort()
   })
 
-  test('a connection that says nothing for too long counts as dead', async () => {
+  test('a connection that is silent for too long counts as dead', async () => {
     const { events } = watchFrom(String(server.store.revision), { inactivityMs: 50 })
     expect((await failureOf(events.next())).code).toBe('timeout')
     await eventually('the connection is closed', () => server.watchCount === 0)
@@ -286,7 +286,7 @@ describe('the fence', () => {
     expect(server.requests.map(({ method }) => method)).toEqual(['POST', 'GET'])
   })
 
-  test('leadership that is lost while the request waits for its turn keeps it from leaving', async () => {
+  test('a queued request is not sent if leadership is lost while it waits', async () => {
     let isLeader = true
     const asked = Promise.withResolvers<void>()
     const given = Promise.withResolvers<Credentials>()

@@ -1,5 +1,5 @@
-// How the operator gets at its credentials: the mounted ServiceAccount with its rotating token and authority, over real TLS,
-// and kubeconfigs that are wrong in the usual ways.
+// Tests how the operator loads its credentials: from the mounted ServiceAccount with its rotating
+// token and CA, over real TLS, and from kubeconfigs with common mistakes.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -37,7 +37,7 @@ afterEach(async () => {
   rmSync(root, { recursive: true, force: true })
 })
 
-/** A certificate that vouches for itself. */
+/** Creates a self-signed certificate. */
 function certificate(name: string): { key: string; cert: string } {
   const [key, cert] = [join(folder, `${name}.key`), join(folder, `${name}.crt`)]
   const subject = ['-subj', `/CN=${name}`, '-addext', 'subjectAltName=IP:127.0.0.1']
@@ -48,7 +48,7 @@ function certificate(name: string): { key: string; cert: string } {
   return { key: readFileSync(key, 'utf8'), cert: readFileSync(cert, 'utf8') }
 }
 
-/** An API server that knows nothing but whether a token is the right one. */
+/** Starts an API server that only checks the token. */
 async function serve(identity: { key: string; cert: string }, port = 0) {
   const seen: string[] = []
   const state = { token: 'first' }
@@ -89,7 +89,7 @@ describe('in a pod', () => {
     mkdirSync(folder, { recursive: true })
   })
 
-  test('the token, the authority and the namespace are those that are mounted', async () => {
+  test('the operator uses the mounted token, CA and namespace', async () => {
     const identity = certificate('one')
     const api = await serve(identity)
     mount({ token: 'first\n', 'ca.crt': identity.cert, namespace: 'ops\n' })
@@ -121,7 +121,7 @@ describe('in a pod', () => {
     expect(api.seen).toEqual(tokens.map((token) => `Bearer ${token}`))
   })
 
-  test('an authority that was replaced is trusted after the next reading, without a restart', async () => {
+  test('a rotated CA is trusted after the next read, without a restart', async () => {
     const [one, two] = [certificate('one'), certificate('two')]
     const first = await serve(one)
     mount({ token: 'first', 'ca.crt': one.cert, namespace: 'ops' })
@@ -138,7 +138,7 @@ describe('in a pod', () => {
     expect(second.seen).toEqual(['Bearer first'])
   })
 
-  test('a server that another authority vouches for learns no token', async () => {
+  test('a server whose certificate is from another CA never receives the token', async () => {
     const api = await serve(certificate('other'))
     mount({ token: 'first', 'ca.crt': certificate('ours').cert, namespace: 'ops' })
     const client = clientOf(await open(api.port))
@@ -152,7 +152,7 @@ describe('in a pod', () => {
     expect(api.seen).toEqual([])
   })
 
-  test('outside a pod, and with files missing, it says what is missing', async () => {
+  test('the error names what is missing, both outside a pod and without the mounted files', async () => {
     const outside = await failureOf(open(1, ''))
     expect(outside.message).toBe('no kubeconfig is given, and the process is not running in a pod')
     const bare = await failureOf(open(1))
@@ -162,7 +162,7 @@ describe('in a pod', () => {
     })
   })
 
-  test('an address of IPv6 is put in brackets', async () => {
+  test('an IPv6 address is put in brackets', async () => {
     mount({ token: 'a', 'ca.crt': 'b', namespace: 'c' })
     const access = await open(6443, 'fd00::1')
     expect(access.server.href).toBe('https://[fd00::1]:6443/')
@@ -214,7 +214,7 @@ describe('a kubeconfig', () => {
     expect([failure.code, failure.message]).toEqual(['malformed', message])
   })
 
-  test('gives tokens, basic credentials and certificates as it names them', async () => {
+  test('supplies the token, basic credentials or certificate that it names', async () => {
     writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { token: 'secret' } }] }))
     const token = await (await openKubeconfigAccess(kubeconfigPath())).credentials()
     expect(token.headers).toEqual({ authorization: 'Bearer secret' })
@@ -240,7 +240,7 @@ describe('a kubeconfig', () => {
     expect((await access.credentials()).headers).toEqual({ authorization: 'Bearer first' })
   })
 
-  test('gives the token of a file, which is exchanged under it, and wins over one of its own', async () => {
+  test('prefers a token file to an inline token, and follows its rotation', async () => {
     const user = { tokenFile: 'tokens/mine', token: 'old' }
     writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user }] }))
     const missing = await failureOf(openKubeconfigAccess(kubeconfigPath()))
@@ -256,7 +256,7 @@ describe('a kubeconfig', () => {
     expect((await access.credentials()).headers).toEqual({ authorization: 'Bearer second' })
   })
 
-  test('gives certificates of files beside it, as they are now; what it has itself comes first', async () => {
+  test('reloads certificate files relative to itself, and prefers inline data', async () => {
     const files = { 'client-certificate': 'my.crt', 'client-key': 'my.key' }
     const cluster = { server: 'https://127.0.0.1:1', 'certificate-authority': './ca.crt' }
     const clusters = [{ name: 'x', cluster }]
@@ -297,7 +297,7 @@ describe('a kubeconfig', () => {
       { 'certificate-authority-data': 'aGVsbG8=' },
       /^certificate-authority-data has no certificate/,
     ],
-  ])('with %s is refused by its name', async (_what, fields, reason) => {
+  ])('with %s is refused, and the error names the source', async (_what, fields, reason) => {
     certificate('x')
     const clusters = [{ name: 'x', cluster: { server: 'https://127.0.0.1:1', ...fields } }]
     writeKubeconfig(kubeconfigWith({ clusters }))
@@ -308,13 +308,13 @@ describe('a kubeconfig', () => {
   test.each([
     ['the mark of an example', '```yaml\nkind: Config\n```\n', 'line 1 has ```'],
     ['a non-breaking space', 'kind: Config\nusers:\u00A0[]\n\tb: c\n', 'line 2 has a non-breaking'],
-  ])('that was copied with %s is told so', async (_what, text, reason) => {
+  ])('that was copied with %s gets an error that says so', async (_what, text, reason) => {
     writeFileSync(kubeconfigPath(), text)
     const failure = await failureOf(openKubeconfigAccess(kubeconfigPath()))
     expect(failure.details['reason']).toContain(reason)
   })
 
-  test('that was damaged is told by its line, and nothing of its secrets comes along', async () => {
+  test('that is damaged gets an error with the line number and none of its secrets', async () => {
     writeFileSync(kubeconfigPath(), 'users:\n- name: a\n  user:\n    token: secret\n\tb: c\n')
     const failure = await failureOf(openKubeconfigAccess(kubeconfigPath()))
     expect(failure.details['reason']).toMatch(/line 5 begins with a tab/)
@@ -330,13 +330,13 @@ describe('a kubeconfig', () => {
     ['one that is not there', { 'current-context': 'y' }, /no context y/],
     ['a user that is not there', { users: [{ name: 'z', user: {} }] }, /no user x.*it has z/],
     ['a cluster that is not there', { clusters: [] }, /no cluster x.*it has none/],
-  ])('with %s names those that it has', async (_what, fields, reason) => {
+  ])('with %s gets an error that lists the available names', async (_what, fields, reason) => {
     writeKubeconfig(kubeconfigWith(fields))
     const failure = await failureOf(openKubeconfigAccess(kubeconfigPath()))
     expect(failure.details['reason']).toMatch(reason)
   })
 
-  test('asks the program that it names, beside it, once for requests that are sent together', async () => {
+  test('runs its credential plugin, relative to itself, once for concurrent requests', async () => {
     const script = [
       '#!/bin/sh',
       'echo run >> "$COUNT"',
@@ -362,7 +362,7 @@ describe('a kubeconfig', () => {
     expect([two, readFileSync(count, 'utf8')]).toEqual([one, 'run\n'])
   })
 
-  test('a program that fails is told in its own words', async () => {
+  test('reports the output of a credential plugin that fails', async () => {
     const exec = { command: 'sh', args: ['-c', 'echo please log in first >&2; exit 1'] }
     writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { exec } }] }))
     const access = await openKubeconfigAccess(kubeconfigPath())
@@ -377,7 +377,7 @@ describe('a kubeconfig', () => {
     [{ contexts: { name: 'x' } }, 'has no list under contexts: begin each entry with "- "'],
     [{ users: 'x' }, 'has no list under users: begin each entry with "- "'],
     [{ clusters: [null] }, 'has an empty entry under clusters: remove its "-"'],
-  ])('with %j is told how a list is written', async (fields, reason) => {
+  ])('with %j gets an error that explains list syntax', async (fields, reason) => {
     writeKubeconfig(kubeconfigWith(fields))
     const failure = await failureOf(openKubeconfigAccess(kubeconfigPath()))
     expect(failure.details).toEqual({ path: kubeconfigPath(), reason })
@@ -389,15 +389,18 @@ describe('a kubeconfig', () => {
     [['false'], /^false, the credential plugin, failed without any output/],
     [['echo', 'secret'], /^echo, the credential plugin, has to print an ExecCredential/],
     [['echo', '{"token":"secret"}'], /has to print an ExecCredential/],
-  ])('the program %j is named with what is wrong', async ([command, ...args], reason) => {
-    writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { exec: { command, args } } }] }))
-    const access = await openKubeconfigAccess(kubeconfigPath())
-    const failure = await failureOf(access.credentials())
-    expect(failure.details['reason']).toMatch(reason)
-    expect(JSON.stringify(describeError(failure))).not.toContain('secret')
-  })
+  ])(
+    'with the credential plugin %j gets an error that names the plugin and the problem',
+    async ([command, ...args], reason) => {
+      writeKubeconfig(kubeconfigWith({ users: [{ name: 'x', user: { exec: { command, args } } }] }))
+      const access = await openKubeconfigAccess(kubeconfigPath())
+      const failure = await failureOf(access.credentials())
+      expect(failure.details['reason']).toMatch(reason)
+      expect(JSON.stringify(describeError(failure))).not.toContain('secret')
+    },
+  )
 
-  test('tells a program the authority however it was saved, and names one that is missing', async () => {
+  test('passes the CA to a credential plugin in any encoding, and names a CA file that is missing', async () => {
     const script = 'printf %s "$KUBERNETES_EXEC_INFO" >&2; exit 1'
     const exec = { command: 'sh', args: ['-c', script], provideClusterInfo: true }
     const cluster = { server: 'https://127.0.0.1:1', 'certificate-authority': 'ca.crt' }
@@ -425,7 +428,7 @@ describe('a kubeconfig', () => {
     }
   })
 
-  test('may name a server without TLS, as kubectl proxy is one, and be saved by an editor of Windows', async () => {
+  test('may name a server without TLS, such as kubectl proxy, and may be saved by a Windows editor', async () => {
     const clusters = [{ name: 'x', cluster: { server: 'http://127.0.0.1:8001' } }]
     const config = JSON.stringify(kubeconfigWith({ clusters }))
     writeFileSync(kubeconfigPath(), Buffer.from(`\uFEFF${config}`, 'utf16le'))

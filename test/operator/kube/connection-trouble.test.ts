@@ -1,4 +1,4 @@
-// What the operator says of an API server that it cannot reach, by the codes that Node.js gives.
+// Tests the operator's message about an unreachable API server for each Node.js error code.
 
 import { expect, test } from 'vitest'
 import { describeConnectionError } from '../../../operator/src/kube/connection-error.ts'

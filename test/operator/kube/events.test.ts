@@ -1,4 +1,5 @@
-// What the API server refuses of an Event: names that are no DNS subdomains, and notes of more than 1024 bytes.
+// The API server refuses an Event whose name is not a DNS subdomain or whose note exceeds 1024
+// bytes.
 
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { systemClock } from '../../../lib/clock.ts'
@@ -38,7 +39,7 @@ async function written(name: string, message: string, pointer?: string) {
   return { name: event!.metadata.name, note: event!['note'] as string }
 }
 
-// The longest cluster, its members, and what somebody else may be called.
+// These lengths cover the longest cluster name, its members' names, and the names of other objects.
 test.each([45, 46, 47, 62, 63, 235, 236, 237, 253])(
   'an object whose name has %i characters, the last but one a dash, gets a valid event',
   async (length) => {
@@ -50,7 +51,7 @@ test.each([45, 46, 47, 62, 63, 235, 236, 237, 253])(
 )
 
 test.each(['x', 'ü', '→', '🦀', 'a🦀'])(
-  'a note of many %s is cut between characters to what has room, and keeps its pointer',
+  'a note of many %s is truncated at a character boundary, and keeps its link',
   async (character) => {
     const { note } = await written('demo', character.repeat(2000), 'docs/operator.md#leaderelected')
     expect(note).toMatch(/… \(see docs\/operator\.md#leaderelected\)$/)
@@ -60,7 +61,7 @@ test.each(['x', 'ü', '→', '🦀', 'a🦀'])(
   },
 )
 
-test('a note that has room is written as it is', async () => {
+test('a note that fits is written unchanged', async () => {
   const message = 'ü'.repeat(512)
   expect((await written('demo', message)).note).toBe(message)
 })

@@ -1,4 +1,5 @@
-// What KubeApi promises, as cases that run against any API server: the one of the tests and a real one must agree.
+// The contract of KubeApi, as cases that run against any API server. The fake and a real one must
+// agree.
 
 import { expect } from 'vitest'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'

@@ -1,5 +1,6 @@
-// The client against a real kube-apiserver, through a kubeconfig: the same promises as against the one of the tests, and
-// what only the real one shows: its certificates and tokens, MicroTime, a restart under open watches, history it forgot.
+// Tests the client against a real kube-apiserver, through a kubeconfig. It runs the same contract
+// as against the fake server, plus what only a real one shows: certificates and tokens, MicroTime,
+// a restart under open watches, and compacted history.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
@@ -41,11 +42,11 @@ describe.runIf(CAN_RUN)('a real API server', () => {
     return name
   }
 
-  test.each(KUBE_API_PROMISES)('keeps the promise: $name', async ({ run }) => {
+  test.each(KUBE_API_PROMISES)('meets the contract: $name', async ({ run }) => {
     await expect(run(client, await newNamespace())).resolves.toBeUndefined()
   })
 
-  test('a user without rights is told so', async () => {
+  test('a user with a wrong token is unauthorized', async () => {
     const access = await openKubeconfigAccess(server.kubeconfigOf('nobody', 'wrong'))
     const nobody = clientOf(access)
     const code = await nobody.list(CONFIG_MAPS, {}).catch((error: unknown) => {
@@ -55,7 +56,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
     expect(code).toBe('unauthorized')
   })
 
-  test('creating in a namespace that is being deleted is told from other refusals', async () => {
+  test('a refusal to create in a terminating namespace is distinguished from other refusals', async () => {
     const name = await newNamespace()
     // Its finalizer is removed by a controller that does not run here: it stays terminating.
     await client.delete(NAMESPACES, { namespace: '', name })
@@ -65,7 +66,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
     expect(isNamespaceTerminating(failure)).toBe(true)
   })
 
-  test('a Lease is taken, renewed and given back', async () => {
+  test('a Lease is acquired, renewed and released', async () => {
     const namespace = await newNamespace()
     const election = new LeaderElection({
       api: client,
@@ -132,7 +133,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
   })
 
   test(
-    'an informer outlives a restart of the API server and ends up with what is there',
+    'an informer survives a restart of the API server and converges on its state',
     async () => {
       const namespace = await newNamespace()
       const store = new ObjectStore({ indexedLabels: [], hasSynced: () => informer.hasSynced })

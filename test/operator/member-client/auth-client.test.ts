@@ -34,7 +34,7 @@ function sending(hex: string): Handler {
   }
 }
 
-test('an answer is decoded', async () => {
+test('a response is decoded', async () => {
   const answer = await ask(sending('000000000410011807'))
   expect(answer).toEqual({ kind: 'done', isEnabled: true, revision: 7 })
 })

@@ -1,5 +1,6 @@
-// The client of members against real HTTP that misbehaves: silence, nonsense, floods. A member is data from outside; what it
-// says is checked, bounded in size and time, and never an exception.
+// Tests the member client against real HTTP servers that are silent, malformed or endless. A
+// member's response is untrusted input: it is validated, bounded in size and time, and never causes
+// an exception.
 
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
@@ -13,7 +14,7 @@ import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import { silentLog } from '../support.ts'
 
-/** As a member answers, the parts somebody decides by. */
+/** The parts of a member's status that the operator's decisions depend on. */
 const STATUS = {
   name: 'demo-0',
   version: '0.1.0',
@@ -75,12 +76,12 @@ function newClient(timeoutMs = DEADLINE_MS): StatusClient {
 }
 
 describe('the status of a member', () => {
-  test('is what it answers, fields of a newer member included', async () => {
+  test('is its response, including the fields of a newer member', async () => {
     const answer = await newClient().status(baseUrl(), { signal })
     expect(answer).toEqual({ kind: 'answered', status: STATUS })
   })
 
-  test('many looks share a connection', async () => {
+  test('is polled over one shared connection', async () => {
     const client = newClient()
     for (let i = 0; i < 5; i++) await client.status(baseUrl(), { signal })
     expect([requestCount, sockets.size]).toEqual([5, 1])
@@ -98,20 +99,20 @@ describe('the status of a member', () => {
     ['its peers is invalid', { ...STATUS, peers: 'none' }],
     ['its configFile is invalid', { ...STATUS, configFile: { epoch: '7' } }],
     ['its dataDirectory is invalid', { ...STATUS, dataDirectory: 'Valid' }],
-  ])('that %s is silence', async (detail, body) => {
+  ])('is treated as silence if %s', async (detail, body) => {
     handler = (_request, response) =>
       response.end(typeof body === 'string' ? body : JSON.stringify(body))
     const answer = await newClient().status(baseUrl(), { signal })
     expect(answer).toEqual({ kind: 'silent', reason: 'malformed', detail })
   })
 
-  test('an answer that is no 200 is silence', async () => {
+  test('is treated as silence if the response is not a 200', async () => {
     handler = (_request, response) => response.writeHead(503).end('{}')
     const answer = await newClient().status(baseUrl(), { signal })
     expect(answer).toMatchObject({ reason: 'malformed', detail: 'it answers 503' })
   })
 
-  test('an answer without end is cut off', async () => {
+  test('is cut off if the response is endless', async () => {
     handler = (_request, response) => {
       const more = () => {
         if (!response.destroyed && response.write('x'.repeat(65_536))) setImmediate(more)
@@ -133,7 +134,7 @@ describe('the status of a member', () => {
         response.write('{')
       },
     ],
-  ])('%s is silence after the timeout', async (_what, misbehave) => {
+  ])('%s is treated as silence after the timeout', async (_what, misbehave) => {
     handler = misbehave
     const startMs = performance.now()
     const answer = await newClient(100).status(baseUrl(), { signal })
@@ -141,7 +142,7 @@ describe('the status of a member', () => {
     expectAtMostNightly('time to give up', performance.now() - startMs, 2000)
   })
 
-  test('a closed port, a connection that breaks and a name that does not resolve are told apart', async () => {
+  test('a closed port, a broken connection and an unresolved name have different reasons', async () => {
     const client = newClient()
     handler = (request) => request.socket.destroy()
     expect(await client.status(baseUrl(), { signal })).toMatchObject({ reason: 'failed' })
@@ -178,7 +179,7 @@ function newStreams(options: { inactivityMs?: number } = {}) {
   return { streams, woken }
 }
 
-/** Open streams of the server, to write events to. */
+/** Serves status streams, and returns the open ones so that a test can write events to them. */
 function serveStreams(): ServerResponse[] {
   const open: ServerResponse[] = []
   handler = (_request, response) => {
@@ -192,7 +193,7 @@ function serveStreams(): ServerResponse[] {
 const EVENT = `event: status\ndata: ${JSON.stringify({ name: 'demo-0' })}\n\n`
 
 describe('status streams', () => {
-  test('each event wakes the cluster; comments and other events do not', async () => {
+  test('each status event queues the cluster; comments and other events do not', async () => {
     const open = serveStreams()
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
@@ -203,7 +204,7 @@ describe('status streams', () => {
     expect(woken).toEqual(['demo'])
   })
 
-  test('a stream that breaks wakes the cluster and is opened again', async () => {
+  test('a stream that breaks queues the cluster and is reopened', async () => {
     const open = serveStreams()
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
@@ -213,7 +214,7 @@ describe('status streams', () => {
     expect(woken).toEqual(['demo'])
   })
 
-  test('a stream that says nothing for too long counts as broken', async () => {
+  test('a stream that is silent for too long counts as broken', async () => {
     const open = serveStreams()
     const { streams, woken } = newStreams({ inactivityMs: 100 })
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
@@ -221,7 +222,7 @@ describe('status streams', () => {
     expect(woken[0]).toBe('demo')
   })
 
-  test('a member that refuses is tried again at growing intervals and wakes nobody', async () => {
+  test('a member that refuses is retried with backoff and queues no reconcile', async () => {
     handler = (_request, response) => response.writeHead(404).end()
     const { streams, woken } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
@@ -259,7 +260,7 @@ describe('status streams', () => {
     expect(open.length).toBe(1)
   })
 
-  test('stopping closes everything, also what is only being connected, and opens nothing more', async () => {
+  test('stopping closes all streams, including those still connecting, and opens no more', async () => {
     handler = () => undefined
     const { streams } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
@@ -270,7 +271,7 @@ describe('status streams', () => {
     expect(requestCount).toBe(1)
   })
 
-  test('a stream without end of line does not fill the memory', async () => {
+  test('a stream with an endless line does not exhaust memory', async () => {
     const open = serveStreams()
     const { streams } = newStreams()
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])

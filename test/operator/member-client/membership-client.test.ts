@@ -1,5 +1,5 @@
-// Changes of the membership over real HTTP: what is asked, what the answers mean, and that nothing leaves a process that
-// does not lead.
+// Tests membership changes over real HTTP: the requests, the meaning of the responses, and that a
+// process that does not lead sends nothing.
 
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
@@ -78,10 +78,13 @@ test.each([
   ],
   [{ type: 'finalize', level: 3 }, 'POST /cluster/finalize?timeout=5s&expectedEpoch=7 {"level":3}'],
   [{ type: 'transfer', target: 'demo-1' }, 'POST /cluster/leader?timeout=5s {"target":"demo-1"}'],
-] satisfies [ChangeRequest, string][])('%j is asked as the API has it', async (request, line) => {
-  expect(await change(request)).toEqual({ kind: 'done' })
-  expect(asked).toEqual([line])
-})
+] satisfies [ChangeRequest, string][])(
+  '%j is sent as the REST API specifies',
+  async (request, line) => {
+    expect(await change(request)).toEqual({ kind: 'done' })
+    expect(asked).toEqual([line])
+  },
+)
 
 test('a refusal comes back with its code and reason', async () => {
   const fields = { code: 'MEMBERSHIP_CONFLICT', detail: 'used up', reason: 'removed' }
@@ -96,12 +99,12 @@ test.each([
   ['a broken connection', (response: ServerResponse) => void response.destroy()],
   ['silence', () => timers.advance(500)],
   ['a flood', (response: ServerResponse) => response.end(' '.repeat(300_000))],
-])('%s says neither yes nor no', async (_what, answered) => {
+])('%s leaves the outcome unknown', async (_what, answered) => {
   answer = answered
   expect(await change({ type: 'remove', id: A })).toMatchObject({ kind: 'unknown' })
 })
 
-test('nothing is asked by a process that does not lead', async () => {
+test('a process that does not lead sends no request', async () => {
   leads = false
   await expect(change({ type: 'remove', id: A })).rejects.toMatchObject({ code: 'notLeading' })
   expect(asked).toEqual([])

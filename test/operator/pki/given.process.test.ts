@@ -1,5 +1,5 @@
-// What is judged of certificates that users give, and that OpenSSL comes to the same end: whoever passes here meets another
-// with the same Secret, and whoever OpenSSL turns away does not pass.
+// Tests the validation of user-provided certificates, and that OpenSSL agrees with it. Two members
+// with an accepted Secret complete a handshake, and a Secret that OpenSSL rejects is not accepted.
 
 import { createPrivateKey } from 'node:crypto'
 import type { AddressInfo } from 'node:net'
@@ -50,7 +50,10 @@ function judge(
   return (leaves?.[need.use] ?? authority).problem
 }
 
-/** A handshake of the Secret with itself, as members have it with each other: what each side says of the other's. */
+/**
+ * Performs a handshake with the Secret on both sides, as between members. Returns both sides'
+ * verification errors.
+ */
 async function meet(data: Readonly<Record<string, string>>): Promise<string[]> {
   const pem = (field: string) => Buffer.from(data[field] ?? '', 'base64').toString()
   const shared = {
@@ -61,7 +64,8 @@ async function meet(data: Readonly<Record<string, string>>): Promise<string[]> {
     rejectUnauthorized: false,
   }
   const server = createServer({ ...shared, requestCert: true })
-  // As members' listeners: Node.js' own forgets the option.
+  // As in the members' listeners, share the context, because Node.js' own drops
+  // `allowPartialTrustChain`.
   Object.assign(server, { _sharedCreds: createSecureContext(shared) })
   onTestFinished(() => {
     server.close()
@@ -86,8 +90,8 @@ function trusted(pem: string): CertificatePair[] {
   return [{ certificate: pem, key: '' }]
 }
 
-describe('a Secret with a certificate of members', () => {
-  test('that has everything has no problem, and members meet with it', async () => {
+describe('a Secret with a member certificate', () => {
+  test('that is complete has no problem, and members complete a handshake with it', async () => {
     const data = givenData(memberLeaf(CA), [CA, OTHER])
     expect(judge(data)).toBeUndefined()
     expect(judge(data, needOf('server'))).toBeUndefined()
@@ -132,7 +136,7 @@ describe('a Secret with a certificate of members', () => {
   })
 
   test.runIf(HAS_OPENSSL)(
-    'with an intermediate is good with it in tls.crt, or trusted in its place',
+    'with an intermediate is accepted if that is in tls.crt or is itself trusted',
     async () => {
       const { root, middle, leaf } = makeChain(SERVER_HOSTS)
       const whole = { ...leaf, certificate: leaf.certificate + middle }
@@ -178,13 +182,13 @@ describe('a Secret with a certificate of members', () => {
       /^ca\.crt is truncated: BEGIN CERTIFICATE in line \d+ is unmatched/,
     ],
     ['too many', { 'ca.crt': encode(CA.certificate.repeat(65)) }, /more than 64 certificates/],
-  ])('with %s says so by the field', (_, changed, problem) => {
+  ])('with %s gets an error that names the field', (_, changed, problem) => {
     const all = { ...givenData(memberLeaf(CA), [CA]), ...changed }
     const data = Object.entries(all).filter(([, value]) => value !== undefined)
     expect(judge(Object.fromEntries(data) as Record<string, string>)).toMatch(problem)
   })
 
-  test('is read as people save it, and what is written from it is clean', async () => {
+  test('is read in the encodings that people use, and its copy is normalized', async () => {
     const { certificate, key } = memberLeaf(CA)
     const windows = `\ufeff${CA.certificate}${certificate}`.replaceAll('\n', '\r\n')
     const utf16 = Buffer.from(`\ufeff${key}`, 'utf16le').toString('base64')
@@ -220,12 +224,12 @@ describe('a Secret with a certificate of members', () => {
       }),
       /^tls\.key is the key of the CA CN=company, not of the certificate/,
     ],
-  ])('with %s says what to do', (_, changed, problem) => {
+  ])('with %s gets an error with the remedy', (_, changed, problem) => {
     const pair = memberLeaf(CA)
     expect(judge({ ...givenData(pair, [CA]), ...changed(pair) })).toMatch(problem)
   })
 
-  test('that does not exist is said to', () => {
+  test('that does not exist is reported as missing', () => {
     expect(judge(undefined)).toBe('there is no such Secret')
   })
 
@@ -241,14 +245,14 @@ describe('a Secret with a certificate of members', () => {
 })
 
 describe('names', () => {
-  test('may be those of each member, as many as there are', () => {
+  test('may list each member instead of a wildcard, but must cover all of them', () => {
     const names = [0, 1, 2].map((i) => `demo-${i}.demo-peer.prod.svc.cluster.local`)
     expect(judge(givenData(memberLeaf(CA, { hosts: names }), [CA]))).toBeUndefined()
     const few = givenData(memberLeaf(CA, { hosts: names.slice(0, 2) }), [CA])
     expect(judge(few)).toBe(`tls.crt is not valid for ${names[2]}`)
   })
 
-  test('of servers are those under which they are reached', () => {
+  test('of servers must include those by which clients reach them', () => {
     const short = givenData(memberLeaf(CA, { hosts: MEMBER_HOSTS }), [CA])
     expect(judge(short, needOf('server'))).toBe(
       'tls.crt is not valid for *.demo-peer.prod.svc, demo-client.prod.svc, ' +
@@ -256,7 +260,7 @@ describe('names', () => {
     )
   })
 
-  test('a server needs to be a client only where the operator has to show something', () => {
+  test('a server certificate needs clientAuth only if the operator must present it', () => {
     const data = givenData(memberLeaf(CA, { usages: ['server'] }), [CA])
     expect(judge(data, needOf('server'))).toMatch(/not usable for the operator .*clientAuth/)
     const open = needOf('server', { client: { ...GIVEN, mode: 'Server' } })
@@ -267,7 +271,7 @@ describe('names', () => {
 describe('two Secrets', () => {
   const [peer, server] = [needOf('peer'), { ...needOf('server'), secret: 'servers' }]
 
-  test('are judged each for its own', () => {
+  test('are validated independently', () => {
     const read = readProvidedSecrets(
       [
         { need: peer, secret: secretOf(givenData(memberLeaf(CA), [CA])) },
@@ -279,7 +283,7 @@ describe('two Secrets', () => {
     expect(read.leaves?.server?.problem).toMatch(/does not chain to/)
   })
 
-  test('of which one holds an authority are no pair', () => {
+  test('are refused if only one holds a CA', () => {
     const secrets = [
       { need: peer, secret: secretOf(givenData(memberLeaf(CA), [CA])) },
       { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
@@ -289,7 +293,7 @@ describe('two Secrets', () => {
     )
   })
 
-  test('with an authority each are one too many', () => {
+  test('are refused if each holds a CA', () => {
     const secrets = [
       { need: peer, secret: secretOf(givenData(CA, [CA])) },
       { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
@@ -300,7 +304,7 @@ describe('two Secrets', () => {
   })
 })
 
-test('an authority whose time is over signs nothing', () => {
+test('a certificate from an expired CA is refused', () => {
   const old = company('old')
   const { leaves } = readProvidedSecrets(
     [

@@ -1,4 +1,5 @@
-// The password of root as people put it into a Secret: it is taken as it is, or refused with the cure, and never shown.
+// Tests reading root's password from a user's Secret. It is used verbatim or refused with a remedy,
+// and never displayed.
 
 import { expect, test } from 'vitest'
 import {
@@ -24,13 +25,10 @@ function read(fields: Readonly<Record<string, string | Buffer>>) {
   )
 }
 
-test.each(['hunter2', ' a:b c ', 'Größe 🎉', 'ä'.repeat(36)])(
-  '%j is taken as it is',
-  (password) => {
-    expect(read({ password })).toEqual({ password })
-    expect(read({ password, username: 'root' })).toEqual({ password })
-  },
-)
+test.each(['hunter2', ' a:b c ', 'Größe 🎉', 'ä'.repeat(36)])('%j is used verbatim', (password) => {
+  expect(read({ password })).toEqual({ password })
+  expect(read({ password, username: 'root' })).toEqual({ password })
+})
 
 test.each([
   ['no key', {}, 'PasswordMissing', /has no key password: put/],
@@ -52,14 +50,14 @@ test.each([
   expect(problem?.message).not.toContain('hunter2')
 })
 
-test('a missing Secret is told with the command that makes it', () => {
+test('a missing Secret is reported with the command that creates it', () => {
   expect(readRootPassword({ name: 'given', namespace: 'prod' }, undefined).problem).toEqual({
     reason: 'SecretMissing',
     message: expect.stringContaining('kubectl create secret generic given') as unknown,
   })
 })
 
-test("the record tells root's password from another one without holding it", () => {
+test("the record distinguishes root's password from another without storing it", () => {
   const begun = begunRecord()
   const operator = operatorPasswordIn(secretOf(begun))!
   expect(operator).toMatch(/^[0-9a-f]{48}$/)

@@ -1,5 +1,6 @@
-// What the API server stores otherwise than it was written, changed by somebody else, or refuses: a cluster that has formed goes on
-// with all of it. On a real API server, whose admission policies do here what those of a company do.
+// Tests that a running cluster keeps working when the API server normalizes or refuses a write, or
+// another client changes an object. The API server is real, and its admission policies act like a
+// company's.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
@@ -25,10 +26,16 @@ import { RealScene } from '../support/real-scene.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
-/** Of one pass each, until the StatefulSet is there: certificates come first, and are looked at every few passes. */
+/**
+ * The limit on reconciles until the StatefulSet exists. Certificates come first, and are read only
+ * every few reconciles.
+ */
 const ROUNDS_MAX = 60
 
-/** The API server stores each of these fields otherwise than it was written, or has several entries with one key. */
+/**
+ * In each spec, the API server stores fields differently from how they were written, or several
+ * entries share a key.
+ */
 const SPECS: readonly (readonly [string, Json])[] = [
   ['additions to its pods', PLATFORM_SPEC],
   [
@@ -74,7 +81,7 @@ const MANAGER = {
   value: 'company',
 } as const
 
-/** Something of each kind of object. */
+/** These mutations change one field in each kind of object. */
 const COMPANY: readonly Mutation[] = [
   { group: '', resource: 'configmaps', ...MANAGER },
   { group: '', resource: 'secrets', ...MANAGER },
@@ -109,7 +116,7 @@ export function driftCases(started: () => ApiServer): void {
     return client?.close()
   })
 
-  /** With three members that serve; `labels` are the namespace's. */
+  /** Returns a cluster with three serving members, in a namespace with these labels. */
   async function formed(spec: Json = {}, labels: Record<string, string> = {}): Promise<RealScene> {
     const namespace = `formed-${(count += 1)}`
     const metadata = { name: namespace, labels }
@@ -138,7 +145,7 @@ export function driftCases(started: () => ApiServer): void {
     return world
   }
 
-  test.each(SPECS)('goes on with %s', async (_what, spec) => {
+  test.each(SPECS)('keeps working with %s', async (_what, spec) => {
     const world = await formed(spec)
     expect((await world.status()).phase).toBe('Healthy')
     await goesOn(world)
@@ -159,7 +166,7 @@ export function driftCases(started: () => ApiServer): void {
     expect(await generationOf(world)).toBe(generation)
   })
 
-  test('goes on where an admission policy changes the image, and says so', async () => {
+  test('keeps working when an admission policy changes the image, and reports it', async () => {
     const digest = 'mirror.example.org/member@sha256:'.padEnd(97, 'a')
     const path = '/spec/template/spec/containers/0/image'
     await policies.change('mirror', [{ ...SETS, path, value: digest }])
@@ -173,7 +180,8 @@ export function driftCases(started: () => ApiServer): void {
         /containers\[member\]\.image is mirror\S+ instead of raftbase\/member:0\.1\.0/,
       ),
     })
-    // The next operator, after a restart for instance, looks once by an apply that changes no field.
+    // The next operator, for instance after a restart, checks once with an apply that changes no
+    // field.
     const generation = await generationOf(world)
     const next = new RealScene({ client, server, key: world.key, installed: WRITTEN_KINDS })
     next.members.leader = 0
@@ -186,7 +194,7 @@ export function driftCases(started: () => ApiServer): void {
     await goesOn(world)
   })
 
-  test('goes on where policies change each of its objects, and says so once', async () => {
+  test('keeps working when policies change each of its objects, and reports each once', async () => {
     await policies.change('company', COMPANY)
     const issuerRef = { name: 'company' }
     const tls = { source: 'CertManager', issuerRef }
@@ -219,7 +227,7 @@ export function driftCases(started: () => ApiServer): void {
     expect(world.reasons).not.toContain('DriftReverted')
   })
 
-  test('goes on with the template of before where a policy refuses the new one', async () => {
+  test('keeps its previous template when a policy refuses the new one', async () => {
     const world = await formed({}, { policy: 'registry' })
     await policies.refuse('registry', {
       expression:
@@ -241,10 +249,10 @@ export function driftCases(started: () => ApiServer): void {
     )
   })
 
-  test('goes on beside a Secret that nobody may change any more', async () => {
+  test('keeps working with an immutable Secret', async () => {
     const world = await formed({ tls: { client: { source: 'SelfManaged' } } })
     await world.patch(SECRETS, 'demo-server-tls', { immutable: true })
-    // It has to trust another authority.
+    // The rotation requires the Secret to trust another CA.
     const annotations = { 'raftbase.io/rotate-ca': 'now' }
     await world.patch(RAFT_CLUSTERS, 'demo', { metadata: { annotations } })
     await world.passes(4)
@@ -255,7 +263,7 @@ export function driftCases(started: () => ApiServer): void {
     await goesOn(world)
   })
 
-  test('leaves its parts without an owner while it is protected', async () => {
+  test('leaves its objects without an owner while it is protected', async () => {
     const world = await formed({ tls: { client: { source: 'SelfManaged' } } })
     const owned = async (): Promise<readonly string[]> => {
       const types = [STATEFUL_SETS, SERVICES, CONFIG_MAPS, DISRUPTION_BUDGETS, SECRETS]
@@ -277,7 +285,7 @@ export function driftCases(started: () => ApiServer): void {
     expect(await owned()).toEqual(before)
   })
 
-  test('of an older operator is not written for what only newer ones mark', async () => {
+  test('from an older operator is not rewritten just to add newer annotations', async () => {
     const world = await formed({ resources: { limits: { cpu: '0.7' } } })
     const marks = { metadata: { annotations: { 'raftbase.io/version': null } } }
     await world.patch(STATEFUL_SETS, 'demo', marks)
@@ -288,7 +296,7 @@ export function driftCases(started: () => ApiServer): void {
     expect(await next.versions()).toEqual(before)
   })
 
-  test('goes on beside somebody who changes a Service again each time', async () => {
+  test('keeps working when another client keeps changing a Service', async () => {
     const world = await formed()
     for (let round = 0; round < 5; round += 1) {
       await world.patch(SERVICES, 'demo-client', { spec: { selector: { app: 'other' } } })
@@ -302,39 +310,42 @@ export function driftCases(started: () => ApiServer): void {
   test.each([
     [true, 'Resizing', '2Gi'],
     [false, 'ExpansionUnsupported', '1Gi'],
-  ])('with allowVolumeExpansion %s says %s of a larger size', async (allowed, reason, storage) => {
-    const world = await formed({ storage: { size: '1Gi' } })
-    const { namespace } = world.key
-    await client.create(STORAGE_CLASSES, {
-      apiVersion: 'storage.k8s.io/v1',
-      kind: 'StorageClass',
-      metadata: { name: namespace },
-      provisioner: 'example.org/disks',
-      allowVolumeExpansion: allowed,
-    })
-    await world.makeClaims()
-    for (const name of ['data-demo-0', 'data-demo-1', 'data-demo-2']) {
-      await world.patch(VOLUME_CLAIMS, name, { spec: { storageClassName: namespace } })
-      const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}/status`
-      const body = { status: { phase: 'Bound', capacity: { storage: '1Gi' } } }
-      await server.request('PATCH', path, { body, contentType: 'application/merge-patch+json' })
-    }
-    await world.patch(RAFT_CLUSTERS, 'demo', { spec: { storage: { size: '2Gi' } } })
-    await world.passes(3)
-    const { conditions } = await world.status()
-    expect(conditionOf(conditions, 'StorageReady')?.reason).toBe(reason)
-    expect(await world.get(VOLUME_CLAIMS, 'data-demo-0')).toMatchObject({
-      spec: { resources: { requests: { storage } } },
-    })
-    expect((await world.get(STATEFUL_SETS, 'demo'))?.metadata.finalizers).toEqual(['orphan'])
-  })
+  ])(
+    'with allowVolumeExpansion %s reports %s for a larger size',
+    async (allowed, reason, storage) => {
+      const world = await formed({ storage: { size: '1Gi' } })
+      const { namespace } = world.key
+      await client.create(STORAGE_CLASSES, {
+        apiVersion: 'storage.k8s.io/v1',
+        kind: 'StorageClass',
+        metadata: { name: namespace },
+        provisioner: 'example.org/disks',
+        allowVolumeExpansion: allowed,
+      })
+      await world.makeClaims()
+      for (const name of ['data-demo-0', 'data-demo-1', 'data-demo-2']) {
+        await world.patch(VOLUME_CLAIMS, name, { spec: { storageClassName: namespace } })
+        const path = `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}/status`
+        const body = { status: { phase: 'Bound', capacity: { storage: '1Gi' } } }
+        await server.request('PATCH', path, { body, contentType: 'application/merge-patch+json' })
+      }
+      await world.patch(RAFT_CLUSTERS, 'demo', { spec: { storage: { size: '2Gi' } } })
+      await world.passes(3)
+      const { conditions } = await world.status()
+      expect(conditionOf(conditions, 'StorageReady')?.reason).toBe(reason)
+      expect(await world.get(VOLUME_CLAIMS, 'data-demo-0')).toMatchObject({
+        spec: { resources: { requests: { storage } } },
+      })
+      expect((await world.get(STATEFUL_SETS, 'demo'))?.metadata.finalizers).toEqual(['orphan'])
+    },
+  )
 }
 
 async function generationOf(world: RealScene): Promise<number | undefined> {
   return (await world.get(STATEFUL_SETS, 'demo'))?.metadata.generation
 }
 
-/** The leader is labelled, a change of size begins, and nothing is written that says nothing new. */
+/** Checks that idle reconciles write nothing, a new leader is labelled, and scaling starts. */
 async function goesOn(world: RealScene): Promise<void> {
   const before = await world.versions()
   await world.passes(3)

@@ -1,7 +1,8 @@
-// Every spec that the API server takes settles: a cluster comes of it, and the operator writes nothing more. So does another spec
-// in its place, and then a changed size is begun. Specs are made at random from the schema, against a real API server, which may
-// store them otherwise than they were written. When it refuses an object that was made from a spec, the message has to name the
-// field to correct, and that is done.
+// Tests that every spec that the API server accepts settles: it yields a cluster, and then the
+// operator stops writing. A second spec in its place must settle too, and then scaling must start.
+// Specs are generated from the schema and sent to a real API server, which may normalize them. If
+// it refuses an object rendered from a spec, the message must name the field to correct, and the
+// test corrects it.
 
 import { readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
@@ -36,13 +37,16 @@ interface Change {
 
 /** Fields that cannot be changed, or whose change is an operation of its own. */
 const KEPT = ['version', 'replicas', 'clusterDomain']
-/** Of these, what can be changed. */
+/** The mutable fields within these parts of the spec. */
 const CHANGED = { storage: ['whenDeleted', 'whenScaled'], tls: ['client'] } as const
 
-/** Of one pass each, until the StatefulSet is there: certificates come first, and are looked at every few passes. */
+/**
+ * The limit on reconciles until the StatefulSet exists. Certificates come first, and are read only
+ * every few reconciles.
+ */
 const FORMING_MAX = 60
 
-/** Of ten passes each: within them nothing is left to write. */
+/** The operator must stop writing within this many rounds of ten reconciles. */
 const ROUNDS_MAX = 6
 
 const WHOLE_SCHEMA = (
@@ -51,7 +55,10 @@ const WHOLE_SCHEMA = (
   }
 ).spec.versions[0]!.schema.openAPIV3Schema.properties!['spec']!
 
-/** Of a cluster that begins empty and has members. What needs Jobs or volumes to settle is in crash/day-two.test.ts. */
+/**
+ * The schema of a cluster that starts empty and has members. crash/day-two.test.ts covers specs
+ * that need Jobs or volumes to settle.
+ */
 const SCHEMA: Schema = {
   ...WHOLE_SCHEMA,
   properties: Object.fromEntries(
@@ -69,7 +76,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     server = started()
     client = adminClientOf(server)
     await installKinds(server)
-    // Pods that name one that does not exist are refused.
+    // Pods that name a missing PriorityClass are refused.
     for (const name of ['a', 'b', 'disk', 'x1']) {
       const body = { metadata: { name }, value: 1 }
       await server.must('POST', '/apis/scheduling.k8s.io/v1/priorityclasses', { body })
@@ -85,7 +92,9 @@ export function randomSpecCases(started: () => ApiServer): void {
     return await server.request('POST', path, { body })
   }
 
-  /** How many members are asked for in the end, and how many are on their way. */
+  /**
+   * Returns the size that was requested at the end, and the target of the scaling that has begun.
+   */
   async function settles(seed: number): Promise<Change> {
     const namespace = `seed-${seed}`
     await client.create(NAMESPACES, {
@@ -150,7 +159,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     return { asked: replicas, begun: (await world.status()).operation?.toReplicas }
   }
 
-  /** Another accepted one in its place, but for what cannot be changed. */
+  /** Replaces the spec with another accepted one, but keeps the immutable fields. */
   async function changeSpec(
     world: RealScene,
     { seed, issuer }: { readonly seed: number; readonly issuer: CertificateIssuer },
@@ -183,7 +192,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     }
   }
 
-  /** Into the Secret that the spec names, which may hold certificates too. */
+  /** Writes a password into the Secret that the spec names, which may hold certificates too. */
   async function givePassword(namespace: string): Promise<void> {
     const name = withDefaults((await cluster(namespace))['spec']).auth?.rootCredentialsSecretRef
       ?.name
@@ -203,7 +212,7 @@ export function randomSpecCases(started: () => ApiServer): void {
   })
 }
 
-/** By chance alone, one spec in hundreds has all that auth needs. */
+/** Some seeds force auth on, because only one random spec in hundreds has all that auth needs. */
 function hasUsers(seed: number): boolean {
   return seed % 5 === 0
 }
@@ -239,7 +248,7 @@ async function writesNoMore(world: RealScene): Promise<void> {
   expect(after, 'ten more passes write nothing').toEqual(before)
 }
 
-/** What the message asks for, done by somebody who knows nothing else. */
+/** Returns the patch that a user would make knowing only the message. */
 function corrected(message: string): Json {
   const field = /correct (spec\.[\w.]+)/.exec(message)?.[1]
   if (field === undefined) throw new Error(`no field to correct is named: ${message}`)

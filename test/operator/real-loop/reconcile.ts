@@ -1,5 +1,6 @@
-// The loop against a real API server, where the shapes of objects are checked, defaults are filled in and fields have owners.
-// No controller runs: pods do not appear, and members are played here. Caches show what is there when a pass begins.
+// Tests the reconcile loop against a real API server, which validates objects, fills in defaults
+// and tracks field owners. No controller runs, so pods do not appear, and the test simulates the
+// members. Caches show the state at the start of each reconcile.
 
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { KubeObject, ResourceType } from '../../../operator/src/api/kube-object.ts'
@@ -23,7 +24,9 @@ import { adminClientOf } from '../support.ts'
 import { DEFINITION, PROMETHEUS } from '../support/installed-kinds.ts'
 import { podSpec, RealScene } from '../support/real-scene.ts'
 
-/** Every optional field set, so that everything the operator can render is stored and read back. */
+/**
+ * Sets every optional field, so that everything the operator can render is stored and read back.
+ */
 const FULL_SPEC = {
   version: '0.1.0',
   clusterDomain: 'k8s.example.org',
@@ -79,7 +82,7 @@ export function reconcileCases(started: () => ApiServer): void {
 
   afterAll(() => client?.close())
 
-  /** A namespace of its own with a RaftCluster `demo`, and an operator for it. */
+  /** Creates a namespace with a RaftCluster `demo`, and an operator for it. */
   async function scene(spec: Readonly<Record<string, unknown>> = {}): Promise<RealScene> {
     const namespace = `scene-${(count += 1)}`
     await client.create(NAMESPACES, namespaceObject(namespace))
@@ -87,7 +90,7 @@ export function reconcileCases(started: () => ApiServer): void {
     return new RealScene({ client, server, key: { namespace, name: 'demo' } })
   }
 
-  test('everything is made once, is valid, and is not written again', async () => {
+  test('every object is created once, is valid, and is not written again', async () => {
     const world = await scene(FULL_SPEC)
     await world.passes(4)
     const before = await world.versions()
@@ -127,7 +130,7 @@ export function reconcileCases(started: () => ApiServer): void {
     expect(JSON.stringify(made)).toContain('-peer-url=https://[::]:2380')
     const status = (await client.get(RAFT_CLUSTERS, world.key))?.['status']
     expect(JSON.stringify(status)).toContain('"type":"TLSReady"')
-    // Peer URLs are who the members are.
+    // Peer TLS cannot be turned off, because the peer URLs identify the members.
     const off = { spec: { tls: null } }
     const options = { fieldManager: 'test' }
     await expect(client.patch(RAFT_CLUSTERS, world.key, off, options)).rejects.toMatchObject({
@@ -240,7 +243,7 @@ export function reconcileCases(started: () => ApiServer): void {
       { data: { 'membership.json': '{}' } },
       (live) => live['data'],
     ],
-  ])('a changed %s is set back, and told', async (_what, type, name, patch, look) => {
+  ])('a changed %s is reverted and reported', async (_what, type, name, patch, look) => {
     const world = await scene()
     await world.passes(3)
     await world.startPods()
@@ -255,7 +258,7 @@ export function reconcileCases(started: () => ApiServer): void {
     expect(world.reasons).toHaveLength(4)
   })
 
-  test('what the spec does not ask for any more goes, and is no drift', async () => {
+  test('objects that the spec no longer asks for are removed, and do not count as drift', async () => {
     const world = await scene(FULL_SPEC)
     await world.passes(3)
     const services = {
@@ -275,7 +278,7 @@ export function reconcileCases(started: () => ApiServer): void {
     expect(world.reasons).toEqual(['BootstrapStarted'])
   })
 
-  test('a spec that makes no pod is refused by the API server and shown in its words', async () => {
+  test('a spec that yields an invalid pod is refused by the API server, and the status quotes its message', async () => {
     const affinity = { nodeAffinity: { bogus: 1 } }
     const world = await scene({ scheduling: { affinity } })
     await world.passes(1)
@@ -321,7 +324,7 @@ export function reconcileCases(started: () => ApiServer): void {
     expect(roles).toEqual(['follower', 'leader', 'follower'])
   })
 
-  test('a Service of somebody else is not taken over, labelled like ours or not', async () => {
+  test('a foreign Service is not taken over, whatever its labels', async () => {
     const world = await scene()
     const foreign = {
       apiVersion: 'v1',
@@ -341,7 +344,7 @@ export function reconcileCases(started: () => ApiServer): void {
     expect(await world.get(STATEFUL_SETS, 'demo')).toBeDefined()
   })
 
-  test('a decision about a RaftCluster that has been replaced hits nothing', async () => {
+  test('a stale decision about a RaftCluster that has been replaced changes nothing', async () => {
     const world = await scene()
     await world.passes(1)
     const stale = await world.snapshot()
@@ -359,7 +362,7 @@ export function reconcileCases(started: () => ApiServer): void {
     expect(now.status.bootstrap?.replicas ?? 1).toBe(1)
   })
 
-  test('a deletion ends the members, then deletes the volumes it was asked to, then is over', async () => {
+  test('a deletion stops the members, then deletes the volumes if the spec says so, and then completes', async () => {
     const world = await scene({ storage: { size: '1Gi', whenDeleted: 'Delete' } })
     await world.passes(3)
     await world.startPods()
@@ -385,7 +388,7 @@ export function reconcileCases(started: () => ApiServer): void {
     const webhook = `${WEBHOOKS}/${DEAD_WEBHOOK.metadata.name}`
     // Other tests use this server.
     onTestFinished(async () => void (await server.request('DELETE', webhook)))
-    // Until the webhook is known.
+    // This probe shows when the API server has loaded the webhook.
     const triesRule = async () => {
       const path = '/apis/monitoring.coreos.com/v1/namespaces/default/prometheusrules?dryRun=All'
       const [apiVersion, kind] = ['monitoring.coreos.com/v1', 'PrometheusRule']
@@ -413,7 +416,7 @@ export function reconcileCases(started: () => ApiServer): void {
     })
     await server.must('DELETE', webhook)
     await eventually('rules are taken', answers(201))
-    // A new spec is a new try.
+    // A new spec triggers a retry.
     const prometheusRule = { enabled: true, labels: { team: 'core' } }
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { monitoring: { prometheusRule } } })
     await world.passes(2)
@@ -425,7 +428,10 @@ export function reconcileCases(started: () => ApiServer): void {
 
 const WEBHOOKS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations'
 
-/** Of the Prometheus operator, which checks rules before they are stored. */
+/**
+ * The Prometheus operator's webhook, which checks rules before they are stored. Nothing listens at
+ * its URL.
+ */
 const DEAD_WEBHOOK = {
   apiVersion: 'admissionregistration.k8s.io/v1',
   kind: 'ValidatingWebhookConfiguration',

@@ -1,5 +1,5 @@
-// What is remembered of a write, and what is told of it: of one that an admission policy changes, of one that somebody else undoes
-// each time, and of one that was decided on an old sight of the object.
+// Tests what the operator records and reports about a write that an admission policy changes, that
+// another client keeps undoing, or that was planned from a stale view of the object.
 
 import { describe, expect, test } from 'vitest'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
@@ -15,7 +15,7 @@ const WANTED = stamped({
   spec: { type: 'ClusterIP', selector: { app: 'demo' } },
 })
 
-/** An API server with an admission policy, and somebody who writes too. */
+/** An API server with an admission policy and a second writer. */
 class Scene {
   nowMs = 0
   live: KubeObject | undefined
@@ -25,14 +25,15 @@ class Scene {
 
   store(spec: object): KubeObject {
     const kept = this.policy(spec)
-    // A field that a policy changes is a new version each time, for the time of the write alone.
+    // When a policy changes a field, every write yields a new version, because the write's
+    // timestamp changes.
     const isChanged = JSON.stringify(this.live?.['spec']) !== JSON.stringify(kept)
     if (isChanged || kept !== spec) this.#version += 1
     const metadata = { ...WANTED.metadata, resourceVersion: String(this.#version) }
     return (this.live = { ...WANTED, metadata, spec: kept })
   }
 
-  /** What a pass writes, and tells of it. */
+  /** Reconciles once. Returns the reason for the write and the events. */
   pass(seen = this.live): { readonly why: string | undefined; readonly told: readonly string[] } {
     const known = this.applied.of('uid').get('client Service')
     const why = seen === undefined ? 'create' : differenceOf(seen, WANTED, known)
@@ -51,7 +52,7 @@ class Scene {
 }
 
 describe('a write', () => {
-  test('that an admission policy changes is told once, with the field, and not repeated', () => {
+  test('that an admission policy changes is reported once, with the field, and not repeated', () => {
     const scene = new Scene()
     scene.policy = (spec) => ({ ...spec, type: 'NodePort' })
     expect(scene.pass().told).toEqual([
@@ -60,7 +61,7 @@ describe('a write', () => {
       ),
     ])
     expect(scene.pass()).toEqual({ why: undefined, told: [] })
-    // What somebody changes of it is set back all the same.
+    // Another client's change is still reverted.
     scene.store({ type: 'ClusterIP', selector: { app: 'other' } })
     expect(scene.pass()).toEqual({
       why: 'drift',
@@ -69,7 +70,7 @@ describe('a write', () => {
     expect(scene.pass().why).toBeUndefined()
   })
 
-  test('by an operator of before, which a policy changed, is tried once and changes nothing', () => {
+  test('by an earlier operator, which a policy changed, is tried once and changes nothing', () => {
     const scene = new Scene()
     scene.policy = (spec) => ({ ...spec, type: 'NodePort' })
     scene.store(WANTED['spec'] as object)
@@ -79,7 +80,7 @@ describe('a write', () => {
     expect(scene.live?.['spec']).toEqual(before)
   })
 
-  test('that somebody undoes each time is left alone after a few, and tried again later', () => {
+  test('that another client keeps undoing is suspended after a few attempts, and retried later', () => {
     const scene = new Scene()
     scene.pass()
     const passes = Array.from({ length: 6 }, () => {
@@ -94,7 +95,7 @@ describe('a write', () => {
     ])
     scene.nowMs += 5 * 60_000
     expect(scene.pass().why).toBe('drift')
-    // A week later it is news again.
+    // A week later, the count starts over.
     scene.nowMs += 7 * 24 * 3_600_000
     scene.store({ type: 'LoadBalancer', selector: { app: 'demo' } })
     expect(scene.pass().why).toBe('drift')
@@ -102,7 +103,7 @@ describe('a write', () => {
     expect(scene.pass().why).toBe('drift')
   })
 
-  test('that was decided on an old sight is told once', () => {
+  test('that was planned from a stale view is reported once', () => {
     const scene = new Scene()
     scene.pass()
     const old = scene.store({ type: 'ClusterIP', selector: {} })

@@ -1,5 +1,5 @@
-// Follows the archiver through the life of a cluster, with the real observer and planner. The test
-// plays the API server, the archiver's pod and the clock.
+// Follows the archiver through a cluster's lifecycle, with the real observer and planner. The test
+// simulates the API server, the archiver's pod and the clock.
 
 import { expect, test } from 'vitest'
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
@@ -63,7 +63,7 @@ class Life {
     return new Archivers({ archive }, { wallMs: () => this.#nowMs, monotonicMs: () => this.#nowMs })
   }
 
-  /** Passes are ten seconds apart. */
+  /** Reconciles `count` times, ten seconds apart. */
   async passes(count: number, scene: Partial<Scene> = {}) {
     const [actions, events]: [string[], string[]] = [[], []]
     const api = {
@@ -133,7 +133,7 @@ test("another owner's Deployment is neither changed nor deleted", async () => {
   expect(await life.passes(1, { edit: {} })).toMatchObject({ actions: [] })
 })
 
-test('a moving window changes the status only on every third pass', async () => {
+test('a moving window changes the status only on every third reconcile', async () => {
   const life = await Life.running()
   const before = life.status
   life.report = { ...REPORT, window: span(10, 30) }
@@ -200,7 +200,7 @@ test('a short failure is tolerated, but does not end a late archive after a rest
   }
 })
 
-test('an archiver that hangs delays no pass, and the window stays known', async () => {
+test('an archiver that hangs delays no reconcile, and the window stays known', async () => {
   const life = await Life.running()
   life.report = undefined
   expect(await life.passes(7)).toMatchObject({ status: 'False', events: ['ArchiverDown'] })

@@ -1,4 +1,5 @@
-// An authority of cert-manager: what it is asked for, what is said while nothing comes, and what becomes of what it makes.
+// Tests a CA from cert-manager: the request for it, the status while it is not issued, and its use
+// once it is.
 
 import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
@@ -10,7 +11,7 @@ function isReady(status: string, message = ''): object {
   return { status: { conditions: [{ type: 'Ready', status, message }] } }
 }
 
-/** What cert-manager does with the Certificate. */
+/** Issues the Certificate as cert-manager would. */
 function issue(scene: Scene): X509Certificate {
   const { certificate, key } = authority('raftbase prod/demo')
   const data = { 'tls.crt': encode(certificate), 'tls.key': encode(key) }
@@ -27,7 +28,7 @@ describe('cert-manager', () => {
   const TLS = { peer: SOURCE, client: SOURCE }
   const issuer = { apiVersion: 'cert-manager.io/v1', kind: 'ClusterIssuer' }
 
-  test('that is missing, has no issuer, or an issuer that is not ready, is said', async () => {
+  test('that is missing, has no issuer, or has an issuer that is not ready, is reported', async () => {
     const scene = new Scene(TLS)
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toBe('False IssuerNotReady: cert-manager is not installed')
@@ -50,7 +51,7 @@ describe('cert-manager', () => {
     )
   })
 
-  test('gives the authority, and what it renews is taken over in the phases of an exchange', async () => {
+  test('provides the CA, and a renewed CA is adopted through a phased rotation', async () => {
     const scene = new Scene(TLS)
     scene.secrets.isCertManagerThere = true
     await scene.settle()
@@ -66,7 +67,7 @@ describe('cert-manager', () => {
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([first, second].map(fingerprint))
   })
 
-  test('is asked again when somebody has changed what it was asked for', async () => {
+  test('gets its Certificate reverted after another client changes it', async () => {
     const scene = new Scene(TLS)
     scene.secrets.isCertManagerThere = true
     await scene.settle()
@@ -79,7 +80,7 @@ describe('cert-manager', () => {
     expect(await scene.settle()).toEqual(['drift Certificate demo-authority'])
   })
 
-  test('is asked no more once the authority comes from elsewhere, and keeps what somebody else uses', async () => {
+  test('has its Certificate deleted once the CA comes from elsewhere, unless that is still in use or foreign', async () => {
     const scene = new Scene(TLS)
     scene.secrets.isCertManagerThere = true
     await scene.settle()
@@ -100,13 +101,13 @@ describe('cert-manager', () => {
     scene.nowMs += 31_000
     expect(await scene.settle()).toEqual(['delete Certificate demo-authority'])
     expect(await scene.condition()).toMatch(/^True Issued/)
-    // Who never used it is not asked about it.
+    // A cluster that does not use cert-manager makes no requests for its objects.
     scene.secrets.requests.length = 0
     scene.nowMs += 31_000
     expect(await scene.settle()).toEqual([])
   })
 
-  test('a Certificate of somebody else under that name is left alone, and said', async () => {
+  test('a foreign Certificate of the same name is left alone and reported', async () => {
     const scene = new Scene(TLS)
     scene.secrets.isCertManagerThere = true
     const metadata = { name: 'demo-authority', namespace: 'prod', uid: 'foreign' }

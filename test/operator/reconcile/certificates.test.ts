@@ -1,4 +1,5 @@
-// The certificates of a cluster through its whole life, from the first pass to the exchange of their authority.
+// Tests the lifecycle of a cluster's certificates, from the first reconcile to the rotation of
+// their CA.
 
 import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
@@ -19,7 +20,7 @@ import { encode } from '../support/given-certificates.ts'
 import { UID } from '../support/observation.ts'
 
 describe('a new cluster', () => {
-  test('has its authority first, then every certificate, then nothing more to do', async () => {
+  test('gets its CA first, then every certificate, and then no more writes', async () => {
     const scene = new Scene()
     expect(await scene.condition()).toMatch(/^False Issuing/)
     expect(await scene.pass()).toEqual(['write newAuthority into Secret demo-ca: there is none'])
@@ -47,7 +48,7 @@ describe('a new cluster', () => {
     }
   })
 
-  test('certificates are signed by it, for the names and uses they need, and no key but its own signs', async () => {
+  test('gets certificates from its CA with the names and usages that they need, and none of them can sign', async () => {
     const { secrets } = await Scene.issued()
     const authority = secrets.certificate('demo-ca')
     for (const use of ['peer', 'server', 'client', 'operator']) {
@@ -72,7 +73,7 @@ describe('a new cluster', () => {
     expect(owners.every((owner) => owner?.[0]?.uid === UID)).toBe(true)
   })
 
-  test('without spec.tls there is none of it, and no Secret is even looked at', async () => {
+  test('without spec.tls gets no certificates, and no Secret is read', async () => {
     const scene = new Scene({})
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toBe('none')
@@ -91,7 +92,7 @@ describe('a new cluster', () => {
     expect(appliedBy(await scene.observe())).toBe(before)
   })
 
-  test('two operators at once make one authority', async () => {
+  test('two concurrent operators create only one CA', async () => {
     const scene = new Scene()
     const observed = await scene.observe()
     const [action] = plan(observed).actions
@@ -106,7 +107,7 @@ describe('a new cluster', () => {
 })
 
 describe('renewal', () => {
-  test('comes at two thirds of the life, with a new key, and is told', async () => {
+  test('happens at two thirds of the lifetime, with a new key, and emits an event', async () => {
     const scene = await Scene.issued()
     const before = scene.secrets.pem('demo-peer-tls', 'tls.key')
     scene.nowMs += 59 * DAY_MS
@@ -126,7 +127,7 @@ describe('renewal', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('what was deleted, damaged or emptied is made anew', async () => {
+  test('repairs a Secret that was deleted, damaged or emptied', async () => {
     const scene = await Scene.issued()
     scene.secrets.objects.delete('demo-client-tls')
     const peer = scene.secrets.objects.get('demo-peer-tls')!
@@ -142,7 +143,7 @@ describe('renewal', () => {
     ])
   })
 
-  test('a damaged authority is not replaced, and said', async () => {
+  test('a damaged CA is reported and not replaced', async () => {
     const scene = await Scene.issued()
     const secret = scene.secrets.objects.get('demo-ca')!
     scene.secrets.put({ ...secret, data: {} })
@@ -151,7 +152,7 @@ describe('renewal', () => {
     expect(await scene.condition()).toMatch(/^False AuthorityDamaged: Secret demo-ca/)
   })
 
-  test('a Secret of somebody else is left alone, and said', async () => {
+  test('a foreign Secret is left alone and reported', async () => {
     const scene = new Scene()
     const mine = { name: 'demo-peer-tls', namespace: 'prod', uid: 'mine' }
     scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata: mine, data: {} })
@@ -161,7 +162,7 @@ describe('renewal', () => {
     )
   })
 
-  test('that does not happen is told when a quarter of the life is left', async () => {
+  test('that does not happen is reported when a quarter of the lifetime is left', async () => {
     const scene = await Scene.issued()
     scene.nowMs += 70 * DAY_MS
     expect(await scene.condition()).toMatch(/^False Expiring/)
@@ -177,7 +178,7 @@ describe('renewal', () => {
 
 const PHASE_MS = 181_000
 
-test('two operators that go on with an exchange: the slower one looks again', async () => {
+test('when two operators advance a CA rotation, the slower one gets a conflict', async () => {
   const scene = await Scene.issued()
   scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
   scene.nowMs += PHASE_MS
@@ -193,8 +194,8 @@ test('two operators that go on with an exchange: the slower one looks again', as
   expect(scene.secrets.requests).toEqual(['get demo-ca'])
 })
 
-describe('exchanging the authority', () => {
-  test('goes in three phases, each acknowledged by every member', async () => {
+describe('a CA rotation', () => {
+  test('has three phases, each acknowledged by every member', async () => {
     const scene = await Scene.issued()
     const first = fingerprint(scene.secrets.certificate('demo-ca'))
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
@@ -203,7 +204,8 @@ describe('exchanging the authority', () => {
     expect(begun[0]).toBe('write nextAuthority into Secret demo-ca: a different CA was requested')
     expect(begun.slice(1)).toHaveLength(4)
     const next = fingerprint(scene.secrets.certificate('demo-ca', 'next.crt'))
-    // Both are trusted; the old one still signs, and nothing goes on before members have said so.
+    // Both CAs are trusted and the old one still signs. The rotation waits until the members
+    // confirm that.
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([first, next])
     scene.nowMs += PHASE_MS
     expect(await scene.settle()).toEqual([])
@@ -220,7 +222,7 @@ describe('exchanging the authority', () => {
     expect(fingerprint(authority)).toBe(next)
     expect(scene.secrets.certificate('demo-peer-tls').verify(authority.publicKey)).toBe(true)
     expect(scene.secrets.trusts('demo-peer-tls').toSorted()).toEqual([first, next].toSorted())
-    // Forgotten only when everybody shows the new certificates, and not at once.
+    // The old CA is dropped only after every member presents a new certificate, and after a delay.
     scene.deliver()
     expect(await scene.settle()).toEqual([])
     scene.nowMs += PHASE_MS
@@ -235,12 +237,12 @@ describe('exchanging the authority', () => {
       'CARotationStarted',
       'CARotated',
     ])
-    // The wish is fulfilled once.
+    // The annotation triggers only one rotation.
     scene.nowMs += PHASE_MS
     expect(await scene.settle()).toEqual([])
   })
 
-  test('waits for a member that does not take what is new, for ever', async () => {
+  test('waits indefinitely for a member that does not load the new files', async () => {
     const scene = await Scene.issued()
     scene.stuck.add(1)
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
@@ -258,20 +260,20 @@ describe('exchanging the authority', () => {
     const scene = await Scene.issued()
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     scene.nowMs += 60_000
-    // The operator ends after the authority, and is back when the phase seems to be over.
+    // The operator stops after writing the CA, and returns when the phase seems to be over.
     expect(await scene.pass()).toHaveLength(1)
     scene.nowMs += PHASE_MS
     expect(await scene.settle()).toHaveLength(4)
     scene.deliver()
     scene.nowMs += 30_000
-    // An application may not have been told yet whom to trust.
+    // An application may not have received the new trust bundle yet.
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(/^False RotationInProgress/)
     scene.nowMs += PHASE_MS
     expect((await scene.settle())[0]).toMatch(/^write promoteAuthority/)
   })
 
-  test('has not ended while a member still trusts the one before', async () => {
+  test('has not ended while a member still trusts the previous CA', async () => {
     const scene = await Scene.issued()
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     for (let i = 0; i < 3; i++) {
@@ -285,7 +287,7 @@ describe('exchanging the authority', () => {
     expect(await scene.condition()).toMatch(/^False NotInForce: not loaded yet by demo-1/)
   })
 
-  test('is due by itself at two thirds of its life', async () => {
+  test("starts automatically at two thirds of the CA's lifetime", async () => {
     const scene = await Scene.issued()
     scene.nowMs += 1220 * DAY_MS
     expect((await scene.settle())[0]).toBe(
@@ -293,13 +295,13 @@ describe('exchanging the authority', () => {
     )
   })
 
-  test('a wish that is older than the cluster is fulfilled', async () => {
+  test('that was requested before the cluster existed counts as done', async () => {
     const scene = new Scene()
     scene.annotations = { 'raftbase.io/rotate-ca': 'before' }
     expect(await scene.settle()).toHaveLength(5)
   })
 
-  test('every trust and certificate on the way lets old and new talk to each other', async () => {
+  test('lets members with old and new files connect at every step', async () => {
     const scene = await Scene.issued()
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     let shown = scene.secrets.certificate('demo-peer-tls')
@@ -311,7 +313,7 @@ describe('exchanging the authority', () => {
         scene.secrets.certificate('demo-peer-tls'),
         scene.secrets.pem('demo-peer-tls', 'ca.crt'),
       ]
-      // A member that has the files of now and one that has those of before.
+      // One member has the current files and the other has the previous ones.
       expect(meets(certificate, trusted) && meets(shown, authorities)).toBe(true)
       ;[shown, trusted] = [certificate, authorities]
       scene.deliver()
@@ -321,7 +323,7 @@ describe('exchanging the authority', () => {
   })
 })
 
-test('Secrets are read one by one and not with each pass', async () => {
+test('Secrets are read individually, and not in every reconcile', async () => {
   const scene = await Scene.issued()
   await scene.pass()
   scene.secrets.requests.length = 0
@@ -343,11 +345,11 @@ function give(scene: Scene, pair: CertificatePair, changed: object = {}): X509Ce
   return new X509Certificate(pair.certificate)
 }
 
-describe('an authority that is given', () => {
+describe('a user-provided CA', () => {
   const GIVEN = { source: 'Secret', secretRef: { name: 'company' } }
   const TLS = { peer: GIVEN, client: GIVEN }
 
-  test('signs, and nothing is made before it is there', async () => {
+  test('signs the certificates, and none is issued before it exists', async () => {
     const scene = new Scene(TLS)
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toBe(
@@ -359,12 +361,12 @@ describe('an authority that is given', () => {
     expect(scene.secrets.certificate('demo-peer-tls').verify(given.publicKey)).toBe(true)
     expect(scene.secrets.trusts('demo-client-tls')).toEqual([fingerprint(given)])
     expect(await scene.condition()).toMatch(/^True Issued/)
-    // It is no business of ours when it is renewed.
+    // The operator does not rotate a user's CA.
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     expect(await scene.settle()).toEqual([])
   })
 
-  test('can take the place of one that was made, and is looked for at once', async () => {
+  test('can replace a generated CA, and is read immediately', async () => {
     const scene = await Scene.issued()
     const given = give(scene, authority('company'))
     scene.spec = { tls: TLS }
@@ -373,7 +375,7 @@ describe('an authority that is given', () => {
     expect(scene.secrets.trusts('demo-peer-tls')).toContain(fingerprint(given))
   })
 
-  test('that changes is taken over in the phases of an exchange', async () => {
+  test('that changes is adopted through a phased rotation', async () => {
     const scene = new Scene(TLS)
     const first = give(scene, authority('company'))
     await scene.settle()
@@ -398,22 +400,25 @@ describe('an authority that is given', () => {
   test.each([
     ['for nobody here', () => leaf(authority('x')), {}, 'ca.crt is missing'],
     ['without a key', () => authority('x'), { 'tls.key': '' }, 'tls.key is missing'],
-  ])('that is %s is said, and what is in force goes on', async (_, pair, changed, problem) => {
-    const scene = new Scene(TLS)
-    give(scene, authority('company'))
-    await scene.settle()
-    scene.deliver()
-    give(scene, pair(), changed)
-    expect(await scene.settle()).toEqual([])
-    expect(await scene.condition()).toContain(`False CertificateInvalid: Secret company: `)
-    expect(await scene.condition()).toContain(problem)
-    // Leaves are still renewed by the one that is in force.
-    scene.nowMs += 61 * DAY_MS
-    expect(await scene.settle()).toHaveLength(4)
-  })
+  ])(
+    'that is %s is reported, and the current CA stays in use',
+    async (_, pair, changed, problem) => {
+      const scene = new Scene(TLS)
+      give(scene, authority('company'))
+      await scene.settle()
+      scene.deliver()
+      give(scene, pair(), changed)
+      expect(await scene.settle()).toEqual([])
+      expect(await scene.condition()).toContain(`False CertificateInvalid: Secret company: `)
+      expect(await scene.condition()).toContain(problem)
+      // The current CA still renews the leaf certificates.
+      scene.nowMs += 61 * DAY_MS
+      expect(await scene.settle()).toHaveLength(4)
+    },
+  )
 })
 
-test('without the right to read Secrets nothing is written, and that is said', async () => {
+test('without permission to read Secrets, the operator writes nothing and reports why', async () => {
   const scene = new Scene()
   scene.secrets.isForbidden = true
   expect(await scene.settle()).toEqual([])
@@ -456,7 +461,7 @@ describe('after a wrong clock', () => {
     },
   )
 
-  test('a CA rotation that it began comes to its end', async () => {
+  test('a CA rotation that it triggered completes', async () => {
     const scene = await Scene.issued()
     for (const days of [1300, -1300, 1, 1]) {
       scene.nowMs += days * DAY_MS

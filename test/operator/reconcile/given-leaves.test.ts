@@ -1,5 +1,6 @@
-// Certificates of members that users give, through their life: taken, renewed, exchanged for those of another authority, and in
-// the place of the operator's own and back, with nobody ever without a chain of trust to somebody who is needed.
+// Tests the lifecycle of user-provided member certificates: first use, renewal, a change of CA, and
+// switching from and to the operator's own certificates. Every party must keep a chain of trust to
+// each party that it needs.
 
 import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
@@ -13,7 +14,10 @@ const TLS = { peer: SOURCE, client: SOURCE }
 const OWN = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
 const COPIES = ['demo-peer-tls', 'demo-server-tls', 'demo-operator-tls'] as const
 
-/** As `kubectl apply` of the user's Secret; noticed when it is read again. */
+/**
+ * Writes the user's Secret as `kubectl apply` would, and advances the clock until the operator
+ * rereads it.
+ */
 function give(
   scene: Scene,
   pair: CertificatePair,
@@ -43,7 +47,10 @@ async function given(authority = company()): Promise<Scene> {
   return scene
 }
 
-/** Every step of the way, members with the newest files and members with those before meet. */
+/**
+ * Reconciles, and checks at every step that members with the newest and the previous files can
+ * connect.
+ */
 async function settleCarefully(scene: Scene): Promise<string[]> {
   const done: string[] = []
   for (let i = 0; i < 10; i++) {
@@ -72,7 +79,7 @@ async function settleCarefully(scene: Scene): Promise<string[]> {
 }
 
 describe('a new cluster', () => {
-  test('takes what is there, under the names that pods mount, and no authority is made', async () => {
+  test('copies the provided certificate to the Secrets that pods mount, and gets no CA', async () => {
     const scene = new Scene(TLS)
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toBe(
@@ -93,7 +100,7 @@ describe('a new cluster', () => {
     expect(await scene.condition()).toMatch(/^True Issued: every certificate is valid until 2046/)
   })
 
-  test('with pods that know nothing of it, and a plan without a key', async () => {
+  test("has pods that do not refer to the user's Secret, and a plan without a key", async () => {
     const scene = await given()
     const observed = await scene.observe()
     expect(JSON.stringify(observed.tls)).not.toMatch(/PRIVATE|BEGIN/)
@@ -116,7 +123,7 @@ describe('a new cluster', () => {
 })
 
 describe('a Secret that changes', () => {
-  test('to another certificate of the same authority is taken at once, whoever is away', async () => {
+  test('to another certificate of the same CA is used at once, even if a member is down', async () => {
     const authority = company()
     const scene = await given(authority)
     scene.stuck.add(1)
@@ -130,7 +137,7 @@ describe('a Secret that changes', () => {
     expect(await scene.condition()).toBe('False NotInForce: not loaded yet by demo-1')
   })
 
-  test('to another authority goes in phases, each said by every member', async () => {
+  test('to another CA is rolled out in phases, each acknowledged by every member', async () => {
     const first = company('first')
     const scene = await given(first)
     const before = shown(scene)
@@ -167,7 +174,7 @@ describe('a Secret that changes', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('is never forgotten about by somebody who is away', async () => {
+  test('to another CA waits for a member that is down', async () => {
     const scene = await given(company('first'))
     scene.stuck.add(2)
     const second = company('second')
@@ -181,7 +188,7 @@ describe('a Secret that changes', () => {
     expect(await scene.settle()).toHaveLength(3)
   })
 
-  test('as the documents say, both authorities first, keeps everybody in touch', async () => {
+  test('in the documented order, with both CAs first, keeps all parties connected', async () => {
     const [first, second] = [company('first'), company('second')]
     const old = memberLeaf(first)
     const scene = await given(first)
@@ -197,7 +204,7 @@ describe('a Secret that changes', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('again and again before anything has ended, keeps everybody in touch', async () => {
+  test('repeatedly during a rotation keeps all parties connected', async () => {
     const scene = await given(company('0'))
     let last = ''
     for (let i = 1; i < 6; i++) {
@@ -213,7 +220,7 @@ describe('a Secret that changes', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test("and an operator's copy that is lost meanwhile comes back as one that members let in", async () => {
+  test("while the operator's copy is lost gets that copy restored in a form that members accept", async () => {
     const [first, second] = [company('first'), company('second')]
     const scene = await given(first)
     give(scene, memberLeaf(second), [second])
@@ -223,7 +230,7 @@ describe('a Secret that changes', () => {
     expect(await scene.settle()).toEqual([
       'write givenLeaf into Secret demo-operator-tls: there is none',
     ])
-    // Members still show what the first has signed.
+    // Members still present certificates from the first CA.
     expect(scene.secrets.trusts('demo-operator-tls').toSorted()).toEqual(
       [sha(first), sha(second)].toSorted(),
     )
@@ -231,13 +238,13 @@ describe('a Secret that changes', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('is not forgotten about before the operator shows the new one too', async () => {
+  test('keeps the old CA trusted until the operator also presents the new certificate', async () => {
     const scene = await given(company('first'))
     const second = company('second')
     give(scene, memberLeaf(second), [second])
     await scene.settle()
     scene.deliver()
-    // It ends after the members' copies.
+    // The operator stops after writing the members' copies.
     const observed = await scene.observe()
     const [peer, server] = plan(observed).actions
     await scene.write(peer!, observed)
@@ -250,7 +257,7 @@ describe('a Secret that changes', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('between the look and the write is looked at again', async () => {
+  test('between the read and the write causes a conflict', async () => {
     const authority = company()
     const scene = await given(authority)
     give(scene, memberLeaf(authority), [authority])
@@ -261,8 +268,8 @@ describe('a Secret that changes', () => {
   })
 })
 
-describe('a Secret with a fault', () => {
-  test('is never taken, is told with all that is wrong, and what is in force goes on', async () => {
+describe('an invalid Secret', () => {
+  test('is never used, is reported with all its faults, and leaves the current certificates in use', async () => {
     const scene = await given()
     const before = shown(scene)
     const other = company('other')
@@ -278,7 +285,7 @@ describe('a Secret with a fault', () => {
     expect(events.map(({ reason }) => reason)).toContain('CertificateInvalid')
   })
 
-  test('is read again soon, and what is gone is no reason to touch anything', async () => {
+  test('is reread soon, and its absence changes nothing', async () => {
     const authority = company()
     const scene = await given(authority)
     scene.secrets.objects.delete('company')
@@ -292,7 +299,7 @@ describe('a Secret with a fault', () => {
     expect(await scene.settle()).toHaveLength(3)
   })
 
-  test('does not keep the operator from renewing what it made', async () => {
+  test('does not keep the operator from renewing its own certificates', async () => {
     const scene = await Scene.issued(OWN)
     scene.spec = { tls: TLS }
     const authority = company()
@@ -307,7 +314,7 @@ describe('a Secret with a fault', () => {
     )
   })
 
-  test('that nobody replaces is told when a quarter of the life in force is left', async () => {
+  test('that is not replaced is reported when a quarter of the current lifetime is left', async () => {
     const authority = company()
     const scene = new Scene(TLS)
     const [from, to] = [scene.nowMs - DAY_MS, scene.nowMs + 9 * DAY_MS]
@@ -327,7 +334,10 @@ describe('a Secret with a fault', () => {
   })
 })
 
-/** Whether members of a cluster so far without are about to ask, and what is said of it. */
+/**
+ * Returns whether the plan applies the StatefulSet that turns on client authentication, and what it
+ * reports.
+ */
 async function asking(scene: Scene) {
   const { actions, status, events } = plan(await scene.observe())
   const isApplied = actions.some(
@@ -341,12 +351,12 @@ function modeOf(mode: string) {
   return { ...OWN, client: { ...OWN.client, mode } }
 }
 
-describe('clients that are to be asked who they are', () => {
+describe('client certificates under a change to mutual TLS', () => {
   const clientOf = (mode: string) => ({ ...SOURCE, secretRef: { name: 'outer' }, mode })
   const SERVER = { peer: SOURCE, client: clientOf('Server') }
   const MUTUAL = { peer: SOURCE, client: clientOf('Mutual') }
 
-  test('are asked only once the certificate that is given lets the operator in', async () => {
+  test('are required only once the provided certificate can authenticate the operator', async () => {
     const [inner, outer] = [company('inner'), company('outer')]
     const scene = new Scene(SERVER)
     give(scene, memberLeaf(inner), [inner])
@@ -365,7 +375,8 @@ describe('clients that are to be asked who they are', () => {
     expect(await scene.condition()).toMatch(
       /^False CertificateInvalid: Secret outer: .*not usable for the operator/,
     )
-    // One of another authority even, whom members that ask nobody trust in nothing.
+    // The new certificate even comes from another CA. Members without client authentication trust
+    // no CA.
     const peer = { certificate: shown(scene)[0]!, trusts: [sha(inner)] }
     const client = { certificate: shown(scene)[1]!, trusts: [] }
     for (const ordinal of [0, 1, 2]) scene.said.set(ordinal, { peer, client })
@@ -386,7 +397,7 @@ describe('clients that are to be asked who they are', () => {
     expect((await asking(scene)).said).toMatch(/^RolloutInProgress/)
   })
 
-  test('are asked at once where the operator shows a certificate of its own', async () => {
+  test('are required at once if the operator presents its own certificate', async () => {
     const scene = await Scene.issued(modeOf('Server'))
     scene.children = (await scene.observe()).children
     scene.spec = { tls: modeOf('Mutual') }
@@ -395,7 +406,7 @@ describe('clients that are to be asked who they are', () => {
 })
 
 describe('another source', () => {
-  test("from the operator's own to given ones and back, nobody loses anybody", async () => {
+  test("keeps all parties connected, from the operator's certificates to provided ones and back", async () => {
     const scene = await Scene.issued(OWN)
     const own = sha256Of(scene, 'demo-ca')
     const authority = company()
@@ -420,7 +431,7 @@ describe('another source', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('the way back is turned in the middle, and turned again', async () => {
+  test('can be switched back and forth in the middle of a change', async () => {
     const authority = company()
     const scene = await given(authority)
     for (const tls of [OWN, TLS, OWN, TLS]) {
@@ -435,7 +446,7 @@ describe('another source', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
-  test('members that do not say so hold the way back', async () => {
+  test('is not completed while a member has not acknowledged it', async () => {
     const scene = await given()
     scene.stuck.add(0)
     scene.spec = { tls: OWN }

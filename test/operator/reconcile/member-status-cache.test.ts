@@ -1,4 +1,5 @@
-// Asking members: nobody waits for one that hangs, and nobody believes one that is gone.
+// Tests polling of member statuses. A hung member delays no reconcile for long, and the report of a
+// member that is gone is discarded.
 
 import { describe, expect, test } from 'vitest'
 import type { Status } from '../../../member/src/rest/contract.ts'
@@ -44,7 +45,9 @@ const TIMEOUT: MemberResponse = { kind: 'silent', reason: 'timeout', detail: 'no
 const REFUSED: MemberResponse = { kind: 'silent', reason: 'refused', detail: 'ECONNREFUSED' }
 const BROKEN: MemberResponse = { kind: 'silent', reason: 'failed', detail: 'ECONNRESET' }
 
-/** Answers in the order they are given; one that is a promise comes when it does. */
+/**
+ * Returns the scripted responses in order. A response that is a promise arrives when it resolves.
+ */
 class ScriptedMember implements MemberClient {
   readonly urls: string[] = []
   readonly #answers: (MemberResponse | Promise<MemberResponse>)[]
@@ -69,7 +72,7 @@ function scene(...answers: readonly (MemberResponse | Promise<MemberResponse>)[]
 }
 
 describe('a member', () => {
-  test('that does not answer in time keeps its last report, with its age', async () => {
+  test('that does not respond in time keeps its last report, with its age', async () => {
     const { time, look } = scene(answered(3), TIMEOUT)
     expect(await look()).toMatchObject({ report: { term: 3 }, ageSeconds: 0 })
     time.advance(4000)
@@ -80,7 +83,7 @@ describe('a member', () => {
     })
   })
 
-  test('that hangs holds a pass up for half a second, and its late answer counts in the next', async () => {
+  test('that hangs delays a reconcile by half a second, and its late response counts in the next', async () => {
     const late = Promise.withResolvers<MemberResponse>()
     const { time, look } = scene(answered(3), late.promise, TIMEOUT)
     await look()
@@ -95,7 +98,7 @@ describe('a member', () => {
     expect(time.count).toBe(0)
   })
 
-  test('that was never heard is given all the time it may take', async () => {
+  test('that has never responded gets the full timeout', async () => {
     const late = Promise.withResolvers<MemberResponse>()
     const { time, look } = scene(late.promise)
     const looking = look()
@@ -116,32 +119,32 @@ describe('a member', () => {
       [answered(9, 'other-0')],
       'another member, other-0, responds at its address',
     ],
-  ])('%s is not believed any more', async (_what, answers, silence) => {
+  ])('%s loses its cached report', async (_what, answers, silence) => {
     const { look } = scene(answered(3), ...answers, TIMEOUT)
     await look()
     expect(await look()).toEqual({ name: 'demo-0', ageSeconds: 0, silence })
     expect(await look()).not.toHaveProperty('report')
   })
 
-  test('whose idle connection was closed is asked again', async () => {
+  test('whose idle connection was closed is polled again', async () => {
     const { look, client } = scene(BROKEN, answered(3))
     expect(await look()).toMatchObject({ report: { term: 3 } })
     expect(client.urls).toEqual(['http://10.0.0.1:8080', 'http://10.0.0.1:8080'])
   })
 
-  test('in a new pod has no past', async () => {
+  test('in a new pod has no cached report', async () => {
     const { look } = scene(answered(3), TIMEOUT)
     await look()
     expect(await look({ ...POD, uid: 'second' })).not.toHaveProperty('report')
   })
 
-  test('without an address or a running container is not asked', async () => {
+  test('without an address or a running container is not polled', async () => {
     const { look, client } = scene(answered(3))
     expect(await look({ ...POD, container: 'waiting' })).not.toHaveProperty('report')
     expect(client.urls).toEqual([])
   })
 
-  test('with an address of the other family is asked there', async () => {
+  test('with an IPv6 address is polled there', async () => {
     const { look, client } = scene(answered(3))
     await look({ ...POD, ip: 'fd00::1' })
     expect(client.urls).toEqual(['http://[fd00::1]:8080'])

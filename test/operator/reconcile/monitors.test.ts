@@ -1,4 +1,5 @@
-// What is read of PodMonitors and PrometheusRules, how often, and what becomes of it when it cannot be read.
+// Tests how and how often the operator reads PodMonitors and PrometheusRules, and what happens when
+// it cannot.
 
 import { describe, expect, test } from 'vitest'
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
@@ -12,12 +13,12 @@ import { observationOf } from '../support/observation.ts'
 const SIGNAL = new AbortController().signal
 const MONITORING = { podMonitor: { enabled: true }, prometheusRule: { enabled: true } }
 
-/** As much of an API server as reading takes. */
+/** A minimal API server that supports only reads. */
 class Server {
   readonly objects = new Map<string, KubeObject>()
   requests = 0
   isInstalled = true
-  /** Namespaces without the right. */
+  /** The namespaces in which the operator lacks permission. */
   readonly closed = new Set<string>()
   failure: KubeError | undefined
   nowMs = 1000
@@ -59,13 +60,13 @@ function clusterOf(metadata: Partial<RaftCluster['metadata']> = {}): RaftCluster
 }
 
 describe('PodMonitors and PrometheusRules', () => {
-  test('are not asked for by a cluster that wants none and had none', async () => {
+  test('are not read for a cluster that wants none and had none', async () => {
     const server = new Server()
     expect(await server.look(observationOf({ story: '' }).cluster)).toBeUndefined()
     expect(server.requests).toBe(0)
   })
 
-  test('that cannot be, because their kinds are missing, are asked for by one cluster for all', async () => {
+  test('whose CRDs are missing are probed once for all clusters', async () => {
     const server = new Server()
     server.isInstalled = false
     const clusters = Array.from({ length: 200 }, (_, index) => clusterOf({ uid: `uid-${index}` }))
@@ -81,7 +82,7 @@ describe('PodMonitors and PrometheusRules', () => {
     }
   })
 
-  test('without the right in one namespace are there in another', async () => {
+  test('that are forbidden in one namespace are still read in another', async () => {
     const server = new Server()
     server.closed.add('closed')
     const forbidden = { problem: 'Forbidden' }
@@ -110,7 +111,7 @@ describe('PodMonitors and PrometheusRules', () => {
     expect(await asked(clusterOf({ generation: 2 }))).toBe(1)
   })
 
-  test('that cannot be read fail no pass: they are as they were, and nothing is written for a minute', async () => {
+  test('that cannot be read fail no reconcile, keep their last state, and are not written for a minute', async () => {
     const server = new Server()
     server.put('PodMonitor', 'demo')
     const cluster = clusterOf()
@@ -128,10 +129,11 @@ describe('PodMonitors and PrometheusRules', () => {
     server.nowMs += 59_000
     expect(await server.look(cluster)).toEqual(unread)
     expect(server.requests).toBe(before)
-    // A second failure in a row has not forgotten it either.
+    // The last state also survives a second consecutive failure.
     server.nowMs += 1000
     expect(await server.look(cluster)).toEqual(unread)
-    // Somebody else has taken the name meanwhile: that has to be read before anything is written.
+    // Another client has taken the name in the meantime. The operator must read that before it
+    // writes.
     server.failure = undefined
     server.put('PrometheusRule', 'demo')
     server.nowMs += 60_000
@@ -153,7 +155,7 @@ describe('PodMonitors and PrometheusRules', () => {
     expect(await ruleOf(cluster)).toEqual({ refusal: { message: 'no', isRecent: false } })
   })
 
-  test('are not said to be refused when the pass itself was ended', async () => {
+  test('are not reported as refused when the reconcile itself was aborted', async () => {
     const server = new Server()
     server.failure = new KubeError('aborted', 'the operator stops')
     await expect(server.look(clusterOf())).rejects.toBe(server.failure)

@@ -1,4 +1,5 @@
-// What is made of nodes and volumes: which member is on a node that is not there, and which volume can be used nowhere else.
+// Tests the facts derived from nodes and volumes: which member's node is gone, and which volume can
+// be used nowhere else.
 
 import { beforeEach, expect, test } from 'vitest'
 import { observeNodes, withStranded } from '../../../operator/src/reconcile/observe-nodes.ts'
@@ -82,7 +83,7 @@ async function strandedOf(
   return (await withStranded([claim], pods, { api, signal }))[0]!.stranded
 }
 
-test('a node is asked about only for a pod that does not answer', async () => {
+test('a node is read only for a pod that does not respond', async () => {
   node('n', 'Unknown')
   const answers: MemberObservation = { name: 'demo-0', ageSeconds: 0 }
   expect(await observeNodes([pod({})], [answers], { api, signal })).toEqual([])
@@ -96,7 +97,7 @@ test.each([
   ['True', 'Ready'],
   ['False', 'NotReady'],
   ['Unknown', 'NotReady'],
-  // Its kubelet has not told anything yet: no reason to call it dead.
+  // A node whose kubelet has not reported yet is not considered dead.
   [undefined, 'Ready'],
 ])('a node whose Ready is %s is %s', async (ready, state) => {
   node('n', ready)

@@ -1,5 +1,5 @@
-// What a pass reads while another operator is at work: in whichever moment things come into being, what is seen of them
-// together must mean something that was so.
+// Tests what a reconcile reads while another operator is at work. Whenever objects appear, the
+// observation as a whole must describe a state that really existed.
 
 import { expect, test } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
@@ -27,7 +27,10 @@ const members = {
     Promise.resolve({ kind: 'silent', reason: 'timeout', detail: 'no answer' } as const),
 }
 
-/** A RaftCluster whose first start is latched, and what an operator does when it asks the API server for something. */
+/**
+ * Creates a RaftCluster whose bootstrap is recorded. `onRequest` runs at each of the operator's API
+ * requests.
+ */
 function scene(onRequest: () => void) {
   const store = new FakeApiStore()
   store.create(CLUSTER, {
@@ -69,7 +72,7 @@ function scene(onRequest: () => void) {
   return { store, look }
 }
 
-/** How the first start goes on: what the operator applies, then what Kubernetes makes of it. */
+/** Returns the steps of a bootstrap: the operator's applies, and then Kubernetes' reactions. */
 async function stepsOf(): Promise<readonly ((store: FakeApiStore) => void)[]> {
   const { look } = scene(() => undefined)
   const applied = plan(await look()).actions.flatMap((action) => {
@@ -90,10 +93,10 @@ function fieldsOf(object: KubeObject): Record<string, Json | undefined> {
   return object as unknown as Record<string, Json | undefined>
 }
 
-test('a first start that another operator is at looks like one in whichever moment it is seen (F56)', async () => {
+test('a bootstrap by another operator is recognized as one at whatever moment it is observed (F56)', async () => {
   const steps = await stepsOf()
   const requests = 40
-  // A step with each of the requests from one on, or several at once.
+  // From request `from` on, each request triggers one or several steps.
   for (let from = 0; from < requests; from += 1) {
     for (const each of [1, 2, steps.length]) {
       let [asked, done] = [0, 0]

@@ -1,5 +1,6 @@
-// Every decision of the operator as a pair of files: testdata/CASE/observed.yaml says what it saw, plan.txt what it does,
-// tells and shows; applied.yaml, where it is there, which objects it writes. UPDATE_GOLDEN=1 writes the plans anew.
+// Records every decision of the operator in golden files. testdata/CASE/observed.yaml has the
+// observation, plan.txt the actions, events and status, and the optional applied.yaml the objects
+// written. UPDATE_GOLDEN=1 rewrites the plans.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -13,18 +14,18 @@ import { observationOf, type Scene } from '../support/observation.ts'
 const TESTDATA = new URL('../testdata/', import.meta.url)
 const isRewriting = process.env['UPDATE_GOLDEN'] === '1'
 
-/** What the file says; first written anew when the flag is set. */
+/** Returns the file's contents, after rewriting it if UPDATE_GOLDEN is set. */
 function golden(path: URL, text: string): string {
   if (isRewriting) writeFileSync(path, text)
   return readFileSync(path, 'utf8')
 }
 
-describe('the plan of a pass', () => {
-  // Other folders hold what other tests read.
+describe('the plan of a reconcile', () => {
+  // The other directories hold data for other tests.
   const cases = readdirSync(TESTDATA).filter((name) =>
     existsSync(new URL(`${name}/observed.yaml`, TESTDATA)),
   )
-  test('is told for many cases', () => {
+  test('has many golden cases', () => {
     expect(cases.length).toBeGreaterThan(40)
   })
   for (const name of cases.toSorted()) {
@@ -46,7 +47,7 @@ describe('the plan of a pass', () => {
   }
 })
 
-test("somebody's own pod with a large number in its name is not taken for the last of many members", () => {
+test('a foreign pod with a large number in its name is not taken for the last of many members', () => {
   const observed = observationOf({ story: '', pod: { 99999: {} } })
   expect(gatherFacts(observed).views).toHaveLength(3)
 })

@@ -1,4 +1,5 @@
-// Pods and claims as kubectl shows them, and what is made of them: why a container does not run, in Kubernetes' own words.
+// Tests the facts derived from pods and claims, including Kubernetes' own reason why a container
+// does not run.
 
 import { describe, expect, test } from 'vitest'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
@@ -172,7 +173,7 @@ describe('a pod', () => {
     expect(message).toContain(`it exited with code 134: ${cause}`)
   })
 
-  test('is held in memory as far as it is read, and no further', () => {
+  test('is cached with only the fields that the operator reads', () => {
     const { metadata, status } = pod(
       { phase: 'Running', podIP: '10.0.0.7', hostIP: '192.0.2.1', qosClass: 'Burstable' },
       {
@@ -219,7 +220,7 @@ test.each([
   expect(ordinalOf('demo', name)).toBe(ordinal)
 })
 
-test('a claim says whose data it holds, or nothing', () => {
+test('a claim names the cluster whose data it holds, if it is annotated', () => {
   const marked = claim('data-demo-1', { 'raftbase.io/cluster-uid': 'abc' })
   expect(readClaim('demo', marked)).toMatchObject({ ordinal: 1, phase: 'Bound', clusterUid: 'abc' })
   expect(readClaim('demo', claim('data-demo-1'))).not.toHaveProperty('clusterUid')

@@ -1,5 +1,5 @@
-// A status that breaks a limit of its definition is refused by the API server, and every pass ends there. So whatever pods, nodes and
-// members say is cut to what there is room for.
+// The API server refuses a status that exceeds a limit of its definition, and then every reconcile
+// fails. The operator therefore truncates any text from pods, nodes and members.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -21,7 +21,7 @@ const STATUS = (
   }
 ).spec.versions[0]!.schema.openAPIV3Schema.properties!['status']!
 
-/** Paths of what is too long. */
+/** Returns the paths of the values that are too long. */
 function excesses(value: unknown, schema: Schema | undefined, path: string): readonly string[] {
   if (schema === undefined) return [`${path} is not in the definition`]
   const { maxLength = Infinity, maxItems = Infinity } = schema
@@ -71,7 +71,7 @@ test.each<[string, Partial<Scene>]>([
     'the API server refuses something at length',
     { rejection: { what: 'x', message: LONG.repeat(9) } },
   ],
-])('a status has room for all of it when %s', (story, scene) => {
+])('a status stays within its limits when %s', (story, scene) => {
   const { status } = plan(observationOf({ story, spec: { replicas: 9 }, ...scene }))
   expect(excesses(status, STATUS, 'status')).toEqual([])
 })

@@ -1,4 +1,4 @@
-// A status is written when it says something new, and once a minute all the same.
+// A status is written when it changes, and otherwise once a minute.
 
 import { describe, expect, test } from 'vitest'
 import type { RaftCluster, RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
@@ -34,7 +34,7 @@ class Writer {
     this.#told = { status, resourceVersion, atMs: this.nowMs - START_MS }
   }
 
-  /** A pass every ten seconds. */
+  /** Reconciles every ten seconds, and returns the number of writes. */
   passes(count: number, status: RaftClusterStatus): number {
     const before = this.writes
     for (let pass = 0; pass < count; pass += 1) {
@@ -47,7 +47,7 @@ class Writer {
 
 const STATUS: RaftClusterStatus = { phase: 'Degraded', problem: 'NoSpace' }
 
-describe('the status of a cluster to which nothing happens', () => {
+describe('the status of an idle cluster', () => {
   test('is confirmed once a minute, with the time', () => {
     const writer = new Writer()
     writer.pass(STATUS)
@@ -58,14 +58,14 @@ describe('the status of a cluster to which nothing happens', () => {
     expect(writer.passes(60, STATUS)).toBe(10)
   })
 
-  test('is confirmed as seldom where the definition is older and drops what it does not know', () => {
+  test('is confirmed no more often if an older definition drops unknown fields', () => {
     const writer = new Writer(['checkedAt', 'problem'])
     writer.pass(STATUS)
     expect(writer.cluster.status).toEqual({ phase: 'Degraded' })
     expect(writer.passes(60, STATUS)).toBe(10)
   })
 
-  test('is written at once when it says something new', () => {
+  test('is written at once when it changes', () => {
     const writer = new Writer()
     writer.pass(STATUS)
     expect(writer.passes(1, { phase: 'Healthy' })).toBe(1)
@@ -75,7 +75,7 @@ describe('the status of a cluster to which nothing happens', () => {
     })
   })
 
-  test('does not stay fresh by a clock that was ahead', () => {
+  test('is rewritten if its time came from a clock that was ahead', () => {
     const writer = new Writer()
     const checkedAt = '2026-03-02T09:00:00Z'
     writer.cluster = { ...writer.cluster, status: { ...STATUS, checkedAt } }

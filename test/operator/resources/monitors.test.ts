@@ -1,4 +1,5 @@
-// The PodMonitor and the PrometheusRule of a cluster: the chart's rules, asking for this cluster alone.
+// Tests a cluster's PodMonitor and PrometheusRule, which has the chart's rules restricted to that
+// cluster.
 
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -25,7 +26,7 @@ test('the rules are those of the chart: make generate', () => {
   )
 })
 
-describe('an expression asks for one cluster alone', () => {
+describe('an expression selects only one cluster', () => {
   test.each([
     [
       'raftbase_raft_has_leader_bool == 0',
@@ -43,7 +44,7 @@ describe('an expression asks for one cluster alone', () => {
     expect(exprFor(cluster, expr)).toBe(expected)
   })
 
-  test('each of the rules, in every one of its metrics', () => {
+  test("every metric of every rule has the cluster's selector", () => {
     const { groups } = buildPrometheusRule(cluster)['spec'] as {
       readonly groups: readonly { readonly rules: readonly { readonly expr: string }[] }[]
     }

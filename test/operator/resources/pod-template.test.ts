@@ -1,5 +1,5 @@
-// What pods are made from: the same for every size of a cluster, bounded by the memory it may use. How everything looks in
-// full is in testdata/bootstrap-*/applied.yaml.
+// Tests the pod template, which is the same for every cluster size and respects the memory limit.
+// The full objects are in testdata/bootstrap-*/applied.yaml.
 
 import { describe, expect, test } from 'vitest'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
@@ -31,7 +31,7 @@ function context(
   return { cluster, options, ...sizes, ...rest, renderer: RENDERER_REVISION }
 }
 
-describe('the template of the pods', () => {
+describe('the pod template', () => {
   test('is byte for byte the same for every size and phase of a cluster (invariant 11)', () => {
     const templates = new Set<string>()
     const claims = new Set<string>()
@@ -47,7 +47,7 @@ describe('the template of the pods', () => {
     expect([templates.size, claims.size]).toEqual([1, 1])
   })
 
-  test('bears labels of the user, and never lets them replace its own', () => {
+  test("has the user's labels, but never lets them replace its own", () => {
     const labels = { team: 'core', 'app.kubernetes.io/name': 'mine' }
     const template = buildPodTemplate(context({ podMetadata: { labels } }))
     expect(template['metadata']).toMatchObject({
@@ -75,7 +75,7 @@ describe('the template of the pods', () => {
   })
 })
 
-/** The command line of `demo-1`, and the text of its file. */
+/** Returns the command line of `demo-1` and the text of its configuration file. */
 function commandOf(spec: Readonly<Record<string, unknown>>, renderer: number) {
   const made = context(spec)
   const argv = memberArguments(made.cluster, renderer).map((text) =>
@@ -85,7 +85,7 @@ function commandOf(spec: Readonly<Record<string, unknown>>, renderer: number) {
   return { argv, file: data['member.json']! }
 }
 
-describe('what a memory limit allows a member', () => {
+describe('the settings derived from a memory limit', () => {
   test.each([
     ['128Mi', 64 * 1024 ** 2, 83],
     ['1Gi', 512 * 1024 ** 2, 665],
@@ -156,7 +156,7 @@ describe('the command line and the file of a member', () => {
     raft: { heartbeatInterval: '200ms', electionTimeout: '2s', snapshotLogSize: '128Mi' },
   }
 
-  test.each([1, 2])('of revision %i are such as members accept', (renderer) => {
+  test.each([1, 2])('of revision %i are accepted by members', (renderer) => {
     const { argv, file } = commandOf(SPEC, renderer)
     const readFile = (path: string): string => {
       expect(path).toBe('/etc/raftbase/config/member.json')
@@ -189,7 +189,7 @@ describe('the command line and the file of a member', () => {
       '1000000000000000',
       { mode: 'revision', retentionRevisions: 1_000_000_000_000_000 },
     ],
-  ])('say how history goes: %s, %s', (mode, retention, autoCompaction) => {
+  ])('configure auto-compaction: %s, %s', (mode, retention, autoCompaction) => {
     const server = { quotaBackendBytes: '64Gi', autoCompaction: { mode, retention } }
     const { argv, file } = commandOf({ server }, 2)
     const readFile = (): string => file

@@ -1,7 +1,8 @@
-// An upgrade of the operator restarts no member: the same RaftCluster is rendered into the same pods, byte for byte, by every
-// operator that knows a renderer revision. testdata/renderer has the pods of each. Whoever changes what pods are made from
-// raises RENDERER_REVISION, keeps the rendering of the revisions before for clusters that were made by them, adds a file
-// (UPDATE_GOLDEN=1) and freezes it below; a file of a revision that was released never changes.
+// An operator upgrade restarts no member, because every operator that knows a renderer revision
+// renders a RaftCluster into byte-identical pods. testdata/renderer has the pods of each revision.
+// To change the pod template, raise RENDERER_REVISION, keep the earlier renderings for existing
+// clusters, add a file (UPDATE_GOLDEN=1) and freeze it below. The file of a released revision never
+// changes.
 
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -27,7 +28,10 @@ const FROZEN: Readonly<Record<number, string>> = {
   5: 'c18b018419973afea0dcf7cf0f00baa7af4cdf48f087c978d841fe8d4860697d',
 }
 
-/** Of the whole StatefulSets of revision 1: their mark is of everything in them, and tells a changed spec from the same one. */
+/**
+ * The digest of the whole StatefulSets of revision 1. Their fingerprint annotation covers all their
+ * fields, and shows whether the spec has changed.
+ */
 const FROZEN_OBJECTS = '076ce32b9965ce9e7f119186dcc74954f11061e4ad0519c4af02a8d506f96368'
 
 const TESTDATA = new URL('../testdata/', import.meta.url)
@@ -70,20 +74,20 @@ test('the StatefulSets of revision 1 are frozen whole', () => {
   expect(createHash('sha256').update(canonicalJson(sets)).digest('hex')).toBe(FROZEN_OBJECTS)
 })
 
-test.each(REVISIONS.slice(1))('a template of revision %i says so itself', (revision) => {
+test.each(REVISIONS.slice(1))('a template of revision %i is annotated with it', (revision) => {
   const { template } = podsOf({ version: '0.1.0' }, revision) as { template: KubeObject }
   expect(template.metadata.annotations?.[RENDERER_ANNOTATION]).toBe(String(revision))
 })
 
 test.each(REVISIONS)(
-  'the pods of revision %i are frozen: an operator of it that was upgraded would restart every member',
+  'the pods of revision %i are frozen, because a change would make an operator upgrade restart every member',
   (revision) => {
     const file = readFileSync(new URL(`renderer/${revision}.yaml`, TESTDATA))
     expect(createHash('sha256').update(file).digest('hex')).toBe(FROZEN[revision])
   },
 )
 
-test('nothing that pods are made from depends on the version of the operator', () => {
+test("the pod template does not depend on the operator's version", () => {
   const text = canonicalJson(podsOf({ ...specs()['much'], version: '9.8.7' }))
   expect(text).toContain('9.8.7')
   expect(text).not.toContain(VERSION)
