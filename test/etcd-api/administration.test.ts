@@ -1,4 +1,5 @@
-// What an administrator asks of a cluster first: who belongs to it, how each of its members is, and that another one leads.
+// Tests an administrator's basic requests: the member list, each member's status, and leadership
+// transfer.
 
 import { expect, test, vi } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
@@ -18,7 +19,7 @@ import { get } from './support/operations.ts'
 
 const urlOf = ({ clientPort }: ServerProcess): string => `http://127.0.0.1:${clientPort}`
 
-/** A busy machine is no reason for another leader. */
+/** The long timeout keeps a busy machine from causing an election. */
 const CALM = ['--election-timeout=2000']
 /** The default would depend on the machine's memory limit. */
 const QUOTA = `--quota-backend-bytes=${2 ** 31}`
@@ -46,7 +47,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
     })
   })
 
-  test('every member lists all of them, with names and addresses, in the order of their ids', async () => {
+  test('every member lists all members with names and addresses, sorted by ID', async () => {
     const { members } = running.cluster
     const expected = members.map(urlOf).toSorted()
     for (const member of members) {
@@ -71,7 +72,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
     expect(header!.raftTerm).toBeGreaterThan(0)
   })
 
-  test('each member tells who leads, how far it is and how much it holds', async () => {
+  test('each member reports the leader, its progress and its size', async () => {
     const { leader } = await running.settled()
     const { header: answer } = await running.client(leader).put({ key: 'a', value: 'b' })
     const leaderId = answer!.memberId
@@ -100,7 +101,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
     }
   })
 
-  test('the leader, and nobody else, hands leadership to a voter', async () => {
+  test('only the leader transfers leadership, and only to a voter', async () => {
     const { leader, followers } = await running.settled()
     const [old, next] = [running.client(leader), running.client(followers[0]!)]
     const [oldId, nextId] = [await idOf(old), await idOf(next)]
@@ -115,7 +116,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
     expect((await running.settled()).leader).toBe(followers[0])
   })
 
-  test('while leadership moves, whoever asks is answered or goes on elsewhere', async () => {
+  test('during a leadership transfer, every call succeeds or may be retried on another member', async () => {
     const outcomes = new Set<string>()
     for (let round = 0; round < 2; round++) {
       const { leader, followers } = await running.settled()
@@ -141,13 +142,14 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
       await Promise.all(asking)
       await running.client(leader).revoke(ID)
     }
-    // Clients try no other member after any other code. etcd gives a write another one now and then.
+    // Clients try another member only after UNAVAILABLE. etcd occasionally fails a write with
+    // another code.
     if (running.isEtcd) outcomes.delete('2 raft proposal dropped')
     const others = [...outcomes].filter((outcome) => !/^(accepted$|14 etcdserver: )/.test(outcome))
     expect(others).toEqual([])
   })
 
-  test('members that hold the same have the same hash, before a compaction and after it', async () => {
+  test('members with the same data have the same hash, before and after a compaction', async () => {
     const { leader } = await running.settled()
     const client = running.client(leader)
     for (const value of ['1', '2', '3']) await client.put({ key: 'hashed', value })
@@ -157,7 +159,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
       const found: unknown[] = []
       for (const member of running.cluster.members) {
         const one = running.client(member)
-        // Once it has everything.
+        // The read waits until this member has caught up.
         await one.range({ key: 'hashed' })
         const { header, ...rest } = await hashKv(one, revision)
         expect(header!.revision).toBe(revision + 1)
@@ -186,7 +188,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
     )
   })
 
-  test('a healthy cluster has no alarms, and none to end', async () => {
+  test('a healthy cluster has no alarms to list or disarm', async () => {
     for (const member of running.cluster.members) {
       const client = running.client(member)
       expect(await alarms(client)).toEqual([])
@@ -195,7 +197,7 @@ onCluster({ raftbase: [...CALM, QUOTA], etcd: CALM }, (running) => {
     }
   })
 
-  test('the same is there as JSON', async () => {
+  test('the same calls are available as JSON', async () => {
     const { leader } = await running.settled()
     const post = async (path: string): Promise<object> => {
       const { status, body } = await ask(urlOf(leader) + path, { method: 'POST', body: '{}' })

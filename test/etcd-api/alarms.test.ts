@@ -1,4 +1,5 @@
-// Alarms: raised by hand or by the quota, obeyed by every member, kept over restarts, and ended by hand.
+// Tests alarms. They are raised manually or by the quota, apply on every member, survive restarts,
+// and are disarmed manually.
 
 import { expect, test } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
@@ -13,7 +14,7 @@ const FULL = { memberID: 7n, alarm: AlarmType.NOSPACE }
 const DAMAGED = { memberID: 2n ** 64n - 1n, alarm: AlarmType.CORRUPT }
 const NO_SPACE = '8 etcdserver: mvcc: database space exceeded'
 const CORRUPT = '15 etcdserver: corrupt cluster'
-/** A busy machine is no reason for another leader. */
+/** The long election timeout keeps a busy machine from causing an election. */
 const FLAGS = ['--quota-backend-bytes=4194304', '--election-timeout=2000']
 
 async function disarm(client: EtcdClient): Promise<void> {
@@ -27,7 +28,7 @@ onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) =>
     return [running.client(leader), running.client(followers[0]!)]
   }
 
-  test('an alarm is raised once, listed by its type whatever the id, and ended once', async () => {
+  test('an alarm is raised once, listed by its type regardless of the ID, and disarmed once', async () => {
     const [one, other] = await clients()
     expect(await alarms(one, { action: ACTIVATE, memberID: 7n })).toEqual([])
     expect(await alarms(one, { action: ACTIVATE, ...FULL })).toEqual([FULL])
@@ -41,7 +42,7 @@ onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) =>
     expect(await alarms(other, { action: DEACTIVATE, ...FULL })).toEqual([])
   })
 
-  test('with NOSPACE every member refuses what takes room, and does everything else', async () => {
+  test('with NOSPACE every member refuses requests that use space, and serves all others', async () => {
     const [one, other] = await clients()
     const { ID } = await one.grant({ TTL: 600n })
     const { revision } = (await one.put({ key: 'a' })).header!
@@ -59,7 +60,7 @@ onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) =>
     expect(await refusalOf(other.put({ key: 'b' }))).toBe('accepted')
   })
 
-  test('with CORRUPT nothing changes and no member is ready; a lease that ran out ends afterwards', async () => {
+  test('with CORRUPT nothing changes and no member is ready, and an expired lease is revoked afterwards', async () => {
     const [one, other] = await clients()
     const { ID } = await one.grant({ TTL: 600n })
     const short = await one.grant({ TTL: 2n })
@@ -88,7 +89,7 @@ onCluster({ raftbase: [...FLAGS, '--sticky-alarms'], etcd: FLAGS }, (running) =>
     expect(await one.leases()).toContain(ID)
   })
 
-  test('a full quota raises an alarm that outlasts room and restarts: compact, defragment, disarm', async () => {
+  test('a full quota raises an alarm that survives freed space and restarts until it is disarmed', async () => {
     const [one, other] = await clients()
     const value = new Uint8Array(200_000)
     await expect.poll(() => refusalOf(one.put({ key: 'a', value }))).toBe(NO_SPACE)

@@ -1,4 +1,4 @@
-// What a user may do with keys: ranges, transactions, watches, leases, locks and elections (X10).
+// Tests a user's permissions on ranges, transactions, watches, leases, locks and elections (X10).
 
 import { expect, test } from 'vitest'
 import { ACCEPTED, base64, DENIED, type Grant, Login, type Stream } from './support/auth-client.ts'
@@ -8,9 +8,9 @@ const NOT_PERMITTED = 'rpc error: code = PermissionDenied desc = etcdserver: per
 
 interface Scene {
   readonly root: Login
-  /** At another member than root, where there are several. */
+  /** Connected to a different member than root, if there are several. */
   readonly user: Login
-  /** Of the user and its role. */
+  /** The name of both the user and its role. */
   readonly name: string
 }
 
@@ -81,7 +81,7 @@ function keys(served: Served): void {
     }
   })
 
-  test('a put needs to write, and to read for the value before it; a change of rights holds at once', async () => {
+  test('a put needs write permission, and read permission for prev_kv; a permission change applies immediately', async () => {
     const { root, user, name } = await sceneOf(served, [['WRITE', 'p']])
     expect(await user.try('KV/Put', { key: 'p' })).toBe(ACCEPTED)
     expect(await user.try('KV/Put', { key: 'q' })).toBe(DENIED)
@@ -93,7 +93,7 @@ function keys(served: Served): void {
     expect(await Promise.all(endings)).toEqual([DENIED, DENIED])
   })
 
-  test('a transaction needs all that its guards and both branches need, however deep', async () => {
+  test('a transaction needs the permissions of its guards and both branches, at any depth', async () => {
     const { root, user } = await sceneOf(served, [
       ['READWRITE', 'own'],
       ['READ', 'seen'],
@@ -131,7 +131,7 @@ function keys(served: Served): void {
 }
 
 function watches(served: Served): void {
-  test('a watcher needs to read all of its range; a refused one takes no id and leaves the call open', async () => {
+  test('a watcher needs read permission on its whole range; a refused one takes no ID and leaves the call open', async () => {
     const { root, user } = await sceneOf(served, [['READ', 'w']])
     const refused = { watch_id: '-1', created: true, canceled: true }
     const stream = user.open('Watch/Watch')
@@ -160,9 +160,9 @@ function watches(served: Served): void {
     }
   })
 
-  // etcd goes on telling such a watcher.
+  // etcd keeps sending events to such a watcher.
   test.skipIf(served.isEtcd)(
-    'a watcher that loses its right is canceled; the others go on',
+    'a watcher that loses its permission is canceled, and the others continue',
     async () => {
       const { root, user, name } = await sceneOf(served, [
         ['READ', 'kept'],
@@ -186,7 +186,7 @@ function watches(served: Served): void {
   )
 
   test.skipIf(served.isEtcd)(
-    'turning authentication on cancels the watchers of strangers',
+    'enabling authentication cancels the watchers of anonymous clients',
     async () => {
       const anybody = new Login(served.client.grpc)
       await (await anybody.asRoot()).ask('Auth/AuthDisable')
@@ -199,11 +199,11 @@ function watches(served: Served): void {
 }
 
 function leases(served: Served): void {
-  test('a lease is open to those who may use all of its keys', async () => {
+  test('a lease can be used only with permission on all of its keys', async () => {
     const { root, user, name } = await sceneOf(served, [['READWRITE', 'mine']])
     const { ID } = await user.ask('Lease/LeaseGrant', { TTL: 600 })
     const uses = async (): Promise<string[]> => {
-      // The member of the user has the keys of the lease after this.
+      // After this read, the user's member knows the keys of the lease.
       await user.ask('KV/Range', { key: 'mine' })
       return [
         await user.try('Lease/LeaseTimeToLive', { ID }),
@@ -224,7 +224,7 @@ function leases(served: Served): void {
     expect(await user.try('Lease/LeaseRevoke', { ID })).toBe(ACCEPTED)
   })
 
-  test('a lease runs out without any user', async () => {
+  test("a lease expires without any user's permission", async () => {
     const { root } = await sceneOf(served, [])
     const { ID } = await root.ask('Lease/LeaseGrant', { TTL: 3 })
     await root.try('KV/Put', { key: 'short', lease: ID })
@@ -259,7 +259,7 @@ function lines(served: Served): void {
     for (const ID of [lease, other['ID']]) await root.ask('Lease/LeaseRevoke', { ID })
   })
 
-  test.skipIf(served.isEtcd)('an observer that loses its right is told so', async () => {
+  test.skipIf(served.isEtcd)('an observer that loses its permission gets an error', async () => {
     const { root, user, name } = await sceneOf(served, [['READ', 'vote/', 'vote0']])
     await root.ask('Election/Campaign', { name: base64('vote'), value: 'first' })
     const stream = user.open('Election/Observe')

@@ -1,4 +1,5 @@
-// How a caller is known: by a simple token, a JWT, or the common name of a certificate (X11).
+// Tests how a caller is authenticated: by a simple token, a JWT, or the common name of a
+// certificate (X11).
 
 import { createHmac, generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
@@ -37,7 +38,7 @@ onLoneServer(
   (server) => {
     const anybody = (): Login => connect(`http://127.0.0.1:${server.ports[0]}`)
 
-    test('a restart keeps users, rights and the auth revision, and forgets simple tokens', async () => {
+    test('a restart keeps users, permissions and the auth revision, and forgets simple tokens', async () => {
       await anybody().addUser('app', [['READ', 'a']])
       const root = await anybody().asRoot()
       const { authRevision } = await root.ask('Auth/AuthStatus')
@@ -59,7 +60,7 @@ onLoneServer(
       return String(answer)
     }
 
-    // etcd answers only streams over a WebSocket.
+    // etcd serves only streams over a WebSocket.
     test.skipIf(server.isEtcd)(
       'a WebSocket has the permissions of the token in its subprotocol',
       async () => {
@@ -80,7 +81,7 @@ onLoneServer(
       const endings = new Set<string>()
       const use = async (): Promise<number> => {
         const [sentAtMs, ending] = [performance.now(), await used.try(...READ)]
-        // A machine that has stood still for so long has let it expire.
+        // If the machine stalled for a whole TTL, the token has expired legitimately.
         if (performance.now() - usedAtMs >= TTL_SECONDS * 1000) used = await idle.asRoot()
         else endings.add(ending)
         usedAtMs = sentAtMs
@@ -122,7 +123,7 @@ onLoneServer(
     const url = (): string => `https://127.0.0.1:${server.ports[0]}`
     const as = (commonName: string): Login => connect(url(), shown(commonName))
 
-    test('a JWT names user, revision and expiry, outlives a restart, and is old for keys after any change', async () => {
+    test('a JWT carries user, revision and expiry, survives a restart, and is stale for keys after any auth change', async () => {
       const root = await as('root').asRoot()
       const { authRevision } = await root.ask('Auth/AuthStatus')
       const [header, claims] = root
@@ -196,7 +197,7 @@ onLoneServer(
   },
 )
 
-/** What a client with this common name shows and trusts. */
+/** Returns the TLS options of a client with this common name. */
 function shown(commonName: string) {
   const { certificate: cert, key } = leaf(ca, { commonName, hosts: [], usages: ['client'] })
   return { ca: ca.certificate, cert, key }

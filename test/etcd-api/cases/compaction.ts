@@ -1,4 +1,4 @@
-// What a compaction takes away and what it leaves, and when one is refused.
+// Tests what a compaction removes and keeps, and when it is refused.
 
 import { describe, expect, test } from 'vitest'
 import { refusalOf, text } from '../support/etcd-client.ts'
@@ -9,7 +9,7 @@ const COMPACTED = '11 etcdserver: mvcc: required revision has been compacted'
 const FUTURE = '11 etcdserver: mvcc: required revision is a future revision'
 
 export function compactionCases(served: Served): void {
-  // First on its server: later there has been one.
+  // This test must run first on its server, because the later ones compact.
   test('before the first compaction every revision can be read; the first may be at 0, once', async () => {
     const { client } = served
     const now = await fill(client, served.prefix(), ['a', 'a'])
@@ -27,14 +27,14 @@ export function compactionCases(served: Served): void {
   })
 
   describe('a compaction', () => {
-    test('leaves the revision as it is, and names it', async () => {
+    test('does not change the revision, and reports it', async () => {
       const { client } = served
       const now = await fill(client, served.prefix(), ['a', 'b', 'a'])
       expect((await client.compact(now - 1)).header!.revision).toBe(now)
       expect(await revisionOf(client)).toBe(now)
     })
 
-    test('is refused where there has been one, before that, and in the future', async () => {
+    test('is refused at or before the last compaction, and in the future', async () => {
       const { client } = served
       const now = await fill(client, served.prefix(), ['a', 'b', 'c'])
       await client.compact(now - 1)
@@ -46,7 +46,7 @@ export function compactionCases(served: Served): void {
       expect(await refusalOf(client.compact(now))).toBe(COMPACTED)
     })
 
-    test('ends reads below its revision through every member; at it everything can be read', async () => {
+    test('makes reads below its revision fail on every member, and keeps its own revision readable', async () => {
       const { client, clients } = served
       const prefix = served.prefix()
       const now = await fill(client, prefix, ['a', 'b', 'a', 'c', 'a'])
@@ -86,7 +86,7 @@ export function compactionCases(served: Served): void {
       ])
     })
 
-    test('keeps what was deleted at its revision for those who watch from there', async () => {
+    test('keeps the deletions at its revision for watchers that start there', async () => {
       const { client } = served
       const prefix = served.prefix()
       await fill(client, prefix, ['a', 'b', 'c'])

@@ -1,4 +1,5 @@
-// etcd's Election service: clients campaign, one leads, and everybody can see who and what it says.
+// Tests etcd's Election service. Clients campaign, one leads, and any client can see the leader and
+// its value.
 
 import { expect, test } from 'vitest'
 import { decodeLeaderResponse } from '../../../member/src/wire/election.gen.ts'
@@ -16,7 +17,7 @@ import {
 import { EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
 import type { Served } from '../support/servers.ts'
 
-/** Keeps the header of every answer; all of them have it in the same place. */
+/** Records the header of every response. All response types have it in the same field. */
 class HeaderReader extends EtcdClient {
   readonly headers: UnlockResponse['header'][] = []
 
@@ -35,7 +36,7 @@ export function electionCases(served: Served): void {
   const member = (number: number): EtcdClient => served.clients[number % served.clients.length]!
   const grant = async (): Promise<bigint> => (await served.client.grant({ TTL: 60n })).ID
 
-  test('leaders follow each other, and whoever observes sees each and what it says', async () => {
+  test('leaders succeed each other, and an observer sees each leader and its values', async () => {
     const name = served.prefix() + 'election'
     const observed = observe(member(2), name)
     const seen = async (): Promise<string> =>
@@ -62,7 +63,7 @@ export function electionCases(served: Served): void {
     observed.cancel()
   })
 
-  test('a leader that campaigns again leads on, with its new value', async () => {
+  test('a leader that campaigns again stays leader, with its new value', async () => {
     const name = served.prefix() + 'election'
     const lease = await grant()
     const { rev } = await campaign(member(0), { name, lease, value: 'before' })
@@ -73,7 +74,7 @@ export function electionCases(served: Served): void {
     expect((await leaderOf(member(0), name))?.version).toBe(2)
   })
 
-  test('candidates that client libraries stand for by themselves count too, and who brings no lease gets one', async () => {
+  test('candidate keys that client libraries create also count, and a candidate without a lease gets one', async () => {
     const name = served.prefix() + 'election'
     const key = `${name}/${(await grant()).toString(16)}`
     await served.client.put({ key, value: 'library' })
@@ -99,12 +100,12 @@ export function electionCases(served: Served): void {
     await standing(served.client, name, 2)
     await served.client.revoke(two)
     await resign(member(0), first)
-    // etcd tells it that it leads, although nobody does.
+    // etcd tells the candidate that it leads, although there is no leader.
     expect(await next).toBe(served.isEtcd ? 'accepted' : '2 mutex: session is expired')
     expect(await refusalOf(leaderOf(member(2), name))).toBe('2 election: no leader')
   })
 
-  test('each answer tells the cluster, the member and the revision that it comes from', async () => {
+  test('each response reports its cluster, member and revision', async () => {
     const name = served.prefix() + 'election'
     const { header } = await served.client.range({ key: 'x' })
     const client = new HeaderReader(served.urls[0]!)
@@ -125,7 +126,7 @@ export function electionCases(served: Served): void {
     expect(seen).toEqual(revisions.map((one) => [clusterId, memberId, one]))
   })
 
-  test('what cannot be answered says why', async () => {
+  test('a request that cannot be served gets the reason', async () => {
     const name = served.prefix() + 'election'
     expect(await refusalOf(leaderOf(member(1), name))).toBe('2 election: no leader')
     const notGiven = '2 "leader" field must be provided'

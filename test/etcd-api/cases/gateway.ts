@@ -1,5 +1,5 @@
-// The rules of the JSON gateway beyond single calls: which paths there are, what input may look like, and which status of HTTP a
-// refusal has.
+// Tests the general rules of the JSON gateway: its paths, the accepted input, and the HTTP status
+// of each error.
 
 import { connect } from 'node:net'
 import { once } from 'node:events'
@@ -28,12 +28,12 @@ export function gatewayCases(served: Served): void {
       body: text,
       headers,
     })
-    // Some builds of etcd put spaces behind commas.
+    // Some builds of etcd put spaces after commas.
     const plain = answer.replaceAll(/, (?=["{])/g, ',')
     return { status, type: answered['content-type'], text: plain }
   }
 
-  test('each method has its path, for POST alone, and no other path is known', async () => {
+  test('each method has a path that accepts only POST, and no other path exists', async () => {
     const method = {
       status: 501,
       body: expect.stringMatching(/^\{"code":12, ?"message":"Method Not Allowed"\}$/),
@@ -54,7 +54,7 @@ export function gatewayCases(served: Served): void {
     expect((await post('/v2/keys/a', {})).status).toBe(404)
   })
 
-  test('untidy paths are redirected, and escaped letters are read', async () => {
+  test('unnormalized paths are redirected, and escaped letters are decoded', async () => {
     for (const [path, location] of [
       ['//v3/kv/range', '/v3/kv/range'],
       ['/v3/./a/../kv//range', '/v3/kv/range'],
@@ -72,7 +72,7 @@ export function gatewayCases(served: Served): void {
     expect((await post('/v3/kv/txn', { compare, success })).status).toBe(200)
   })
 
-  test('a WebSocket carries one request or answer in each message', async () => {
+  test('a WebSocket carries one request or response in each message', async () => {
     const key = served.prefix()
     const socket = new WebSocket(`${served.urls[0]}/v3/watch`)
     onTestFinished(() => socket.terminate())
@@ -88,7 +88,7 @@ export function gatewayCases(served: Served): void {
     expect(await next()).toMatchObject({ result: { canceled: true } })
   })
 
-  test('names of fields are those of etcd, capitals included', async () => {
+  test("field names match etcd's, including their case", async () => {
     const { text } = await post('/v3/lease/grant', { TTL: '60' })
     const { ID } = JSON.parse(text) as { ID: string }
     const key = base64(served.prefix())
@@ -102,8 +102,9 @@ export function gatewayCases(served: Served): void {
     expect(won.text).toContain(`"leader":{"name":"${name}","key":"`)
   })
 
-  test('bytes are taken in both alphabets, with padding or without, and given in the standard one', async () => {
-    // The letters that differ: 0xfb 0xef 0xff is ++// in one and --__ in the other.
+  test('bytes are accepted in both base64 alphabets, with or without padding, and returned in the standard one', async () => {
+    // The alphabets differ in these characters: 0xfb 0xef 0xff is ++// in one and --__ in the
+    // other.
     for (const key of ['++//AQ==', '--__AQ==', '--__AQ']) {
       expect((await post('/v3/kv/put', { key, value: 'Yg==' })).status).toBe(200)
       expect((await post('/v3/kv/range', { key })).text).toContain('"kvs":[{"key":"++//AQ=="')
@@ -114,7 +115,7 @@ export function gatewayCases(served: Served): void {
     }
   })
 
-  test('numbers are taken as numbers and as text, enums by name and by number, unknown fields not at all', async () => {
+  test('numbers may be numbers or strings, enums may be names or numbers, and unknown fields are ignored', async () => {
     const prefix = served.prefix()
     for (const name of ['a', 'b']) await served.client.put({ key: prefix + name })
     const range = { key: base64(prefix), rangeEnd: base64(`${prefix}~`) }
@@ -128,7 +129,7 @@ export function gatewayCases(served: Served): void {
     }
   })
 
-  test('what excludes each other is refused, and nothing of it done', async () => {
+  test('conflicting or duplicate fields are refused, and nothing is applied', async () => {
     const [key, other] = [base64(served.prefix()), base64(served.prefix())]
     const operation = { request_put: { key }, request_delete_range: { key: other } }
     const txn = await post('/v3/kv/txn', { success: [operation] })
@@ -143,7 +144,7 @@ export function gatewayCases(served: Served): void {
     expect((await post('/v3/kv/range', { key })).text).not.toContain('kvs')
   })
 
-  test('a refusal has its code of gRPC, and the status of HTTP that goes with it', async () => {
+  test('an error has its gRPC code and the matching HTTP status', async () => {
     const lease = { ID: 4711 }
     await post('/v3/lease/grant', { ...lease, TTL: 60 })
     for (const [path, body, status, code] of [
@@ -165,12 +166,12 @@ export function gatewayCases(served: Served): void {
     }
   })
 
-  test('a token and metadata of gRPC may come as headers', async () => {
+  test('a token and gRPC metadata may be sent as headers', async () => {
     const headers = { authorization: 'Bearer abc', 'grpc-metadata-hasleader': 'true' }
     expect((await post('/v3/kv/range', { key: 'YQ==' }, headers)).status).toBe(200)
   })
 
-  test('clients that leave in the middle of anything leave no trace', async () => {
+  test('clients that disconnect at any point do not affect later requests', async () => {
     const { hostname: host, port } = new URL(served.urls[0]!)
     const body = '{"create_request":{"key":"YQ=="}}'
     const head = 'POST /v3/watch HTTP/1.1\r\nHost: 127.0.0.1\r\n'

@@ -1,5 +1,5 @@
-// Which keys a request means: one, those between two, all from one on, those that begin with a prefix, or none. The same for
-// reads, deletes and guards.
+// Tests which keys a request selects: one key, a range, all from one key on, a prefix, or none. The
+// rules are the same for reads, deletes and guards.
 
 import { describe, expect, test } from 'vitest'
 import { prefixEnd } from '../../../lib/bytes.ts'
@@ -9,7 +9,7 @@ import type { Served } from '../support/servers.ts'
 
 const NO_KEY = '3 etcdserver: key is not provided'
 
-/** Bytes that are no text: keys need not be any. */
+/** Builds a key from raw bytes, because keys need not be text. */
 function key(...numbers: readonly number[]): Uint8Array {
   return Uint8Array.from(numbers)
 }
@@ -22,7 +22,8 @@ async function keysIn(
 }
 
 export function intervalsCases(served: Served): void {
-  // First of its subject, which begins without keys: it counts every key that there is.
+  // This test must run first in its suite, which starts empty, because it counts every key in the
+  // store.
   test('the whole store is everything from the byte 0 on, in the order of unsigned bytes', async () => {
     const { client } = served
     const keys = [key(0xff, 0xff), key(0x80), key(0x61), key(0), key(0x7f), key(0, 0), key(0x61, 0)]
@@ -45,7 +46,8 @@ export function intervalsCases(served: Served): void {
     ]
     test.each(cases)('%s', async (_, from, to, expected) => {
       const { client } = served
-      // Behind the keys of every other test: nothing else is meant by "from its start on".
+      // The prefix sorts after the keys of all other tests, so an open-ended range selects only
+      // these keys.
       const prefix = `~${served.prefix()}`
       await client.delete({ key: '~', rangeEnd: ZERO })
       for (const name of names) await client.put({ key: prefix + name, value: 'x' })
@@ -56,7 +58,7 @@ export function intervalsCases(served: Served): void {
         expected.map((name) => prefix + name),
       )
       expect(count).toBe(expected.length)
-      // Of no key at all a guard holds that says so of a missing one.
+      // For an empty interval, a guard behaves as it does for a missing key.
       const isMissing = guard(prefix + from, 'version', '=', 0, end)
       const { succeeded } = await client.txn({ compare: [isMissing] })
       expect(succeeded).toBe(expected.length === 0)

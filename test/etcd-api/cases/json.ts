@@ -1,5 +1,5 @@
-// etcd's API as JSON over HTTP, as curl and languages without gRPC use it. The text itself is compared: scripts look for parts
-// of it.
+// Tests etcd's API as JSON over HTTP, as curl and languages without gRPC use it. The raw text is
+// compared, because scripts search it for substrings.
 
 import { request } from 'node:http'
 import { expect, test } from 'vitest'
@@ -13,7 +13,10 @@ interface Answer {
   readonly text: string
 }
 
-/** Numbers that differ from cluster to cluster become N; some builds of etcd put spaces behind commas. */
+/**
+ * Replaces cluster-specific numbers with N, and removes the spaces that some builds of etcd put
+ * after commas.
+ */
 function plain(text: string): string {
   return text
     .replaceAll(', "', ',"')
@@ -43,7 +46,7 @@ export function jsonCases(served: Served): void {
     expect((await ask('/v3/kv/range', { key })).text).toBe(`{${HEADER}}`)
   })
 
-  test('a transaction answers each of its operations', async () => {
+  test('a transaction has a response for each of its operations', async () => {
     const key = base64(served.prefix())
     const txn = {
       compare: [{ target: 'CREATE', key, createRevision: '0' }],
@@ -58,7 +61,7 @@ export function jsonCases(served: Served): void {
     )
   })
 
-  test('refusals have the code of gRPC and a status of HTTP', async () => {
+  test('errors have a gRPC code and an HTTP status', async () => {
     expect(await ask('/v3/kv/range', {})).toEqual({
       status: 400,
       text: '{"code":3,"message":"etcdserver: key is not provided"}',
@@ -93,7 +96,7 @@ export function jsonCases(served: Served): void {
     expect((await ask('/v3/lease/leases', '')).text).toContain(`{"ID":"${ID}"}`)
   })
 
-  test('a watch tells on a line each, until its client leaves', async () => {
+  test('a watch sends one line for each response, until its client disconnects', async () => {
     const prefix = served.prefix()
     const key = base64(prefix)
     let heard = ''

@@ -1,4 +1,5 @@
-// Reads that are large enough to be worked out in slices and sent in pieces, over gRPC and as JSON.
+// Tests reads that are large enough to be computed in slices and sent in chunks, over gRPC and as
+// JSON.
 
 import { beforeAll, expect, test } from 'vitest'
 import { toJson } from '../../../member/src/client-url/json-messages.ts'
@@ -11,7 +12,7 @@ import type { Served } from '../support/servers.ts'
 const NAMES = Array.from({ length: 5000 }, (_, i) => String(10_000 + i))
 const ALL = below('large/')
 
-/** Without the header, whose term may change. */
+/** Returns the JSON without the header, whose term may change. */
 function bodyOf(json: string): string {
   return JSON.stringify({ ...(JSON.parse(json) as object), header: undefined })
 }
@@ -44,18 +45,21 @@ export function largeReadsCases(served: Served): void {
       'goes through the log',
       [nested({ success: [get(ALL), nested({})] }), remove({ key: 'none' })],
     ],
-  ])('a large transaction that %s says the same as JSON and over gRPC', async (_what, success) => {
-    const compare = [guard(ALL.key, 'version', '=', 1, ALL.rangeEnd)]
-    const request = kv.encodeTxnRequest(kv.newTxnRequest({ compare, success }))
-    const answer = await served.client.ask('etcdserverpb.KV/Txn', request)
-    const body = toJson('etcdserverpb.TxnRequest', request)
-    const json = await ask(`${served.urls[0]}/v3/kv/txn`, { method: 'POST', body })
-    expect(kv.decodeTxnResponse(answer).succeeded).toBe(true)
-    expect(bodyOf(json.body)).toBe(bodyOf(toJson('etcdserverpb.TxnResponse', answer)))
-  })
+  ])(
+    'a large transaction that %s returns the same as JSON and over gRPC',
+    async (_what, success) => {
+      const compare = [guard(ALL.key, 'version', '=', 1, ALL.rangeEnd)]
+      const request = kv.encodeTxnRequest(kv.newTxnRequest({ compare, success }))
+      const answer = await served.client.ask('etcdserverpb.KV/Txn', request)
+      const body = toJson('etcdserverpb.TxnRequest', request)
+      const json = await ask(`${served.urls[0]}/v3/kv/txn`, { method: 'POST', body })
+      expect(kv.decodeTxnResponse(answer).succeeded).toBe(true)
+      expect(bodyOf(json.body)).toBe(bodyOf(toJson('etcdserverpb.TxnResponse', answer)))
+    },
+  )
 
-  // Last in this file: it takes the keys away.
-  test('a large delete brings every key that it has removed, in a transaction too', async () => {
+  // This test comes last in the file, because it deletes the keys.
+  test('a large delete returns every key that it removed, also in a transaction', async () => {
     const { deleted, prevKvs } = await served.client.delete({ ...ALL, prevKv: true })
     expect([deleted, namesOf({ kvs: prevKvs })]).toEqual([5000, NAMES])
     await fill()

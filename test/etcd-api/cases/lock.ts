@@ -1,4 +1,5 @@
-// etcd's Lock service: whoever has the oldest key below a name holds the lock, as etcd's client libraries count too.
+// Tests etcd's Lock service. The owner of the oldest key below a name holds the lock, which is also
+// the rule of etcd's client libraries.
 
 import { expect, test } from 'vitest'
 import { lockKey, openLock, standing, unlock } from '../support/coordination-client.ts'
@@ -9,7 +10,7 @@ export function lockCases(served: Served): void {
   const member = (number: number): EtcdClient => served.clients[number % served.clients.length]!
   const grant = async (): Promise<bigint> => (await served.client.grant({ TTL: 60n })).ID
 
-  test('is held by one at a time, in the order of asking, through whichever member', async () => {
+  test('a lock has one holder at a time, in request order, through any member', async () => {
     const name = served.prefix() + 'lock'
     const leases = [await grant(), await grant(), await grant()]
     const held: bigint[] = []
@@ -32,7 +33,7 @@ export function lockCases(served: Served): void {
     expect(held).toEqual([leases[1], leases[2]])
   })
 
-  test('is given again to whoever holds it, and free once the lease has gone', async () => {
+  test('a lock is granted again to its holder, and is released when the lease ends', async () => {
     const name = served.prefix() + 'lock'
     const [one, two] = [await grant(), await grant()]
     const key = await lockKey(member(0), name, one)
@@ -43,7 +44,7 @@ export function lockCases(served: Served): void {
     expect(text(await other)).toBe(`${name}/${two.toString(16)}`)
   })
 
-  test('queues behind the keys that client libraries make by themselves', async () => {
+  test('a lock request queues behind the keys that client libraries create themselves', async () => {
     const name = served.prefix() + 'lock'
     const own = `${name}/${(await grant()).toString(16)}`
     await served.client.put({ key: own })
@@ -53,7 +54,7 @@ export function lockCases(served: Served): void {
     expect(text(await waiting)).not.toBe(own)
   })
 
-  test('whoever stops waiting leaves the line, whoever loses the lease is told', async () => {
+  test('a cancelled waiter leaves the queue, and a waiter that loses its lease gets an error', async () => {
     const name = served.prefix() + 'lock'
     await lockKey(member(0), name, await grant())
     const call = openLock(member(1), name, await grant())
@@ -69,7 +70,7 @@ export function lockCases(served: Served): void {
     expect(await refusal).toBe('2 mutex: session is expired')
   })
 
-  test('needs a lease that exists, and grants one to whoever brings none', async () => {
+  test('a lock needs an existing lease, and grants one to a client that has none', async () => {
     const name = served.prefix() + 'lock'
     expect(await refusalOf(lockKey(member(1), name, 4711n))).toBe(
       '2 etcdserver: requested lease not found',
@@ -80,14 +81,14 @@ export function lockCases(served: Served): void {
     expect(await served.client.timeToLive(lease)).toMatchObject({ grantedTTL: 60n })
   })
 
-  test('that nobody holds can be given back; one without a name cannot', async () => {
+  test('unlocking a key that is not held succeeds, but an empty key is refused', async () => {
     const { header } = await served.client.range({ key: 'x' })
     await unlock(member(1), bytes(`${served.prefix()}nobody`))
     expect(await refusalOf(unlock(member(1), bytes('')))).toBe('2 etcdserver: key is not provided')
     expect((await served.client.range({ key: 'x' })).header!.revision).toBe(header!.revision)
   })
 
-  test('ends with a lease that nobody renews, and lasts no longer on one that came with it', async () => {
+  test('a lock ends when its lease expires, and a lease granted by the lock is not renewed during the wait', async () => {
     const name = served.prefix() + 'lock'
     const { ID } = await served.client.grant({ TTL: 2n })
     await lockKey(member(0), name, ID)

@@ -1,4 +1,4 @@
-// What a put writes, keeps and answers, and what a delete takes away.
+// Tests what a put writes, keeps and returns, and what a delete removes.
 
 import { describe, expect, test } from 'vitest'
 import { type EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
@@ -23,7 +23,7 @@ export function putsCases(served: Served): void {
   const grant = async (): Promise<bigint> => (await served.client.grant({ TTL: 600n })).ID
 
   describe('a put', () => {
-    test('answers with the entry before it when asked to, and there was one', async () => {
+    test('returns the previous entry on request, if there was one', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const lease = await grant()
@@ -38,7 +38,7 @@ export function putsCases(served: Served): void {
       expect((await client.put({ key, prevKv: true })).prevKv).toBeUndefined()
     })
 
-    test('of an empty value makes a key that is there', async () => {
+    test('of an empty value creates the key', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const { header } = await client.put({ key })
@@ -47,7 +47,7 @@ export function putsCases(served: Served): void {
       expect(kvs).toMatchObject([{ createRevision: header!.revision, value: new Uint8Array() }])
     })
 
-    test('hangs the key on its lease alone, or on none', async () => {
+    test('attaches the key only to its own lease, or to none', async () => {
       const { client } = served
       const prefix = served.prefix()
       const [first, second] = [await grant(), await grant()]
@@ -100,7 +100,7 @@ export function putsCases(served: Served): void {
       expect(await entry(client, key)).toBeDefined()
     })
 
-    test('that keeps something needs the key to be there, and nothing in its place', async () => {
+    test('that keeps the value or lease needs an existing key, and must not give a replacement', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const requests = [
@@ -119,7 +119,7 @@ export function putsCases(served: Served): void {
       expect(await entry(client, key)).toEqual({ value: 'stays', lease: 0n, version: 1 })
     })
 
-    test('larger than a request may be is refused, in one of two ways', async () => {
+    test('above the request size limit is refused, with one of two errors', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const refusal = '3 etcdserver: request is too large'
@@ -135,7 +135,7 @@ export function putsCases(served: Served): void {
     })
   })
 
-  test('a put that cannot be read is an internal error, as gRPC has it', async () => {
+  test('a put that cannot be decoded is an internal error, as gRPC specifies', async () => {
     const request = Uint8Array.of(7, 7, 7)
     const { code } = await served.client.grpc.ask('/etcdserverpb.KV/Put', request)
     expect(code).toBe(13)
@@ -159,7 +159,7 @@ export function putsCases(served: Served): void {
       expect(answer).toMatchObject({ deleted: 0, prevKvs: [] })
     })
 
-    test('answers with the entries it removed when asked to, in their order', async () => {
+    test('returns the removed entries on request, in key order', async () => {
       const { client } = served
       const prefix = served.prefix()
       await fill(client, prefix, ['b', 'c', 'a', 'b'])
@@ -169,7 +169,7 @@ export function putsCases(served: Served): void {
       expect(await client.delete(below(prefix))).toMatchObject({ deleted: 1, prevKvs: [] })
     })
 
-    test('takes the key off its lease', async () => {
+    test('detaches the key from its lease', async () => {
       const { client } = served
       const prefix = served.prefix()
       const lease = await grant()

@@ -1,4 +1,5 @@
-// A range in pieces: of one revision, whole, in order, and with its count at the end. etcd before 3.7 does not have it.
+// Tests RangeStream, which returns a complete, ordered range at one revision in chunks, with the
+// count in the last. etcd has it only since 3.7.
 
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
@@ -30,7 +31,7 @@ function all(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uin
   return { key: bytes(prefix), rangeEnd: bytes(endOf(prefix)) }
 }
 
-/** A range of 3 MB whose first piece has come. */
+/** Starts streaming a range of 3 MB, and returns when the first chunk has arrived. */
 async function underWay(served: Served) {
   const { client } = served
   const prefix = served.prefix()
@@ -45,7 +46,7 @@ async function underWay(served: Served) {
 }
 
 export function rangeStreamCases(served: Served): void {
-  test('everything comes once, in key order, with the count at the end', async () => {
+  test('every key arrives once, in key order, with the count at the end', async () => {
     const prefix = served.prefix()
     const names = Array.from({ length: 1500 }, (_, i) => `${prefix}${String(i).padStart(5, '0')}`)
     const value = '.'.repeat(2000)
@@ -69,7 +70,7 @@ export function rangeStreamCases(served: Served): void {
     expect(counted.pieces).toMatchObject([{ count: 1500, kvs: [] }])
   })
 
-  test('all of it is as of one revision, whatever is written meanwhile', async () => {
+  test('the whole stream is at one revision, despite concurrent writes', async () => {
     const { client } = served
     const { names, value, call } = await underWay(served)
     await client.txn({ success: [put({ key: names.at(-1)! }), remove({ key: names.at(-2)! })] })
@@ -81,13 +82,13 @@ export function rangeStreamCases(served: Served): void {
     expect(new Set(kvs.map((record) => record.value.length))).toEqual(new Set([value.length]))
   })
 
-  test('a compaction meanwhile ends it, if it had more to read', async () => {
+  test('a concurrent compaction ends the stream if it has more to read', async () => {
     const { client } = served
     const { prefix, names, call } = await underWay(served)
     call.stream.pause()
     const { revision } = (await client.delete(all(prefix))).header!
     await client.compact(revision, true)
-    // It may have been over before the pause.
+    // The stream may have ended before the pause.
     const closed = call.stream.destroyed ? undefined : once(call.stream, 'close')
     call.stream.resume()
     await closed
@@ -99,7 +100,7 @@ export function rangeStreamCases(served: Served): void {
     expect([[names.length, names.length], compacted]).toContainEqual(outcome)
   })
 
-  test('keys alone, old revisions and reads of this member alone are as without pieces', async () => {
+  test('keys-only reads, old revisions and serializable reads match Range', async () => {
     const { client } = served
     const prefix = served.prefix()
     const now = await fill(client, prefix, ['a', 'b', 'a', 'c'])
@@ -121,7 +122,7 @@ export function rangeStreamCases(served: Served): void {
     }
   })
 
-  test('revisions that cannot be read and a missing key are refused as without pieces', async () => {
+  test('unreadable revisions and a missing key are refused as in Range', async () => {
     const { client } = served
     const prefix = served.prefix()
     const now = await fill(client, prefix, ['a', 'b', 'c'])
@@ -138,9 +139,10 @@ export function rangeStreamCases(served: Served): void {
     }
   })
 
-  // etcd sorts each piece and goes on behind its last key, so that keys come again and again and others never.
+  // etcd sorts each chunk and continues after its last key, so some keys repeat and others never
+  // arrive.
   test.skipIf(served.isEtcd)(
-    'a sort target without an order gives what a range gives',
+    'a sort target without an order gives the same result as Range',
     async () => {
       const prefix = served.prefix()
       for (const name of 'cadb')

@@ -1,4 +1,4 @@
-// What a read of an interval answers: which entries, how many, in which order, and as of when.
+// Tests what a range read returns: which entries, how many, in which order, and at which revision.
 
 import { beforeAll, describe, expect, test } from 'vitest'
 import type { RangeRequest } from '../../../member/src/wire/kv.gen.ts'
@@ -16,7 +16,7 @@ const FUTURE = '11 etcdserver: mvcc: required revision is a future revision'
 export function rangesCases(served: Served): void {
   const prefix = served.prefix()
   const all = below(prefix)
-  /** Before the first put of what follows. */
+  /** The revision before the first put below. */
   let start = 0
 
   // Versions: a 1, b 3, c 2, d 1, e 2. Created in the order b c e a d, changed last in the order c a d b e.
@@ -34,13 +34,13 @@ export function rangesCases(served: Served): void {
   const names = async (fields: Fields<RangeRequest>): Promise<string> =>
     namesOf(await served.client.range({ ...all, ...fields })).join('')
 
-  describe('entries come', () => {
+  describe('entries are returned', () => {
     test('once each, in the order of their keys, without those that were deleted', async () => {
       expect(await names({})).toBe('abcde')
       expect(await served.client.range(all)).toMatchObject({ count: 5, more: false })
     })
 
-    test('in the order of what was asked for, rising or falling', async () => {
+    test('sorted by the requested target, ascending or descending', async () => {
       const orders = {
         KEY: [await names({ sortOrder: ASCEND }), await names({ sortOrder: DESCEND })],
         CREATE: [
@@ -59,19 +59,19 @@ export function rangesCases(served: Served): void {
       })
     })
 
-    test('in the order of their keys where they are equal, rising and falling', async () => {
+    test('in key order where they are equal, both ascending and descending', async () => {
       expect(await names({ sortOrder: ASCEND, sortTarget: VERSION })).toBe('adceb')
       expect(await names({ sortOrder: DESCEND, sortTarget: VERSION })).toBe('bcead')
       expect(await names({ sortOrder: ASCEND, sortTarget: VALUE })).toBe('debac')
       expect(await names({ sortOrder: DESCEND, sortTarget: VALUE })).toBe('acbde')
     })
 
-    test('rising where something to sort by is given and no order', async () => {
+    test('ascending if there is a sort target but no order', async () => {
       expect(await names({ sortOrder: NONE, sortTarget: MOD })).toBe('cadbe')
       expect(await names({ sortOrder: NONE, sortTarget: VALUE })).toBe('debac')
     })
 
-    test('not at all for an order or a target that nobody knows', async () => {
+    test('only if the sort order and target are valid', async () => {
       const { client } = served
       const refusal = '3 etcdserver: invalid sort option'
       for (const fields of [{ sortOrder: 3 }, { sortTarget: 5 }, { sortOrder: -1 }])
@@ -80,7 +80,7 @@ export function rangesCases(served: Served): void {
   })
 
   describe('a limit', () => {
-    test('of zero or less is none', async () => {
+    test('of zero or less means no limit', async () => {
       expect(await names({ limit: 0n })).toBe('abcde')
       expect(await names({ limit: -2n })).toBe('abcde')
     })
@@ -100,7 +100,7 @@ export function rangesCases(served: Served): void {
       ])
     })
 
-    test('leaves the count of everything from the first key on, as those need who read in pages', async () => {
+    test('still counts everything from the first key on, which paging clients need', async () => {
       const { client } = served
       const pages = []
       let key = all.key
@@ -124,7 +124,7 @@ export function rangesCases(served: Served): void {
       expect(answer).toMatchObject({ more: true, count: 5 })
     })
 
-    test('applies to one entry more before sorting where only something to sort by is given', async () => {
+    test('is applied with one extra entry before sorting if there is a sort target but no order', async () => {
       const rows = []
       for (const limit of [1n, 2n, 3n, 4n, 5n]) {
         const answer = await served.client.range({ ...all, sortTarget: MOD, limit })
@@ -141,7 +141,7 @@ export function rangesCases(served: Served): void {
   })
 
   describe('bounds on revisions', () => {
-    test('are inclusive, hold all at once, and leave the count alone', async () => {
+    test('are inclusive, can be combined, and do not affect the count', async () => {
       const { client } = served
       const rows = []
       const bounds = [
@@ -184,21 +184,21 @@ export function rangesCases(served: Served): void {
     })
   })
 
-  describe('asked for', () => {
-    test('the count alone, a read brings no entries and never says that there are more', async () => {
+  describe('a read of', () => {
+    test('only the count returns no entries and never sets more', async () => {
       for (const fields of [{}, { limit: 2n }, { minModRevision: at(7) }]) {
         const answer = await served.client.range({ ...all, countOnly: true, ...fields })
         expect(answer).toMatchObject({ kvs: [], count: 5, more: false })
       }
     })
 
-    test('keys alone, entries come without values and with everything else', async () => {
+    test('only keys returns entries with every field but the value', async () => {
       const { client } = served
       const whole = await client.range(all)
       const keysOnly = await client.range({ ...all, keysOnly: true })
       const { kvs } = whole
       expect(keysOnly.kvs).toEqual(kvs.map((record) => ({ ...record, value: new Uint8Array() })))
-      // Sorted by the values that are not shown.
+      // The entries are sorted by their values, although those are omitted.
       expect(await names({ keysOnly: true, sortOrder: ASCEND, sortTarget: VALUE })).toBe('debac')
       expect(await names({ keysOnly: true, sortOrder: DESCEND, sortTarget: KEY })).toBe('edcba')
     })
@@ -222,7 +222,7 @@ export function rangesCases(served: Served): void {
       expect(count).toBe(1)
     })
 
-    test('of the future is refused, also for an interval without keys and a read of this member alone', async () => {
+    test('in the future is refused, also for an empty interval and a serializable read', async () => {
       const { client } = served
       const revision = BigInt((await client.range(all)).header!.revision + 1)
       const empty = { key: 'b', rangeEnd: 'a' }
@@ -242,7 +242,7 @@ export function rangesCases(served: Served): void {
     }
   })
 
-  test('an answer is as large as what was asked for', async () => {
+  test('a response may be as large as the requested data', async () => {
     const { client } = served
     const large = served.prefix()
     const value = new Uint8Array(1_400_000)

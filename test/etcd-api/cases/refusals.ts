@@ -1,5 +1,5 @@
-// Every refusal that a client of keys, leases, locks and elections can meet, by gRPC's code and etcd's exact sentence: clients
-// recognise it by these, and nothing else is attached.
+// Checks the gRPC code and etcd's exact message of every error that a client of keys, leases, locks
+// and elections can get. Clients recognise errors by these two, and nothing else is attached.
 
 import { expect, test } from 'vitest'
 import * as election from '../../../member/src/wire/election.gen.ts'
@@ -53,7 +53,7 @@ export function refusalsCases(served: Served): void {
     expect(await refusalOf(call(served.client, served.prefix()))).toBe(sentence)
   })
 
-  test('a refusal has no details beside its sentence', async () => {
+  test('an error has no details beside its message', async () => {
     const call = served.client.grpc.open('/etcdserverpb.KV/Range')
     const ended = new Promise<object>((resolve) => {
       for (const event of ['response', 'trailers']) {

@@ -1,4 +1,4 @@
-// How revisions are counted, and which one each answer names.
+// Tests how revisions are counted, and which revision each response reports.
 
 import { describe, expect, test } from 'vitest'
 import type { ResponseHeader } from '../../../member/src/wire/kv.gen.ts'
@@ -18,7 +18,7 @@ import {
 } from '../support/operations.ts'
 import type { Served } from '../support/servers.ts'
 
-/** Of other services: no request of theirs is about keys. */
+/** Methods of the other services, none of which concerns keys. */
 const NOT_ABOUT_KEYS = [
   'Cluster/MemberList',
   'Maintenance/Alarm',
@@ -29,14 +29,14 @@ const NOT_ABOUT_KEYS = [
   'Auth/UserList',
 ]
 
-/** A message whose first field is this text. */
+/** Returns a message whose first field is this text. */
 function named(name: string): Uint8Array {
   return Uint8Array.of(10, name.length, ...bytes(name))
 }
 
 const OK = 0
 
-/** The header of each kind of answer about keys and leases. */
+/** Returns the header of each kind of key and lease response. */
 async function headers(client: EtcdClient, key: string): Promise<ResponseHeader[]> {
   const grant = await client.grant({ TTL: 600n })
   const alive = client.keepAlive()
@@ -57,13 +57,13 @@ async function headers(client: EtcdClient, key: string): Promise<ResponseHeader[
   return answers.map(({ header }) => header!)
 }
 
-/** A header with nothing else. */
+/** Returns a header that has only a revision. */
 function only(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, raftTerm: 0, revision }
 }
 
 export function revisionsCases(served: Served): void {
-  // First on its server: everything else changes something.
+  // This test must run first on its server, because all the others write.
   test('a store that was never written to has revision 1, its first change revision 2', async () => {
     const { client } = served
     expect(await revisionOf(client)).toBe(1)
@@ -71,7 +71,7 @@ export function revisionsCases(served: Served): void {
   })
 
   describe('the revision rises by one', () => {
-    test('with each put, also of the value and the lease that are there', async () => {
+    test('with each put, even of the same value and lease', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const { ID: lease } = await client.grant({ TTL: 600n })
@@ -99,7 +99,7 @@ export function revisionsCases(served: Served): void {
       expect(await revisionOf(client)).toBe(before + 3)
     })
 
-    test('when a lease runs out, for all of its keys together', async () => {
+    test('when a lease expires, once for all of its keys', async () => {
       const { client } = served
       const prefix = served.prefix()
       const { ID: lease } = await client.grant({ TTL: 1n })
@@ -118,7 +118,7 @@ export function revisionsCases(served: Served): void {
   })
 
   describe('the revision stays', () => {
-    test('with whatever changes no key', async () => {
+    test('with any request that changes no key', async () => {
       const { client } = served
       const prefix = served.prefix()
       const revision = await fill(client, prefix, ['a', 'b'])
@@ -183,7 +183,7 @@ export function revisionsCases(served: Served): void {
       expect(await lifeOf(key)).toEqual([again, again, 1])
     })
 
-    test('deleted and put in one transaction begins a new life in the same revision', async () => {
+    test('that is deleted and put in one transaction is recreated in the same revision', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       await client.put({ key, value: 'old' })
@@ -202,7 +202,7 @@ export function revisionsCases(served: Served): void {
     })
   })
 
-  test('changes of one revision are told in the order in which they were made', async () => {
+  test('the changes of one revision are delivered in the order in which they were made', async () => {
     const { client } = served
     const prefix = served.prefix()
     await fill(client, prefix, ['y', 'x'])
@@ -218,8 +218,8 @@ export function revisionsCases(served: Served): void {
     expect(events).toEqual(names.map((name) => [name, revision]))
   })
 
-  describe('an answer', () => {
-    test('says which cluster and which member gave it, and at which term', async () => {
+  describe('a response', () => {
+    test('reports its cluster, member and term', async () => {
       const key = `${served.prefix()}a`
       const clusters = new Set<unknown>()
       const members = new Set<unknown>()
@@ -277,7 +277,7 @@ export function revisionsCases(served: Served): void {
       )
     })
 
-    test('within that to a transaction has a revision and nothing else: the old one until a change', async () => {
+    test("nested in a transaction's response has only a revision, which is the old one until the first change", async () => {
       const { client } = served
       const prefix = served.prefix()
       const old = await fill(client, prefix, ['a'])

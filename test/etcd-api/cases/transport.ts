@@ -1,4 +1,5 @@
-// How the services are reached over gRPC: which there are, what a port speaks, and the limits of messages, headers and pings.
+// Tests the gRPC transport: which services exist, which protocols a port speaks, and the limits on
+// messages, headers and pings.
 
 import { once } from 'node:events'
 import { connect, type ClientHttp2Session } from 'node:http2'
@@ -11,7 +12,7 @@ import type { Served } from '../support/servers.ts'
 
 const NOTHING = new Uint8Array(0)
 const UNIMPLEMENTED = 12
-/** One and a half MiB for a request, and half a MiB around it. */
+/** The limit is 1.5 MiB for a request plus 0.5 MiB of overhead. */
 const MESSAGE_BYTES_MAX = 2_097_152
 
 const SERVED: Readonly<Record<string, string>> = {
@@ -25,7 +26,7 @@ const SERVED: Readonly<Record<string, string>> = {
   'grpc.health.v1.Health': 'Check Watch',
 }
 
-/** Whether it was answered. */
+/** Resolves to true if the ping was acknowledged. */
 function ping(session: ClientHttp2Session): Promise<boolean> {
   return new Promise((resolve) => void session.ping((error) => resolve(!error)))
 }
@@ -37,18 +38,18 @@ export function transportCases(served: Served): void {
     call.send(request)
     return call
   }
-  /** A connection of its own, for what ends it. */
+  /** Opens a separate connection, for tests that end it. */
   const session = (): ClientHttp2Session => {
     const opened = connect(served.urls[0]!)
     onTestFinished(() => opened.destroy())
     return opened.on('error', () => undefined)
   }
 
-  test('each method of each service is there', async () => {
+  test('every method of every service is implemented', async () => {
     const paths = Object.entries(SERVED).flatMap(([service, methods]) =>
       methods.split(' ').map((method) => `/${service}/${method}`),
     )
-    // With nothing in it a request is refused, answered, or waits: all of that is an answer of the method.
+    // An empty request is refused, succeeds or waits. Each of these shows that the method exists.
     const calls = paths.map((path) => ({ path, call: open(path) }))
     for (const { call } of calls) call.halfClose()
     await eventually('answers to short calls', () => {
@@ -61,7 +62,7 @@ export function transportCases(served: Served): void {
     expect(missing.map(({ path }) => path)).toEqual([])
   })
 
-  test('what there is not is unimplemented, reflection included', async () => {
+  test('unknown methods and services are unimplemented, including reflection', async () => {
     const refusals = [
       ['/etcdserverpb.KV/Nothing', 'unknown method Nothing for service etcdserverpb.KV'],
       ['/etcdserverpb.Nothing/Range', 'unknown service etcdserverpb.Nothing'],
@@ -100,7 +101,7 @@ export function transportCases(served: Served): void {
     })
   })
 
-  test('an offer to go on with HTTP/2 is passed over', async () => {
+  test('an h2c upgrade request is ignored', async () => {
     const headers = {
       connection: 'Upgrade, HTTP2-Settings',
       upgrade: 'h2c',
@@ -110,10 +111,10 @@ export function transportCases(served: Served): void {
     expect([status, body]).toEqual([200, expect.stringContaining('etcdserver')])
   })
 
-  test('a message may have so many bytes, and one more is refused before anybody reads it', async () => {
+  test('a message one byte above the limit is refused before it is decoded', async () => {
     const { grpc } = served.client
     const put = '/etcdserverpb.KV/Put'
-    // A key, and a value that fills the rest.
+    // The message has a key, and a value that fills the rest.
     const head = Buffer.from('0a016112f9ff7f', 'hex')
     const message = Buffer.concat([head, Buffer.alloc(MESSAGE_BYTES_MAX - head.length)])
     expect(await grpc.ask(put, message)).toMatchObject({
@@ -127,7 +128,7 @@ export function transportCases(served: Served): void {
     })
   })
 
-  test('clients name the API that they were made for, in text', async () => {
+  test('client-api-version must be valid text', async () => {
     for (const [version, outcome] of [
       ['3.6', 'accepted'],
       ['\xff\xfe', '3 etcdserver: invalid client api version'],
@@ -142,7 +143,7 @@ export function transportCases(served: Served): void {
     })
   })
 
-  test('pings are answered, and a client that only pings is sent away', async () => {
+  test('pings are acknowledged, and a client that only pings gets GOAWAY', async () => {
     const busy = session()
     await once(busy, 'connect')
     const stream = busy.request({

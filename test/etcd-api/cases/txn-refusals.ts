@@ -1,4 +1,4 @@
-// Which transactions are refused, and that a refused one has changed nothing.
+// Tests which transactions are refused, and that a refused one changes nothing.
 
 import { describe, expect, test } from 'vitest'
 import type { Compare, RequestOp, TxnRequest } from '../../../member/src/wire/kv.gen.ts'
@@ -37,7 +37,9 @@ export function txnRefusalsCases(served: Served): void {
   const outcomeOf = (fields: Partial<TxnRequest>): Promise<string> =>
     refusalOf(served.client.txn(fields))
 
-  /** In either branch, and within a transaction in it. */
+  /**
+   * Returns the distinct outcomes of these operations in either branch and in a nested transaction.
+   */
   const outcomesOf = async (...ops: RequestOp[]): Promise<string[]> => {
     const requests = [{ success: ops }, { failure: ops }, { failure: [nested({ success: ops })] }]
     return [...new Set(await Promise.all(requests.map(outcomeOf)))]
@@ -52,7 +54,7 @@ export function txnRefusalsCases(served: Served): void {
       expect(await outcomeOf({ ...most, failure: times(129) })).toBe(TOO_MANY)
     })
 
-    test('within it as many as its own leave, at each depth', async () => {
+    test('as many nested operations as the outer levels leave, at each depth', async () => {
       const with100 = (inner: RequestOp) => ({ success: [...times(99), inner] })
       expect(await outcomeOf(with100(nested({ failure: times(28) })))).toBe('accepted')
       expect(await outcomeOf(with100(nested({ failure: times(29) })))).toBe(TOO_MANY)
@@ -84,7 +86,7 @@ export function txnRefusalsCases(served: Served): void {
     )
   })
 
-  test('an operation that says nothing is refused as a missing key', async () => {
+  test('an empty operation is refused as a missing key', async () => {
     expect(await outcomesOf({ request: undefined })).toEqual([NO_SUCH_KEY])
   })
 
@@ -112,7 +114,7 @@ export function txnRefusalsCases(served: Served): void {
       expect(await outcomeOf({ success: [put({ key })], failure: [put({ key })] })).toBe('accepted')
     })
 
-    test('also in transactions within it; the two branches of one of them may write the same', async () => {
+    test('also in nested transactions, but the two branches of one may write the same key', async () => {
       const key = `${served.prefix()}a`
       const putting = nested({ success: [put({ key })] })
       const removing = nested({ failure: [remove({ key })] })
@@ -142,7 +144,7 @@ export function txnRefusalsCases(served: Served): void {
       expect((await client.range({ key })).count).toBe(0)
     })
 
-    test('but not where a delete has everything from a key on: both happen, in order', async () => {
+    test('but not where a delete is open-ended: both happen, in order', async () => {
       const { client } = served
       const prefix = `~${served.prefix()}`
       await fill(client, prefix, ['a', 'b'])
@@ -155,8 +157,8 @@ export function txnRefusalsCases(served: Served): void {
     })
   })
 
-  describe('what the branch needs is looked at before anything is changed:', () => {
-    test('revisions that are read, leases, and keys of which something is kept', async () => {
+  describe('the chosen branch is validated before anything is changed:', () => {
+    test('the revisions that it reads, its leases, and the keys whose value or lease it keeps', async () => {
       const { client } = served
       const prefix = served.prefix()
       const now = await fill(client, prefix, ['a', 'b', 'c'])
@@ -183,7 +185,7 @@ export function txnRefusalsCases(served: Served): void {
       expect(await revisionOf(client)).toBe(now)
     })
 
-    test('but only after everything that needs no look at the store', async () => {
+    test('but only after the checks that do not need the store', async () => {
       const key = `${served.prefix()}a`
       const needing = put({ key, lease: 4711n })
       expect(await outcomeOf({ success: [needing], failure: [put({}), get({})] })).toBe(NO_KEY)

@@ -1,4 +1,4 @@
-// Which branch of a transaction runs, what its operations see, and what it answers.
+// Tests which branch of a transaction runs, what its operations see, and what it returns.
 
 import { describe, expect, test } from 'vitest'
 import type { Compare } from '../../../member/src/wire/kv.gen.ts'
@@ -24,7 +24,7 @@ export function txnCases(served: Served): void {
   const holds = async (...compare: Compare[]): Promise<boolean> =>
     (await served.client.txn({ compare })).succeeded
 
-  /** Those of the four results with which the guard holds. */
+  /** Returns the comparison operators, out of four, with which the guard holds. */
   const holding = async (...[key, target, operand, end]: Guarded): Promise<string> => {
     const all = RESULTS.map((result) => holds(guard(key, target, result, operand, end)))
     const held = await Promise.all(all)
@@ -32,7 +32,7 @@ export function txnCases(served: Served): void {
   }
 
   describe('a guard', () => {
-    test('compares what is stored with what it names', async () => {
+    test('compares the stored field with its operand', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const { ID: lease } = await client.grant({ TTL: 600n, ID: 5000n })
@@ -59,7 +59,7 @@ export function txnCases(served: Served): void {
       expect(held).toEqual(['> !=', '> !=', '> !=', '=', '< !=', '< !='])
     })
 
-    test('takes every number of a missing key for zero; of its value nothing holds', async () => {
+    test('treats every number of a missing key as zero, and never holds for its value', async () => {
       const key = `${served.prefix()}a`
       const held = []
       for (const target of TARGETS)
@@ -69,7 +69,7 @@ export function txnCases(served: Served): void {
       expect(await holding(key, 'mod', 7)).toBe('< !=')
     })
 
-    test('of an interval must hold for each key; without any it is as for a missing key', async () => {
+    test('on an interval must hold for each key, and treats an empty interval as a missing key', async () => {
       const { client } = served
       const prefix = served.prefix()
       await fill(client, prefix, ['a', 'b', 'b', 'c'])
@@ -133,7 +133,7 @@ export function txnCases(served: Served): void {
       })
     })
 
-    test('answers each operation in its place, as what it was, also when there is nothing to say', async () => {
+    test('returns one response of the matching type for each operation, in order, even if it is empty', async () => {
       const { client } = served
       const prefix = served.prefix()
       await client.put({ key: `${prefix}a`, value: 'old' })
@@ -183,7 +183,7 @@ export function txnCases(served: Served): void {
       expect(reads).toEqual(['ab', 'abc', 'bc', 'ab', 'a'])
     })
 
-    test('chooses every branch by what was there before it, those of nested ones too', async () => {
+    test('chooses every branch, including nested ones, from the state before the transaction', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const isMissing = { compare: [guard(key, 'version', '=', 0)] }
@@ -234,7 +234,7 @@ export function txnCases(served: Served): void {
       }
     })
 
-    test('that reads a revision and writes leaves the same everywhere', async () => {
+    test('that reads a revision and writes leaves the same state on every member', async () => {
       const { clients } = served
       const prefix = served.prefix()
       const old = await fill(served.client, prefix, ['a', 'b'])
@@ -247,7 +247,7 @@ export function txnCases(served: Served): void {
       for (const { kvs } of states) expect(kvs).toEqual(states[0]!.kvs)
     })
 
-    test('answers with as much as its reads find, those of nested ones too', async () => {
+    test('returns everything that its reads find, including nested ones', async () => {
       const { client } = served
       const prefix = served.prefix()
       const value = 'x'.repeat(200_000)

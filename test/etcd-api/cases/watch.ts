@@ -1,4 +1,5 @@
-// Events as watchers of etcd's API see them: which come, in which order, in how many answers, and with what in them.
+// Tests the events of etcd's Watch API: which are sent, in which order, in how many responses, and
+// with which content.
 
 import { describe, expect, test } from 'vitest'
 import type { Event } from '../../../member/src/wire/mvcc.gen.ts'
@@ -13,12 +14,12 @@ import { created, DELETE, eventsOf, nextEvents, PUT, putOp, watching } from '../
 
 const NO_PUTS = 0
 const NO_DELETES = 1
-/** Revisions: more than etcd puts into one answer. */
+/** The number of revisions, which is more than etcd puts into one response. */
 const COUNT = 1200
 
 export function watchCases(served: Served): void {
   describe('events', () => {
-    test('come in order, one answer for each revision, with the revision in its header', async () => {
+    test('arrive in order, one response for each revision, with the revision in its header', async () => {
       const { client } = served
       const prefix = served.prefix()
       const stream = await watching(client, prefix)
@@ -35,7 +36,7 @@ export function watchCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('have the whole entry of a put, and of a deletion the key and when it was', async () => {
+    test('carry the whole entry for a put, and the key and revision for a deletion', async () => {
       const { client } = served
       const prefix = served.prefix()
       const key = `${prefix}a`
@@ -69,7 +70,7 @@ export function watchCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('bring the entry before them when asked to, unless they begin a life', async () => {
+    test('carry the previous entry on request, unless they create the key', async () => {
       const { client } = served
       const prefix = served.prefix()
       const key = `${prefix}a`
@@ -94,7 +95,7 @@ export function watchCases(served: Served): void {
       }
     })
 
-    test('of a kind that was filtered out never come, nor answers without any', async () => {
+    test('of a filtered type are never sent, and neither are empty responses', async () => {
       const { client } = served
       const prefix = served.prefix()
       const puts = await watching(client, prefix, { filters: [NO_DELETES] })
@@ -141,7 +142,7 @@ export function watchCases(served: Served): void {
       }
     })
 
-    test('larger than a message come in one piece, unless fragments were asked for', async () => {
+    test('larger than a message arrive in one piece, unless fragments were requested', async () => {
       const { client } = served
       const prefix = served.prefix()
       for (const key of ['a', 'b', 'c', 'd']) {
@@ -177,14 +178,14 @@ export function watchCases(served: Served): void {
       do later.push(await past.next())
       while (later.at(-1)!.fragment)
       expect(later.flatMap(eventsOf)).toEqual(all)
-      // Of the past etcd sends the first events in one piece now and then.
+      // For history, etcd occasionally sends the first events unfragmented.
       expect(served.isEtcd || later.length > 1).toBe(true)
       for (const stream of [whole, parts, past]) stream.call.cancel()
     })
   })
 
-  describe('the past', () => {
-    test('comes first, from the revision that was asked for, and then what is new', async () => {
+  describe('history', () => {
+    test('arrives first, from the requested revision, and is followed by new events', async () => {
       const { client } = served
       const prefix = served.prefix()
       await client.put({ key: `${prefix}a`, value: '1' })
@@ -197,7 +198,7 @@ export function watchCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('is complete, in whole revisions, and told with the revision of the store', async () => {
+    test("is complete, in whole revisions, and its headers carry the store's revision", async () => {
       const { client } = served
       const prefix = served.prefix()
       const { revision } = (await client.range({ key: prefix })).header!
@@ -224,7 +225,7 @@ export function watchCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('is taken up again where a client stopped, without a gap and without anything twice', async () => {
+    test('resumes where a client stopped, without gaps or duplicates', async () => {
       const { client } = served
       const prefix = served.prefix()
       const { revision } = (await client.range({ key: prefix })).header!
@@ -244,7 +245,7 @@ export function watchCases(served: Served): void {
       expect(heard).toEqual(Array.from({ length: 100 }, (_, i) => revision + 1 + i))
     })
 
-    test('that was compacted ends the watcher, which is told where history begins', async () => {
+    test('that was compacted cancels the watcher with the compaction revision', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const { revision } = (await client.put({ key, value: '1' })).header!
@@ -268,7 +269,7 @@ export function watchCases(served: Served): void {
       await created(stream)
       const first = await stream.next()
       expect(eventsOf(first)).toEqual(['PUT a=3'])
-      // What was compacted a moment ago may still be there.
+      // A version that was compacted a moment ago may still be present.
       const before = first.events[0]?.prevKv?.value
       expect([undefined, '2']).toContain(before && Buffer.from(before).toString())
       stream.call.cancel()

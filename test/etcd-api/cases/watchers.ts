@@ -1,4 +1,5 @@
-// Watchers of one call: how they are made, which keys they watch, how they end, and how far they are.
+// Tests the watchers of one call: how they are created, which keys they watch, how they end, and
+// their progress.
 
 import { describe, expect, test } from 'vitest'
 import type { WatchResponse } from '../../../member/src/wire/watch.gen.ts'
@@ -9,7 +10,7 @@ import { created, eventsOf, untilProgress, watching } from '../support/watching.
 const EMPTY_RANGE = 'mvcc: watcher range is empty'
 const DUPLICATE = 'mvcc: duplicate watch ID provided on the WatchStream'
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted'
-/** All that is not smaller than the key. */
+/** This range end selects every key from the start key on. */
 const TO_THE_END = '\0'
 
 async function refused(stream: WatchStream): Promise<string> {
@@ -21,7 +22,7 @@ async function refused(stream: WatchStream): Promise<string> {
 
 export function watchersCases(served: Served): void {
   describe('watchers', () => {
-    test('are answered once each, in the order of asking, those that are refused too', async () => {
+    test('get one response each, in request order, even if they are refused', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const stream = client.watch()
@@ -54,7 +55,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('that are refused say why, and the call goes on', async () => {
+    test('that are refused get the reason, and the call continues', async () => {
       const { client } = served
       const prefix = served.prefix()
       const stream = client.watch()
@@ -71,7 +72,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('watch one key, a range, or all from a key on; without a key, from the first there can be', async () => {
+    test('watch one key, a range, or all from a key on; an empty key means the smallest possible one', async () => {
       const { client } = served
       const prefix = served.prefix()
       const [a, b, c] = [`${prefix}a`, `${prefix}b`, `${prefix}c`]
@@ -105,7 +106,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('are told the revision at which they begin, before any event', async () => {
+    test('get their starting revision before any event', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const { revision } = (await client.put({ key, value: '1' })).header!
@@ -129,7 +130,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('of a revision to come hear nothing before it, not even how far they are', async () => {
+    test('of a future revision get nothing before it, not even progress', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const { revision } = (await client.put({ key, value: '0' })).header!
@@ -147,7 +148,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('that are cancelled say so once and nothing afterwards, and leave their id to others', async () => {
+    test('that are cancelled get one confirmation and nothing afterwards, and free their ID', async () => {
       const { client } = served
       const key = `${served.prefix()}a`
       const stream = client.watch()
@@ -176,7 +177,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('do not notice an unknown id being cancelled, nor a request that asks for nothing', async () => {
+    test('are not affected by the cancellation of an unknown ID or by an empty request', async () => {
       const { client } = served
       const prefix = served.prefix()
       const stream = await watching(client, prefix)
@@ -187,7 +188,7 @@ export function watchersCases(served: Served): void {
       stream.call.cancel()
     })
 
-    test('stay when the client has nothing more to say', async () => {
+    test('stay open when the client half-closes', async () => {
       const { client } = served
       const prefix = served.prefix()
       const stream = await watching(client, prefix)
@@ -199,7 +200,7 @@ export function watchersCases(served: Served): void {
   })
 
   describe('progress', () => {
-    test('is told on request: once for all watchers of a call, and not without any', async () => {
+    test('is reported on request, once for all watchers of a call, and only if it has any', async () => {
       const { client } = served
       const prefix = served.prefix()
       const { revision } = (await client.put({ key: `${prefix}a`, value: '1' })).header!

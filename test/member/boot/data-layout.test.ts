@@ -1,4 +1,5 @@
-// The layouts of a data directory on a real disk: no interruption and no habit loses a file.
+// Tests the layouts of a data directory on a real disk. Neither a crash nor a common way to copy or
+// move the directory loses a file.
 
 import * as disk from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +11,7 @@ import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
 
 const FILES = ['wal/1.wal', 'snap/1.snap', 'lives.json', 'member.json']
 
-/** Each file contains its own name. */
+/** Creates a directory with these files, each of which contains its own name. */
 function directoryWith(files: readonly string[]): string {
   const directory = disk.mkdtempSync(join(tmpdir(), 'raftbase-layout-'))
   onTestFinished(() => disk.rmSync(directory, { recursive: true }))
@@ -25,7 +26,10 @@ function contents(directory: string): string[] {
   return FILES.map((name) => disk.readFileSync(join(directory, name), 'utf8'))
 }
 
-/** Every step ends with an fsync. The process "crashes" in the one of number `crashesAt`. */
+/**
+ * Opens the layout. Every step ends with an fsync, and the process "crashes" in fsync number
+ * `crashesAt`.
+ */
 async function open(directory: string, { nests = true, crashesAt = 0, failsAt = 0 } = {}) {
   const fs = new DiskFileSystem()
   const crashed = Promise.withResolvers<void>()
@@ -42,7 +46,7 @@ async function open(directory: string, { nests = true, crashesAt = 0, failsAt = 
   return { layout, store: layout.storePath, steps, warnings }
 }
 
-test('a move into member loses nothing, wherever it and the next start crash', async () => {
+test('the move into member/ loses nothing, wherever it and the next start crash', async () => {
   const { steps } = await open(directoryWith(FILES))
   expect(steps).toBeGreaterThan(3 * FILES.length)
   for (let crashesAt = 1; crashesAt <= steps; crashesAt++) {
@@ -65,7 +69,7 @@ test.each([
   for (const name of ['proxy', ...more]) expect(disk.existsSync(join(directory, name))).toBe(true)
 })
 
-test('member carries all the data, also what an older version wrote beside it', async () => {
+test('member/ carries all the data, including what an older version wrote beside it', async () => {
   const [directory, other] = [directoryWith(FILES), directoryWith([])]
   await open(directory)
   disk.writeFileSync(join(directory, 'removed.json'), '')
@@ -89,7 +93,7 @@ test.each([
   expect(disk.readdirSync(directory, { recursive: true })).toEqual(before)
 })
 
-test('neither an empty --wal-dir nor a store that was never used passes for data', async () => {
+test('neither an empty --wal-dir nor an unused store counts as data', async () => {
   const directory = directoryWith([])
   for (const path of ['wal', 'member/wal'])
     disk.mkdirSync(join(directory, path), { recursive: true })
@@ -113,7 +117,7 @@ test.each([0, 1, 4])('a copy gets its links back, also after a crash (%i)', asyn
   expect(disk.lstatSync(join(copy, 'wal')).isSymbolicLink()).toBe(true)
 })
 
-test('data beside member in a copy is neither dropped nor served unasked', async () => {
+test('data beside member/ in a copy is neither dropped nor served silently', async () => {
   const copy = await copyThatFollowedLinks()
   disk.writeFileSync(join(copy, 'snap/1.snap'), 'snap/2.snap')
   await expect(open(copy)).rejects.toThrow('two sets of data')

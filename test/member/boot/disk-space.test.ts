@@ -1,4 +1,4 @@
-// How much room the disk of a member has, as it tells in /v1/status.
+// Tests the disk capacity that a member reports in /v1/status.
 
 import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -14,7 +14,7 @@ import { ManualTimers } from '../../support/manual-timers.ts'
 
 const ROOM: DiskCapacity = { sizeBytes: 1000, freeBytes: 400 }
 
-test('a directory that does not exist yet has the room of the file system that it will be on', async () => {
+test('a directory that does not exist yet reports the capacity of the file system that it will be on', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-room-'))
   try {
     // Early versions of Node.js 24 report no frsize.
@@ -29,7 +29,7 @@ test('a directory that does not exist yet has the room of the file system that i
   }
 })
 
-test('blocks have the size that they are counted in, not the one that is best for transfers', () => {
+test('the capacity uses the fragment size, not the preferred transfer size', () => {
   const stats = { blocks: 1000, bavail: 400, frsize: 4096, bsize: 1_048_576 }
   expect(capacityFromBlocks(stats)).toEqual({ sizeBytes: 4_096_000, freeBytes: 1_638_400 })
   expect(capacityFromBlocks({ blocks: 10, bavail: 4, bsize: 512 })).toEqual({
@@ -38,12 +38,12 @@ test('blocks have the size that they are counted in, not the one that is best fo
   })
 })
 
-test('where it cannot be told, nothing is', async () => {
-  // A file is no directory: ENOTDIR.
+test('no capacity is reported if it cannot be measured', async () => {
+  // A path below a file fails with ENOTDIR.
   expect(await diskCapacityOf(join(import.meta.filename, 'data'))).toBeUndefined()
 })
 
-test('it is looked at again while the member runs, and not after', async () => {
+test('the capacity is measured periodically until the member stops', async () => {
   const timers = new ManualTimers()
   let looks = 0
   const look = () => Promise.resolve({ ...ROOM, freeBytes: 400 - looks++ })
@@ -60,7 +60,7 @@ test('it is looked at again while the member runs, and not after', async () => {
   expect(looks).toBe(2)
 })
 
-test('a disk that hangs is asked once, and what was seen before is not told for ever', async () => {
+test('a hung disk is queried only once, and the last measurement expires', async () => {
   const timers = new ManualTimers()
   const hanging = Promise.withResolvers<DiskCapacity>()
   const answers = [Promise.resolve(ROOM), hanging.promise, Promise.resolve(ROOM)]

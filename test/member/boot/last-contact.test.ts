@@ -1,4 +1,4 @@
-// The age that a member without a leader tells.
+// Tests the time since the last leader contact, which a member without a leader reports.
 
 import { mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// A configuration file that changes under a running member: what takes effect, what waits for a restart, what is refused.
+// Tests changes to the configuration file of a running member: which take effect, which wait for a
+// restart, and which are refused.
 
 import { execFileSync } from 'node:child_process'
 import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
@@ -24,7 +25,7 @@ interface Scene {
   readonly live: LiveConfig
   readonly changes: DynamicSettings[]
   readonly lines: string[]
-  /** Lets a second pass and waits until the status says what it must. */
+  /** Advances the clock a second at a time until the status equals `expected`. */
   readonly reaches: (expected: object) => Promise<void>
 }
 
@@ -72,14 +73,14 @@ async function sceneOf(
   return { live, changes, lines, reaches }
 }
 
-/** As an editor does: a new file under the old name. */
+/** Replaces the file as an editor does, by renaming a new file over it. */
 async function write(content: unknown): Promise<void> {
   const text = typeof content === 'string' ? content : JSON.stringify(content)
   await writeFile(`${file}.new`, text)
   await rename(`${file}.new`, file)
 }
 
-test('what can change does, is published once, and is acknowledged by the epoch of the file', async () => {
+test("dynamic settings take effect, are published once, and are acknowledged with the file's epoch", async () => {
   const { live, changes, lines, reaches } = await scene({ epoch: 1, 'log-level': 'info' })
   expect(live.status).toEqual({ epoch: 1, pendingRestart: [] })
   await write({
@@ -109,7 +110,7 @@ test('what can change does, is published once, and is acknowledged by the epoch 
   live.stop()
 })
 
-test('what cannot change is named until it is as it was, and everything else takes effect', async () => {
+test('static settings are listed as pending until they are reverted, and the others take effect', async () => {
   const { live, lines, reaches } = await scene({ epoch: 1, name: 'n1' })
   await write({ epoch: 2, 'heartbeat-interval': 50, 'api-addr': ':9090', 'log-level': 'warn' })
   await reaches({ epoch: 2, pendingRestart: ['api-addr', 'heartbeat-interval', 'name'] })
@@ -165,7 +166,7 @@ describe('a file that is refused changes nothing', () => {
   })
 })
 
-test('a change that Windows saved is read like any other', async () => {
+test('a file that was saved on Windows is read like any other', async () => {
   const { live, reaches } = await scene({ epoch: 1 })
   await writeFile(file, Buffer.from('\uFEFF{"epoch": 2,\r\n "log-level": "DEBUG",\r\n}', 'utf16le'))
   await reaches({ epoch: 2, pendingRestart: [] })
@@ -182,7 +183,7 @@ test('a flag wins over the file, after a change as at the start', async () => {
   live.stop()
 })
 
-test('whoever shows how the file is hears of each change of that, and of nothing else', async () => {
+test("status listeners are notified only when the file's status changes", async () => {
   const { live, reaches } = await scene({ epoch: 1 })
   const told: unknown[] = []
   live.onStatus(() => told.push(live.status))
@@ -216,7 +217,7 @@ test('a mounted ConfigMap changes by an exchange of symbolic links', async () =>
   live.stop()
 })
 
-test('a change between the first read and the first look is not missed', async () => {
+test('a change between the first read and the first poll is not missed', async () => {
   await write({ epoch: 1 })
   const { live, reaches } = await sceneOf([`-config=${file}`], () =>
     write({ epoch: 2, 'log-level': 'debug' }),
@@ -226,7 +227,7 @@ test('a change between the first read and the first look is not missed', async (
   live.stop()
 })
 
-test('a file that becomes a pipe nobody writes to is refused, and one that comes after it is read', async () => {
+test('a file that becomes a pipe without a writer is refused, and a later file is read', async () => {
   const { live, reaches } = await scene({ epoch: 1 })
   await rm(file)
   execFileSync('mkfifo', [file])
@@ -237,7 +238,7 @@ test('a file that becomes a pipe nobody writes to is refused, and one that comes
   live.stop()
 })
 
-test('what comes through a pipe at the start does not change', async () => {
+test('a configuration that is read from a pipe at startup never changes', async () => {
   await write({ epoch: 1, 'log-level': 'warn' })
   const { live } = await sceneOf([`-config=${file}`], async () => {
     await rm(file)
@@ -247,13 +248,13 @@ test('what comes through a pipe at the start does not change', async () => {
   expect(live.current.logLevel).toBe('warn')
 })
 
-test('without a file there is nothing to tell', async () => {
+test('there is no status without a file', async () => {
   const { live } = await sceneOf([])
   expect(live.status).toBeUndefined()
   live.stop()
 })
 
-test('every setting is one that changes at once or one that waits', () => {
+test('exactly the expected settings are dynamic', () => {
   const dynamic = MEMBER_SETTINGS.filter((setting) => 'isDynamic' in setting)
   expect(dynamic.map(({ name }) => name)).toEqual([
     'snapshot-log-bytes',

@@ -1,5 +1,5 @@
-// A real member whose configuration file changes while it runs: everything that can change does, without a restart and
-// without a lost request.
+// Changes the configuration file of a real member while it runs. Every dynamic setting takes effect
+// without a restart and without a lost request.
 
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ async function put(member: MemberProcess, key: string, bytes: number): Promise<n
   return response.status
 }
 
-/** Written as an editor does: whole, and renamed into its place. */
+/** Returns the file's path, and a function that replaces the file atomically as an editor does. */
 function configFileOf({ directory }: ProcessCluster) {
   const file = join(directory, 'raftbase.json')
   const write = async (content: object): Promise<void> => {
@@ -30,7 +30,7 @@ function configFileOf({ directory }: ProcessCluster) {
   return { file, write }
 }
 
-test('log level, quota and limits follow the file; the rest waits for a restart by name', async () => {
+test('log level, quota and limits follow the file, and other settings are listed as pending a restart', async () => {
   const cluster = await ProcessCluster.create(1)
   const member = cluster.members[0]!
   const { file, write } = configFileOf(cluster)
@@ -68,7 +68,8 @@ test('log level, quota and limits follow the file; the rest waits for a restart 
     await write({ epoch: 4, 'quota-backend-bytes': 2_000_000 })
     expect((await acknowledged(4)).alarms).toEqual(['NOSPACE'])
     expect(await put(member, 'more', 10)).toBe(507)
-    // Clients of etcd's API learn what to do beside the sentence that they compare, or from the log.
+    // Clients of etcd's API compare the error message, so they get the remedy beside it or from the
+    // log.
     const refusal = await fetch(`http://127.0.0.1:${member.clientPort}/v3/kv/put`, {
       method: 'POST',
       body: '{"key":"YQ==","value":"Yg=="}',
@@ -90,7 +91,8 @@ test('log level, quota and limits follow the file; the rest waits for a restart 
       pendingRestart: [],
       problem: expect.stringContaining('quota-backend-bytes'),
     })
-    // What the writer has left of its history counts as well, however fast it was.
+    // The history that the writer has left also counts against the quota, however fast the writer
+    // was.
     await write({ epoch: 6, 'quota-backend-bytes': 40_000_000 })
     expect((await acknowledged(6)).alarms).toEqual([])
     expect(await put(member, 'more', 10)).toBe(200)
@@ -103,7 +105,7 @@ test('log level, quota and limits follow the file; the rest waits for a restart 
   }
 })
 
-test('history goes as the file says, without a restart, and a member says what it does not understand', async () => {
+test('auto-compaction follows the file without a restart, and an invalid mode is reported', async () => {
   const cluster = await ProcessCluster.create(1)
   const member = cluster.members[0]!
   const { file, write } = configFileOf(cluster)

@@ -1,4 +1,4 @@
-// When garbage is collected ahead of V8's own schedule. Sizes are in MiB.
+// Tests when garbage is collected ahead of V8's own schedule. Sizes are in MiB.
 
 import { expect, test } from 'vitest'
 import { collectUnderPressure } from '../../../member/src/boot/pressure-collection.ts'

@@ -1,4 +1,5 @@
-// When the heap is collected: never while there is something to do, once when it has been done, and only if it pays.
+// The heap is never collected while the process is busy. It is collected once afterwards, and only
+// if that is worthwhile.
 
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

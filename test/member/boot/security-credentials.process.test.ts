@@ -1,6 +1,6 @@
-// X1 on a real member that asks clients and peers for certificates: every route of every listener, whatever the list of routes
-// is today, is refused to whoever has none, before anything of the request is read; and neither listener serves what is the
-// other's, to whoever may come in.
+// Tests X1 on a real member that requires certificates of clients and peers. Every current route of
+// every listener refuses a caller without one before it reads the request. Neither listener serves
+// the other's routes, even to an authenticated caller.
 
 import { type ConnectionOptions, connect } from 'node:tls'
 import { expect, test } from 'vitest'
@@ -27,11 +27,11 @@ import { randomNodeMessage, randomPeerMessage } from '../wire/raft-random.ts'
 const ID = '0123456789abcdef' as MemberId
 const trust = { ca: ca.certificate }
 const asClient = { ...trust, cert: client.certificate, key: client.key }
-/** Good for both sides, as a member's is. */
+/** This certificate is valid for both clients and servers, like a member's. */
 const asMember = { ...trust, cert: own.certificate, key: own.key }
 const stranger = leaf(authority('somebody else'), { commonName: 'app', usages: ['client'] })
 const asStranger = { ...trust, cert: stranger.certificate, key: stranger.key }
-/** No answer of anybody: the connection was closed without a word. */
+/** The status that stands for a connection that closed without a response. */
 const NOTHING = 0
 
 interface Target {
@@ -39,11 +39,11 @@ interface Target {
   readonly path: string
 }
 
-/** From the list of which the API is made, so that a new route is among them. */
+/** The routes come from the API's own list, so new routes are covered. */
 const ROUTES: readonly Target[] = ENDPOINTS.flatMap(({ path, methods }) =>
   methods.map((method) => ({ method, path: path.replace('{id}', ID).replace('{key}', 'k') })),
 )
-/** What is no route yet, and what is none of HTTP's everyday methods. */
+/** Paths that are not routes, and uncommon HTTP methods. */
 const OTHERS: readonly Target[] = [
   { method: 'GET', path: '/a-route-of-tomorrow' },
   { method: 'POST', path: '/etcdserverpb.KV/Range' },
@@ -53,7 +53,7 @@ const OTHERS: readonly Target[] = [
   { method: 'TRACE', path: '/' },
 ]
 
-/** Status of the answer to these bytes on a new TLS connection. */
+/** Sends these bytes on a new TLS connection, and returns the status of the response. */
 function send(port: number, options: ConnectionOptions, bytes: Uint8Array): Promise<number> {
   return new Promise((resolve) => {
     let text = ''
@@ -87,17 +87,17 @@ function requestBytes({ method, path }: Target, fields: Record<string, string> =
   return Buffer.from(`${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n${body}`)
 }
 
-/** What a request that was carried out would change. */
+/** Returns the state that an executed request would change. */
 async function stateOf(api: string): Promise<unknown> {
   const ask = async () => JSON.parse((await get(`${api}/v1/status`, asClient)).body) as Status
   let status = await ask()
-  // The last thing that a new cluster commits by itself.
+  // The feature level is the last thing that a new cluster commits by itself.
   while (status.featureLevel !== FEATURE_LEVEL) status = await ask()
   const { term, revision, membershipEpoch, members, compactRevision, committed } = status
   return { term, revision, membershipEpoch, members, compactRevision, committed }
 }
 
-/** Statuses by target, several at a time. */
+/** Sends the requests concurrently, and returns the status of each target. */
 async function statuses(
   targets: readonly Target[],
   ask: (target: Target) => Promise<number>,
@@ -112,7 +112,7 @@ function all(targets: readonly Target[], status: number): Record<string, number>
   return Object.fromEntries(targets.map(({ method, path }) => [`${method} ${path}`, status]))
 }
 
-test('X1: every route is refused without a certificate, and on the peer port to everybody', async () => {
+test('X1: every route is refused without a certificate, and on the peer port even with one', async () => {
   const { api, member } = await startMember(certificateFlags)
   const before = await stateOf(api)
   const targets = [...ROUTES, ...OTHERS]
@@ -124,7 +124,7 @@ test('X1: every route is refused without a certificate, and on the peer port to 
     }
   }
   expect(await stateOf(api)).toEqual(before)
-  // The same requests reach their routes with a certificate: it is that which was missing.
+  // With a certificate the same requests reach their routes, so only the certificate was missing.
   const { status } = await get(`${api}/v1/kv/k`, asClient)
   expect(status).toBe(404)
   expect((await get(`${api}/cluster/members`, asClient)).status).toBe(200)
@@ -140,7 +140,7 @@ test('X1: every route is refused without a certificate, and on the peer port to 
   expect(await stateOf(api)).toEqual(before)
 })
 
-test('X1: nothing of what peers say is heard on the client port or the API, not even from a member', async () => {
+test('X1: the client port and the API accept no peer messages, not even from a member', async () => {
   const { cluster, member, api } = await startMember(certificateFlags)
   const before = await stateOf(api)
   const { clusterId } = JSON.parse((await get(`${api}/v1/status`, asClient)).body) as Status
@@ -160,7 +160,7 @@ test('X1: nothing of what peers say is heard on the client port or the API, not 
   const prng = new SeededPrng(1)
   const frames: Uint8Array[] = []
   const types = new Set<string>()
-  // Random ones until each type of message was among them.
+  // Generate random messages until every type has occurred.
   while (types.size < 15) {
     const message = randomPeerMessage(prng, ID, to)
     const node = randomNodeMessage(prng)
@@ -187,7 +187,7 @@ test('X1: nothing of what peers say is heard on the client port or the API, not 
       served.push(await send(port, asMember, requestBytes(target, hello)))
     }
     served.push(await send(port, asMember, afterUpgrade))
-    // Without the request before them, as a parser of frames would take them.
+    // Send the frames without the upgrade request too, as a frame parser would accept them.
     for (const frame of frames) served.push(await send(port, asMember, frame))
     expect(served.filter((status) => ![NOTHING, 400, 404, 431, 501].includes(status))).toEqual([])
     expect(served).toHaveLength(5 + frames.length)

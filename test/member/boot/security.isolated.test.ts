@@ -1,5 +1,5 @@
-// TLS in front of a server for clients: what it says of its certificates, and how long and how loudly it deals with whom it turns
-// away.
+// Tests TLS on a client listener: what it reports about its certificates, its handshake timeout,
+// and how often it logs rejected clients.
 
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -28,7 +28,7 @@ for (const [name, text] of Object.entries({
   writeFileSync(join(folder, name), text)
 }
 
-/** A server that demands certificates of its clients, and the lines that it logs. */
+/** Starts a server that requires client certificates, and records its log lines. */
 async function serve(...flags: readonly string[]) {
   const files = ['-cert-file=own.crt', '-key-file=own.key', '-trusted-ca-file=ca.crt']
   const loaded = loadMemberConfig({
@@ -61,7 +61,7 @@ async function ask(port: number, shown: object): Promise<string> {
   return heard
 }
 
-test('whoever is turned away is told each time, and the log once in ten minutes', async () => {
+test('a rejected client gets the reason each time, but is logged only once in ten minutes', async () => {
   const { port, lines } = await serve()
   const now = performance.now.bind(performance)
   let aheadMs = 0
@@ -82,7 +82,7 @@ test('whoever is turned away is told each time, and the log once in ten minutes'
   expect(turnedAway()).toBe(2)
 })
 
-test('a client that never begins to encrypt has ten seconds', async () => {
+test('a client that never starts the handshake is disconnected after ten seconds', async () => {
   const { tls, port } = await serve()
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
@@ -103,7 +103,7 @@ test('a client that never begins to encrypt has ten seconds', async () => {
   expect(taken.destroyed).toBe(true)
 })
 
-test('it says until when its certificate lasts, and for which advertised hosts it is not', async () => {
+test("the member reports its certificate's expiry, and the advertised hosts that it does not cover", async () => {
   const { registry, lines } = await serve(
     '-advertise-client-url=https://db.example:2379,https://localhost:2379,https://10.0.0.1:2379',
   )
@@ -116,7 +116,7 @@ test('it says until when its certificate lasts, and for which advertised hosts i
   ])
 })
 
-test('of clients that were turned away the last 64 are not told of again', async () => {
+test('the last 64 rejected clients are not logged again', async () => {
   const { port, lines } = await serve()
   const other = authority()
   const linesAfter = async (number: number): Promise<number> => {

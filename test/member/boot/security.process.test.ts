@@ -1,4 +1,5 @@
-// One real member with certificates: what it serves to whom, what stays plain, and what it makes itself.
+// Tests one real member with certificates: which clients it serves, which ports stay plain, and
+// which certificates it generates.
 
 import { once } from 'node:events'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -18,7 +19,7 @@ describe('with certificates, and clients that need one', () => {
   const trust = { ca: ca.certificate }
   const as = { ...trust, cert: client.certificate, key: client.key }
 
-  test('probes and metrics stay plain and ask for nothing; the API and the client URL do', async () => {
+  test('probes and metrics stay plain, but the API and the client URL require a certificate', async () => {
     const { probes, api, health, member } = await startMember(flags)
     for (const path of ['/startupz', '/livez', '/readyz', '/healthz', '/metrics']) {
       expect([path, (await get(probes + path)).status]).toEqual([path, 200])
@@ -36,11 +37,11 @@ describe('with certificates, and clients that need one', () => {
       expect([plain.status, plain.body]).toEqual([400, expect.stringContaining('https://')])
     }
     const lines = member.output.match(/rejected connection on client endpoint/g)
-    // One for each reason and address, not for each attempt.
+    // There is one line for each reason and address, not for each attempt.
     expect(lines).toHaveLength(2)
   })
 
-  test('only clients with an allowed common name come in', async () => {
+  test('only clients with an allowed common name are accepted', async () => {
     const { api } = await startMember((cluster) => [
       ...flags(cluster),
       '-client-cert-allowed-cn=app,ops',
@@ -71,7 +72,7 @@ describe('with certificates, and clients that need one', () => {
 })
 
 test.runIf(hasPrograms('clients below a revoked authority', 'openssl'))(
-  'the client URL, the API and its metrics turn away who is below a revoked authority, and cut whose certificate is named later',
+  'the client URL, the API and its metrics reject clients of a revoked CA, and disconnect clients that are revoked later',
   async () => {
     const chain = makeChain(['localhost'])
     const root = { certificate: chain.root, key: chain.leaf.key }
@@ -87,7 +88,7 @@ test.runIf(hasPrograms('clients below a revoked authority', 'openssl'))(
     const urls = [`${api}/readyz`, `${api}/metrics`, health]
     const trust = { ca: ca.certificate, key: chain.leaf.key }
     const { certificate: shown } = chain.leaf
-    // Neither an old certificate of the same authority nor the order hides the one that was revoked.
+    // Neither an old certificate of the same CA nor the order of the chain hides the revoked one.
     for (const [above, reason] of [
       [chain.middle, 'revoked'],
       [chain.oldMiddle + chain.middle, 'authority'],
@@ -117,7 +118,7 @@ test.runIf(hasPrograms('clients below a revoked authority', 'openssl'))(
   },
 )
 
-test('with auto-TLS it makes certificates in its data directory, once, and demands none', async () => {
+test('with auto-TLS a member generates certificates in its data directory once, and requires none of clients', async () => {
   const { cluster, member, api } = await startMember(() => ['-auto-tls', '-peer-auto-tls'])
   const file = (use: string, name: string) => join(member.dataDir, 'fixtures', use, name)
   const made = readFileSync(file('client', 'cert.pem'))
@@ -135,7 +136,7 @@ test('with auto-TLS it makes certificates in its data directory, once, and deman
     try {
       return (await get(`${api}/readyz`, { ca: made })).status === 200 ? true : undefined
     } catch {
-      return undefined // Not up yet: asked again until the deadline.
+      return undefined // The member is not up yet, so retry until the deadline.
     }
   })
   expect(readFileSync(file('client', 'cert.pem'))).toEqual(made)

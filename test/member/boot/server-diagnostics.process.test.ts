@@ -1,4 +1,4 @@
-// What a real member keeps to itself: its debugger, its memory, and what its clients store in it.
+// Checks that a real member does not expose its debugger, its memory or its clients' data.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
@@ -8,7 +8,7 @@ import { type MemberProcess, ProcessCluster } from '../../support/process-cluste
 const CANARY_KEY = 'canary-key-1f6c'
 const CANARY_VALUE = 'canary-value-93d0'
 
-/** Where servers of Node.js, Go and others offer what is going on inside. */
+/** The paths at which servers in Node.js, Go and other runtimes expose their internals. */
 const DIAGNOSTIC_PATHS = [
   '/json',
   '/json/list',
@@ -31,32 +31,33 @@ async function startMember() {
   return member
 }
 
-test('X14: a signal does not open the debugger, and no path offers a look inside', async () => {
+test('X14: a signal does not open the debugger, and no path exposes internals', async () => {
   const member = await startMember()
   member.child!.kill('SIGUSR1')
   await eventually('the line about the signal', () =>
     Promise.resolve(member.output.includes('SIGUSR1 ignored') ? true : undefined),
   )
-  // Node.js says where its debugger listens, within milliseconds.
+  // Node.js would print its debugger's address within milliseconds.
   await sleep(300)
   expect(member.output).not.toMatch(/Debugger listening|ws:\/\//)
   const clientUrl = `http://127.0.0.1:${member.clientPort}`
   for (const base of [member.api, clientUrl]) {
     for (const path of DIAGNOSTIC_PATHS) {
       const { status } = await fetch(base + path)
-      // docs/etcd-api.md promises this one, and test/etcd-api/endpoints.test.ts says what is in it.
+      // docs/etcd-api.md documents this path, and test/etcd-api/endpoints.test.ts checks its
+      // content.
       const isPromised = base === clientUrl && path === '/debug/vars'
       expect([base, path, status]).toEqual([base, path, isPromised ? 200 : 404])
     }
   }
 })
 
-test('X13, X14: keys and values are in no metric, no status and no log line, not at level debug', async () => {
+test('X13, X14: keys and values appear in no metric, status or log line, even at level debug', async () => {
   const member = await startMember()
   const key = `${member.api}/v1/kv/${CANARY_KEY}`
   expect((await fetch(key, { method: 'PUT', body: CANARY_VALUE })).status).toBe(200)
   expect(await (await fetch(key)).text()).toBe(CANARY_VALUE)
-  // Refused ones as well: what is wrong with a request is where its content slips into messages.
+  // Refused requests are included, because error messages are where content tends to leak.
   const refused = [
     await fetch(`${key}?revision=999`),
     await fetch(`${key}?consistency=${CANARY_VALUE}`),

@@ -1,5 +1,6 @@
-// A member where the system lacks something: IPv6 (`ipv6.disable=1`), locks (NFS without its lock service), or room on the disk. A
-// small library in front of the C library refuses the calls; it takes a C compiler.
+// Tests a member on a system that lacks IPv6 (`ipv6.disable=1`), file locks (NFS without its lock
+// service) or free disk space. A small preloaded library makes the C library's calls fail, so these
+// tests need a C compiler.
 
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -41,7 +42,9 @@ const NO_ROOM = `
 #include <sys/types.h>
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off_t position) { errno = ENOSPC; return -1; }`
 
-/** Compiles it into the cluster's directory; returns the environment that puts it in front. */
+/**
+ * Compiles the source into the cluster's directory, and returns the environment that preloads it.
+ */
 function preload(cluster: ProcessCluster, text: string): { LD_PRELOAD: string } {
   const [source, library] = ['c', 'so'].map((end) => join(cluster.directory, `front.${end}`))
   writeFileSync(source!, text)
@@ -89,11 +92,12 @@ test.skipIf(!hasCompiler).each([
   expect(readdirSync(member.dataDir)).toEqual(['LOCK'])
 })
 
-test('a data directory of another user is refused with what is to be changed', async () => {
+test('a data directory of another user is refused with the remedy', async () => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   const [member] = cluster.members as [MemberProcess]
-  // As a container with a volume of root: the directory is there, and not for this user.
+  // As in a container with a root-owned volume, the directory exists but this user cannot write to
+  // it.
   const isRoot = process.getuid?.() === 0
   chmodSync(cluster.directory, 0o755)
   mkdirSync(member.dataDir, { mode: isRoot ? 0o755 : 0o555 })
@@ -114,7 +118,7 @@ test('a data directory of another user is refused with what is to be changed', a
 const refused = (code: string, host: string) =>
   listenError(Object.assign(new Error(code), { code }), { field: 'peer-url', host, port: 80 })
 
-test('an address that cannot be listened on is refused with the reason and the cure', () => {
+test('an address that cannot be listened on is refused with the reason and the remedy', () => {
   expect(refused('EADDRNOTAVAIL', '10.0.0.1')).toMatchObject({
     code: 'CONFIG_INVALID',
     message: expect.stringMatching(/^listen tcp 10\.0\.0\.1:80: bind: .*no network interface/),

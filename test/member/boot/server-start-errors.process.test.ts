@@ -1,5 +1,5 @@
-// What keeps a member from starting, where etcd has the same: in etcd's words, so that whoever
-// looks a line up finds it. Rows whose situation needs a cluster are in node/join-plan, faults/start and faults/join.
+// Startup errors that etcd also has use etcd's wording, so that a search for the message finds it.
+// The cases that need a cluster are in node/join-plan, faults/start and faults/join.
 
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -30,7 +30,7 @@ function reasons(flags: readonly string[]): string[] {
 
 const TWO = 'n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382'
 
-describe('is refused in the words of etcd', () => {
+describe("a member refuses to start in etcd's wording", () => {
   test.each<[string, readonly string[], string]>([
     [
       'a listener on every address that is not advertised',
@@ -116,7 +116,7 @@ test('an address that is taken is named, on one fatal line, with exit code 1', a
     { encoding: 'utf8', timeout: DEADLINE_MS },
   )
   taken.close()
-  // Two listeners of its own on one port show before anything is opened.
+  // Two of the member's own listeners on one port are detected before anything is opened.
   expect([ended.status, apart.status]).toEqual([1, 1])
   expect(ended.stderr).toContain(`uses port ${port}, which -peer-url also uses`)
   const fatal = apart.stderr.split('\n').filter((line) => line.includes('"level":"fatal"'))
@@ -124,7 +124,7 @@ test('an address that is taken is named, on one fatal line, with exit code 1', a
   expect(fatal[0]).toContain(`listen tcp 127.0.0.1:${port}: bind: address already in use`)
 })
 
-test('a directory whose member was removed says what to do with it', () => {
+test('the directory of a removed member is refused with the remedy', () => {
   const members = [{ name: 'n1', peerUrls: ['http://127.0.0.1:2380'] }]
   const identity = identityOf({ token: 't', name: 'n1', members })
   const plan = planStart(

@@ -1,5 +1,6 @@
-// A whole member inside this process: that its settings reach whoever keeps to them, also those that change while it runs, and
-// that a start which is given up, like a stop, leaves nothing open.
+// Tests a whole member inside this process. Its settings, including those that change at run time,
+// reach the components that enforce them, and neither an aborted start nor a stop leaves anything
+// open.
 
 import { once } from 'node:events'
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
@@ -21,7 +22,7 @@ interface Scene {
   readonly api: string
   readonly logLines: readonly string[]
   readonly start: (signal?: AbortSignal) => Promise<RunningMember>
-  /** Resolves once the member has taken the new file over. */
+  /** Writes new settings, and resolves once the member has applied them. */
   readonly change: (settings: object) => Promise<void>
 }
 
@@ -83,7 +84,7 @@ async function scene(settings: object): Promise<Scene> {
 }
 
 test.each(['node', 'own'])(
-  'limits that change are kept to at once, by each way to a member (HTTP/2: %s)',
+  'changed limits apply immediately on every API (HTTP/2: %s)',
   async (kind) => {
     const fixed = { 'client-http2': kind }
     const { start, change, clientUrl, api } = await scene({ ...fixed, 'max-request-bytes': 1024 })
@@ -128,7 +129,7 @@ async function fill(url: string) {
   return (await Promise.all(Array.from({ length: 23 }, ask))).flat()
 }
 
-test('ports share the connection limit, and a full one shuts no other out', async () => {
+test('ports share the connection limit, and a full port does not lock out another', async () => {
   const { start, api, clientUrl, logLines } = await scene({ 'max-client-connections': 20 })
   await start()
   const held = [await fill(clientUrl), await fill(api)]
@@ -147,10 +148,10 @@ test('ports share the connection limit, and a full one shuts no other out', asyn
   expect(metrics).toContain('raftbase_listener_refused_connections_total{listener="client-url"} 3')
 })
 
-test('a start that is given up or fails, and a stop, leave the ports and the data to the next', async () => {
+test('an aborted start, a failed start and a stop all release the ports and the data directory', async () => {
   const { start, api, clientUrl } = await scene({})
   await expect(start(AbortSignal.abort())).rejects.toThrow('stopped before it had started')
-  // The API is open by then.
+  // The API is already open when this start fails.
   const taken = createServer().listen(Number(new URL(clientUrl).port), '127.0.0.1')
   await once(taken, 'listening')
   await expect(start()).rejects.toThrow('address already in use')

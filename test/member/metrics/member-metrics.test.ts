@@ -1,4 +1,5 @@
-// The metrics below the front ends: each figure under its own name, in the unit that the name says.
+// Tests the metrics of the layers below the front ends. Each value appears under its own name, in
+// the unit that the name states.
 
 import { expect, test } from 'vitest'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
@@ -20,7 +21,7 @@ function scene(changed: Partial<NodeStatus>) {
   return { metrics, shown }
 }
 
-test('what a scrape reads of the member is what the member says', async () => {
+test("a scrape reports the values of the member's status", async () => {
   const { shown } = scene({
     term: 1,
     committed: 2,
@@ -65,13 +66,13 @@ test('what a scrape reads of the member is what the member says', async () => {
   })
 })
 
-test('what is not known, or has no limit, is left out, and not 0', async () => {
+test('unknown and unlimited values are omitted rather than reported as 0', async () => {
   const { shown } = scene({ isLogRead: false, quotaBytes: undefined, disk: undefined })
   const names = Object.keys(await shown())
   expect(names.filter((name) => /quota|disk_(size|free)/.test(name))).toEqual([])
 })
 
-test('what happens is counted, and times are in seconds', async () => {
+test('events are counted, and durations are in seconds', async () => {
   const { metrics, shown } = scene({})
   metrics.fsynced(50, 1000)
   metrics.fsynced(150, 2000)
