@@ -2,7 +2,7 @@
 // asserts what must follow. All checkers are active, and at the end all members must agree.
 
 import { SeededPrng } from '../../lib/prng.ts'
-import { type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
+import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
 import type { PeerMessage } from '../../member/src/raft/message.ts'
 import type { Outcome } from '../../member/src/simulator/checkers/history.ts'
 import { allCheckers } from '../../member/src/simulator/checkers/all.ts'
@@ -35,6 +35,7 @@ export interface ScenarioOptions {
 function calmPlan(options: ScenarioOptions): Plan {
   const { seed, members = 3, settings = {}, clients = 0, isAlone } = options
   const base = nodeSettings({
+    ...BASE_SETTINGS,
     heartbeatMs: ELECTION_MS / 10,
     electionMs: ELECTION_MS,
     requestBytesMax: 65_536,

@@ -14,7 +14,7 @@ import { MemberHost } from '../../member/src/node/host.ts'
 import { type Identity, identityOf } from '../../member/src/node/identity.ts'
 import type { MemberOptions } from '../../member/src/node/member-options.ts'
 import { Member } from '../../member/src/node/member.ts'
-import { type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
+import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
 import { openDataDirectory } from '../../member/src/node/start/data-directory.ts'
 import type { PeerKnowledge } from '../../member/src/node/start/bootstrap-decision.ts'
 import { MembershipSource } from '../../member/src/node/start/membership-source.ts'
@@ -348,6 +348,7 @@ export function productionSettings(
   changed: Partial<Parameters<typeof nodeSettings>[0]> = {},
 ): NodeSettings {
   return nodeSettings({
+    ...BASE_SETTINGS,
     heartbeatMs: HEARTBEAT_MS,
     electionMs: ELECTION_MS,
     requestBytesMax: 1_572_864,

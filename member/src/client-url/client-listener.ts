@@ -51,7 +51,7 @@ interface ClientServerOptions extends JsonGatewayOptions, EndpointOptions {
   /** By default, both are served. */
   readonly only?: 'grpc' | 'http'
   /** The default is true. */
-  readonly hasGateway?: boolean
+  readonly hasGateway: boolean
 }
 
 /** These are HTTP/2 error codes. */
@@ -230,7 +230,7 @@ function isGatewayWebSocket(request: IncomingMessage, options: ClientServerOptio
   return isJsonPath(parseTarget(url).path)
 }
 
-function mayBeJson(method: string, { only, hasGateway = true }: ClientServerOptions): boolean {
+function mayBeJson(method: string, { only, hasGateway }: ClientServerOptions): boolean {
   return hasGateway && only !== 'grpc' && method !== 'OPTIONS'
 }
 
@@ -251,7 +251,7 @@ async function respond(
   const apiUrl = options.apiUrls[0] ?? 'the address of -api-addr'
   const ways = [
     ...(options.only === 'http' ? [] : ['by gRPC']),
-    ...(options.hasGateway === false ? [] : ['as JSON under /v3']),
+    ...(options.hasGateway ? ['as JSON under /v3'] : []),
   ]
   const served = ways.length === 0 ? 'probes' : `API, ${ways.join(' and ')}, and its probes`
   const detail = `this port serves etcd's ${served}; the REST API is at ${apiUrl}`

@@ -6,7 +6,6 @@ import type { Duplex } from 'node:stream'
 import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { PingTimes } from '../config/grpc-config.ts'
-import { STREAMS_DEFAULT } from '../config/limits.ts'
 import type { ServingMember } from '../node/facade.ts'
 import type {
   ServePlain,
@@ -48,8 +47,6 @@ const LEADERLESS_CHECKS_MAX = 3
  */
 const CHECK_INTERVAL_MS = 10_000
 
-const NO_PINGS: PingTimes = { intervalMs: 0, timeoutMs: 0, spacingMs: 0 }
-
 const LIMITS = {
   headerBytesMax: 32 * 1024,
   /** This amounts to two hours. */
@@ -66,8 +63,8 @@ interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
   /** The interval between progress notifications, for watchers that request them. */
   readonly progressMs: number
   /** The limit on concurrent calls per connection. */
-  readonly callsMax?: number
-  readonly pings?: PingTimes
+  readonly callsMax: number
+  readonly pings: PingTimes
 }
 
 export class GrpcServer {
@@ -86,7 +83,7 @@ export class GrpcServer {
     this.#services = new Services({ ...options, messageBytesMax })
     this.#limits = {
       ...LIMITS,
-      callsMax: options.callsMax ?? STREAMS_DEFAULT,
+      callsMax: options.callsMax,
       budget: this.#services.budget,
       gzip: new GzipScheduler(options.timers),
       get messageBytesMax() {
@@ -111,7 +108,7 @@ export class GrpcServer {
 
   start(): void {
     const { timers, electionMs, progressMs } = this.#options
-    const { intervalMs, timeoutMs } = this.#options.pings ?? NO_PINGS
+    const { intervalMs, timeoutMs } = this.#options.pings
     const tickMs = Math.min(CHECK_INTERVAL_MS, intervalMs / 2, timeoutMs / 2)
     this.#timers = [
       timers.every(electionMs, () => this.#checkLeader()),
@@ -130,7 +127,7 @@ export class GrpcServer {
 
   /** Serves an HTTP/2 connection. Requests that are not gRPC go to `servePlain`. */
   serve(socket: Duplex & ByteCounts, servePlain: ServePlain): void {
-    const pings = new Pings(socket, this.#options.pings ?? NO_PINGS)
+    const pings = new Pings(socket, this.#options.pings)
     const common = {
       limits: this.#limits,
       log: this.#options.log,

@@ -4,7 +4,6 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { UserShares } from '../auth/user-shares.ts'
 import { ByteBudget } from '../budget/byte-budget.ts'
-import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import type { MemberNode, ServingMember } from '../node/facade.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
@@ -25,7 +24,7 @@ export interface ServicesOptions {
   readonly requestTimeoutMs: number
   /** The size limit of a message from a client, and of a fragment of a watch response. */
   readonly messageBytesMax: () => number
-  readonly txnOpsMax?: number
+  readonly txnOpsMax: number
 }
 
 /** A call that stays open until the client or the member ends it. */
@@ -68,7 +67,7 @@ export class Services {
     this.timers = options.timers
     this.log = options.log
     this.requestTimeoutMs = options.requestTimeoutMs
-    this.txnOpsMax = options.txnOpsMax ?? TXN_OPS_DEFAULT
+    this.txnOpsMax = options.txnOpsMax
     this.#messageBytesMax = options.messageBytesMax
     this.costlyReads = new CostlyReads(options)
     this.#node = options.node

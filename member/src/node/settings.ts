@@ -48,7 +48,7 @@ export interface NodeSettings {
   readonly exportedBytesMax: number
   readonly quotaBytes: number
   /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
-  readonly hasStickyAlarms?: boolean
+  readonly hasStickyAlarms: boolean
   readonly autoCompaction: AutoCompaction
   readonly changes: ChangeSettings
   readonly stateCheck: StateCheckConfig
@@ -72,28 +72,35 @@ export interface UserSettings {
   readonly heartbeatMs: number
   readonly electionMs: number
   readonly requestBytesMax: number
-  readonly txnKeysMax?: number
-  readonly archiveHoldBytes?: number
+  readonly txnKeysMax: number
+  readonly archiveHoldBytes: number
   readonly snapshotLogBytes: number
   readonly quotaBytes: number
   /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
-  readonly hasStickyAlarms?: boolean
-  /** The default is no limit. */
-  readonly memoryLimitBytes?: number
-  /** The defaults are etcd's. */
-  readonly changes?: ChangeSettings
-  /** Without it the member begins no comparison of states. */
-  readonly stateCheck?: StateCheckConfig
-  /** By default, all history is kept. */
-  readonly autoCompaction?: AutoCompaction
+  readonly hasStickyAlarms: boolean
+  readonly memoryLimitBytes: number
+  readonly changes: ChangeSettings
+  readonly stateCheck: StateCheckConfig
+  readonly autoCompaction: AutoCompaction
 }
+
+/** Simulations and tests start from these. A real member takes every field from its configuration. */
+export const BASE_SETTINGS = {
+  txnKeysMax: TXN_KEYS_DEFAULT,
+  archiveHoldBytes: ARCHIVE_HOLD_BYTES_DEFAULT,
+  hasStickyAlarms: false,
+  memoryLimitBytes: Infinity,
+  changes: { learnersMax: 1, isStrict: true, isManaged: false },
+  stateCheck: { intervalMs: 0, checksAtStart: false },
+  autoCompaction: KEEP_EVERYTHING,
+} satisfies Partial<UserSettings>
 
 /**
  * The limits and the retention are read from `user` at each use, because they may change while the
  * node runs.
  */
 export function nodeSettings(user: UserSettings): NodeSettings {
-  const { heartbeatMs, electionMs, memoryLimitBytes = Infinity } = user
+  const { heartbeatMs, electionMs, memoryLimitBytes } = user
   const queueBytes = Math.max(8 * MIB, Math.floor(memoryLimitBytes / 32))
   const pendingBytes = Math.min(64 * MIB, queueBytes)
   const tickMs = Math.max(1, heartbeatMs / TICKS_PER_HEARTBEAT)
@@ -122,12 +129,12 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.requestBytesMax
     },
     requestOverheadBytes: 1024,
-    txnKeysMax: user.txnKeysMax ?? TXN_KEYS_DEFAULT,
+    txnKeysMax: user.txnKeysMax,
     get snapshotLogBytes() {
       return user.snapshotLogBytes
     },
     segmentBytes: 64 * MIB,
-    archiveHoldBytes: user.archiveHoldBytes ?? ARCHIVE_HOLD_BYTES_DEFAULT,
+    archiveHoldBytes: user.archiveHoldBytes,
     archiveHoldMs: 3_600_000,
     // All entries that wait for one fsync become one WAL record, which holds at most 512 MiB.
     unappliedBytesMax: Math.min(256 * MIB, queueBytes),
@@ -136,15 +143,15 @@ export function nodeSettings(user: UserSettings): NodeSettings {
       return user.quotaBytes
     },
     get autoCompaction() {
-      return user.autoCompaction ?? KEEP_EVERYTHING
+      return user.autoCompaction
     },
-    changes: user.changes ?? { learnersMax: 1, isStrict: true, isManaged: false },
-    stateCheck: user.stateCheck ?? { intervalMs: 0, checksAtStart: false },
+    changes: user.changes,
+    stateCheck: user.stateCheck,
     clockIntervalMs: 2000,
     publishTimeoutMs: 5 * electionMs,
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,
-    hasStickyAlarms: user.hasStickyAlarms === true,
+    hasStickyAlarms: user.hasStickyAlarms,
     fsyncSlowMs: electionMs,
     fsyncHungMs: 30 * electionMs,
     tailBytesMax: (stateBytes) => Math.max(8 * MIB, Math.floor(stateBytes / 8)),

@@ -3,6 +3,7 @@
 // applies backpressure to its member, as flow control would. A call breaks off when the member's
 // process dies.
 
+import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
 import { STOPPED } from '../etcd-api/error-map.ts'
@@ -104,6 +105,7 @@ export class FrontEnd {
     if (known !== undefined) return known
     const { world, electionMs } = this.#options
     const services = new Services({
+      txnOpsMax: TXN_OPS_DEFAULT,
       node: {
         get serving() {
           return via.member

@@ -5,7 +5,7 @@
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
-import { type NodeSettings, nodeSettings } from '../node/settings.ts'
+import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../node/settings.ts'
 import type { DiskSpeed } from './environment/disk.ts'
 import {
   drawDiskLosses,
@@ -299,6 +299,7 @@ function drawPlan(seed: number, forced: Forced): Plan {
  */
 function drawSettings(prng: Prng, heartbeatMs: number, electionMs: number): NodeSettings {
   const base = nodeSettings({
+    ...BASE_SETTINGS,
     heartbeatMs,
     electionMs,
     requestBytesMax: 64 * KIB,

@@ -8,7 +8,7 @@ import { systemPrng } from '../../../lib/prng.ts'
 import { openDataDirectory } from '../../../member/src/node/start/data-directory.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
 import { recover } from '../../../member/src/node/start/recovery.ts'
-import { nodeSettings } from '../../../member/src/node/settings.ts'
+import { BASE_SETTINGS, nodeSettings } from '../../../member/src/node/settings.ts'
 import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
 
 export interface StoredState {
@@ -45,6 +45,7 @@ export async function readStored(options: {
       initialMembers: options.hasJoined === true ? [] : members,
       settings: {
         ...nodeSettings({
+          ...BASE_SETTINGS,
           heartbeatMs: 100,
           electionMs: 1000,
           requestBytesMax: 1_572_864,

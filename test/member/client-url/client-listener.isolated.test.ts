@@ -33,6 +33,7 @@ async function serve(
   const errors: unknown[] = []
   const handedOver: Socket[] = []
   const service = createClientServer({
+    hasGateway: true,
     node,
     grpc: {
       serve: (socket) => void handedOver.push(socket as Socket),

@@ -21,6 +21,7 @@ async function serve(
 ) {
   const handedOver: Socket[] = []
   const service = createClientServer({
+    hasGateway: true,
     node: new MemoryMemberNode(),
     grpc: {
       serve: (socket) => void handedOver.push(socket as Socket),

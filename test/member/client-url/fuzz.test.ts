@@ -75,6 +75,7 @@ test('JSON over HTTP succeeds or gets a client error, however it is corrupted an
     }
   }
   const service = createClientServer({
+    hasGateway: true,
     node: new MemoryMemberNode(),
     grpc: {
       serve: (socket) => void socket.destroy(),

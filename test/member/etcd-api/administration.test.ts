@@ -2,6 +2,7 @@
 // leadership transfer.
 
 import { expect, test } from 'vitest'
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { Alarms } from '../../../member/src/apply/alarms.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
@@ -46,6 +47,7 @@ function ask(
   Object.assign(member, { clusterChanges, isLearner: whole.role === 'learner' })
   Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({
+    ...GRPC_SETTINGS,
     node: { serving: member },
     admission: {
       maybeRefuse: () => false,

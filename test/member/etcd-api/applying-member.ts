@@ -2,6 +2,7 @@
 // The test controls which writes the member has not seen yet and when its reads are confirmed.
 
 import { setImmediate } from 'node:timers/promises'
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
 import { type ApplyResult, StateMachine } from '../../../member/src/apply/state-machine.ts'
@@ -96,6 +97,7 @@ export class ApplyingMember {
       start: position,
     })
     this.server = new GrpcServer({
+      ...GRPC_SETTINGS,
       node: { serving: this as unknown as ServingMember },
       admission,
       budget,

@@ -4,6 +4,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import type { PingTimes } from '../../../member/src/config/grpc-config.ts'
 import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
 import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
@@ -47,6 +48,7 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
   const timers = new ManualTimers()
   const { member } = loneMember(new Store())
   const grpc = new GrpcServer({
+    ...GRPC_SETTINGS,
     node: { serving: member },
     admission: undefined as unknown as Admission,
     clock: timers,

@@ -1,6 +1,7 @@
 // Provides the services of a member that has only a key space. Tests write to the store directly,
 // and no request is refused.
 
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { systemClock } from '../../../lib/clock.ts'
 import { Services } from '../../../member/src/etcd-api/service-context.ts'
 import type { Store } from '../../../member/src/mvcc/store.ts'
@@ -35,6 +36,7 @@ export function loneMember(store: Store): LoneMember {
     watching,
   } as unknown as ServingMember
   const services = new Services({
+    ...GRPC_SETTINGS,
     node: { serving: member },
     admission: undefined as unknown as Admission,
     clock: timers,

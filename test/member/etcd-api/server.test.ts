@@ -4,6 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { ERROR_CODES, RaftbaseError } from '../../../lib/errors.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { failureStatus, refusalStatus } from '../../../member/src/etcd-api/error-map.ts'
@@ -37,6 +38,7 @@ function scene() {
   const state = { leader: '1' as string | undefined }
   Object.defineProperty(member, 'leader', { get: () => state.leader })
   const server = new GrpcServer({
+    ...GRPC_SETTINGS,
     node: {
       get serving() {
         return member

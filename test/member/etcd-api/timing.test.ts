@@ -2,6 +2,7 @@
 // election, and leases end on time.
 
 import { expect, test } from 'vitest'
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
 import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
@@ -36,6 +37,7 @@ const NO_LEADER = '14 etcdserver: no leader'
 function open({ time }: MemberCluster, host: Host, kind: keyof typeof CALLS) {
   const admission = { maybeRefuse: () => false, maybeEnter: () => true, leave() {} }
   const server = new GrpcServer({
+    ...GRPC_SETTINGS,
     node: { serving: host.member },
     admission: admission as unknown as Admission,
     clock: time,

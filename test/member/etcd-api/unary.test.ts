@@ -1,6 +1,7 @@
 // A unary call always releases its resources, whenever its client disconnects.
 
 import { expect, test } from 'vitest'
+import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Call } from '../../../member/src/grpc/connection.ts'
 import { Services } from '../../../member/src/etcd-api/service-context.ts'
@@ -36,6 +37,7 @@ function scene(
   })
   const errors: unknown[] = []
   const services = new Services({
+    ...GRPC_SETTINGS,
     node: { serving: member && ({ access: openAccess(), ...member } as unknown as ServingMember) },
     admission,
     clock: timers,

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { nodeSettings } from '../../../member/src/node/settings.ts'
+import { BASE_SETTINGS, nodeSettings } from '../../../member/src/node/settings.ts'
 import { whyNotReady } from '../../../member/src/node/status.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import { ELECTION_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
@@ -83,7 +83,14 @@ test.each([
 ])(
   'with heartbeats of %i ms and elections of %i ms, times are as they were set',
   (heartbeatMs, electionMs) => {
-    const user = { heartbeatMs, electionMs, requestBytesMax: 1, snapshotLogBytes: 2, quotaBytes: 3 }
+    const user = {
+      ...BASE_SETTINGS,
+      heartbeatMs,
+      electionMs,
+      requestBytesMax: 1,
+      snapshotLogBytes: 2,
+      quotaBytes: 3,
+    }
     const settings = nodeSettings(user)
     const { tickMs, raft } = settings
     expect(raft.heartbeatTicks * tickMs).toBeCloseTo(heartbeatMs)

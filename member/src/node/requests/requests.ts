@@ -164,7 +164,7 @@ export class Requests {
   #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
-    if (settings.hasStickyAlarms === true && this.#raisesAlarm(request, caller)) {
+    if (settings.hasStickyAlarms && this.#raisesAlarm(request, caller)) {
       const memberId = this.#options.id
       const alarm = { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' } as const
       return this.#encode(alarm, caller)

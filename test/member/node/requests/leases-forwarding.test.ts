@@ -10,7 +10,7 @@ import type { Driver } from '../../../../member/src/node/loop/driver.ts'
 import { Leases, type WaitingLease } from '../../../../member/src/node/requests/leases.ts'
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
 import { Reads } from '../../../../member/src/node/requests/reads.ts'
-import { nodeSettings } from '../../../../member/src/node/settings.ts'
+import { BASE_SETTINGS, nodeSettings } from '../../../../member/src/node/settings.ts'
 import type { MemberId } from '../../../../member/src/raft/types.ts'
 import type { LeaseRequest, Transport } from '../../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
@@ -55,6 +55,7 @@ function scene() {
     timers,
     log: createLogger({ level: 'silent' }),
     settings: nodeSettings({
+      ...BASE_SETTINGS,
       heartbeatMs: 100,
       electionMs: ELECTION_MS,
       requestBytesMax: 1,

@@ -12,7 +12,7 @@ import type { Driver } from '../../../../member/src/node/loop/driver.ts'
 import { Leases, type WaitingLease } from '../../../../member/src/node/requests/leases.ts'
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
 import { Reads } from '../../../../member/src/node/requests/reads.ts'
-import { nodeSettings } from '../../../../member/src/node/settings.ts'
+import { BASE_SETTINGS, nodeSettings } from '../../../../member/src/node/settings.ts'
 import type { MemberId } from '../../../../member/src/raft/types.ts'
 import type { Transport } from '../../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
@@ -30,6 +30,7 @@ function scene() {
   /** The term of the last applied entry, if it is not the current term. */
   const behind: { appliedTerm?: number } = {}
   const settings = nodeSettings({
+    ...BASE_SETTINGS,
     heartbeatMs: 100,
     electionMs: SECOND_MS,
     requestBytesMax: 1000,
