@@ -6,14 +6,21 @@
 
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { AuthStore } from '../auth/auth-store.ts'
+import { AuthStore, type AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
-import { type Refusal, type Slices, Store, type StoreWrite, validateTxn } from '../mvcc/store.ts'
+import {
+  type Refusal,
+  type Slices,
+  Store,
+  type StoreWrite,
+  validateTxn,
+  type PutRequest,
+  type TxnRequest,
+} from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../raft/types.ts'
-import { type AlarmChange, Alarms } from './alarms.ts'
+import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
 import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
 import { levelOfNames } from './long-names.ts'
-import { blankRecord, decodeContext, lowestLevel } from './member-records.ts'
 import { type AuthorizationState, refusalOfRequest } from './authorization.ts'
 import { operationOf } from './operations.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
@@ -29,12 +36,13 @@ import {
   type RequestBody,
   TIME_LEVEL,
   requestIn,
+  type ConfChangeContext,
+  decodeConfChangeContext,
 } from './request.ts'
 import type { RevisionTable } from './revision-table.ts'
-import { hasTooLarge, isTooLarge } from './sizes.ts'
-import type { StateMachineOptions } from './state-options.ts'
 import { type StateHeader, StateSnapshot, hashOfHeader } from './state-snapshot.ts'
-import { TimeState } from './time-state.ts'
+import { TimeState, type RestoredTime } from './time-state.ts'
+import { isMalformed } from '../wire/reader.ts'
 
 export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
@@ -51,6 +59,28 @@ export type { StateSnapshot } from './state-snapshot.ts'
 
 /** Leases are limited because every snapshot carries all of them in its header. */
 export const LEASES_MAX = 1_000_000
+
+export interface StateMachineOptions {
+  readonly members: readonly MemberRecord[]
+  /** Invariant: names exactly the members that have a record. */
+  readonly confState: ConfState
+  /** Without this, the state is empty and at index 0. */
+  readonly restored?: RestoredPosition
+  /** The highest feature level that this program supports. Tests override it. */
+  readonly knownLevel?: number
+}
+
+interface RestoredPosition extends RestoredTime {
+  readonly store: Store
+  readonly index: number
+  readonly term: number
+  readonly membershipEpoch: number
+  readonly removed: readonly MemberId[]
+  readonly level: number
+  readonly leases: readonly LeaseGrant[]
+  readonly alarms?: readonly RaisedAlarm[]
+  readonly auth?: AuthState | undefined
+}
 
 export class StateMachine {
   readonly #store: Store
@@ -496,4 +526,43 @@ export class StateMachine {
       if (!this.#members.has(id)) this.#members.set(id, blankRecord(id))
     }
   }
+}
+
+const KEY_BYTES_MAX = 2 ** 24 - 1
+const VALUE_BYTES_MAX = 2 ** 26
+
+function isTooLarge(put: PutRequest): boolean {
+  return put.key.length > KEY_BYTES_MAX || put.value.length > VALUE_BYTES_MAX
+}
+
+function hasTooLarge(txn: TxnRequest): boolean {
+  return hasTooLargeIn(txn.success) || hasTooLargeIn(txn.failure)
+}
+
+function hasTooLargeIn(ops: TxnRequest['success']): boolean {
+  return ops.some((op) => {
+    if (op.type === 'txn') return hasTooLarge(op.txn)
+    return op.type === 'put' && isTooLarge(op.put)
+  })
+}
+
+function decodeContext(context: Uint8Array): ConfChangeContext | undefined {
+  try {
+    return decodeConfChangeContext(context)
+  } catch (error) {
+    // As with a malformed request, all members act alike: the change takes effect, and the members
+    // that it adds get blank records.
+    if (isMalformed(error)) return undefined
+    throw error
+  }
+}
+
+function blankRecord(id: MemberId): MemberRecord {
+  return { id, name: '', peerUrls: [], clientUrls: [], apiUrls: [], version: '', level: 0 }
+}
+
+function lowestLevel(members: ReadonlyMap<MemberId, MemberRecord>): number {
+  let lowest = Number.MAX_SAFE_INTEGER
+  for (const { level } of members.values()) lowest = Math.min(lowest, level)
+  return lowest
 }

@@ -2,7 +2,7 @@
 // validate requests and describe responses in /openapi.json; clients import only the types. A
 // refusal quotes the `x-accepted` annotation, so every property of a request has one.
 
-import { type Static, Type } from 'typebox'
+import { type Static, Type, type TProperties } from 'typebox'
 import { DOCS_URL } from '../../../lib/addresses.ts'
 
 export const MEMBER_ID = {
@@ -500,3 +500,107 @@ export const ProblemSchema = Type.Object(
   { additionalProperties: true },
 )
 export type Problem = Static<typeof ProblemSchema>
+
+export const RevisionSchema = Type.Object({
+  revision: count('The revision that the store had at `time`.'),
+  time: Type.String({
+    format: 'date-time',
+    description: "The time that was asked for, or else the cluster's present time, in UTC.",
+  }),
+  compactRevision: count('The oldest revision that can be read. It is 0 before any compaction.'),
+  clusterId: Type.String(),
+  lineage: Type.Optional(
+    Type.String({
+      description:
+        'This tells apart clusters with the same id, and changes with every restore. It needs feature level 2.',
+    }),
+  ),
+})
+export type Revision = Static<typeof RevisionSchema>
+
+const KeyVersionSchema = Type.Object({
+  revision: count('The revision of the change.'),
+  type: Type.Enum(['put', 'delete']),
+  time: Type.Optional(
+    Type.String({
+      format: 'date-time',
+      description: 'This is absent for changes before feature level 2 or before a compaction.',
+    }),
+  ),
+  user: Type.Optional(Type.String({ description: 'The writer, if authentication was on.' })),
+  version: Type.Optional(
+    count('The number of puts since the key was created. It restarts at 1 after a deletion.'),
+  ),
+  createRevision: Type.Optional(
+    count('The revision at which the key was created, as of this version.'),
+  ),
+  lease: Type.Optional(Type.String({ description: 'The id of the lease, in hex.' })),
+  value: Type.Optional(Type.String()),
+  valueBase64: Type.Optional(
+    Type.String({ description: 'This replaces a `value` that is not UTF-8.' }),
+  ),
+})
+export type KeyVersion = Static<typeof KeyVersionSchema>
+
+export const KeyHistorySchema = Type.Object({
+  revision: count('The current revision of the store.'),
+  compactRevision: count('How far the history of this key is compacted, or 0.'),
+  older: Type.Enum(['more', 'none', 'compacted', 'unknown'], {
+    description:
+      'What precedes this page. more: see `next`. none: the key has no older version. compacted: older versions are lost. unknown: compaction may have removed versions from before a deletion.',
+  }),
+  next: Type.Optional(count('Give this as `revision` to get the next page.')),
+  versions: Type.Array(KeyVersionSchema, { description: 'The newest comes first.' }),
+})
+export type KeyHistory = Static<typeof KeyHistorySchema>
+
+const NAME = {
+  prefix: Type.Optional(Type.String()),
+  prefixBase64: Type.Optional(
+    Type.String({ description: 'This replaces a `prefix` that is not UTF-8.' }),
+  ),
+  isKey: Type.Boolean({ description: 'Whether the row is this one key alone.' }),
+}
+
+const SIZE = {
+  keys: count('The keys that exist now.'),
+  liveBytes: count('The records of their current versions: keys, values and headers.'),
+  historyBytes: count('The records of older versions and deletions, which compaction frees.'),
+}
+
+const RATES = { readsPerSecond: Type.Number(), writesPerSecond: Type.Number() }
+
+const LOAD = {
+  ...RATES,
+  users: Type.Array(Type.Object({ user: Type.String(), ...RATES }), {
+    description: 'The five busiest users. It is empty while authentication is off.',
+  }),
+}
+
+function ranking<Figures extends TProperties>(figures: Figures, description: string) {
+  return Type.Object(
+    {
+      prefixes: Type.Array(Type.Object({ ...NAME, ...figures }), {
+        description: 'They never overlap.',
+      }),
+      other: Type.Object(figures, { description: 'Everything that is not listed.' }),
+      total: Type.Object(figures),
+    },
+    { description },
+  )
+}
+
+export const UsageSchema = Type.Object({
+  revision: count("The revision of this member's state."),
+  quotaBytes: Type.Optional(count('The space quota, if there is one.')),
+  quotaUsedBytes: count('What the whole store counts against the quota.'),
+  largest: ranking(SIZE, "These figures are counted in this member's state."),
+  busiest: ranking(
+    LOAD,
+    'These are estimates from samples of the last ten seconds, of all members.',
+  ),
+  missingMembers: Type.Array(Type.String(), {
+    description: 'The names of the members whose requests are not in `busiest`.',
+  }),
+})
+export type Usage = Static<typeof UsageSchema>

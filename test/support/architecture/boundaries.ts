@@ -188,7 +188,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/rest/',
-    facade: ['app.ts', 'application.ts', 'contract.ts', 'history-contract.ts', 'usage-contract.ts'],
+    facade: ['app.ts', 'application.ts', 'contract.ts'],
     imports: [
       LIB,
       LIMITS,
@@ -216,18 +216,13 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/display/' },
       types('member/src/console/state.ts'),
       types('member/src/rest/contract.ts'),
-      types('member/src/rest/history-contract.ts'),
-      types('member/src/rest/usage-contract.ts'),
     ],
     externals: [],
   },
   {
     // The console and the commands share these formatters, so they also run in the browser.
     root: 'member/src/display/',
-    imports: [
-      types('member/src/rest/history-contract.ts'),
-      types('member/src/rest/usage-contract.ts'),
-    ],
+    imports: [types('member/src/rest/contract.ts')],
     externals: [],
   },
   { root: 'lib/health.ts', imports: [], externals: [] },

@@ -26,11 +26,12 @@ import {
   StatusEventSchema,
   TransferRequestSchema,
   TransferResultSchema,
+  KeyHistorySchema,
+  RevisionSchema,
+  UsageSchema,
 } from '../contract.ts'
-import { KeyHistorySchema, RevisionSchema } from '../history-contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import { durationAccepted } from '../target.ts'
-import { UsageSchema } from '../usage-contract.ts'
 
 /** These are the named schemas of the OpenAPI document. */
 export const SCHEMAS = {

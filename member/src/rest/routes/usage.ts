@@ -8,10 +8,9 @@ import { defined } from '../../../../lib/defined.ts'
 import type { LoadOfPeers } from '../../console/peer-load.ts'
 import { busiestPrefixes, largestPrefixes } from '../../node/usage/usage.ts'
 import { mustBeAllowed } from '../auth-hooks.ts'
-import { positiveInteger } from '../contract.ts'
+import { positiveInteger, type Usage } from '../contract.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { malformed } from '../target.ts'
-import type { Usage } from '../usage-contract.ts'
 import { json, problems, query, timeout } from './schemas.ts'
 
 const LIMIT_DEFAULT = 15
