@@ -258,7 +258,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
     ['wide', 'the whole cluster', ['rbac.scope=Cluster'], ['-read-nodes=true']],
     ['narrow', 'its namespaces', NARROW, ['-watch-namespaces', 'prod']],
   ])(
-    '%s: in %s a RaftCluster is made, told about, kept and deleted without a refusal',
+    '%s: in %s a RaftCluster is created, reported on, repaired and deleted without a refusal',
     async (name, _where, values, args) => {
       await install(values)
       const process = await startAsAccount(name, args)
@@ -277,13 +277,13 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
       await eventually('the StatefulSet', () => prod.exists('StatefulSet', name))
       for (const ordinal of ORDINALS) await playPod(name, ordinal)
       await playDeadNodes(name)
-      // Only one that may look finds out.
+      // Only an operator that may read nodes detects the dead ones.
       const reasons =
         name === 'wide' ? 'PodStarting NodeDead NodeDead' : 'PodStarting PodStarting PodStarting'
       await eventually('what is the matter with the members', async () => {
         return (await listed(name, 'members', 'reason')) === reasons
       })
-      // Somebody else's hand in it is put right.
+      // The operator repairs another client's change.
       await prod.delete('Service', `${name}-client`)
       await eventually('the Service again', () => prod.exists('Service', `${name}-client`))
       await eventually('an event', async () => {
@@ -308,7 +308,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'an operator of several namespaces serves the others when one is gone, and its rights with it',
+    'an operator of several namespaces serves the others when one is deleted with its permissions',
     async () => {
       await install(NARROW)
       const process = await startAsAccount('several', ['-watch-namespaces', 'gone,prod'])
@@ -326,7 +326,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'cert-manager and the Prometheus operator are used as soon as they are there, certificates signed by what the one gives',
+    "cert-manager and the Prometheus operator are used once installed, and cert-manager's CA signs the certificates",
     async () => {
       await install(['rbac.certManager=true', 'rbac.monitoring=true'])
       const process = await startAsAccount('signed', [])
@@ -385,7 +385,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
         const leaf = await certificateIn(`signed-${use}-tls`)
         expect(leaf!.verify(authority.publicKey)).toBe(true)
       }
-      // What it is asked for no more goes.
+      // The operator deletes the Certificate once the spec no longer needs it.
       const own = { source: 'SelfManaged', issuerRef: null }
       await prod.merge('RaftCluster', 'signed', { spec: { tls: { peer: own, client: own } } })
       await eventually('the Certificate is gone', async () => {
@@ -398,7 +398,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'certificates that a user gives are taken once nothing is wrong with them',
+    'user-provided certificates are used once they are valid',
     async () => {
       await install([])
       const process = await startAsAccount('given', [])
@@ -438,7 +438,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'without the right to Secrets a RaftCluster with certificates says so, and others are served (X17)',
+    'without permission for Secrets, a RaftCluster with TLS reports that, and others are served (X17)',
     async () => {
       await install(['rbac.secrets.enabled=false'])
       const process = await startAsAccount('closed', [])
@@ -455,7 +455,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
       await eventually('the other is made', () => prod.exists('StatefulSet', 'open'))
       const refused = await refusals(process)
       expect(refused.every((labels) => labels.includes('verb="get"'))).toBe(true)
-      // The right is given: it goes on by itself.
+      // Once the permission is granted, the operator continues by itself.
       await install(['rbac.secrets.enabled=true'])
       await eventually('its authority is made', () => prod.exists('Secret', 'closed-ca'))
     },
@@ -463,7 +463,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'a RaftCluster whose namespace is deleted is let go, although the rights in it went first',
+    'a RaftCluster whose namespace is deleted is released, even if the operator lost its permissions there first',
     async () => {
       await post('namespaces', { metadata: { name: 'doomed' } })
       await install(['rbac.scope=Namespaces', 'rbac.namespaces={doomed}'])
@@ -481,7 +481,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
         return String(finalizers).includes('cluster-cleanup')
       })
       await eventually('the StatefulSet', () => doomed.exists('StatefulSet', 'doomed'))
-      // What the namespace's controller does, in the worst order.
+      // Do what the namespace controller does, in the worst order.
       await server.must('DELETE', '/api/v1/namespaces/doomed')
       for (const rights of ['roles', 'rolebindings']) {
         await server.must(

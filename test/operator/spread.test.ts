@@ -1,4 +1,5 @@
-// Operators that share a node after drains are spread again: the one that acts moves another one, and only when that helps.
+// Operator pods that share a node after drains are spread again. The leader evicts another pod, but
+// only if that helps.
 
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { keepSpread, spreadOnce } from '../../operator/src/spread.ts'
@@ -63,7 +64,7 @@ const options = (timers = new ManualTimers()) => ({
 
 const look = () => spreadOnce(options(), new AbortController().signal)
 
-test('the one that waits leaves the node that both share, once there is another one', async () => {
+test('the standby leaves a shared node once another node is available', async () => {
   addNode('a')
   addOperator('acts', 'a')
   addOperator('waits', 'a')
@@ -72,7 +73,7 @@ test('the one that waits leaves the node that both share, once there is another 
   expect([await look(), operators()]).toEqual(['moved', ['acts']])
 })
 
-test('operators on nodes of their own stay there, and so does one outside of a cluster', async () => {
+test('operators on separate nodes stay there, and one outside Kubernetes does nothing', async () => {
   for (const name of ['a', 'b', 'c']) addNode(name)
   expect(await look()).toBe('apart')
   addOperator('acts', 'a')
@@ -84,7 +85,7 @@ test.each<readonly [string, Fields]>([
   ['is cordoned', { spec: { unschedulable: true } }],
   ['does not answer', { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } }],
   ['is for others', { spec: { taints: [{ key: 'team', value: 'web', effect: 'NoSchedule' }] } }],
-])('nobody is moved to a node that %s', async (_what, fields) => {
+])('no pod is moved to a node that %s', async (_what, fields) => {
   addNode('a')
   addNode('b', fields)
   addOperator('acts', 'a')
@@ -92,14 +93,14 @@ test.each<readonly [string, Fields]>([
   expect([await look(), operators()]).toEqual(['shared', ['acts', 'waits']])
 })
 
-test('nobody is moved while one of them is not ready', async () => {
+test('no pod is moved while one of them is not ready', async () => {
   for (const name of ['a', 'b']) addNode(name)
   addOperator('acts', 'a')
   addOperator('waits', 'a', { status: {} })
   expect([await look(), operators()]).toEqual(['shared', ['acts', 'waits']])
 })
 
-test('one that comes back to the same node is moved again ever more seldom', async () => {
+test('a pod that returns to the same node is moved again with backoff', async () => {
   for (const name of ['a', 'b']) addNode(name)
   addOperator('acts', 'a')
   const timers = new ManualTimers()

@@ -1,4 +1,4 @@
-// What the tests of the operator's runtime share: a client over an API server, conditions to wait for, objects to store.
+// Shared helpers for the tests of the operator's runtime: API clients and sample objects.
 
 import { readFileSync } from 'node:fs'
 import { createLogger, type Logger } from '../../lib/telemetry/logger.ts'
@@ -28,7 +28,10 @@ export function plainAccess(
   return access
 }
 
-/** As the user who may do everything. Its kubeconfig would have the authority read and parsed for each request. */
+/**
+ * Returns an admin client. It avoids the kubeconfig, which would read and parse the CA for each
+ * request.
+ */
 export function adminClientOf({ url, token, certificateAuthority }: ApiServer): KubeClient {
   const headers = { authorization: `Bearer ${token}` }
   const credentials = { headers, tls: { ca: readFileSync(certificateAuthority, 'utf8') } }

@@ -125,7 +125,7 @@ describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_00
   })
 
   test.each(['no', 'http', 'socks5'] as const)(
-    'the operator shows a renewed certificate with %s proxy',
+    'the operator presents a renewed certificate with %s proxy',
     async (kind) => {
       await using proxy = kind === 'no' ? undefined : await startProxy(kind, server.url)
       const exec = { command: 'cat', args: [write('next.json', execCredential('alice'))] }

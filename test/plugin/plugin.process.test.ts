@@ -1,5 +1,6 @@
-// The bundled plugin, called by a real kubectl, against a real API server, the real operator and real members. The cases lie in
-// cases/, and share one scene, because it is dear to make.
+// Tests the bundled plugin, called by a real kubectl, against a real API server, the real operator
+// and real members. The cases are in cases/ and share one environment, because it is expensive to
+// start.
 
 import { afterAll, beforeAll, describe } from 'vitest'
 import { hasMemberPort } from '../operator/support/living-cluster.ts'
@@ -22,7 +23,7 @@ describe.runIf(CAN_RUN)('kubectl raftbase', { timeout: 300_000 }, () => {
   beforeAll(() => scene.start(), 400_000)
   afterAll(() => scene.stop())
 
-  describe('beside one another', { concurrent: true }, () => {
+  describe('concurrently', { concurrent: true }, () => {
     describe('as a plugin', () => {
       conventionCases(scene)
     })

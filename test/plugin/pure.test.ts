@@ -1,5 +1,5 @@
-// What the plugin decides without a cluster: flags, words of the shell, verdicts, the plan of a recovery, redaction, and that
-// its manual is in step.
+// Tests the plugin's logic that needs no cluster: flags, shell parsing, health assessment, recovery
+// plans and redaction. It also checks that the manual is up to date.
 
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -21,7 +21,7 @@ function page(name: string): string {
   return readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
 }
 
-/** Conditions as `Type=Status/Reason`. */
+/** Builds a cluster from conditions written as `Type=Status/Reason`. */
 function clusterWith(conditions: string, status: object = {}, spec: object = {}) {
   const found = Array.from(
     conditions.matchAll(/(\w+)=(\w+)\/(\w+)/g),
@@ -49,7 +49,7 @@ function flagsOf(command: string, args: string) {
 }
 
 describe('flags', () => {
-  test('a switch that is set to false is off, and nothing else passes for true', () => {
+  test('a switch accepts only true or false', () => {
     expect(flagsOf('recover', '--accept-data-loss=false').isSet('accept-data-loss')).toBe(false)
     expect(() => flagsOf('recover', '--accept-data-loss=no')).toThrow('give true or false')
   })
@@ -91,7 +91,7 @@ describe('the shell', () => {
   })
 })
 
-describe('the verdict', () => {
+describe('the health assessment', () => {
   const serves = 'QuorumAvailable=True/Available'
   const rollout = { phase: 'Updating', operation: { type: 'Rollout', step: 'AwaitPod' } }
   const rolling = `${serves} Ready=False/Updating MembersHealthy=False/Updating UpToDate=False/RolloutInProgress`
@@ -166,7 +166,7 @@ describe('a recovery', () => {
     ['is paused', lost({}, { paused: true })],
     ['is under way', lost({ recovery: { phase: 'Rewriting', message: '' } })],
     ['names no survivor', lost({ survivors: [] })],
-  ])('is not asked for: %s', (message, cluster) => {
+  ])('is not requested: %s', (message, cluster) => {
     expect(() => planRecovery(cluster, { survivor: undefined, nowMs })).toThrow(message)
   })
 })
@@ -205,7 +205,7 @@ describe('the manual', () => {
     ).toEqual([])
   })
 
-  test('gives status its advice for the reasons of trouble, as plain text', () => {
+  test('gives status plain-text advice for each reason that indicates a problem', () => {
     const advice = adviceIn('docs/operator.md', page('operator.md'))
     const reasons = [...CONDITION_REASONS.Degraded, ...CONDITION_REASONS.RecoveryRequired]
     expect(

@@ -1,4 +1,4 @@
-// Three members in containers agree: one leader, the same one whomever one asks, and the same data.
+// Three members in containers agree on one leader and on the data.
 
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest'
 import { ComposeCluster, MEMBER_NAMES } from '../support/compose-cluster.ts'
@@ -28,7 +28,7 @@ test('three members started together agree on one leader at every published port
   expect(statuses.toSorted()).toEqual(['follower', 'follower', 'leader'])
 })
 
-test('each member advertises the names the others reach it by, and says it is alive and ready', async () => {
+test('each member advertises the names by which the others reach it, and reports that it is live and ready', async () => {
   onTestFailed(() => cluster.printLogs())
   for (const api of cluster.apis) {
     const nodes = await api.nodes()
@@ -54,7 +54,7 @@ test('a value written through one member is read through every other at once', a
   }
 })
 
-test('a stopped cluster ends by itself, without a kill', async () => {
+test('a stopped cluster exits by itself, without a kill', async () => {
   onTestFailed(() => cluster.printLogs())
   await cluster.stop()
   const codes = await Promise.all(MEMBER_NAMES.map((name) => cluster.exitCode(name)))

@@ -1,5 +1,5 @@
-// The leader's container dies while clients write: the others elect a new leader, nothing
-// acknowledged is lost, and the dead member catches up once it is back (F1, F8; promises 1 and 7).
+// The leader's container dies while clients write. The others elect a new leader, no acknowledged
+// write is lost, and the dead member catches up once it is back (F1, F8; guarantees 1 and 7).
 
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest'
 import { ComposeCluster, type MemberName } from '../support/compose-cluster.ts'
@@ -7,7 +7,7 @@ import type { MemberApi } from '../support/member-api.ts'
 import { waitFor } from '../support/wait.ts'
 import { WriteStream } from '../support/write-stream.ts'
 
-/** Acknowledged writes that make the stream a stream, before and after the fault. */
+/** The minimum number of acknowledged writes before the fault, and again after it. */
 const WRITES_MIN = 200
 
 let cluster: ComposeCluster
@@ -87,7 +87,7 @@ async function waitForWrites(writes: WriteStream, count: number): Promise<void> 
   )
 }
 
-/** Keys whose acknowledged value the member does not return. */
+/** Returns the keys whose acknowledged value the member does not return. */
 async function missing(
   api: MemberApi,
   acknowledged: ReadonlyMap<string, string>,

@@ -7,7 +7,7 @@ import { VERSION } from '../../../member/src/version.ts'
 import { ROOT } from '../../support/documents.ts'
 import { follow, GUIDE_TIMEOUT_MS, stepsOf } from '../support/guide.ts'
 
-test("a cluster of kubeadm's runs a Deployment on raftbase, and keeps it through kubeadm upgrade", {
+test('a kubeadm cluster runs a Deployment on raftbase, and keeps it through kubeadm upgrade', {
   timeout: GUIDE_TIMEOUT_MS,
 }, async () => {
   const page = readFileSync(join(ROOT, 'docs/kubernetes.md'), 'utf8')

@@ -1,5 +1,5 @@
-// examples/job-queue runs as a RaftCluster under a client that remembers every acknowledged job.
-// CI runs the first test. The others go on with the same cluster at night.
+// Runs examples/job-queue as a RaftCluster under a client that remembers every acknowledged job. CI
+// runs the first test. The nightly run continues with the others on the same cluster.
 
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
@@ -82,13 +82,13 @@ test('new rules wait until their rollout is proven', async () => {
   expect(await attemptsOfNewestJob()).toBe(5)
 })
 
-describe.runIf(IS_NIGHTLY)('at night', () => {
+describe.runIf(IS_NIGHTLY)('in the nightly run', () => {
   beforeAll(async () => {
     const built = await runCommand('make', ['plugin'], { cwd: ROOT, timeoutMs: STEP_MS_MAX })
     if (built.code !== 0) throw new Error(built.stderr)
   })
 
-  test('until then the old image can come back', async () => {
+  test('the old image can return until the rollout is proven', async () => {
     expect(await rollOut(IMAGES.first)).toMatchObject([{ activeVersion: 1, knownVersion: 1 }])
   })
 
@@ -122,7 +122,7 @@ describe.runIf(IS_NIGHTLY)('at night', () => {
     expect((await cluster.lives()).filter((life) => before.includes(life))).toHaveLength(2)
   })
 
-  test.each([5, 3])('it scales to %i instances', async (replicas) => {
+  test.each([5, 3])('the application scales to %i instances', async (replicas) => {
     await change({ replicas, update: { progressDeadlineSeconds: 600 } })
     await cluster.hasSize(replicas)
     for (const life of await cluster.lives()) expect(life).toContain('after 0 restarts')
@@ -168,14 +168,14 @@ describe.runIf(IS_NIGHTLY)('at night', () => {
     await restored.delete()
   })
 
-  test('it hibernates and wakes', async () => {
+  test('the application hibernates and wakes', async () => {
     await change({ replicas: 0 })
     await cluster.shows('hibernation', STEP_MS_MAX, ({ status }) => status?.phase === 'Hibernated')
     await change({ replicas: 3 })
     expect((await cluster.becomesReady()).status?.ready).toBe('3/3')
   })
 
-  test('it recovers from a lost majority', async () => {
+  test('the application recovers from a lost majority', async () => {
     // The drill keeps jobs-0, and only the leader is sure to have every acknowledged job.
     await plugin('transfer-leader', 'jobs', '--to', 'jobs-0')
     const before = await cluster.becomesReady()

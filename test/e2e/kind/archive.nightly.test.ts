@@ -72,7 +72,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     ])
   })
 
-  test('it starts without a restart of a member, and goes on when TLS and users come', async () => {
+  test('archiving starts without a member restart, and continues when TLS and auth are enabled', async () => {
     const before = await demo.lives()
     const others = { '"archive":{}': '"archive":{"encryptionKeySecretRef":{"name":"archive-key"}}' }
     expect(await drill(NAMESPACE, DRILL, { others })).toMatch(/^Window: .* revisions \d+ to \d+$/m)
@@ -99,7 +99,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     expect(printed.match(/^paid$/gm)).toHaveLength(3)
   })
 
-  test('a bucket that is away is a condition and an event, and the cluster stays ready', async () => {
+  test('an unreachable bucket causes a condition and an event, and the cluster stays ready', async () => {
     await stopS3Pod(NAMESPACE)
     const seen = await archiveIs(demo, 'ArchiveLate')
     expect(condition(seen, 'ArchiveHealthy')?.message).toContain('STORAGE_UNREACHABLE')

@@ -1,5 +1,6 @@
-// The commands of docs/backups.md, on a cluster with TLS and users that an application writes to: backups go to a real S3 server with
-// a private authority, one is refused, a schedule replaces an old one while the operator is killed, and one is deleted with its file.
+// Runs the commands of docs/backups.md on a cluster with TLS and auth under writes. Backups go to a
+// real S3 server with a private CA. One is refused, a schedule replaces an old one while the
+// operator is killed, and one is deleted with its file.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -76,7 +77,7 @@ describe.runIf(hasS3Server('backups to S3'))('backups to a bucket', { timeout: 4
     })
     storage = await startS3Pod(NAMESPACE, S3_SERVER!)
     await cluster.becomesReady(STEP_MS_MAX)
-    // The only certificate whose user exists.
+    // This is the only certificate whose user exists.
     writer = await ClusterWriter.start(NAMESPACE, 'demo', {
       isSecure: true,
       secretName: 'demo-operator-tls',
@@ -109,14 +110,14 @@ describe.runIf(hasS3Server('backups to S3'))('backups to a bucket', { timeout: 4
     expect(await storedFiles(NAMESPACE)).toEqual({ [status.object!]: status.sha256 })
     expect(status.revision).toBeGreaterThanOrEqual(20)
     expect(status.clusterId).toBe(before.clusterId)
-    // After an election nobody knows who led at the time.
+    // After an election, the test cannot know which member led at the time.
     const { leader } = (await cluster.get())!.status!
     const led = leader?.term === before.leader?.term ? leader?.name : undefined
     expect(['demo-0', 'demo-1', 'demo-2'].filter((name) => name !== led)).toContain(status.member)
     await backupsAre('BackedUp')
   })
 
-  test('a server whose authority is not trusted fails the backup, and the cluster says so', async () => {
+  test('a server whose CA is not trusted fails the backup, and the cluster reports it', async () => {
     const s3 = {
       endpoint: storage.endpoint,
       bucket: 'backups',

@@ -1,5 +1,6 @@
-// A RaftCluster of one, three and five members forms by itself: within a minute it is ready, kubectl shows its leader, and what
-// an application wrote while it formed is there. `helm test` says the same of the release.
+// A RaftCluster of one, three or five members forms by itself. Within a minute it is ready, kubectl
+// shows its leader, and the writes made while it formed are there. `helm test` checks the same for
+// the release.
 
 import { join } from 'node:path'
 import { expect, onTestFailed, test } from 'vitest'
@@ -14,8 +15,8 @@ import { namespaceOf, RUN } from '../support/run.ts'
 const NAMESPACE = namespaceOf('bootstrap')
 const EXAMPLES = join(import.meta.dirname, '..', '..', '..', 'examples')
 /**
- * From `kubectl apply` to ready. The README promises half a minute; this leaves room for two cores that run four nodes, and
- * the figure is printed.
+ * The limit from `kubectl apply` to ready. The README promises half a minute. This allows for two
+ * cores that run four nodes, and the measured time is printed.
  */
 const READY_MS_MAX = 60_000
 
@@ -52,7 +53,7 @@ test.each(SIZES)('%d members form one cluster and show their leader', async (rep
   await expectTable(cluster, leader!)
   if (replicas === 3) await expectApplication()
   await expectWithoutRestart(cluster)
-  // Not in a hook: what is left of a failure is looked at first.
+  // This is not in a hook, so that the remains of a failure can be inspected first.
   await cluster.delete()
 })
 
@@ -63,7 +64,7 @@ test('helm test makes a cluster, writes, reads and deletes it', async () => {
   expect(output).toContain('the cluster and its volume are gone')
 })
 
-/** Three members are the README's example as it stands. */
+/** A cluster of three members uses the README's example unchanged. */
 async function create(replicas: number): Promise<RaftCluster> {
   if (replicas === 3) {
     return RaftCluster.apply(NAMESPACE, join(EXAMPLES, 'raftcluster.yaml'), {
@@ -75,7 +76,7 @@ async function create(replicas: number): Promise<RaftCluster> {
   return RaftCluster.create(NAMESPACE, `of-${replicas}`, { replicas, storage })
 }
 
-/** What `kubectl get raftclusters` prints. Nothing stands under PROBLEM. */
+/** Checks the output of `kubectl get raftclusters`, whose PROBLEM column must be empty. */
 async function expectTable(cluster: RaftCluster, leader: MemberStatus): Promise<void> {
   const table = await kubectl(['get', 'raftclusters', cluster.name, '-n', cluster.namespace])
   const [heading, row] = table
@@ -88,7 +89,7 @@ async function expectTable(cluster: RaftCluster, leader: MemberStatus): Promise<
   expect(row?.slice(0, 4)).toEqual([cluster.name, all, leader.name, 'Healthy'])
 }
 
-/** The README's application writes and reads. */
+/** Checks that the README's application writes and reads. */
 async function expectApplication(): Promise<void> {
   await kubectl(['apply', '-n', NAMESPACE, '-f', join(EXAMPLES, 'application.yaml')])
   const done = '--for=jsonpath={.status.phase}=Succeeded'
@@ -100,7 +101,7 @@ async function expectApplication(): Promise<void> {
   await kubectl(['delete', 'pod', 'application', '-n', NAMESPACE])
 }
 
-/** Nothing crashed on the way. */
+/** Checks that no container has restarted. */
 async function expectWithoutRestart(cluster: RaftCluster): Promise<void> {
   const pods = await cluster.pods()
   expect(pods.length).toBe(cluster.replicas)

@@ -1,7 +1,8 @@
-// Two clusters with TLS under writes. Certificates that the operator made are lost, and it is killed while they are made anew;
-// those of the other cluster are given in a Secret, and exchanged there: a faulty one is not taken, another one is, and so is
-// one of another authority. What is new is in force within the time that a kubelet takes, and no pod and no write notices
-// (docs/testing.md, F56). At last the first cluster gets users.
+// Tests two clusters with TLS under writes. In the first, the operator's certificates are lost, and
+// the operator is killed while it reissues them. The second gets its certificates from a user's
+// Secret: an invalid one is refused, and then a renewed one and one from another CA are used. New
+// certificates take effect within a kubelet's refresh time, without a restart or a failed write
+// (docs/testing.md, F56). Finally, the first cluster enables auth.
 
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -19,7 +20,9 @@ import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('certificates')
 const LEAVES = ['peer', 'server', 'client', 'operator'] as const
-/** A kubelet looks at its Secrets about once a minute, those of a kind cluster of this run more often. */
+/**
+ * A kubelet refreshes its Secrets about once a minute, and more often in this run's kind cluster.
+ */
 const IN_FORCE_MS_MAX = 180_000
 
 const GIVEN = 'given-members'
@@ -32,7 +35,7 @@ const HOSTS = [
   `*.given-peer.${NAMESPACE}.svc`,
   `given-client.${NAMESPACE}.svc.cluster.local`,
   `given-client.${NAMESPACE}.svc`,
-  // As the writer calls it.
+  // The writer connects by this name.
   'given-client',
 ] as const
 
@@ -61,7 +64,7 @@ afterAll(async () => {
   await Promise.all([demo?.delete(), given?.delete()])
 })
 
-test.concurrent('certificates that are lost are made anew though the operator is killed, and nothing restarts', async ({
+test.concurrent('lost certificates are reissued although the operator is killed, and no pod restarts', async ({
   onTestFailed,
 }) => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
@@ -98,7 +101,7 @@ test.concurrent('certificates that are lost are made anew though the operator is
   expect(await demo.lives()).toEqual(before.lives)
 }, 400_000)
 
-test.concurrent('certificates that are given are taken once nothing is wrong with them, and exchanged, and nothing restarts', async ({
+test.concurrent('provided certificates are used once they are valid, and are rotated, and no pod restarts', async ({
   onTestFailed,
 }) => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
@@ -163,7 +166,10 @@ function create(name: string, tls: Readonly<Record<string, unknown>>): Promise<R
   })
 }
 
-/** Everybody shows and trusts what the Secrets hold; where it is said, certificates that end then. */
+/**
+ * Waits until all members present and trust what the Secrets hold. With `until`, the certificates
+ * must expire then.
+ */
 async function inForce(cluster: RaftCluster, until?: Date): Promise<RaftClusterObject> {
   return cluster.shows('certificates in force', IN_FORCE_MS_MAX, (seen) => {
     const { status, reason } = condition(seen, 'TLSReady') ?? {}
@@ -178,7 +184,7 @@ async function certificates(): Promise<readonly string[]> {
   return Promise.all(LEAVES.map((use) => fieldOf(`demo-${use}-tls`, 'tls.crt')))
 }
 
-/** Fingerprints of those whom members trust by the copy that pods mount. */
+/** Returns the fingerprints of the trusted CAs in the copy that pods mount. */
 async function trusted(): Promise<readonly string[]> {
   const text = Buffer.from(await fieldOf('given-server-tls', 'ca.crt'), 'base64').toString()
   const pems = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
@@ -194,7 +200,7 @@ async function fieldOf(secret: string, field: string): Promise<string> {
   return (await getObject<Secret>(NAMESPACE, 'secret', secret))?.data?.[field] ?? ''
 }
 
-/** Fingerprint of what a member shows to a client. */
+/** Returns the fingerprint of the certificate that a member presents to a client. */
 async function shown(): Promise<string> {
   const print = 'console.log(this.getPeerCertificate().fingerprint256),process.exit()'
   const options = '{host:"localhost",port:8080,rejectUnauthorized:false}'
@@ -203,7 +209,7 @@ async function shown(): Promise<string> {
   return (await kubectl(['exec', 'given-1', '-n', NAMESPACE, ...command])).trim()
 }
 
-/** Each ends at another hour, by which the status tells them apart. */
+/** Each certificate expires at a different hour, so that the status distinguishes them. */
 function memberLeaf(signer: CertificatePair, hours: number): CertificatePair {
   const notAfterMs = VALID.notAfterMs + hours * 3_600_000
   return leaf(signer, { commonName: 'given', hosts: HOSTS, notAfterMs })

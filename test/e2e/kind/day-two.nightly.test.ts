@@ -1,5 +1,6 @@
-// One cluster and one application go through the drills of docs/drills.md that keep the data where it is: larger volumes, a
-// night off, a deletion that is undone, a lost majority. The operator is killed on the way, and nothing acknowledged is lost.
+// One cluster and one application go through the drills of docs/drills.md that keep the data in
+// place: larger volumes, hibernation, an undone deletion and a lost majority. The operator is
+// killed on the way, and no acknowledged write is lost.
 
 import { afterAll, beforeEach, expect, test } from 'vitest'
 import { VERSION } from '../../../member/src/version.ts'
@@ -45,7 +46,7 @@ async function killOperatorsWhen(what: string, is: (seen: RaftClusterObject) => 
   await killOperators()
 }
 
-/** The same cluster of the same members, with every write. */
+/** Checks that the cluster ID and the members are unchanged, and that every write is there. */
 async function isAsBefore(what: string): Promise<void> {
   const after = await cluster.hasSize(3)
   expect(after.status!.clusterId).toBe(before.status!.clusterId)
@@ -72,7 +73,10 @@ function patch(what: string, change: object): Promise<string> {
   return kubectl(['patch', ...what.split(' '), ...how])
 }
 
-/** kind has no driver that expands volumes. This plays its part, and sees that one claim asks at a time. */
+/**
+ * Simulates a driver that expands volumes, which kind lacks, and checks that one claim grows at a
+ * time.
+ */
 async function expandClaims(size: string): Promise<void> {
   const each = '{range .items[*]}{.spec.resources.requests.storage}{" "}{end}'
   for (const ordinal of [0, 1, 2]) {
@@ -147,7 +151,7 @@ test('a lost majority waits for a request, and grows back from its survivor', LO
   const clusterIds = (await cluster.memberStatuses()).map(({ clusterId }) => clusterId)
   expect(clusterIds).toEqual(Array(3).fill(after.status!.clusterId))
   for (const name of lost) expect(identities(after)[name]).not.toBe(identities(before)[name])
-  // Once: each recovery raises the revision by 10^12.
+  // Each recovery raises the revision by 10^12, so this shows that there was exactly one.
   const raised = (await cluster.ask<{ revision: number }>('/cluster')).revision - revision
   expect(Math.round(raised / 1e12)).toBe(1)
   await writer!.settle('recovered')

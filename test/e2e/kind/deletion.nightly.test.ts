@@ -1,5 +1,5 @@
-// A deleted RaftCluster takes everything of it along but its volumes, and those too where it says so; one that is
-// protected stays.
+// Deleting a RaftCluster removes all its objects except its volumes, and those too if its spec says
+// so. A protected one stays.
 
 import { expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -12,14 +12,14 @@ import { waitFor } from '../support/wait.ts'
 const NAMESPACE = namespaceOf('deletion')
 const KINDS = 'statefulsets,pods,services,configmaps,poddisruptionbudgets,serviceaccounts'
 
-test('deleted clusters take everything of them along but their volumes, and those too where they say so', async () => {
+test('deleting a cluster removes its objects, and its volumes only if its spec says so', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
-  // Beside each other: neither takes anything of the other along.
+  // The two run concurrently, to show that neither deletes the other's objects.
   const left = await Promise.all([leftBy('Retain'), leftBy('Delete')])
   expect(left).toEqual([['data-retain-0', 'data-retain-1', 'data-retain-2'], []])
 })
 
-/** Its volumes, after a cluster with this policy was made and deleted. */
+/** Creates and deletes a cluster with this policy, and returns the volumes that remain. */
 async function leftBy(policy: string): Promise<readonly string[]> {
   const name = policy.toLowerCase()
   const cluster = await RaftCluster.create(NAMESPACE, name, {
@@ -44,7 +44,7 @@ async function leftBy(policy: string): Promise<readonly string[]> {
   return cluster.volumes()
 }
 
-test('a protected cluster cannot be deleted until it no longer is, and goes with its namespace', async () => {
+test('a protected cluster cannot be deleted until the protection is lifted, and then goes with its namespace', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   const cluster = await RaftCluster.create(NAMESPACE, 'protected', {
     replicas: 1,
@@ -63,9 +63,11 @@ test('a protected cluster cannot be deleted until it no longer is, and goes with
 
   const patch = JSON.stringify({ spec: { deletionProtection: false } })
   await kubectl(['patch', ...args, '--type=merge', '--patch', patch])
-  // Of a shared cluster namespaces are not deleted in between: their operator has its rights in them.
+  // On a shared cluster, namespaces are not deleted during the run, because they hold the
+  // operator's permissions.
   if (RUN.cluster === 'current') return cluster.delete()
-  // Its pods live. Nothing that holds the namespace is left, and nothing is made in it any more.
+  // The pods are still running. No finalizer may block the namespace, in which no new objects can
+  // be created.
   const startedMs = performance.now()
   const wait = ['--timeout=90s']
   await kubectl(['delete', 'namespace', NAMESPACE, ...wait], { timeoutMs: 100_000 })

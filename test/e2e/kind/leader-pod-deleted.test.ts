@@ -1,6 +1,6 @@
-// The leader's pod is killed under writes: another member leads, `kubectl get raftclusters --watch` shows it within two
-// seconds, the pod comes back with its data and its identity, and nothing acknowledged is lost (F1). Then the leader freezes,
-// and wakes as a follower (F6).
+// The leader's pod is killed under writes. Another member leads, `kubectl get raftclusters --watch`
+// shows it within two seconds, the pod returns with its data and identity, and no acknowledged
+// write is lost (F1). Then the leader freezes, and resumes as a follower (F6).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { expectAtMostNightly } from '../../support/nightly.ts'
@@ -14,10 +14,16 @@ import { namespaceOf } from '../support/run.ts'
 import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('leader-pod-deleted')
-/** From a death to the table that shows who leads now; a leader that is told to stop takes up to five to hand over first. */
+/**
+ * The limit from the leader's death until the table shows its successor. A graceful stop first
+ * takes up to five seconds to transfer leadership.
+ */
 const SHOWN_MS_MAX = 2_000
 const HAND_OVER_MS_MAX = 5_000
-/** Without an acknowledgement, for a client that keeps a connection to the member that dies. */
+/**
+ * The longest time without an acknowledgement, for a client that is connected to the member that
+ * dies.
+ */
 const GAP_MS_MAX = 5_000
 
 let cluster: RaftCluster | undefined
@@ -30,7 +36,7 @@ test.each([
   { how: 'killed', args: ['--grace-period=0', '--force'], shownMsMax: SHOWN_MS_MAX },
   { how: 'deleted', args: [], shownMsMax: HAND_OVER_MS_MAX + SHOWN_MS_MAX },
 ])(
-  'a leader that is $how is followed by another in time, and comes back with its data',
+  'a leader that is $how gets a successor in time, and returns with its data',
   async ({ how, args, shownMsMax }) => {
     onTestFailed(() => printDiagnostics(NAMESPACE))
     cluster ??= await RaftCluster.create(NAMESPACE, 'demo', {
@@ -50,7 +56,7 @@ test.each([
     )
     const askedMs = performance.now()
     await kubectl(['delete', 'pod', leader, '-n', NAMESPACE, '--wait=false', ...args])
-    // kubectl takes its time to start; the pod lives until the API server has been told.
+    // kubectl is slow to start, and the pod lives until the API server has the request.
     const toldMs = performance.now()
     const shown = await waitFor(
       { what: 'another leader', timeoutMs: 90_000, periodMs: 20 },
@@ -80,12 +86,13 @@ test.each([
   },
 )
 
-/** A connection to a member that does not answer is given up after three seconds, and may lead to it again. */
+/**
+ * The writer abandons a connection to a silent member after three seconds, and may then reach the
+ * same member again.
+ */
 const FROZEN_GAP_MS_MAX = 15_000
 
-test('a leader that freezes is followed by another, and follows it when it wakes', async ({
-  skip,
-}) => {
+test('a leader that freezes gets a successor, and follows it when it resumes', async ({ skip }) => {
   const reason = await cannotTakeNodes('a leader that freezes', 1)
   skip(reason !== undefined, reason)
   onTestFailed(() => printDiagnostics(NAMESPACE))
@@ -107,7 +114,7 @@ test('a leader that freezes is followed by another, and follows it when it wakes
     expect(without.status!.leader!.name).not.toBe(name)
     await writer.acknowledges(100)
   } finally {
-    // Before its kubelet gives it up.
+    // Resume the process before its kubelet restarts it.
     await leader.thaw()
   }
   const after = await cluster!.shows(`${name} to follow`, 60_000, ({ status }) => {

@@ -1,6 +1,6 @@
-// Pod and volume of a member are deleted together, as a lost node with a local disk takes them: the member comes back under
-// a new identity with everything the others have, while the operator is killed in between. Nothing acknowledged is lost
-// (docs/testing.md, F56).
+// A member's pod and volume are deleted together, as when a node with a local disk is lost. The
+// member returns under a new identity with all the data, although the operator is killed in
+// between. No acknowledged write is lost (docs/testing.md, F56).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -37,7 +37,7 @@ test('a member whose pod and volume are deleted is replaced in place', async () 
     const startedMs = performance.now()
     const was = identities((await cluster.get())!)[lost]
     for (const command of [
-      // As the admission policy asks for it.
+      // The admission policy requires this annotation.
       'kubectl annotate pvc data-demo-1 raftbase.io/allow=true --overwrite',
       'kubectl delete pvc data-demo-1 --wait=false',
       'kubectl delete pod demo-1 --grace-period=0 --force',

@@ -1,6 +1,6 @@
-// Every node is drained in turn under writes, as for maintenance, that of the leader first: its member goes and the others
-// serve; a second drain is refused while it is away; back on its node it has its data and its identity. In the middle of one
-// drain every operator is killed (docs/testing.md, F56).
+// Every node is drained in turn under writes, starting with the leader's. Its member leaves while
+// the others serve, a second drain is refused in the meantime, and the member returns with its data
+// and identity. During one drain, every operator is killed (docs/testing.md, F56).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -23,7 +23,7 @@ afterAll(async () => {
   await cluster?.delete()
 })
 
-/** In the middle of a drain, which goes on by itself. */
+/** Kills the operators once the pod is evicted, while the drain continues. */
 async function killedOnceGone(name: string): Promise<void> {
   const { uid } = (await cluster!.pods()).find(({ metadata }) => metadata.name === name)!.metadata
   await waitFor({ what: `${name} to be evicted`, timeoutMs: 60_000, periodMs: 50 }, async () => {
@@ -35,7 +35,7 @@ async function killedOnceGone(name: string): Promise<void> {
   await killOperators()
 }
 
-test('each drained node takes one member, a second one is refused, and nothing acknowledged is lost', async ({
+test('each drain evicts one member, a second concurrent drain is refused, and no acknowledged write is lost', async ({
   skip,
 }) => {
   const reason = await cannotTakeNodes('node-drained', 3)
@@ -49,7 +49,7 @@ test('each drained node takes one member, a second one is refused, and nothing a
   const nodes = await workerNodes()
   const leader = before.status!.leader!.name
   const nodeOf = new Map(before.status!.members!.map(({ name, node }) => [name, node!]))
-  // Preferred anti-affinity, and three nodes for three members.
+  // With preferred anti-affinity and three nodes, each member has its own node.
   expect(new Set(nodeOf.values()).size).toBe(3)
   const writer = await ClusterWriter.start(NAMESPACE, 'demo')
   await writer.mark()
@@ -79,7 +79,8 @@ test('each drained node takes one member, a second one is refused, and nothing a
   for (const name of others) {
     const node = nodeOf.get(name)!
     drained.push(node)
-    // Refused until everybody has been ready for a moment, as a drain is that somebody repeats.
+    // The eviction is refused until all members have been ready for a moment, so the drain retries
+    // it.
     const drains = drain(node, 60)
     const kills = name === others[0] ? killedOnceGone(name) : undefined
     const [said] = await Promise.all([drains, kills])

@@ -1,6 +1,7 @@
-// The leader's node stops under writes, as a machine that loses its power, and comes back: the others go on, and its member
-// returns with its data and its identity. Then another node is gone for good with the disk it had: its member is made anew
-// elsewhere, and nothing acknowledged is lost. The last scenario, because a node is missing afterwards.
+// The leader's node stops under writes, as in a power failure, and comes back. The others continue,
+// and its member returns with its data and identity. Then another node is lost for good with its
+// disk. Its member is replaced elsewhere, and no acknowledged write is lost. This scenario runs
+// last, because a node is missing afterwards.
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -11,7 +12,7 @@ import { condition, identities, RaftCluster } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
 
 const NAMESPACE = namespaceOf('node-lost')
-/** Until Kubernetes takes a node for gone, new connections are still led to it. */
+/** New connections are still routed to a dead node until Kubernetes notices that it is gone. */
 const GAP_MS_MAX = 20_000
 
 let cluster: RaftCluster | undefined
@@ -23,7 +24,7 @@ afterAll(async () => {
   await cluster?.delete()
 })
 
-test('a node that stops comes back, and one that is gone for good with its disk is made up for', async ({
+test('the member of a stopped node returns, and that of a node lost with its disk is replaced', async ({
   skip,
 }) => {
   const reason = await cannotTakeNodes('node-lost', 3)
@@ -43,7 +44,7 @@ test('a node that stops comes back, and one that is gone for good with its disk 
 
   stopped = nodeOf.get(leader)!
   await stopWorker(stopped)
-  // Its operator may have been there too: another one takes over.
+  // The leading operator may have run on that node too. Then the other one takes over.
   const without = await cluster.shows('two of three without it', 90_000, ({ status }) => {
     return status?.ready === '2/3' && status.leader !== undefined && status.leader.name !== leader
   })

@@ -1,7 +1,8 @@
-// The operator dies, freezes and is cut off, each time in the middle of something. Every operator is killed again and again
-// while a cluster forms; then the one that acts is frozen while the cluster grows, and the next one cut off from the API server
-// while it replaces a member whose log is damaged: the other one takes up what was begun, and when the first is back it has
-// changed nothing more and ends. At last the cluster is deleted, and every operator killed while it goes (docs/testing.md, F25, F56).
+// The operator is killed, frozen and cut off, each time during an operation. First, every operator
+// is killed repeatedly while a cluster forms. Then the leader is frozen while the cluster grows,
+// and the next is cut off from the API server while it replaces a member with a damaged log. Each
+// time the other operator continues the work, and the first changes nothing more and exits.
+// Finally, every operator is killed while the cluster is deleted (docs/testing.md, F25, F56).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -18,7 +19,7 @@ import { namespaceOf, RUN } from '../support/run.ts'
 import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('operator-killed')
-/** The Lease has to run out, and what was begun is ended. */
+/** The Lease must expire before the other operator can finish the work. */
 const TAKEN_OVER_MS_MAX = 60_000
 const OVER_MS_MAX = 120_000
 
@@ -72,7 +73,7 @@ test('a cluster forms once, however often the operator is killed meanwhile', asy
   expect(restarts).toEqual([0, 0, 0])
 })
 
-test('one that is frozen while the cluster grows changes nothing when it wakes', async ({
+test('an operator that is frozen while the cluster grows changes nothing when it resumes', async ({
   skip,
 }) => {
   const reason = await cannotTakeNodes('operators that freeze', 1)
@@ -91,19 +92,19 @@ test('one that is frozen while the cluster grows changes nothing when it wakes',
     await second.acts(TAKEN_OVER_MS_MAX)
     await second.stop()
   } finally {
-    // Before its kubelet gives it up: it wakes while the other one is at it.
+    // Resume the process before its kubelet restarts it, and while the other operator is working.
     await its.thaw()
   }
   await first.losesTheLease(TAKEN_OVER_MS_MAX)
   const after = await cluster.hasSize(5)
-  // The answer to what it had asked for may have been waiting for it.
+  // The response to an earlier request may have been waiting for the frozen operator.
   expect(first.changes.filter(({ ts }) => ts > frozenAt).length).toBeLessThan(2)
   expect((await cluster.podUids()).slice(0, 3)).toEqual(before.uids)
   expect(identities(after)).toMatchObject(identities(before.cluster))
   await keepsItsPromises(5)
 })
 
-test('one that is cut off while a member with a damaged log is replaced ends before another acts', async ({
+test('an operator that is cut off while it replaces a member with a damaged log exits before another acts', async ({
   skip,
 }) => {
   const reason = await cannotTakeNodes('operators that are cut off', 1)
@@ -147,7 +148,7 @@ test('one that is cut off while a member with a damaged log is replaced ends bef
   await keepsItsPromises(5)
 })
 
-test('a deletion ends though every operator is killed meanwhile, and takes every volume along', async () => {
+test('a deletion completes and removes every volume although every operator is killed', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   await operatorRolledOut()
   const { length: size } = await cluster.pods()
@@ -163,7 +164,10 @@ test('a deletion ends though every operator is killed meanwhile, and takes every
   expect(await cluster.pods()).toEqual([])
 })
 
-/** In the middle: the volumes go once all members have ended. */
+/**
+ * Kills the operators in the middle of the deletion. The volumes are deleted only after all members
+ * have stopped.
+ */
 async function killedOnceMembersEnd(before: readonly string[]): Promise<void> {
   await waitFor({ what: 'members to end', timeoutMs: 60_000, periodMs: 50 }, async () => {
     const ending = (await cluster.pods()).filter(({ metadata }) => metadata.deletionTimestamp)
@@ -182,7 +186,7 @@ async function exists(kind: string, name: string): Promise<Named> {
   })
 }
 
-/** The other operator, once it holds the Lease. */
+/** Returns the other operator once it holds the Lease. */
 async function takesOver({ pod }: FollowedOperator): Promise<FollowedOperator> {
   const what = { what: `another operator than ${pod}`, timeoutMs: TAKEN_OVER_MS_MAX, periodMs: 100 }
   return FollowedOperator.of(
@@ -193,7 +197,10 @@ async function takesOver({ pod }: FollowedOperator): Promise<FollowedOperator> {
   )
 }
 
-/** Nothing acknowledged is missing, nothing happened on the way that must not, and the members agree about who they are. */
+/**
+ * Checks that no acknowledged write is missing, no invariant was violated, and the members agree on
+ * the membership.
+ */
 async function keepsItsPromises(size: number): Promise<void> {
   await writer.settle('it keeps its promises')
   expect(promises.breaches).toEqual([])

@@ -1,7 +1,8 @@
-// The release changes under a cluster that lives. A newer chart with a newer operator and other values restarts no member,
-// although it makes other pods than the one before; they are made anew once somebody says so. And when it is uninstalled and
-// installed again, the members go on, the CRD and the RaftCluster stay, and the new operator takes over. Until then the
-// operator was never refused anything by its rights.
+// The Helm release changes under a running cluster. A newer chart with a newer operator and other
+// values restarts no member, although it renders a different pod template. Pods are recreated only
+// once the user approves. When the chart is uninstalled and installed again, the members keep
+// running, the CRD and the RaftCluster stay, and the new operator takes over. Until then, the
+// operator never lacked a permission.
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -20,7 +21,10 @@ import { namespaceOf, RUN } from '../support/run.ts'
 import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('operator-reinstalled')
-/** Without an acknowledgement: leadership is handed over before its pod goes. */
+/**
+ * The longest time without an acknowledgement. Leadership is transferred before the leader's pod
+ * stops.
+ */
 const GAP_MS_MAX = 5_000
 const ROLLED_MS_MAX = 180_000
 
@@ -31,7 +35,7 @@ afterAll(async () => {
   await cluster?.delete()
 })
 
-/** Whatever a restart of a member would change. */
+/** Returns everything that a member's restart would change. */
 async function lives(): Promise<unknown> {
   type StatefulSet = { readonly status?: { readonly updateRevision?: string } }
   const set = await getObject<StatefulSet>(NAMESPACE, 'statefulset', 'demo')
@@ -63,7 +67,8 @@ test('a newer chart with a newer operator and other values restarts no member', 
   const images = 'jsonpath={.items[*].spec.containers[0].image}'
   const running = (await kubectl(['get', 'pods', ...selector, '-o', images])).split(' ')
   expect(running).toEqual([RUN.nextOperatorImage, RUN.nextOperatorImage])
-  // It acts, and has looked at this cluster: a change that needs no restart is carried out.
+  // A change that needs no restart shows that the new operator leads and has reconciled this
+  // cluster.
   const spec = JSON.stringify({ spec: { services: { leader: { enabled: true } } } })
   await kubectl(['patch', 'raftcluster', 'demo', '-n', NAMESPACE, '--type=merge', '-p', spec])
   await waitFor({ what: 'a leader Service', timeoutMs: 60_000, periodMs: 200 }, async () => {
@@ -80,7 +85,7 @@ test('a newer chart with a newer operator and other values restarts no member', 
   expect((await cluster.get())!.status!.leader).toMatchObject({ term: status!.leader!.term })
 })
 
-test('pods are made anew by the newer operator once somebody says so, and then take settings while they run', async () => {
+test('the newer operator recreates the pods once the user approves, and they then take settings without a restart', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   const before = { cluster: (await cluster!.get())!, pods: await cluster!.podUids() }
   await writer.mark()
@@ -102,7 +107,7 @@ test('pods are made anew by the newer operator once somebody says so, and then t
   const { longestGapMs } = await writer.settle('restamped')
   expect(longestGapMs).toBeLessThan(GAP_MS_MAX)
 
-  // What members keep reaches them in a file, which their kubelets bring.
+  // The retention reaches the members in a file that their kubelets deliver.
   const settled = await lives()
   await keepsFor('2h')
   await cluster!.shows('every member with the new configuration', 180_000, ({ status }) => {
@@ -113,7 +118,7 @@ test('pods are made anew by the newer operator once somebody says so, and then t
   expect(await lives()).toEqual(settled)
 })
 
-test('members go on while no operator is installed, and a new one takes over without a restart', async () => {
+test('members keep serving while no operator is installed, and a new one takes over without a restart', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   const before = await cluster!.becomesReady()
   const pods = await cluster!.podUids()

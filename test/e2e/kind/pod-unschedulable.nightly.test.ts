@@ -1,5 +1,5 @@
-// One member of three finds no node: the other two form the cluster and serve, the status says who is missing, and once
-// there is a node the third one joins what the others wrote.
+// One member of three cannot be scheduled. The other two form the cluster and serve, and the status
+// names the missing one. Once there is a node, the third joins and catches up.
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'

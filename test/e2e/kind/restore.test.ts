@@ -52,7 +52,7 @@ afterAll(async () => {
   })
 })
 
-/** Every key with its value and revisions; at revision 0, as they are now. */
+/** Returns every key with its value and revisions. Revision 0 means the current state. */
 async function keysOf(one: RaftCluster, revision = 0): Promise<readonly object[]> {
   const keys: object[] = []
   const query = `/v1/kv?limit=1000${revision === 0 ? '' : `&revision=${revision}`}`
@@ -118,7 +118,7 @@ test('an upgrade takes its backup before it changes a pod', LONG, async () => {
   const each = '{.metadata.creationTimestamp} {.spec.containers[0].image}'
   const pods = ['get', 'pods', 'demo-0', 'demo-1', 'demo-2', '--namespace', NAMESPACE]
   const text = await kubectl([...pods, `--output=jsonpath={range .items[*]}${each}{"\\n"}{end}`])
-  // Pods tell whole seconds.
+  // Pod timestamps have whole seconds.
   const completedS = Math.floor(Date.parse(taken[0]!.status.completionTime) / 1000)
   for (const line of text.trim().split('\n')) {
     const [createdAt = '', image] = line.split(' ')

@@ -1,6 +1,7 @@
-// kubectl scale takes a cluster from one member to three, to five and back, under writes; half-way it is set back, the
-// operator is killed in the middle of it, new members find no node or run and never catch up, and somebody scales the
-// StatefulSet behind its back. Nothing acknowledged is lost (docs/testing.md, F56).
+// kubectl scale takes a cluster from one member to three, to five and back, under writes. Scaling
+// is also reverted halfway, the operator is killed during it, new members find no node or never
+// catch up, and a user tries to scale the StatefulSet directly. No acknowledged write is lost
+// (docs/testing.md, F56).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { ClusterWriter } from '../support/cluster-writer.ts'
@@ -15,7 +16,10 @@ import { namespaceOf } from '../support/run.ts'
 
 const NAMESPACE = namespaceOf('scaling')
 const CHANGE_MS_MAX = 180_000
-/** Without an acknowledgement: leadership is handed over when its member goes. */
+/**
+ * The longest time without an acknowledgement. Leadership is transferred when the leader is
+ * removed.
+ */
 const GAP_MS_MAX = 5_000
 const PEER_PORT = 2380
 
@@ -33,7 +37,7 @@ async function scale(replicas: number): Promise<void> {
   await asDocumented(NAMESPACE, `kubectl scale raftcluster demo --replicas=${replicas}`)
 }
 
-test('it grows from one to three to five, and shrinks back to one, step by step', async () => {
+test('a cluster grows from one to three to five, and shrinks back to one, step by step', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   cluster = await RaftCluster.create(NAMESPACE, 'demo', {
     replicas: 1,
@@ -65,7 +69,7 @@ test('it grows from one to three to five, and shrinks back to one, step by step'
   expect(longestGapMs).toBeLessThan(GAP_MS_MAX)
 })
 
-test('growing is set back half-way, and the operator is killed in the middle of it', async () => {
+test('a scale-up is reverted halfway, and the operator is killed in the middle of it', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   await scale(3)
   await cluster!.shows(
@@ -89,7 +93,7 @@ test('growing is set back half-way, and the operator is killed in the middle of 
   await writer.verify()
 })
 
-test('members that find no node are waited for without a harm, and taken back', async ({
+test('the operator waits safely for members that find no node, and removes them on request', async ({
   skip,
 }) => {
   const reason = await cannotTakeNodes('scaling without nodes', 1)
@@ -117,7 +121,7 @@ function isStuck({ status }: RaftClusterObject): boolean {
   return status?.operation?.step === 'CatchUp' && status.members?.length === 5
 }
 
-test('members that run and never catch up get no vote, harm nobody, and are taken back', async ({
+test('members that never catch up get no vote, do no harm, and can be removed', async ({
   skip,
 }) => {
   const reason = await cannotTakeNodes('members that never catch up', 1)
@@ -126,7 +130,8 @@ test('members that run and never catch up get no vote, harm nobody, and are take
   await writer.mark()
   const pods = (await cluster!.pods()).map(({ metadata }) => metadata.name)
   const voters = await Promise.all(pods.map((name) => PodProcess.of(NAMESPACE, name)))
-  // What they send each other goes on; new members reach them, and hear nothing.
+  // The voters' existing connections continue. New members can reach the voters, but hear nothing
+  // back.
   await Promise.all(voters.map((one) => one.stopDialling(PEER_PORT)))
   try {
     await scale(5)
@@ -148,7 +153,7 @@ test('members that run and never catch up get no vote, harm nobody, and are take
   await writer.verify()
 })
 
-test('scaling the StatefulSet instead is refused, and touches nobody', async () => {
+test('scaling the StatefulSet directly is refused and affects no member', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   const command = 'kubectl scale statefulset demo --replicas=5'
   const { code, stderr } = await tryDocumented(NAMESPACE, command)

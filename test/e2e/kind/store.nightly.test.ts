@@ -1,5 +1,6 @@
-// A RaftCluster as the only store of another Kubernetes (docs/kubernetes.md). That API server runs beside the test, reaches
-// each pod through a forwarded port, and shows the certificate that the operator has made for applications.
+// A RaftCluster is the only store of another Kubernetes (docs/kubernetes.md). That API server runs
+// beside the test, reaches each pod through a forwarded port, and presents the certificate that the
+// operator issued for applications.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -53,7 +54,7 @@ test.runIf(CAN_RUN)(
   480_000,
 )
 
-/** A conflict means that an attempt without an answer has made it. */
+/** A conflict means that an earlier attempt succeeded without a response. */
 async function make(api: ApiServer, name: string): Promise<void> {
   await waitFor({ what: `the ConfigMap ${name}`, ...PATIENTLY }, async () => {
     const body = { metadata: { name } }
@@ -62,7 +63,7 @@ async function make(api: ApiServer, name: string): Promise<void> {
   })
 }
 
-/** The client URL of a pod, as this machine reaches it. */
+/** Forwards a pod's client port, and returns its local URL. */
 function forward(pod: string): Promise<string> {
   const command = new WatchedCommand(['port-forward', pod, ':2379', '--namespace', NAMESPACE])
   onTestFinished(() => command.stop())

@@ -1,6 +1,8 @@
-// A version is rolled out one pod at a time, the leader last, under writes and with the operator killed in between. One whose
-// image does not exist stops at its first pod, and is taken back by hand; beside it, one whose program ends at once is taken
-// back by the operator, which is killed meanwhile. Nothing acknowledged is lost, and writes never stop for long (docs/testing.md, F56).
+// A version is rolled out one pod at a time, the leader last, under writes and with the operator
+// killed in between. A version whose image does not exist stops at its first pod and is rolled back
+// by hand. Concurrently, one whose program exits at once is rolled back by the operator, which is
+// killed meanwhile. No acknowledged write is lost, and writes never stop for long (docs/testing.md,
+// F56).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
 import { VERSION } from '../../../member/src/version.ts'
@@ -17,7 +19,10 @@ import { waitFor } from '../support/wait.ts'
 
 const NAMESPACE = namespaceOf('upgrade')
 const ROLLED_MS_MAX = 180_000
-/** Without an acknowledgement: leadership is handed over before its pod goes. */
+/**
+ * The longest time without an acknowledgement. Leadership is transferred before the leader's pod
+ * stops.
+ */
 const GAP_MS_MAX = 5_000
 const MISSING_VERSION = VERSION.replace(/\d+$/, '999')
 
@@ -42,7 +47,7 @@ async function imagesOf({ selector }: RaftCluster): Promise<readonly string[]> {
 }
 
 async function runs(one: RaftCluster, version: string): Promise<void> {
-  // The status may speak of the spec before for a moment: the pods themselves say which version they are of.
+  // The status may briefly describe the previous spec, so check the pods' images too.
   const wanted = `raftbase/member:${version}`
   await waitFor(
     { what: `every pod to run ${version}`, timeoutMs: ROLLED_MS_MAX, periodMs: 200 },
@@ -84,17 +89,17 @@ test('a version is rolled out and back, one pod after the other', async () => {
   expectAtMostNightly('longest gap between writes', longestGapMs, GAP_MS_MAX)
 })
 
-test('a version that does not start stops at its first pod, and is taken back by hand or by itself', async ({
+test('a version that does not start stops at its first pod, and is rolled back manually or automatically', async ({
   skip,
 }) => {
   skip(!IS_NIGHTLY, 'nightly-kind runs this step')
   onTestFailed(() => printDiagnostics(NAMESPACE))
-  // Beside each other: both wait for the same deadline.
+  // The two run concurrently, because both wait for the same deadline.
   const gapsMs = await Promise.all([takenBackByHand(cluster!), takenBackByItself()])
   expectAtMostNightly('longest gap between writes', Math.max(...gapsMs), GAP_MS_MAX)
 }, 480_000)
 
-/** Longest time without an acknowledgement, as {@link takenBackByItself}. */
+/** Returns the longest time without an acknowledgement, as {@link takenBackByItself} does. */
 async function takenBackByHand(one: RaftCluster): Promise<number> {
   await writer.mark()
   await upgrade(one, MISSING_VERSION)

@@ -1,5 +1,6 @@
-// An application pod that writes to a cluster for as long as a scenario lasts, and what it can tell: writer-pod.mjs runs
-// in it, the API server carries the questions there. Whatever was acknowledged must never be missing again.
+// Controls an application pod that writes to a cluster throughout a scenario. The pod runs
+// writer-pod.mjs, which the test queries through the API server. An acknowledged write must never
+// go missing.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,11 +12,17 @@ export interface WriterReport {
   readonly acknowledged: number
   readonly failures: number
   readonly lastFailure: string
-  /** Answers that no member gave. After the first, the writer sends nothing more. */
+  /**
+   * The number of responses that did not come from a member. After the first, the writer stops
+   * sending.
+   */
   readonly strangers: number
   readonly lastStranger: string
   readonly staleReads: readonly string[]
-  /** Longest time between two acknowledgements since the last {@link ClusterWriter.mark}, milliseconds. */
+  /**
+   * The longest time between two acknowledgements since the last {@link ClusterWriter.mark}, in
+   * milliseconds.
+   */
   readonly longestGapMs: number
 }
 
@@ -34,7 +41,10 @@ export class ClusterWriter {
     this.#name = `${cluster}-writer`
   }
 
-  /** Starts the pod; resolves once it has been acknowledged its first writes. With TLS it shows what the Secret holds. */
+  /**
+   * Starts the pod, and resolves once its first writes are acknowledged. With TLS, it presents the
+   * Secret's certificate.
+   */
   static async start(
     namespace: string,
     cluster: string,
@@ -61,7 +71,7 @@ export class ClusterWriter {
     return writer
   }
 
-  /** Resolves once so many more writes have been acknowledged. */
+  /** Resolves once `count` more writes have been acknowledged. */
   async acknowledges(count: number, timeoutMs = 180_000): Promise<WriterReport> {
     let goal: number | undefined
     return waitFor(
@@ -83,7 +93,10 @@ export class ClusterWriter {
     return this.#ask<WriterReport>('report')
   }
 
-  /** Reads everything acknowledged so far; throws when anything is missing or a read was stale. Returns how much it was. */
+  /**
+   * Reads every acknowledged write, and returns their number. Throws if one is missing or a read
+   * was stale.
+   */
   async verify(scope = ''): Promise<number> {
     const { verified, missingCount, missing } = await this.#ask<Verification>(
       `verify${scope}`,
@@ -100,7 +113,10 @@ export class ClusterWriter {
     return verified
   }
 
-  /** Lets it write on for a moment, then reads everything back and prints both; as {@link verify}, it throws. */
+  /**
+   * Waits for more writes, reads everything back, and prints the count and the longest gap. Throws
+   * like {@link verify}.
+   */
   async settle(
     what: string,
   ): Promise<{ readonly verified: number; readonly longestGapMs: number }> {
@@ -146,7 +162,7 @@ function pod(name: string, target: string, secretName?: string): object {
         fsGroup: 65532,
         seccompProfile: { type: 'RuntimeDefault' },
       },
-      // Not on a node that a scenario takes away.
+      // Prefer the control plane, because scenarios take worker nodes away.
       tolerations: [{ key: 'node-role.kubernetes.io/control-plane', operator: 'Exists' }],
       affinity: {
         nodeAffinity: {
@@ -165,7 +181,7 @@ function pod(name: string, target: string, secretName?: string): object {
       containers: [
         {
           name: 'writer',
-          // For its Node.js: nothing of the member runs in it.
+          // The pod uses only the Node.js of this image, and none of the member's code.
           image: RUN.memberImage,
           command: ['/nodejs/bin/node', '/writer/writer.mjs'],
           env: [{ name: 'TARGET', value: target }],

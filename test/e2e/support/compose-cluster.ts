@@ -1,6 +1,5 @@
-// The repository's docker-compose.yml under a project name and host ports of its own, so that
-// scenarios never meet a cluster that somebody has running. Always removed with its volumes,
-// whatever happened.
+// Runs the repository's docker-compose.yml under its own project name and host ports, so that
+// scenarios never collide with a developer's cluster. It is always removed with its volumes.
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -59,7 +58,9 @@ export class ComposeCluster {
     return [...this.#apis.values()]
   }
 
-  /** SIGKILL to the member's container: no hand-over, no last flush. */
+  /**
+   * Sends SIGKILL to the member's container, so there is no leadership transfer and no final fsync.
+   */
   async kill(name: MemberName): Promise<void> {
     await this.#compose(['kill', '--signal', 'KILL', name], 30_000)
   }
@@ -69,13 +70,13 @@ export class ComposeCluster {
     await this.#compose(['start', name], 60_000)
   }
 
-  /** Exit code of a member that has ended. */
+  /** Returns the exit code of a member that has exited. */
   async exitCode(name: MemberName): Promise<number> {
     const output = await this.#compose(['ps', '--all', '--format', '{{.ExitCode}}', name], 30_000)
     return Number(output.trim())
   }
 
-  /** SIGTERM to all members; resolves when they have ended. */
+  /** Sends SIGTERM to all members, and resolves when they have exited. */
   async stop(): Promise<void> {
     await this.#compose(['stop'], 90_000)
   }
@@ -84,7 +85,7 @@ export class ComposeCluster {
     await this.#compose(['down', '--volumes', '--remove-orphans', '--timeout', '5'], 120_000)
   }
 
-  /** Everything the members have logged, to the terminal: called when a scenario failed. */
+  /** Prints all members' logs. Call it when a scenario has failed. */
   async printLogs(): Promise<void> {
     for (const name of MEMBER_NAMES) {
       const text = await this.logs(name).catch((error: unknown) => `no logs: ${String(error)}`)
@@ -92,7 +93,7 @@ export class ComposeCluster {
     }
   }
 
-  /** What the member has written so far, without Compose's prefixes. */
+  /** Returns the member's recent log, without Compose's prefixes. */
   async logs(name: MemberName): Promise<string> {
     return this.#compose(['logs', '--no-color', '--no-log-prefix', '--tail', '400', name], 30_000)
   }

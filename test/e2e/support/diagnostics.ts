@@ -1,11 +1,11 @@
-// What a person would look at when a scenario has failed, printed before anything of it is removed.
+// Prints diagnostics for a failed scenario before any of its objects are removed.
 
 import { tryKubectl } from './kubectl.ts'
 import { RUN } from './run.ts'
 
 const OPERATOR_LABEL = 'app.kubernetes.io/name=raftbase-operator'
 
-/** Objects, events and logs of a scenario's namespace, then the operator's. */
+/** Prints the objects, events and logs of a scenario's namespace, and then the operator's. */
 export async function printDiagnostics(namespace: string): Promise<void> {
   await print(['get', 'nodes', '--output', 'wide'])
   await print([

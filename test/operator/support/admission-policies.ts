@@ -1,5 +1,6 @@
-// Admission policies as companies have them, on a real API server: they change or refuse what is written in the namespaces with
-// the label `policy` of their name. A webhook on loopback makes the changes, because every version of Kubernetes has those.
+// Typical company admission policies on a real API server. They change or refuse writes in the
+// namespaces whose label `policy` has their name. A webhook on loopback makes the changes, because
+// every Kubernetes version supports webhooks.
 
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:https'
@@ -13,11 +14,11 @@ import { eventually } from '../../support/eventually.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
-/** A field that is written otherwise. */
+/** A field that a policy overwrites. */
 export interface Mutation {
   readonly group: string
   readonly resource: string
-  /** As in a JSON patch. */
+  /** The field's path, as in a JSON patch. */
   readonly path: string
   readonly value: unknown
 }
@@ -31,7 +32,7 @@ const API_VERSION = 'admissionregistration.k8s.io/v1'
 
 const IMAGE = 'tried/member:9.9.9'
 const LABELS = { app: 'x' }
-/** Written without being stored, to see what becomes of it. */
+/** A probe that is written in a dry run to see what the policies do to it. */
 const STATEFUL_SET = {
   apiVersion: 'apps/v1',
   kind: 'StatefulSet',
@@ -75,7 +76,10 @@ export class AdmissionPolicies {
     this.#client = options.client
   }
 
-  /** Each of them for the namespaces of `name`; the last one changes StatefulSets. */
+  /**
+   * Installs the mutations for the namespaces of the policy `name`. The last one must change
+   * StatefulSets.
+   */
   async change(name: string, mutations: readonly Mutation[]): Promise<void> {
     const ca = authority()
     const { certificate, key } = leaf(ca, { usages: ['server'] })
@@ -109,7 +113,7 @@ export class AdmissionPolicies {
     })
   }
 
-  /** StatefulSets for which `expression` is false. */
+  /** Refuses the StatefulSets for which `expression` is false. */
   async refuse(
     name: string,
     validation: { readonly expression: string; readonly message: string },
@@ -141,7 +145,7 @@ export class AdmissionPolicies {
     await this.#server.must('POST', path, { body: { apiVersion: API_VERSION, ...object } })
   }
 
-  /** They come into force a moment after they were made. */
+  /** Waits for the policy, which takes effect a moment after its creation. */
   async #inForce(name: string, isSeen: (answer: ApiAnswer) => boolean): Promise<void> {
     const namespace = `tried-${name}`
     const metadata = { name: namespace, labels: { policy: name } }

@@ -1,4 +1,4 @@
-// What crds/raftclusters.yaml says of `spec.auth`, as rows of the tables in crd.process.test.ts. Data only.
+// The rows about `spec.auth` for the tables in crd.process.test.ts. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -1,5 +1,5 @@
-// The operator as one file, which starts in a fraction of the time that its sources and their packages take. The first
-// test that finds no bundle of the present sources makes it.
+// Bundles the operator into one file, which starts much faster than its sources and their packages.
+// The first test that finds no bundle of the current sources builds it.
 
 import { existsSync, renameSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'

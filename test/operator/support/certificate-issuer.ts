@@ -1,5 +1,5 @@
-// Somebody who gives a cluster the certificates that its spec names, and plays cert-manager: for clusters on a real API server
-// whose certificates come from elsewhere.
+// Simulates a user who provides the certificates that a spec names, and cert-manager. It serves
+// clusters on a real API server whose certificates the operator does not issue.
 
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import type { ResourceType } from '../../../operator/src/api/kube-object.ts'
@@ -51,7 +51,7 @@ export class CertificateIssuer {
     await this.#ready(isOfAll ? CLUSTER_ISSUERS : ISSUERS, issuer.name)
   }
 
-  /** As cert-manager does it with the Certificates there are. */
+  /** Issues the existing Certificates as cert-manager would. */
   async issue(): Promise<void> {
     if (!this.#isAsked) return
     const { items } = await this.#client.list(CERTIFICATES, { namespace: this.#namespace })

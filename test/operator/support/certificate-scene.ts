@@ -1,5 +1,6 @@
-// A healthy cluster with certificates for tests: the real plan, the real keys and signatures, on Secrets that behave like an API
-// server's, with members that take what their kubelets bring them. Time is the test's.
+// A healthy cluster with certificates, on a clock that the test controls. It uses the real planner,
+// keys and signatures, Secrets that behave like an API server's, and members that load the files
+// that their kubelets deliver.
 
 import { X509Certificate } from 'node:crypto'
 import { stringify } from 'yaml'
@@ -22,7 +23,7 @@ function unused(): never {
   throw new Error('not asked of a test')
 }
 
-/** As a merge patch does it. */
+/** Applies a merge patch to a map of strings. */
 function merged(before: unknown, patch: unknown): Record<string, string> {
   const all = { ...(before as Record<string, string>), ...(patch as Record<string, string | null>) }
   return Object.fromEntries(
@@ -30,14 +31,14 @@ function merged(before: unknown, patch: unknown): Record<string, string> {
   )
 }
 
-/** As much of an API server as Secrets need: versions, preconditions, merge patches. */
+/** A minimal API server for Secrets, with versions, preconditions and merge patches. */
 export class Secrets {
   readonly objects = new Map<string, KubeObject>()
-  /** Of cert-manager, by resource and name. */
+  /** The objects of cert-manager, by resource and name. */
   readonly others = new Map<string, KubeObject>()
   isCertManagerThere = false
   isForbidden = false
-  /** Requests, for those who count. */
+  /** The reads so far, for tests that count them. */
   readonly requests: string[] = []
   #version = 1
 
@@ -118,7 +119,7 @@ export function fingerprint(certificate: X509Certificate): string {
   return certificate.fingerprint256.replaceAll(':', '').toLowerCase()
 }
 
-/** Everything that a pass would write if nothing were there. */
+/** Returns everything that a reconcile would apply if no object existed. */
 export function appliedBy(observed: Observed): string {
   return plan({ ...observed, children: new Map() })
     .actions.flatMap((action) => (action.type === 'apply' ? [stringify(action.object)] : []))
@@ -130,7 +131,7 @@ export function meets(certificate: X509Certificate, authorities: string): boolea
   return blocks.some((pem) => certificate.verify(new X509Certificate(pem).publicKey))
 }
 
-/** A healthy cluster `prod/demo` whose members take new files when the test says so. */
+/** A healthy cluster `prod/demo` whose members load new files when the test says so. */
 export class Scene {
   readonly secrets = new Secrets()
   nowMs = Date.parse('2026-03-01T09:00:00Z')
@@ -138,13 +139,13 @@ export class Scene {
   readonly events: string[] = []
   readonly #certificates: Certificates
   spec: Readonly<Record<string, unknown>>
-  /** What each member has in force. */
+  /** The certificates that the members have loaded. */
   #inForce: MemberReport['tls'] = {}
-  /** Members that do not take what is new. */
+  /** The members that do not load new files. */
   readonly stuck = new Set<number>()
-  /** Other objects than those that the spec makes. */
+  /** If set, these objects replace the ones rendered from the spec. */
   children: Observed['children'] | undefined
-  /** What members really say, where there are some. */
+  /** Overrides the TLS status that individual members report. */
   readonly said = new Map<number, NonNullable<MemberReport['tls']>>()
   readonly #stuckWith = new Map<number, MemberReport['tls']>()
 
@@ -161,7 +162,7 @@ export class Scene {
     this.#certificates = new Certificates({ api: this.secrets.api, clock })
   }
 
-  /** Kubelets bring the files, members take them. */
+  /** Lets the kubelets deliver the files and the members load them. */
   deliver(): void {
     for (const ordinal of this.stuck) {
       if (!this.#stuckWith.has(ordinal)) this.#stuckWith.set(ordinal, this.#inForce)
@@ -187,13 +188,13 @@ export class Scene {
     return { ...base, children, now, statusCache, ...(tls === undefined ? {} : { tls: tls.facts }) }
   }
 
-  /** As another operator that has seen `observed`. */
+  /** Executes the action as another operator would that has seen `observed`. */
   async write(action: Action, { cluster }: Observed): Promise<void> {
     if (action.type !== 'writeCertificate') throw new Error('not of a certificate')
     await this.#certificates.write(action, cluster, SIGNAL)
   }
 
-  /** One pass; what it does about certificates. */
+  /** Reconciles once, and returns the actions on certificates. */
   async pass(): Promise<string[]> {
     const observed = await this.observe()
     const done: string[] = []
@@ -217,7 +218,7 @@ export class Scene {
     return done
   }
 
-  /** Passes until nothing is left to do; what they did. */
+  /** Reconciles until nothing is left to do, and returns all actions. */
   async settle(): Promise<string[]> {
     const done: string[] = []
     for (let i = 0; i < 20; i++) {

@@ -1,4 +1,5 @@
-// What crds/raftclusters.yaml says of backups, restores, adoptions and recoveries, as rows of the tables in crd.process.test.ts. Data only.
+// The rows about backups, restores, adoptions and recoveries for the tables in crd.process.test.ts.
+// Data only.
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -61,7 +62,7 @@ export const DAY_TWO_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   ],
 ]
 
-/** Of a cluster that has formed, on volumes of 8Gi. */
+/** Changes to a cluster that has formed on volumes of 8Gi. */
 export const DAY_TWO_CHANGES: readonly (readonly [string, Json, Json, RegExp | undefined])[] = [
   ['a hibernation', {}, { replicas: 0 }, undefined],
   [
@@ -84,7 +85,10 @@ export const DAY_TWO_CHANGES: readonly (readonly [string, Json, Json, RegExp | u
   ],
 ]
 
-/** Of a cluster that has not formed: whether its first start is decided, and the status of the answer. */
+/**
+ * Changes to a cluster that has not formed. Each row ends with whether its bootstrap is recorded,
+ * and the expected HTTP status.
+ */
 export const FIRST_START_CHANGES: readonly (readonly [string, Json, Json, boolean, number])[] = [
   ['a corrected cluster domain', { clusterDomain: 'x.org' }, { clusterDomain: 'y.org' }, true, 200],
   [

@@ -1,4 +1,5 @@
-// A plan as text that a person can review: what is done, what is told, and the whole status, one line each.
+// Renders a plan as text that a person can review: its actions, events and whole status, one line
+// each.
 
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
 import { describeAction, type Plan } from '../../../operator/src/reconcile/actions.ts'

@@ -1,4 +1,5 @@
-// An object of a real API server, for a test that waits for it. A watch costs the server less than ten reads a second.
+// Follows an object on a real API server for a test that waits for it. A watch costs the server
+// less than ten reads a second.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
@@ -8,7 +9,7 @@ const RETRY_MS = 100
 
 interface Followed {
   readonly server: ApiServer
-  /** Its path. */
+  /** The URL path of the collection. */
   readonly collection: string
   readonly name: string
 }

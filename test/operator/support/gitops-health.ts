@@ -1,6 +1,6 @@
 // Evaluates the health checks of examples/ without Argo CD and Flux. A Lua interpreter runs the
 // script. The API server has the CEL library that Flux uses, so an admission policy runs the
-// expressions, and its refusal of a marked request carries the verdict.
+// expressions, and its refusal of a marked request carries the result.
 
 import { readFileSync } from 'node:fs'
 import { LuaFactory } from 'wasmoon'

@@ -1,5 +1,6 @@
-// Certificates as users give them in Secrets, good for all members of `prod/demo` unless a test says otherwise. They are valid
-// at the time of the tests' clocks and of OpenSSL's, which knows no other than the machine's.
+// Certificates as users provide them in Secrets, valid for all members of `prod/demo` unless a test
+// changes that. Their validity covers both the tests' clocks and the system clock, which is the
+// only one that OpenSSL uses.
 
 import {
   type CertificatePair,
@@ -34,7 +35,7 @@ export function memberLeaf(
   return issueCertificate(request, signer)
 }
 
-/** Fields of a Secret. */
+/** Returns the `data` of a TLS Secret. */
 export function givenData(
   { certificate, key }: CertificatePair,
   trusted: readonly CertificatePair[],

@@ -1,4 +1,5 @@
-// The definitions of RaftClusters, of cert-manager and of the Prometheus operator on a real API server, once it serves them.
+// Installs the CRDs of RaftClusters, cert-manager and the Prometheus operator on a real API server,
+// and waits until it serves them.
 
 import type { ResourceType } from '../../../operator/src/api/kube-object.ts'
 import {
@@ -12,7 +13,7 @@ export const DEFINITION = pathOf('crds/raftclusters.yaml')
 export const CERT_MANAGER = pathOf('test/operator/testdata/cert-manager.yaml')
 export const PROMETHEUS = pathOf('test/operator/testdata/prometheus-operator.yaml')
 
-/** Kinds of others that the operator writes. */
+/** The third-party kinds that the operator writes. */
 export const WRITTEN_KINDS: readonly ResourceType[] = [CERTIFICATES, POD_MONITORS, PROMETHEUS_RULES]
 
 function pathOf(file: string): string {

@@ -1,6 +1,7 @@
-// A RaftCluster that lives behind an API server of the tests, for real operator processes: the simulated Kubernetes and
-// members of the crash suite, moved on by the clock, and asked over real HTTP. Members answer on loopback addresses of their
-// own, on the port that the operator asks: `hasMemberPort` says why that cannot be had here.
+// A simulated RaftCluster behind the fake API server, for real operator processes. The crash
+// suite's Kubernetes and members advance on a real timer and respond over real HTTP. Each member
+// listens on its own loopback address, at the port that the operator uses. `hasMemberPort` reports
+// if that is not possible.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { withDefaults } from '../../../operator/src/api/defaults.ts'
@@ -21,14 +22,14 @@ const STEP_MS = 50
 const ORDINALS = [0, 1, 2, 3, 4] as const
 const PODS = 'v1/pods'
 
-/** A change of the membership that a member was asked for. */
+/** A membership change that a member received. */
 export interface AskedChange {
   readonly request: ChangeRequest
   readonly epoch: number
   readonly answer: ChangeResponse
 }
 
-/** Of all calls; each has the fields it needs. */
+/** The fields of all request bodies. Each request has only those that it needs. */
 interface AskedBody {
   readonly name: string
   readonly incarnation: number
@@ -39,7 +40,7 @@ interface AskedBody {
   readonly level: number
 }
 
-/** Whether members can be played here: each needs the same port on a loopback address of its own. */
+/** True if members can be simulated here. Each needs the same port on its own loopback address. */
 export async function hasMemberPort(what: string): Promise<boolean> {
   const server = createServer()
   const address = `${aNetwork()}.1`
@@ -59,7 +60,7 @@ export class LivingCluster {
   readonly kubernetes: SimKubernetes
   readonly members: SimMembers
   readonly changes: AskedChange[] = []
-  /** Promises that were broken, in words. */
+  /** Descriptions of the invariant violations so far. */
   readonly breaches: string[] = []
   readonly #network = aNetwork()
   readonly #servers: Server[] = []
@@ -105,21 +106,24 @@ export class LivingCluster {
     return (this.store.find(CLUSTER)?.['status'] ?? {}) as unknown as RaftClusterStatus
   }
 
-  /** Nothing is under way, and there are as many members as asked for. */
+  /** True if no operation is running and the cluster is healthy at this size. */
   isSettledAt(replicas: number): boolean {
     const { phase, operation, votingMembers, members } = this.status
     const isWhole = votingMembers === replicas && members?.length === replicas
     return isWhole && phase === 'Healthy' && operation === undefined
   }
 
-  /** The next call of this kind does not reach its member before `release` is called: the network is slow. */
+  /**
+   * Holds the next request of this type back from its member until `release` is called, like a slow
+   * network.
+   */
   holdNext(type: ChangeRequest['type']): { readonly release: () => void } {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#hold = { type, release: promise }
     return { release: resolve }
   }
 
-  /** Calls that are on their way for as long as they are held. */
+  /** The number of requests that are being held. */
   get heldCount(): number {
     return this.#heldCount
   }
@@ -149,7 +153,7 @@ export class LivingCluster {
     return this.kubernetes.pods().map(({ metadata }) => metadata.uid)
   }
 
-  /** A pod that serves is taken away only while a majority of the voters is left. */
+  /** Checks that a serving pod is deleted only if a majority of the voters remains. */
   #checkDisruption({ metadata }: StoredObject): void {
     const { members } = this
     if (!members.isVoting(metadata.name)) return
@@ -222,7 +226,10 @@ export class LivingCluster {
   }
 }
 
-/** Three numbers of an address, somewhere that nobody else listens. */
+/**
+ * Returns the first three octets of a random loopback network, on which no other process is likely
+ * to listen.
+ */
 export function aNetwork(): string {
   const [first, second] = [Math.random(), Math.random()].map((share) => 2 + Math.floor(share * 250))
   return `127.${first}.${second}`

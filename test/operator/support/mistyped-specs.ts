@@ -1,5 +1,5 @@
-// What people type into a spec that is almost right, and the one sentence that each is answered with, whether the cluster is new or
-// has formed; for crd.process.test.ts. Data only.
+// Common typos in a spec, for crd.process.test.ts. Each is refused with one sentence, whether the
+// cluster is new or has formed. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -1,5 +1,5 @@
-// Objects of one namespace of a real API server, read and written by plain requests. A start of kubectl costs a hundred times as
-// much, which counts where a test asks until something has happened.
+// Reads and writes the objects of one namespace on a real API server with plain requests. Starting
+// kubectl costs a hundred times as much, which matters when a test polls.
 
 import type { ApiServer } from '../../support/api-server.ts'
 
@@ -34,7 +34,7 @@ export class NamespaceObjects {
     this.#namespace = namespace
   }
 
-  /** What `fields` lead to, one inside the other; undefined when the object or one of them is missing. */
+  /** Returns the value at the path `fields`, or undefined if the object or a field is missing. */
   async read<Value>(kind: Kind, name: string, ...fields: string[]): Promise<Value | undefined> {
     const { status, body } = await this.#server.request('GET', this.#pathOf(kind, name))
     // A kind that is not served is answered with 404 too, but not with this reason.
@@ -49,18 +49,18 @@ export class NamespaceObjects {
     return (await this.read(kind, name)) !== undefined
   }
 
-  /** As `kubectl apply --server-side`. */
+  /** Acts like `kubectl apply --server-side`. */
   apply(object: Applied): Promise<void> {
     const path = `${this.#pathOf(object.kind as Kind, object.metadata.name)}?fieldManager=test`
     return this.#patch(`${path}&fieldValidation=Strict`, object, 'application/apply-patch+yaml')
   }
 
-  /** As `kubectl patch --type=merge`. `name` may end with `/status`. */
+  /** Acts like `kubectl patch --type=merge`. `name` may end with `/status`. */
   merge(kind: Kind, name: string, patch: object): Promise<void> {
     return this.#patch(this.#pathOf(kind, name), patch, 'application/merge-patch+json')
   }
 
-  /** As `kubectl delete --wait=false`, and for a pod `--force`. */
+  /** Acts like `kubectl delete --wait=false`, with `--force` for a pod. */
   async delete(kind: Kind, name: string): Promise<void> {
     const query = kind === 'Pod' ? '?gracePeriodSeconds=0' : ''
     await this.#server.must('DELETE', `${this.#pathOf(kind, name)}${query}`)

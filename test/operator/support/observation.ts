@@ -1,5 +1,5 @@
-// Observations for tests, from a few words: a file says what is special, everything else is a healthy cluster `prod/demo`
-// of three members in the middle of its life.
+// Builds observations from short descriptions. A file states only how it differs from a healthy,
+// running cluster `prod/demo` of three members.
 
 import { defined } from '../../../lib/defined.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
@@ -42,75 +42,91 @@ export const EARLIER = '2026-03-01T08:00:00Z'
 export const NOW = '2026-03-01T09:00:00Z'
 export const REVISION = 'demo-5d4f8c7b9d'
 
-/** What an `observed.yaml` may say. */
+/** The contents of an `observed.yaml`. */
 export interface Scene {
-  /** One sentence: the name of the test. */
+  /** One sentence, which becomes the test's title. */
   readonly story: string
   readonly spec?: Readonly<Record<string, unknown>>
-  /** `none`: a new resource. `healthy`: as a settled pass left it. Or fields of a status. */
+  /**
+   * `none` for a new resource, `healthy` for the status of a settled cluster, or the fields of a
+   * status.
+   */
   readonly status?: 'none' | 'healthy' | RaftClusterStatus
   readonly finalizer?: boolean
   readonly deleted?: boolean
-  /** By the garbage collector: `orphan` or `foregroundDeletion`. */
+  /** The garbage collector's finalizer: `orphan` or `foregroundDeletion`. */
   readonly cascade?: string
-  /** Under which phase the membership was rendered. */
+  /** The phase in which the membership file was rendered. */
   readonly membership?: MembershipPhase
   /**
-   * `none` of them or `all`; then, by title, `absent`, `foreign` with another owner, `ownerless` as an earlier RaftCluster
-   * leaves it, or a patch of the object.
+   * Whether `none` or `all` child objects exist. `child` overrides that by title: `absent`,
+   * `foreign` for another owner, `ownerless` as an earlier RaftCluster leaves it, or a patch of the
+   * object.
    */
   readonly children?: 'none' | 'all'
   readonly child?: Readonly<
     Record<string, 'absent' | 'foreign' | 'ownerless' | Readonly<Record<string, unknown>>>
   >
-  /** By ordinal, `absent` or what is different of a pod that runs, null for what it has not. Defaults to `all` running. */
+  /**
+   * Whether `none` or `all` pods run; the default is `all`. `pod` overrides that by ordinal:
+   * `absent`, or a patch of a running pod in which null removes a field.
+   */
   readonly pods?: 'none' | 'all'
   readonly pod?: Readonly<Record<number, 'absent' | Partial<PodFacts>>>
   readonly claims?: 'none' | 'all'
   readonly claim?: Readonly<Record<number, 'absent' | Partial<ClaimFacts>>>
-  /** By ordinal: `silent`, or what is different of a healthy report. `leader: none` for nobody. */
+  /**
+   * The leader's ordinal, or `none`. `member` has, by ordinal, `silent` or a patch of a healthy
+   * report.
+   */
   readonly leader?: number | 'none'
   readonly term?: number
   readonly member?: Readonly<Record<number, 'silent' | ReportPatch>>
   readonly nodes?: Observed['nodes']
   readonly tls?: Observed['tls']
   readonly auth?: Observed['auth']
-  /** What every member says, unless `member` has something else. */
+  /** A patch of every member's report, which `member` overrides. */
   readonly everyMember?: ReportPatch
-  /** What is different of every pod. */
+  /** A patch of every pod. */
   readonly everyPod?: Partial<PodFacts>
   readonly monitors?: Observed['monitors']
   readonly backups?: Observed['backups']
   readonly restore?: Observed['restore']
   readonly isClassMissing?: true
-  /** What is different of every claim. */
+  /** A patch of every claim. */
   readonly everyClaim?: Partial<ClaimFacts>
-  /** What was changed of the spec after status and objects were made. */
+  /** A patch of the spec that is applied after the status and objects were rendered. */
   readonly edit?: Readonly<Record<string, unknown>>
-  /** What is different of the status. */
+  /** A patch of the status. */
   readonly statusEdit?: RaftClusterStatus
   readonly rejection?: Observed['rejection']
   readonly refusal?: Observed['refusal']
-  /** Who belongs to the cluster: `2`, `2@3` in its third incarnation, `2 learner`. Unless given, as it was made. */
+  /**
+   * The members: `2`, `2@3` for its third incarnation, or `2 learner`. Defaults to the initial
+   * members.
+   */
   readonly roster?: readonly string[]
-  /** Whom the members were told of, where that differs. */
+  /** The members that the membership file lists, if they differ from the roster. */
   readonly told?: readonly string[]
   readonly epochTold?: number
-  /** What the StatefulSet has, where that is not what follows from the roster. */
+  /** The StatefulSet's replicas, if they do not follow from the roster. */
   readonly podCount?: number
-  /** Those the PodDisruptionBudget counts, where that is not what follows from the roster. */
+  /**
+   * The number of voters that the PodDisruptionBudget counts, if it does not follow from the
+   * roster.
+   */
   readonly voters?: number
   readonly annotations?: Readonly<Record<string, string>>
-  /** The status that is noted on the StatefulSet; that of the RaftCluster unless given. */
+  /** The status in the StatefulSet's annotation. Defaults to that of the RaftCluster. */
   readonly noted?: RaftClusterStatus
   readonly electingSeconds?: number
-  /** Where messages point; nowhere unless given. */
+  /** The URL that messages link to. By default they have no links. */
   readonly docsUrl?: string
-  /** By which revision the objects were rendered; the newest unless given. */
+  /** The renderer revision of the objects. Defaults to the newest. */
   readonly renderer?: number
-  /** The newest that the operator knows, where it is another one. */
+  /** The newest renderer revision that the operator knows, if it is not the current one. */
   readonly newestRenderer?: number
-  /** Of the configuration file, in the ConfigMap and in force. */
+  /** The epoch of the configuration file, both in the ConfigMap and in the members. */
   readonly configEpoch?: number
 }
 
@@ -174,7 +190,9 @@ function edited(cluster: RaftCluster, { edit = {}, statusEdit = {} }: Scene): Ra
   return merge(cluster, { spec: edit, status: statusEdit }) as RaftCluster
 }
 
-/** Jobs are those that the spec asks for, unless they have a mark. */
+/**
+ * Gives each Job the fingerprint of the Job that the spec renders, unless it has its own `mark`.
+ */
 function withMarks(restore: RestoreObserved, render: RenderContext): RestoreObserved {
   const { spec, status } = render.cluster
   const url = spec.bootstrap?.restore?.url ?? ''
@@ -221,7 +239,7 @@ function clusterOf(scene: Scene): RaftCluster {
   return cluster
 }
 
-/** The status that a pass over the healthy cluster writes. */
+/** Returns the status that a reconcile of the healthy cluster writes. */
 function settledStatus(object: KubeObject, whole: Scene): RaftClusterStatus {
   const { spec } = object
   const { deletionTimestamp: _, ...metadata } = object.metadata
@@ -342,7 +360,7 @@ interface Identity {
   readonly role: 'voter' | 'learner'
 }
 
-/** `2`, `2@3` for its third incarnation, `2 learner`. */
+/** Parses the roster's entries: `2`, `2@3` for its third incarnation, or `2 learner`. */
 function identitiesOf(scene: Scene, initialCount: number): readonly Identity[] {
   const texts =
     scene.roster ?? Array.from({ length: initialCount }, (_, ordinal) => String(ordinal))
@@ -361,7 +379,10 @@ function isSecure({ spec }: Scene): boolean {
   return tls?.peer !== undefined
 }
 
-/** Whom membership.json lists, the newest of each name; by `told` where that differs from the roster. */
+/**
+ * Returns the entries of membership.json: the newest incarnation of each name, from `told` or else
+ * the roster.
+ */
 function toldOf(
   scene: Scene,
   identities: readonly Identity[],
@@ -448,7 +469,7 @@ function statusCacheOf(
   })
 }
 
-/** RFC 7386: null removes. */
+/** Applies a JSON merge patch (RFC 7386), in which null removes a field. */
 export function merge(target: unknown, patch: unknown): unknown {
   if (typeof patch !== 'object' || patch === null || Array.isArray(patch)) return patch
   const base =

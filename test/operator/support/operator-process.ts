@@ -1,5 +1,6 @@
-// A real operator process under test: started from a bundle of the sources unless told otherwise, watched through its log and its
-// health port, stopped by signals. Whatever it is, it is gone when the test ends.
+// A real operator process under test. It starts from a bundle of the sources by default, is
+// observed through its log and health port, and is stopped by signals. It must not outlive its
+// test.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -32,7 +33,7 @@ export class OperatorProcess {
     readonly name: string
     readonly kubeconfig: string
     readonly args?: readonly string[]
-    /** What Node.js is started with: its own flags, then a file. */
+    /** The arguments of Node.js: its own flags, then a file. */
     readonly program?: readonly string[]
     readonly environment?: Readonly<Record<string, string>>
   }) {
@@ -45,7 +46,7 @@ export class OperatorProcess {
     })
     this.#child.stderr?.on('data', (chunk: Buffer) => this.#read(chunk))
     this.exited = new Promise((resolve) => {
-      // Not 'exit': its last lines may still be in the pipe then.
+      // At 'exit', the last log lines may still be in the pipe, so wait for 'close'.
       this.#child.once('close', (code, signal) => {
         this.#exit = code ?? signal ?? 'unknown'
         resolve(this.#exit)
@@ -57,7 +58,7 @@ export class OperatorProcess {
     return this.#child.pid
   }
 
-  /** Exit code or signal; undefined while it runs. */
+  /** The exit code or signal, or undefined while the process runs. */
   get exit(): number | string | undefined {
     return this.#exit
   }
@@ -81,14 +82,14 @@ export class OperatorProcess {
     })
   }
 
-  /** A path of its health port. */
+  /** Fetches a path from the health port. */
   async get(path: string): Promise<{ readonly status: number; readonly text: string }> {
     const port = String(this.find('started')?.['port'])
     const answer = await fetch(`http://127.0.0.1:${port}${path}`)
     return { status: answer.status, text: await answer.text() }
   }
 
-  /** Values of a metric by its labels, as Prometheus writes them. */
+  /** Returns a metric's values, keyed by their labels in Prometheus' text format. */
   async metric(name: string): Promise<ReadonlyMap<string, number>> {
     const { text } = await this.get('/metrics')
     const lines = text.split('\n').filter((line) => line.startsWith(name) && !line.startsWith('#'))

@@ -1,4 +1,4 @@
-// What crds/raftclusters.yaml accepts and refuses of the fields that have no table of their own, as rows for crd.process.test.ts. Data only.
+// The rows for crd.process.test.ts about the fields that have no table of their own. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -87,7 +87,7 @@ export const ACCEPTED: readonly (readonly [string, Json])[] = [
   ['a cluster that is paused and protected', { paused: true, deletionProtection: true }],
 ]
 
-/** Patches that are refused, and what the answer says. */
+/** Patches that are refused, each with the expected message. */
 export const REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   [
     'a StorageClass that cannot exist',

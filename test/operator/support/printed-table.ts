@@ -1,8 +1,8 @@
-// A RaftCluster as kubectl prints it.
+// Fetches a RaftCluster as kubectl prints it.
 
 import type { ApiServer } from '../../support/api-server.ts'
 
-/** As kubectl asks for it; columns of `-o wide` are marked. */
+/** Requests the table as kubectl does. The columns of `-o wide` end with an asterisk. */
 export async function printedTable(
   server: ApiServer,
   path: string,

@@ -1,4 +1,4 @@
-// What spec.raft may be, with every limit from both sides; for crd.process.test.ts.
+// The rows about `spec.raft` for crd.process.test.ts, which test every limit from both sides.
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -1,13 +1,14 @@
-// Specs made at random from the schema of the RaftCluster resource: every field there is, empty values, repeated keys, every
-// spelling of amounts and times. A part that the schema's rules refuse is made anew. A field with a pattern that is not known
-// here is an error, so that nobody forgets it.
+// Generates random specs from the RaftCluster schema, with every field, empty values, repeated
+// keys, and every spelling of quantities and durations. A part that the schema's rules refuse is
+// generated again. A field with an unknown pattern is an error, so that new fields are not
+// forgotten.
 
 import type { Prng } from '../../../lib/prng.ts'
 import type { ApiAnswer } from '../../support/api-server.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
-/** So often a part is made anew before it is left out. */
+/** A refused part is generated this many times before it is left out. */
 const TRIES_MAX = 20
 
 export interface Schema {
@@ -30,7 +31,7 @@ export interface Schema {
 const TIMES = ['10ms', '100ms', '0100ms', '1000ms', '1s', '2s', '5000ms', '10s', '050s'] as const
 const NAMES = ['key', 'other-key'] as const
 
-/** Texts that follow rules of their own, by the name of their field. */
+/** Valid strings for the fields that have their own rules, by field name. */
 const BY_NAME: Readonly<Record<string, readonly string[]>> = {
   version: ['0.1.0', '0.2.0', '0.2.0-rc.1', '10.20.30'],
   clusterDomain: ['cluster.local', 'k8s.example.org', 'x'],
@@ -43,13 +44,13 @@ const BY_NAME: Readonly<Record<string, readonly string[]>> = {
   kmsKeyId: NAMES,
   dnsNames: ['store.example.org', '*.example.org'],
   ipAddresses: ['10.0.0.1', 'FD00::01'],
-  // It cannot be corrected later.
+  // A storage class cannot be corrected later, so these must be valid.
   storageClassName: ['standard', 'fast.example.org', '1'],
   duration: ['1h', '2160h', '87600h'],
   retention: ['1h', '1h30m', '90m', '3600s', '1000', '1', '2160h', '87600h'],
 }
 
-/** Numbers as people write them, and amounts of memory; a CPU or a volume takes any of them. */
+/** Numbers as people write them, and amounts of memory. A CPU or a volume takes any of them. */
 const QUANTITIES = [
   1,
   2,
@@ -60,7 +61,7 @@ const QUANTITIES = [
   1Gi 1024Mi 1.5Gi 0.7Gi 2G 2000M 1e9 3E9 4294967296 300Mi 0.001Ti`),
 ]
 
-/** Few, so that they come twice. */
+/** The list is short so that values repeat. */
 const TEXTS = [
   '',
   'a',
@@ -83,7 +84,7 @@ function words(text: string): readonly string[] {
   return text.trim().split(/\s+/)
 }
 
-/** One that the API server accepts; `create` asks it. */
+/** Returns a random spec that the API server accepts. `create` submits each attempt. */
 export async function acceptedSpec(
   schema: Schema,
   options: { readonly prng: Prng; readonly create: (spec: Json) => Promise<ApiAnswer> },
@@ -106,7 +107,10 @@ export async function acceptedSpec(
   throw new Error(`no spec is accepted: ${JSON.stringify(spec, undefined, 1)}`)
 }
 
-/** First levels below the spec, as the answer names them; a rule about several of them names one in its message. */
+/**
+ * Returns the top-level spec fields that the response names. A rule about several fields names one
+ * in its message.
+ */
 function refusedParts({ body }: ApiAnswer): readonly string[] {
   const { causes = [] } = (body['details'] ?? {}) as {
     readonly causes?: readonly { readonly field?: string; readonly message?: string }[]
@@ -121,7 +125,7 @@ function objectOf({ properties = {}, required = [] }: Schema, prng: Prng): Json 
   const fields = Object.entries(properties).flatMap(([name, field]) => {
     if (required.includes(name)) return [[name, valueOf(field, name, prng)]]
     if (prng.next(5) >= 2) return []
-    // As in YAML that names a field and says nothing of it.
+    // Null stands for YAML that names a field without a value.
     return [[name, prng.next(20) === 0 ? null : valueOf(field, name, prng)]]
   })
   return Object.fromEntries(fields) as Json
@@ -166,7 +170,10 @@ function listOf(items: Schema, name: string, prng: Prng, maximum = 4): readonly 
   return Array.from({ length: prng.next(Math.min(4, maximum)) }, () => valueOf(items, name, prng))
 }
 
-/** As in a pod. The schema leaves it to the API server, which looks at it when the StatefulSet is written. */
+/**
+ * Returns a pod affinity. The schema does not validate it, but the API server does when the
+ * StatefulSet is written.
+ */
 function affinity(prng: Prng): unknown {
   const some = <Value>(value: () => Value): Value[] =>
     Array.from({ length: prng.next(4) }, () => value())
@@ -211,7 +218,7 @@ function affinity(prng: Prng): unknown {
 const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution'
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
 
-/** What people write there, and no pod takes. */
+/** Common mistakes in an affinity, which no pod accepts. */
 const MISTAKES: readonly Json[] = [
   { nodeAffinty: {} },
   { podAntiAffinity: { [REQUIRED]: 5, [PREFERRED]: 'x' } },

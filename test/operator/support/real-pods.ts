@@ -1,5 +1,6 @@
-// The StatefulSet controller and the kubelet for a RaftCluster `demo` on a real API server. Its pods are real member processes,
-// started with the arguments of their template, each on a loopback address of its own and on the ports that the operator asks.
+// Simulates the StatefulSet controller and the kubelet for a RaftCluster `demo` on a real API
+// server. The pods are real member processes with their template's arguments. Each listens on its
+// own loopback address, at the ports that the operator uses.
 
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -52,7 +53,7 @@ export class RealPods {
   readonly processes: ProcessCluster
   /** How many processes have been started. */
   startCount = 0
-  /** What has ended the work of this class. */
+  /** The error that stopped the simulation, if any. */
   failure: unknown
   readonly #options: RealPodsOptions
   readonly #network = aNetwork()
@@ -79,7 +80,7 @@ export class RealPods {
     return `${this.#network}.${ordinal + 1}`
   }
 
-  /** Its pod ends, and the next one finds a blank volume. */
+  /** Ends the member's pod. The next pod finds a blank volume. */
   loseDisk(ordinal: number): void {
     this.#lostDisks.add(ordinal)
     this.#hasNews = true
@@ -100,7 +101,7 @@ export class RealPods {
     }
   }
 
-  /** Each watch begins with what there is, so nothing is missed between two. */
+  /** Each watch begins with the current state, so no change is missed between two watches. */
   async #watch(type: ResourceType): Promise<void> {
     const { server, namespace } = this.#options
     const { signal } = this.#stopped

@@ -1,5 +1,6 @@
-// The loop with a real API server under it: caches that show what is there when a pass begins, members that answer what they
-// are told to, and the parts of Kubernetes' controllers that a test plays by hand.
+// Runs the reconciler against a real API server. Caches show the state at the start of each
+// reconcile, members return scripted statuses, and the test performs the work of Kubernetes'
+// controllers.
 
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { type Clock, systemTimers } from '../../../lib/clock.ts'
@@ -47,32 +48,35 @@ const CHILD_TYPES = [
   DISRUPTION_BUDGETS,
 ] as const
 
-/** Of one pass. */
+/** The number of attempts at one reconcile. */
 const ATTEMPTS_MAX = 20
 
-/** Where its conditions and events point. */
+/** The URL that conditions and events link to. */
 export const DOCS_URL = 'https://docs.example.org/raftbase'
 
 function upTo(count: number): readonly number[] {
   return Array.from({ length: count }, (_, index) => index)
 }
 
-/** What the StatefulSet controller adds. */
+/** Returns the template with the volume that the StatefulSet controller adds. */
 export function podSpec(template: object): Record<string, unknown> {
   const spec = structuredClone(template) as { volumes: object[] } & Record<string, unknown>
   spec.volumes.push({ name: 'data', persistentVolumeClaim: { claimName: 'data-demo-0' } })
   return spec
 }
 
-/** Members that answer what they are told to. */
+/** Members whose statuses the test controls. */
 export class PlayedMembers implements MemberClient {
   leader: number | undefined
   cluster: KubeObject | undefined
-  /** Of the file they have taken over; undefined: they have none. */
+  /**
+   * The epoch of the configuration file that the members have loaded, or undefined if they have
+   * none.
+   */
   configEpoch: number | undefined = 1
-  /** How many there are. */
+  /** The number of members. */
   size = 3
-  /** The feature level that they know, and have. */
+  /** The feature level, both known and active. */
   level = 0
 
   status(baseUrl: string): Promise<MemberResponse> {
@@ -124,8 +128,8 @@ export class PlayedMembers implements MemberClient {
 }
 
 /**
- * A tenth of a second for each pass, however long it takes: what is done again after a minute, as the renewal of a status, does not
- * happen on a slow machine alone.
+ * A clock that advances 100 ms with each reconcile, however long that takes. Periodic work, such as
+ * renewing the status every minute, therefore does not depend on the machine's speed.
  */
 class PassingTime implements Clock {
   readonly #startedMs = Date.now()
@@ -154,7 +158,10 @@ export class RealScene {
   readonly #installed: readonly ResourceType[]
   readonly #clock = new PassingTime()
   #caches: CacheSet | undefined
-  /** Whether the caches may be behind: a pass has asked for a change, or the test had its turn. */
+  /**
+   * True if the caches may be stale, because a reconcile has requested a change or the test has
+   * acted.
+   */
   #isOutdated = true
   readonly #reconciler: ClusterReconciler
 
@@ -163,7 +170,7 @@ export class RealScene {
     readonly server: ApiServer
     readonly key: ObjectKey
     readonly newestRenderer?: number
-    /** Kinds of others that this server has. */
+    /** The third-party kinds that this server has. */
     readonly installed?: readonly ResourceType[]
   }) {
     const { client, server, key, newestRenderer = RENDERER_REVISION, installed = [] } = options
@@ -173,7 +180,7 @@ export class RealScene {
     this.key = key
     this.#reconciler = new ClusterReconciler({
       trust: new MemberTrust(),
-      // The fence is asked before each change.
+      // The fence is checked before each change, so it can mark the caches as stale.
       api: new FencedApi(client, () => (this.#isOutdated = true)),
       caches: { of: (type) => this.#caches!.of(type) },
       members: this.members,
@@ -197,7 +204,7 @@ export class RealScene {
       .map(({ reason }) => reason)
   }
 
-  /** So many passes, each with caches that show what is there; what the last one answered. */
+  /** Reconciles `count` times, each with current caches, and returns the last result. */
   async passes(count: number): Promise<ReconcileResult> {
     let result: ReconcileResult = { kind: 'done' }
     this.#isOutdated = true
@@ -205,7 +212,7 @@ export class RealScene {
     return result
   }
 
-  /** An API server may fail for a moment. The controller comes back then, and so does this. */
+  /** Retries like the controller does, because an API server may fail briefly. */
   async #pass(): Promise<ReconcileResult> {
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -229,14 +236,14 @@ export class RealScene {
     })
   }
 
-  /** As informers show it that watch what carries our label. */
+  /** Returns the caches of informers that watch the objects with our label. */
   async snapshot(): Promise<CacheSet> {
     const types = [RAFT_CLUSTERS, PODS, VOLUME_CLAIMS, ...CHILD_TYPES]
     const stores = new Map(
       await Promise.all(types.map(async (type) => [type, await this.#storeOf(type)] as const)),
     )
     this.members.cluster = stores.get(RAFT_CLUSTERS)!.get(this.key)
-    // As where RaftBackups are not installed.
+    // Other caches never sync, as when the RaftBackup CRD is not installed.
     const unsynced = new ObjectStore({ indexedLabels: INDEXED_LABELS, hasSynced: () => false })
     return { of: (type) => stores.get(type) ?? unsynced }
   }
@@ -262,7 +269,7 @@ export class RealScene {
     await this.#client.patch(type, key, { ...patch }, { fieldManager: 'somebody' })
   }
 
-  /** Resource versions of everything there is. */
+  /** Returns the resource versions of all objects. */
   async versions(): Promise<ReadonlyMap<string, string>> {
     const types = [RAFT_CLUSTERS, PODS, SECRETS, ...CHILD_TYPES, ...this.#installed]
     const found = await Promise.all(
@@ -282,7 +289,7 @@ export class RealScene {
     return items.map(({ metadata }) => metadata.labels?.[label])
   }
 
-  /** As StatefulSet controller and kubelets do it. */
+  /** Starts the pods as the StatefulSet controller and the kubelets would. */
   async startPods(): Promise<void> {
     const set = (await this.get(STATEFUL_SETS, 'demo'))!
     const { template } = set['spec'] as {
@@ -329,7 +336,8 @@ export class RealScene {
   }
 
   /**
-   * The StatefulSet controller has seen the newest template, and every pod is made from it. Members have read their configuration.
+   * Records that the StatefulSet controller has seen the newest template, every pod runs it, and
+   * the members have read their configuration.
    */
   async noteTemplate(): Promise<void> {
     const { metadata } = (await this.get(STATEFUL_SETS, 'demo'))!
@@ -356,7 +364,7 @@ export class RealScene {
     }
   }
 
-  /** Three of the cluster, one of an earlier one. */
+  /** Creates three claims of this cluster and one of an earlier cluster. */
   async makeClaims(): Promise<void> {
     const { uid } = (await this.get(RAFT_CLUSTERS, 'demo'))!.metadata
     for (const ordinal of [0, 1, 2, 9]) {
@@ -371,7 +379,8 @@ export class RealScene {
         },
         spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
       })
-      // Its controller, which would take this away once no pod uses it, does not run here.
+      // The controller that would remove this finalizer once no pod uses the claim does not run
+      // here.
       await this.patch(VOLUME_CLAIMS, made.metadata.name, { metadata: { finalizers: null } })
     }
   }

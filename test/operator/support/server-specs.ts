@@ -1,5 +1,5 @@
-// What crds/raftclusters.yaml says of `spec.server`, as rows of the tables in crd.process.test.ts: patches that are accepted or refused
-// when a cluster is made, and changes of one that has formed. Data only.
+// The rows about `spec.server` for the tables in crd.process.test.ts: patches that are accepted or
+// refused at creation, and changes to a cluster that has formed. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -1,8 +1,8 @@
-// What crds/raftclusters.yaml says of changes of a spec, as rows of a table in crd.process.test.ts. Data only.
+// The rows about spec changes for a table in crd.process.test.ts. Data only.
 
 type Json = Readonly<Record<string, unknown>>
 
-/** Changes of a cluster that has formed: from a spec by a patch, refused with a sentence or accepted. */
+/** Changes to a cluster that has formed. Each row has a spec, a patch, and the refusal, if any. */
 export const CHANGES: readonly (readonly [string, Json, Json, RegExp | undefined])[] = [
   ['the next minor version', {}, { version: '0.2.0' }, undefined],
   ['a version two minors further', {}, { version: '0.3.0' }, /at most one minor version at a time/],

@@ -1,5 +1,5 @@
-// `backup` and `restore` against the real definitions. No Job can run here, so the test writes the statuses; the scenario on
-// Kubernetes has the real ones.
+// Tests `backup` and `restore` against the real CRDs. No Job can run here, so the test writes the
+// statuses. The scenario on Kubernetes has real ones.
 
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
@@ -21,7 +21,7 @@ export function backupCases(scene: Scene): void {
     await scene.create(namespace, 'raftclusters', 'demo', { spec: { version: VERSION, ...spec } })
   }
 
-  test('backup goes where the schedule puts them, and waits for the verdict', async (context) => {
+  test("backup uses the schedule's location and waits for the result", async (context) => {
     await prepare('scheduled')
     const nowhere = await scene.plugin.run('backup -n scheduled')
     expect([nowhere.code, nowhere.stderr]).toEqual([2, expect.stringContaining('give --to')])
@@ -40,7 +40,7 @@ export function backupCases(scene: Scene): void {
     ])
   })
 
-  test('backup to a bucket that fails ends with 1 and the reason', async (context) => {
+  test('a failed backup to a bucket exits with 1 and the reason', async (context) => {
     await prepare('bucket')
     const running = scene.plugin.start(
       'backup -n bucket --name b --to s3://vault/a/b/ --s3-secret keys --verify=false',
@@ -64,7 +64,7 @@ export function backupCases(scene: Scene): void {
     ])
   })
 
-  test('restore --to takes place, key and timeline from the cluster, and refuses what is out of reach', async () => {
+  test('restore --to takes the location, key and timeline from the cluster, and refuses a point outside the archive', async () => {
     const encryptionKeySecretRef = { name: 'key' }
     await prepare('archived', { backup: { ...LOCATION, archive: { encryptionKeySecretRef } } })
     const [earliest, from, to] = [3, 5, 8].map((day) => ({
@@ -94,7 +94,7 @@ export function backupCases(scene: Scene): void {
     }
   })
 
-  test('restore takes the newest good backup and the old spec, and a dry run makes nothing', async (context) => {
+  test('restore uses the newest good backup and the old spec, and a dry run creates nothing', async (context) => {
     const services = { client: { type: 'LoadBalancer' } }
     await prepare('restored', { replicas: 5, paused: true, storage: { size: '2Gi' }, services })
     const spec = { clusterRef: { name: 'demo' }, location: LOCATION }

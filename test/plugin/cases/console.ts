@@ -1,4 +1,4 @@
-// `console`: its port serves the members' page to the holder of the link, and to nobody else.
+// Tests `console`, whose port serves the members' page only to the holder of the link.
 
 import { type OutgoingHttpHeaders, request } from 'node:http'
 import { expect, type TestContext, test, vi } from 'vitest'
@@ -33,7 +33,7 @@ async function open(scene: Scene, args: string, context: TestContext) {
 }
 
 export function consoleCases(scene: Scene): void {
-  test('serves page and keys of a cluster with certificates and users, to its own page alone', async (context) => {
+  test('serves the page and keys of a cluster with TLS and auth, but only to its own origin', async (context) => {
     const { port, prefix, ask } = await open(scene, '-n secure', context)
     expect(await ask(`${prefix}/console/`)).toMatchObject({
       status: 200,

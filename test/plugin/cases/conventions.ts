@@ -1,4 +1,5 @@
-// What kubectl and krew expect of a plugin: flags, exit codes, one file, an archive and a manifest.
+// Tests what kubectl and krew expect of a plugin: flags, exit codes, one file, an archive and a
+// manifest.
 
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
@@ -38,7 +39,7 @@ export function conventionCases(scene: Scene): void {
     }
   })
 
-  test('it collects its heap as the last thing, so that its exit waits for no compiler thread', async () => {
+  test('the plugin collects garbage last, so that its exit waits for no compiler thread', async () => {
     const argv = ['--trace-gc', join(scene.plugin.folder, 'kubectl-raftbase'), 'version']
     const { code, stdout } = await runCommand(process.execPath, argv, WAIT)
     expect(code).toBe(0)
@@ -52,13 +53,13 @@ export function conventionCases(scene: Scene): void {
     ['status', 1, 'namespace default has no RaftCluster'],
     ['status --context nowhere', 1, 'nowhere'],
     ['status --token wrong', 1, 'the API server does not accept your login'],
-  ])('%s ends with %i and says why', async (args, code, message) => {
+  ])('%s exits with %i and says why', async (args, code, message) => {
     const ran = await scene.plugin.run(args)
     expect(ran).toMatchObject({ code, stdout: '', stderr: expect.stringContaining(message) })
     expect(ran.stderr.match(/^error: /gm)).toHaveLength(1)
   })
 
-  test('an API server that does not listen is one error', async () => {
+  test('an unreachable API server is reported in one error', async () => {
     const [port] = await freePorts(1)
     const { code, stderr } = await scene.plugin.run(`status --server https://127.0.0.1:${port}`)
     expect([code, stderr]).toEqual([1, expect.stringMatching(/^error: [^\n]*refused\n$/)])

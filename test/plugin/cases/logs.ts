@@ -1,4 +1,4 @@
-// `logs` through the real API server, of pods whose lines a test writes.
+// Tests `logs` through the real API server, with pods whose lines the test writes.
 
 import { beforeAll, expect, test } from 'vitest'
 import { selectorLabels } from '../../../operator/src/api/labels.ts'
@@ -37,7 +37,7 @@ export function logCases(scene: Scene): void {
     await Promise.all([addPod(0, true), addPod(1, true), addPod(3, false)])
   })
 
-  test('are merged by time over zones, and a member without a log is named', async () => {
+  test('are merged by time across time zones, and a member without a log is named', async () => {
     const { code, stdout, stderr } = await scene.plugin.run('logs -n logged')
     expect(stdout.split('\n')).toEqual([
       '2026-03-01T10:00:00.250Z demo-1 INFO  a term=2',

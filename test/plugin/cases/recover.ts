@@ -1,4 +1,5 @@
-// `recover`: it only shows, unless it is told otherwise, and then real members go on from a survivor.
+// Tests `recover`. It only displays a plan unless the data loss is accepted, and then real members
+// recover from a survivor.
 
 import { expect, test } from 'vitest'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
@@ -57,7 +58,7 @@ export function recoverCases(scene: Scene): void {
     ])
   })
 
-  test('asks for nothing while the cluster has a majority', async () => {
+  test('requests nothing while the cluster has a majority', async () => {
     await scene.isReady('secure')
     const { code, stderr } = await scene.plugin.run('recover -n secure --accept-data-loss')
     expect([code, stderr]).toEqual([1, 'error: demo has a majority: there is nothing to recover\n'])

@@ -1,4 +1,4 @@
-// `report`: it has what a bug report needs, and no secret, wherever one was put.
+// Tests `report`, which must contain what a bug report needs and no secret, wherever one was put.
 
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { runCommand } from '../../support/command.ts'
 import { pathOf, ROOT_PASSWORD, type Scene, WAIT } from '../support/scene.ts'
 import { READS_CLUSTERS } from './status.ts'
 
-/** Everything that must stay out has this in it. */
+/** Every value that must stay out of the report contains this. */
 const CANARY = 'CANARY'
 
 async function plant(scene: Scene): Promise<void> {
@@ -110,7 +110,7 @@ export function reportCases(scene: Scene): void {
     expect(hidden.filter((secret) => all.includes(secret))).toEqual([])
   })
 
-  test('with few rights names what is missing, and overwrites no file', async () => {
+  test('with few permissions names what is missing, and overwrites no file', async () => {
     await scene.allow('reporter', 'plain', [READS_CLUSTERS])
     const args = 'report -n plain --as reporter -f part.tar.gz -o json'
     expect(JSON.parse(await scene.plugin.must(args))).toMatchObject({

@@ -1,4 +1,5 @@
-// `shell` against real members: from flags, pipes and a terminal, with and without TLS, users and rights.
+// Tests `shell` against real members: from flags, pipes and a terminal, with and without TLS, users
+// and permissions.
 
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,7 +10,7 @@ import { FORWARDS, READS_CLUSTERS, READS_PODS } from './status.ts'
 
 export function shellCases(scene: Scene): void {
   test.each(['plain', 'secure'])(
-    'runs a script from a pipe, as an editor of Windows saves it (%s)',
+    'runs a piped script that was saved by a Windows editor (%s)',
     async (namespace) => {
       const large = 'x'.repeat(1_000_000)
       const script = [
@@ -96,7 +97,7 @@ export function shellCases(scene: Scene): void {
     )
   })
 
-  test('at a terminal goes on after an error and after Ctrl-C, and steers no terminal with a value', async (context) => {
+  test('in a terminal continues after an error and after Ctrl-C, and escapes control characters in values', async (context) => {
     context.skip(process.platform !== 'linux' || !hasPrograms('the shell at a terminal', 'script'))
     const running = scene.plugin.startInTerminal('shell -n plain')
     context.onTestFinished(() => running.kill())
@@ -112,7 +113,7 @@ export function shellCases(scene: Scene): void {
     expect(running.stdout).not.toContain('\x1b[31m')
   })
 
-  test('names the one right that is missing', async () => {
+  test('names the one permission that is missing', async () => {
     const secret = {
       apiGroups: [''],
       resources: ['secrets'],
@@ -157,13 +158,13 @@ export function shellCases(scene: Scene): void {
 export function brokenTunnelCases(scene: Scene): void {
   const shell = ['shell', '-n', 'plain', '--member', 'demo-0', '-c']
 
-  test('under a read is opened once more', async () => {
+  test('during a read is reopened once', async () => {
     scene.kubelet.breaksAt.push('GET /v1/status')
     const { code, stderr } = await scene.plugin.run([...shell, 'put tunnel 1'])
     expect([code, stderr, scene.kubelet.breaksAt]).toEqual([0, '', []])
   })
 
-  test('under a change leaves it in doubt', async () => {
+  test('during a write leaves the outcome unknown', async () => {
     scene.kubelet.breaksAt.push('PUT ')
     const { code, stderr } = await scene.plugin.run([...shell, 'put tunnel 2'])
     expect([code, stderr]).toEqual([1, expect.stringContaining('may or may not have been made')])

@@ -18,7 +18,10 @@ export const FORWARDS = {
   verbs: ['get', 'create'],
 }
 
-/** On a busy machine a member may be unwell for a moment. */
+/**
+ * Retries the command until it succeeds, because on a busy machine a member may be unhealthy for a
+ * moment.
+ */
 export function succeeds(scene: Scene, args: string | readonly string[]): Promise<string> {
   let said = ''
   const probe = async () => {
@@ -41,7 +44,7 @@ export function statusCases(scene: Scene): void {
     expect(lines.length).toBeLessThanOrEqual(24)
   })
 
-  test('as JSON has the answer of a member that demands a certificate', async () => {
+  test('as JSON includes the status of a member that requires a client certificate', async () => {
     const picture = JSON.parse(
       await succeeds(scene, 'status raftcluster/demo -nsecure -ojson'),
     ) as Overview
@@ -52,13 +55,13 @@ export function statusCases(scene: Scene): void {
     })
   })
 
-  test('gives its verdict to a user who may only read RaftClusters', async () => {
+  test('reports the health to a user who may only read RaftClusters', async () => {
     await scene.allow('reader', 'plain', [READS_CLUSTERS])
     const screen = await succeeds(scene, 'status -n plain --as reader')
     expect(screen).toMatch(/is healthy.*demo-2 .*not asked directly: pods is forbidden/s)
   })
 
-  test('does not believe a status that no operator has confirmed', async () => {
+  test('does not trust a status that no operator has confirmed', async () => {
     await scene.namespace('forsaken')
     const status = {
       phase: 'Healthy',
@@ -74,7 +77,7 @@ export function statusCases(scene: Scene): void {
 }
 
 export function leaderCases(scene: Scene): void {
-  test('makes the member that is named the leader', async () => {
+  test('makes the named member the leader', async () => {
     const before = await scene.isReady('plain')
     const { name } = before.members!.find(({ role }) => role === 'Follower')!
     const result: unknown = JSON.parse(
@@ -84,7 +87,7 @@ export function leaderCases(scene: Scene): void {
     await scene.shows('plain', ({ leader }) => (leader?.term ?? 0) > before.leader!.term)
   })
 
-  test('names the members when it is given another', async () => {
+  test('lists the members when the name is unknown', async () => {
     const { code, stderr } = await scene.plugin.run('transfer-leader -n plain --to demo-7')
     expect([code, stderr]).toEqual([2, expect.stringContaining('demo-0, demo-1, demo-2')])
   })

@@ -1,5 +1,5 @@
-// What a real API server asks of a kubelet, for pods that are processes of a test: their logs, and port-forward over a
-// WebSocket as container runtimes speak it.
+// The kubelet endpoints that a real API server calls, for pods that are test processes: logs, and
+// port-forward over a WebSocket as container runtimes implement it.
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -11,16 +11,16 @@ import { authority, leaf } from '../../support/certificates.ts'
 const FOLLOW_EVERY_MS = 20
 
 export interface ServedPod {
-  /** Where its ports are; undefined: it has none. */
+  /** The address of the pod's ports, or undefined if it has none. */
   readonly address?: string
   /** Each line begins with its time and a space. */
   readonly log: () => readonly string[]
 }
 
 export class Kubelet {
-  /** By `NAMESPACE/NAME`. */
+  /** The pods by `NAMESPACE/NAME`. */
   readonly pods = new Map<string, ServedPod>()
-  /** A tunnel breaks at a request that begins so. Each entry breaks one. */
+  /** A tunnel breaks at a request that begins with one of these. Each entry breaks one tunnel. */
   readonly breaksAt: string[] = []
   readonly #server: Server
   readonly #sockets: WebSocketServer
@@ -39,7 +39,7 @@ export class Kubelet {
     return kubelet
   }
 
-  /** Of a Node that leads here. */
+  /** The status of a Node that points to this kubelet. */
   get nodeStatus(): object {
     const { port } = this.#server.address() as AddressInfo
     const addresses = [{ type: 'InternalIP', address: '127.0.0.1' }]
@@ -50,7 +50,7 @@ export class Kubelet {
     return this.#followers.size
   }
 
-  /** As when it restarts. */
+  /** Drops all connections, as a restart would. */
   breakConnections(): void {
     for (const response of this.#followers) response.destroy()
     for (const socket of this.#sockets.clients) socket.terminate()

@@ -1,4 +1,4 @@
-// The bundled plugin in a folder of PATH, called as users call it: by kubectl.
+// Installs the bundled plugin in a directory on PATH, and calls it through kubectl as users do.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,7 +17,7 @@ interface RunOptions {
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** Words with spaces in them need the list. */
+/** Use the array form for arguments that contain spaces. */
 type Arguments = string | readonly string[]
 
 export class Plugin {
@@ -42,7 +42,7 @@ export class Plugin {
     return runCommand('kubectl', wordsOf(args), { ...options, env: { ...this.env, ...env } })
   }
 
-  /** What it prints; fails when the command does. */
+  /** Returns the command's output, and throws if it fails. */
   async must(args: Arguments, options: RunOptions = {}): Promise<string> {
     const { code, stdout, stderr } = await this.run(args, options)
     if (code !== 0)
@@ -54,7 +54,7 @@ export class Plugin {
     return new Running('kubectl', wordsOf(args), { ...this.env, ...env })
   }
 
-  /** In a terminal that `script` of util-linux makes. */
+  /** Starts the plugin in a terminal provided by `script` from util-linux. */
   startInTerminal(args: string, env: RunOptions['env'] = {}): Running {
     const command = ['--quiet', '--return', '--command', `kubectl raftbase ${args}`, '/dev/null']
     return new Running('script', command, { ...this.env, TERM: 'xterm', ...env })
@@ -68,7 +68,7 @@ export class Plugin {
 export class Running {
   stdout = ''
   stderr = ''
-  /** With its exit code, or null after a signal. */
+  /** Resolves with the exit code, or null after a signal. */
   readonly ended: Promise<number | null>
   readonly #child: ChildProcess
   #hasEnded = false

@@ -1,4 +1,5 @@
-// An HTTP CONNECT or SOCKS5 proxy on loopback. It leads to one server, whichever is asked for.
+// An HTTP CONNECT or SOCKS5 proxy on loopback. It connects to one server, whatever the client
+// requests.
 
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'

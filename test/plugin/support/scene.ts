@@ -1,5 +1,6 @@
-// Everything around the plugin that can be had without a node: a real API server, the real operator, and real members in the
-// namespaces `plain` and `secure`. In other namespaces no operator acts, and a test writes what one would.
+// The plugin's environment, as far as it works without a node: a real API server, the real
+// operator, and real members in the namespaces `plain` and `secure`. No operator acts in other
+// namespaces, so tests write the statuses there.
 
 import { readdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
@@ -76,7 +77,7 @@ export class Scene {
     await this.must('POST', '/api/v1/namespaces', { metadata: { name } })
   }
 
-  /** With the `status` in `fields`, which is written afterwards. */
+  /** Creates an object, and then writes the `status` in `fields`, if any. */
   async create(namespace: string, resource: string, name: string, fields: Fields): Promise<void> {
     const kind = KINDS[resource]
     const head = kind === undefined ? {} : { apiVersion: 'raftbase.io/v1alpha1', kind }
@@ -86,7 +87,7 @@ export class Scene {
     if (status !== undefined) await this.must('PATCH', `${path}/${name}/status`, { status })
   }
 
-  /** The user may do this in the namespace, and nothing else. */
+  /** Grants the user exactly these permissions in the namespace. */
   async allow(user: string, namespace: string, rules: readonly object[]): Promise<void> {
     const base = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`
     const metadata = { name: user }
