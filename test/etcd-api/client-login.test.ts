@@ -1,4 +1,5 @@
-// `connect` as a user: it logs in, renews its token, and applies nothing twice, with both kinds of token (X11).
+// Tests `connect` with a user and both kinds of token. It logs in, renews its token, and applies
+// nothing twice (X11).
 
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -55,7 +56,7 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
         await admin.turn('on')
       })
 
-      test('a program that names its user goes on when authentication is turned on', async () => {
+      test('a program that names its user keeps working when authentication is enabled', async () => {
         await admin.turn('off')
         const { kv } = connected(shop)
         await kv.put('elsewhere', 'while it is off')
@@ -86,14 +87,14 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
         expect((await connected(ROOT_LOGIN).kv.get('other')).value).toBeUndefined()
       })
 
-      test('the right to one key is enough to follow it from what is there', async () => {
+      test('permission on one key is enough to watch it from its current value', async () => {
         await connected(ROOT_LOGIN).kv.put('motto', 'open')
         const changes = connected(shop).watch({ key: 'motto', isComplete: true })
         expect((await changes.next()).value).toMatchObject({ entry: { value: 'open' } })
         await changes.return()
       })
 
-      test('writes, a watch, a lock, a leader and a machine go on while tokens end', async () => {
+      test('writes, a watch, a lock, a leader and a machine keep working while tokens are invalidated', async () => {
         const cluster = connected(shop)
         const { revision: since } = await cluster.kv.put('shop/count', 0)
         const seen: number[] = []
@@ -105,7 +106,7 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
         using machine = await cluster.machine(SUM)
         const work = async ({ kv }: Pick<ConnectedCluster, 'kv'>): Promise<void> => {
           for (let n = 1; n <= 24; n++) {
-            // Before, under and after writes.
+            // Tokens are invalidated before, during and after writes.
             const ending = n % 4 === 0 ? admin.setPassword(shop) : undefined
             if (n % 8 === 0) await ending
             await (n % 3 === 0 ? kv : cluster.kv).put('shop/count', n)
@@ -138,7 +139,7 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
         expect(await caller.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 0n })
       })
 
-      test('a watch goes on with a new token after a restart', async () => {
+      test('a watch resumes with a new token after a restart', async () => {
         const cluster = connected(shop)
         const { revision: since } = await cluster.kv.put('shop/door', 'shut')
         const seen: unknown[] = []

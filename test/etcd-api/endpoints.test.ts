@@ -1,4 +1,5 @@
-// What the client URL answers over plain HTTP beside the API: health, probes, versions, and to which pages and names.
+// Tests the plain HTTP endpoints of the client URL: health, probes, versions, CORS and the host
+// whitelist.
 
 import { expect, test } from 'vitest'
 import { AlarmRequestAlarmAction, AlarmType } from '../../member/src/wire/maintenance.gen.ts'
@@ -19,13 +20,13 @@ onServer(
       return [status, body]
     }
 
-    test('a healthy member says so in texts, without a line end', async () => {
+    test('a healthy member reports its health as strings, without a trailing newline', async () => {
       for (const query of ['', '?serializable=true', '?exclude=NOSPACE&exclude=NOTHING']) {
         expect(await textOf(`/health${query}`)).toEqual([200, HEALTHY])
       }
     })
 
-    test('probes that pass answer ok, as plain text that no browser takes for anything else', async () => {
+    test('passing probes return ok as plain text with nosniff', async () => {
       for (const path of ['/livez', '/readyz', '/livez/serializable_read', '/readyz/non_learner']) {
         const { status, headers, body } = await get(path)
         expect([path, status, body]).toEqual([path, 200, 'ok\n'])
@@ -36,7 +37,7 @@ onServer(
       }
     })
 
-    test('a verbose probe names each of its checks before, one on a line', async () => {
+    test('a verbose probe first lists its checks, one per line', async () => {
       const ready = ['data_corruption', 'linearizable_read', 'non_learner', 'serializable_read']
       for (const [path, names] of [
         ['/livez', ['serializable_read']],
@@ -59,7 +60,7 @@ onServer(
       ])
     })
 
-    test('there are no other checks, and no diagnostics that nobody has asked for', async () => {
+    test('there are no other checks, and no diagnostics by default', async () => {
       for (const path of [
         '/livez/linearizable_read',
         '/readyz/nothing',
@@ -73,7 +74,7 @@ onServer(
       }
     })
 
-    test('versions are those of the server, its cluster and its storage', async () => {
+    test('/version reports the versions of the server, the cluster and the storage', async () => {
       const { status, headers, body } = await get('/version')
       expect([status, headers['content-type']]).toEqual([200, 'application/json'])
       expect(body).toMatch(
@@ -81,7 +82,7 @@ onServer(
       )
     })
 
-    test('the process tells its arguments, its memory and its limit of descriptors', async () => {
+    test('/debug/vars reports the arguments, memory and descriptor limit of the process', async () => {
       const { status, headers, body } = await get('/debug/vars')
       expect([status, headers['content-type']]).toEqual([
         200,
@@ -103,7 +104,7 @@ onServer(
       expect(body).toMatch(/^# HELP \w+ /m)
     })
 
-    test('health, probes, versions and variables are only read', async () => {
+    test('health, probes, versions and variables accept only GET', async () => {
       for (const path of ['/health', '/livez', '/readyz', '/version', '/debug/vars']) {
         for (const method of ['POST', 'PUT', 'DELETE']) {
           const { status, headers, body } = await get(path, {}, method)
@@ -114,7 +115,7 @@ onServer(
       }
     })
 
-    test('a page that is invited may read every answer, and another none', async () => {
+    test('only an allowed origin gets CORS headers, on every response', async () => {
       const invitation = {
         'access-control-allow-methods': 'POST, GET, OPTIONS, PUT, DELETE',
         'access-control-allow-origin': PAGE,
@@ -135,7 +136,7 @@ onServer(
       }
     })
 
-    test('only names on the list are answered without TLS', async () => {
+    test('without TLS, only hosts on the whitelist are served', async () => {
       for (const host of ['listed.example', 'listed.example:2379', '127.0.0.1:1']) {
         expect([host, (await get('/version', { host })).status]).toEqual([host, 200])
       }
@@ -146,14 +147,14 @@ onServer(
       }
     })
 
-    // The last: nothing can be written afterwards.
-    test('a full store is told by every member, and takes none of them out of service', async () => {
+    // This test comes last, because nothing can be written afterwards.
+    test('every member reports a full store, and all of them stay in service', async () => {
       const value = 'x'.repeat(300_000)
       const write = (): Promise<string> =>
         refusalOf(served.client.put({ key: served.prefix(), value }))
-      // etcd counts what it has on its disk, which it looks at now and then.
+      // etcd counts its size on disk, which it measures only periodically.
       await expect.poll(write, { interval: 20 }).toBe('8 etcdserver: mvcc: database space exceeded')
-      // Each member knows once it has applied as much.
+      // Each member knows about the full store once it has applied as far.
       for (const client of served.clients) await client.range({ key: 'a' })
       for (const url of served.urls) {
         const health = await ask(`${url}/health`)
@@ -175,7 +176,7 @@ onServer(
         expect(errors).toEqual([expect.stringMatching(/^memberID:\d+ +alarm:NOSPACE ?$/)])
       }
       if (served.isEtcd) return
-      // It says what is so, and stays as long.
+      // In raftbase the alarm reflects the current state, and lasts as long as that state does.
       const { DEACTIVATE: action } = AlarmRequestAlarmAction
       const [own] = await alarms(served.client)
       expect(await refusalOf(alarms(served.client, { action, ...own }))).toMatch(

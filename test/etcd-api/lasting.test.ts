@@ -1,4 +1,5 @@
-// Calls that last, where their client is slow or their member goes: nobody else waits, and nothing is missed.
+// Tests long-lived calls with a slow client or a lost member. Other clients are not delayed, and no
+// event is missed.
 
 import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
@@ -18,7 +19,7 @@ async function memoryOf({ child }: ServerProcess): Promise<number> {
   return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)![1]) * 1024
 }
 
-/** Returns the revision of the last one. */
+/** Writes the keys and returns the revision of the last write. */
 async function write(client: EtcdClient, keys: readonly string[], bytes: number): Promise<number> {
   let revision = 0
   for (const key of keys) {
@@ -36,7 +37,7 @@ const FLAGS = {
 }
 
 onCluster(FLAGS, (running) => {
-  test('watchers hear from time to time how far the store is, if they ask to and it concerns them', async () => {
+  test('watchers that request it get periodic progress notifications once their start revision is reached', async () => {
     const { leader } = await running.settled()
     const client = running.client(leader)
     const told = await watching(client, 'told/', { progressNotify: true, watchId: 7n })
@@ -60,11 +61,12 @@ onCluster(FLAGS, (running) => {
     for (const stream of [told, silent, later]) stream.call.cancel()
   })
 
-  test('watchers live on where a member is given a snapshot; those whose past is compacted are told', async () => {
+  test('watchers survive a snapshot installation on their member, unless their history is compacted', async () => {
     const { leader, followers } = await running.settled()
     const [away, other] = followers as [ServerProcess, ServerProcess]
     const client = running.client(other)
-    // More than is sent to a member that does not answer: etcd counts messages, we count bytes.
+    // This exceeds what a leader sends to an unresponsive member. etcd counts messages, and
+    // raftbase counts bytes.
     const [count, bytes] = running.isEtcd ? [560, 1000] : [12, 1_000_000]
     const filling = Array.from({ length: count }, () => 'filling')
     const keys = Array.from({ length: 60 }, (_, i) => `kept/${i}`)
@@ -86,7 +88,7 @@ onCluster(FLAGS, (running) => {
     expect(await lost.next()).toMatchObject({ canceled: true, compactRevision: compacted })
   })
 
-  test('clients that do not read delay nobody, cost little, and miss nothing once they do (F42)', async () => {
+  test('clients that do not read delay no others, cost little, and miss nothing once they read again (F42)', async () => {
     const { leader } = await running.settled()
     const client = running.client(leader)
     const quick = await watching(client, 'slow/')
@@ -102,8 +104,9 @@ onCluster(FLAGS, (running) => {
       await client.put({ key: `slow/${i}`, value })
       expect(text((await quick.next()).events[0]?.kv?.key)).toBe(`slow/${i}`)
     }
-    // Far less than there is for all of them: the rest waits in the history of the store. How far etcd grows depends on
-    // when it collects, and tests have it collect seldom (support/quick-go.ts).
+    // The member buffers far less than all of their events, because the rest stays in the store's
+    // history. How much etcd grows depends on when it collects garbage, and tests make it collect
+    // rarely (support/quick-go.ts).
     const grownBytes = (await memoryOf(leader)) - bytesBefore
     const grownBytesMax = (SLOW_CLIENTS * EVENTS * EVENT_BYTES) / (running.isEtcd ? 1 : 2)
     expect(grownBytes).toBeLessThan(grownBytesMax)
@@ -117,7 +120,7 @@ onCluster(FLAGS, (running) => {
     expect(keys).toEqual(Array.from({ length: EVENTS }, (_, i) => `slow/${i}`))
   })
 
-  test('a member that stops sends its watchers elsewhere, where they go on; those of others stay', async () => {
+  test('the watchers of a stopping member resume on another, and those of other members stay open', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(followers[0]!)
     const stays = await watching(client, 'stop/')
@@ -129,7 +132,7 @@ onCluster(FLAGS, (running) => {
     const limitMs = running.isEtcd ? 30_000 : 5000
     const startedMs = performance.now()
     const stopped = running.cluster.kill(leader, 'SIGTERM')
-    // etcd says nothing and resets the call, which its clients take for the same.
+    // etcd resets the call without a status, which its clients treat the same way.
     expect(await leaves.call.ended()).toEqual(
       running.isEtcd
         ? { code: -1, message: 'reset 8' }
@@ -147,7 +150,7 @@ onCluster(FLAGS, (running) => {
     }
   })
 
-  test('without a leader a call that needs one ends, and others stay', async () => {
+  test('without a leader, a call that requires one ends and others stay open', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(leader)
     const { ID } = await client.grant({ TTL: 100n })
@@ -169,7 +172,7 @@ onCluster(FLAGS, (running) => {
     expect(code).toBe(14)
     expect(['etcdserver: no leader', 'etcdserver: request timed out']).toContain(message)
     expect(patient.call.ending).toBeUndefined()
-    // Its time is over, but nobody may say so.
+    // The lease has expired, but only a leader may revoke it.
     expect((await client.range({ key: 'short', serializable: true })).kvs).toHaveLength(1)
     await running.settled()
     await eventually('a write that is accepted', async () =>

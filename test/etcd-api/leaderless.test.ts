@@ -1,4 +1,5 @@
-// A member that has lost its leader and finds no other: what it still answers, what it refuses, and whom it sends elsewhere.
+// Tests a member that has lost its leader and finds no other: what it still serves, what it
+// refuses, and which calls it ends so that clients try another member.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -10,7 +11,7 @@ import { type Minority, startMinority } from './support/minority.ts'
 
 const NO_LEADER = 'etcdserver: no leader'
 const NEEDS_LEADER = { hasleader: 'true' }
-/** Or the stream is reset, which a client takes for the same. */
+/** The stream may also be reset, which a client treats the same way. */
 const ENDED_IN_TIME = /^(4 context deadline exceeded|-1 reset 8)$/
 
 describe(`on ${SYSTEM}`, { concurrent: true }, () => {
@@ -18,7 +19,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   let needy: WatchStream
   let patient: WatchStream
   let jsonWatch: Promise<string>
-  /** These take as long as a request may take. */
+  /** These two take the full request timeout. */
   let readiness: ReturnType<typeof ask>
   let write: Promise<string>
 
@@ -42,8 +43,8 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   })
   afterAll(() => left?.stop())
 
-  describe('a member by itself', { concurrent: false }, () => {
-    test('health says that there is no leader, and not whether the state can be read here', async () => {
+  describe('an isolated member', { concurrent: false }, () => {
+    test('/health reports the missing leader, unless the check is serializable', async () => {
       const { status, headers, body } = await ask(`${left!.url}/health`)
       expect([status, headers['content-type'], body]).toEqual([
         503,
@@ -71,7 +72,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
       expect(await refusalOf(put)).toMatch(ENDED_IN_TIME)
     })
 
-    test('open streams that need a leader end soon, and others stay', async () => {
+    test('open streams that require a leader end soon, and others stay open', async () => {
       expect(await needy.call.ended()).toEqual({ code: 14, message: NO_LEADER })
       const lines = (await jsonWatch).trimEnd().split('\n')
       expect(lines).toHaveLength(2)
@@ -79,7 +80,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
       expect(patient.call.ending).toBeUndefined()
     })
 
-    test('it is alive, and not ready: the check that fails says why, beside those that pass', async () => {
+    test('it is live but not ready, and lists the failed check with its reason beside the passing ones', async () => {
       expect((await ask(`${left!.url}/livez`)).body).toBe('ok\n')
       const { status, body } = await readiness
       expect([status, body.trimEnd().split('\n').toSorted()]).toEqual([
@@ -94,7 +95,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
       expect((await ask(`${left!.url}/readyz?exclude=linearizable_read`)).status).toBe(200)
     })
 
-    test('it tells that it has no leader, and who the members were when it had one', async () => {
+    test('it reports that it has no leader, and lists the last known members', async () => {
       const { client } = left!
       const { leader, errors } = await memberStatus(client)
       expect([leader, errors]).toEqual([0n, [NO_LEADER]])
@@ -103,7 +104,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
       expect(await refusalOf(upToDate)).toMatch(ENDED_IN_TIME)
     })
 
-    test('a write that waits for a leader in vain is given up in the end', async () => {
+    test('a write that waits for a leader eventually times out', async () => {
       expect(await write).toMatch(/^(14 etcdserver: .*(timed out|no leader)|4 context deadline)/)
     })
   })

@@ -1,4 +1,5 @@
-// A learner has no vote and may be far behind: clients that watch, lease or lock are sent to other members.
+// A learner has no vote and may be far behind, so it refuses watches, leases and locks, and clients
+// must use other members.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -14,12 +15,14 @@ import { get } from './support/operations.ts'
 const REFUSED = '9 etcdserver: rpc not supported for learner'
 
 interface Server {
-  /** Where the learner and the voter listen for clients. */
+  /** The client ports of the learner and of the voter. */
   readonly clientPort: number
   readonly voterPort: number
 }
 
-/** Noted before anything starts, so that a setup that fails leaves no process. */
+/**
+ * Clusters are recorded before anything starts, so that a failed setup leaves no process behind.
+ */
 const clusters: { destroy(): Promise<void> }[] = []
 
 async function startOurs(): Promise<Server> {
@@ -74,7 +77,7 @@ describe(`on ${SYSTEM}`, () => {
     for (const cluster of clusters.splice(0)) await cluster.destroy()
   })
 
-  test('a learner tells how it is, and serves no watches, leases, locks and elections', async () => {
+  test('a learner reports its status, and serves no watches, leases, locks or elections', async () => {
     const asked = await eventually(
       'a learner that answers',
       async () => {
@@ -119,7 +122,7 @@ describe(`on ${SYSTEM}`, () => {
     }
   })
 
-  test('it answers what may be old, and says that it is not ready', async () => {
+  test('a learner serves serializable reads, and reports that it is not ready', async () => {
     const voter = new EtcdClient(`http://127.0.0.1:${server!.voterPort}`)
     await voter.put({ key: 'a', value: 'known' })
     voter.close()

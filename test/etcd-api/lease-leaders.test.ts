@@ -1,4 +1,5 @@
-// Leases while their leader changes, stands still or is gone: never shorter than granted, and revoked by nobody who was deposed.
+// Tests leases while the leader changes, freezes or is lost. A lease never ends early, and a
+// deposed leader revokes none.
 
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -21,7 +22,10 @@ async function keys(client: EtcdClient): Promise<string[]> {
   return (await client.range({ key: 'leased' })).kvs.map(({ key }) => text(key))
 }
 
-/** As an etcd client does: every third of its time. Resolves with the time at which it last asked. */
+/**
+ * Renews the lease every third of its TTL, as an etcd client does. Resolves with the time of the
+ * last renewal request.
+ */
 async function keepFor(client: EtcdClient, ID: bigint, durationMs: number): Promise<number> {
   let askedMs = 0
   for (const endMs = performance.now() + durationMs; performance.now() < endMs; ) {
@@ -35,7 +39,7 @@ async function keepFor(client: EtcdClient, ID: bigint, durationMs: number): Prom
   return askedMs
 }
 
-/** The first answer that is no refusal: a leader may be being elected. */
+/** Retries until a call is not refused, because an election may be in progress. */
 async function answered<T>(what: string, ask: () => Promise<T | undefined>): Promise<T> {
   return eventually(
     what,
@@ -61,14 +65,14 @@ const ELECTION_MS = 1400
 const FLAGS = ['--quota-backend-bytes=2097152', `--election-timeout=${ELECTION_MS}`]
 
 onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
-  test('the shortest time of a lease is one and a half election timeouts, in whole seconds', async () => {
+  test('the minimum TTL is one and a half election timeouts, rounded up to whole seconds', async () => {
     const { leader } = await running.settled()
     const { ID, TTL } = await running.client(leader).grant({ TTL: 1n })
     expect(TTL).toBe(3n)
     await running.client(leader).revoke(ID)
   })
 
-  test('a leader that stood still revokes nothing that was renewed meanwhile (F49)', async () => {
+  test('a leader that was frozen revokes no lease that was renewed meanwhile (F49)', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(followers[0]!)
     const ID = await leasedKey(client)
@@ -83,7 +87,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     await client.revoke(ID)
   })
 
-  test('a lease outlives its leader, has its whole time under the next, and then runs out (F49)', async () => {
+  test('a lease outlives its leader, gets its full TTL under the next, and then expires (F49)', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(followers[0]!)
     const { ID: long } = await client.grant({ TTL: 100n })
@@ -109,7 +113,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     expect(await client.timeToLive(ID)).toMatchObject({ TTL: -1n })
   })
 
-  test('a lease is there after all members started again, and has its whole time', async () => {
+  test('a lease survives a restart of all members, and gets its full TTL', async () => {
     const { followers } = await running.settled()
     const { ID: long } = await running.client(followers[0]!).grant({ TTL: 100n })
     const ID = await leasedKey(running.client(followers[0]!))
@@ -124,7 +128,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     await untilGone(again)
   })
 
-  test('many leases that run out together after a change of leader all end, and none early', async () => {
+  test('many leases that expire together after a leader change all end, and none early', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(leader)
     const stream = client.keepAlive()
@@ -146,7 +150,7 @@ onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
     watch.call.cancel()
   })
 
-  test('a full store grants no lease, and revokes those that it has', async () => {
+  test('a full store grants no lease, but still revokes existing ones', async () => {
     const { leader } = await running.settled()
     const client = running.client(leader)
     const { ID } = await client.grant({ TTL: 100n })

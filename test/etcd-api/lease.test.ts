@@ -1,4 +1,5 @@
-// Leases as a client meets them, on any member: granted, renewed, asked about, revoked, and run out.
+// Tests leases as a client sees them on any member: granting, renewing, querying, revoking and
+// expiry.
 
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test } from 'vitest'
@@ -14,18 +15,21 @@ async function keysWith(client: EtcdClient, prefix: string): Promise<string[]> {
   return kvs.map(({ key }) => text(key).slice(prefix.length))
 }
 
-/** Members learn of the same a little later than the one that was asked. */
+/**
+ * Waits for the expected value, because other members apply a change slightly later than the one
+ * that served it.
+ */
 async function becomes(expected: readonly unknown[], ask: () => Promise<unknown>): Promise<void> {
   const isThere = async () => (isDeepStrictEqual(await ask(), expected) ? true : undefined)
   await eventually(`${expected.join()} from a member`, isThere)
 }
 
 onServer((served) => {
-  /** As many as there are, in turn: a lease is the same through each of them. */
+  /** Returns the members in rotation, because a lease must look the same through each of them. */
   const member = (number: number): EtcdClient => served.clients[number % served.clients.length]!
 
   describe('granting', () => {
-    test('a lease without an id gets a positive one of its own, and keeps the time that was asked for', async () => {
+    test('a lease without an ID gets a unique positive one, and keeps the requested TTL', async () => {
       const { revision } = (await served.client.range({ key: 'x' })).header!
       const grants = Array.from({ length: 10 }, (_, i) => member(i).grant({ TTL: 100n }))
       const leases = await Promise.all(grants)
@@ -41,7 +45,7 @@ onServer((served) => {
       for (const { ID } of leases) await served.client.revoke(ID)
     })
 
-    test('an id that the client chose is kept, also a negative one, and is taken once', async () => {
+    test('an ID that the client chose is kept, even a negative one, and can be used only once', async () => {
       for (const ID of [4242n, -4242n, 2n ** 63n - 1n, -(2n ** 63n)]) {
         expect(await served.client.grant({ ID, TTL: 60n })).toMatchObject({ ID, TTL: 60n })
         expect(await refusalOf(member(1).grant({ ID, TTL: 60n }))).toBe(
@@ -51,7 +55,7 @@ onServer((served) => {
       }
     })
 
-    test('a time too short to outlive an election is raised, one beyond all bounds is refused', async () => {
+    test('a TTL too short to outlive an election is raised, and an excessive one is refused', async () => {
       for (const TTL of [1n, 0n, -5n])
         expect(await served.client.grant({ TTL })).toMatchObject({ TTL: 2n })
       expect(await refusalOf(served.client.grant({ TTL: 9_000_000_001n }))).toBe(
@@ -64,7 +68,7 @@ onServer((served) => {
   })
 
   describe('keys on a lease', () => {
-    test('go with it in one revision and in key order, and are told one by one', async () => {
+    test('are deleted with it in one revision and in key order, with one event each', async () => {
       const prefix = served.prefix()
       const { ID } = await served.client.grant({ TTL: 60n })
       for (const key of ['b', 'c']) await served.client.put({ key: prefix + key, lease: ID })
@@ -86,7 +90,7 @@ onServer((served) => {
       watch.call.cancel()
     })
 
-    test('hang on the lease of their last put alone', async () => {
+    test('are attached only to the lease of their last put', async () => {
       const prefix = served.prefix()
       const [first, second] = [
         (await served.client.grant({ TTL: 60n })).ID,
@@ -123,7 +127,7 @@ onServer((served) => {
     for (const id of [ID, 0n]) expect(await refusalOf(member(1).revoke(id))).toBe(NOT_FOUND)
   })
 
-  test('whoever asks is told what is left and which keys hang on it, and -1 of a lease that does not exist', async () => {
+  test('TimeToLive returns the remaining time and the attached keys, and -1 for an unknown lease', async () => {
     const { ID } = await served.client.grant({ TTL: 100n })
     const prefix = served.prefix()
     const keys = [`${prefix}a`, `${prefix}b`]
@@ -147,7 +151,7 @@ onServer((served) => {
     await served.client.revoke(ID)
   })
 
-  test('all leases are listed by each member, those that end first in front', async () => {
+  test('every member lists all leases, sorted by expiry', async () => {
     const granted = new Map<bigint, bigint>()
     for (const TTL of [3000n, 1000n, 2000n]) {
       granted.set((await served.client.grant({ TTL })).ID, TTL)
@@ -161,7 +165,7 @@ onServer((served) => {
     expect((await served.client.leases()).filter((ID) => granted.has(ID))).toEqual([])
   })
 
-  test('renewals are answered in order through any member, and a lost lease with no time', async () => {
+  test('renewals get responses in order through any member, with a TTL of 0 for a lost lease', async () => {
     const { ID, header } = await served.client.grant({ TTL: 100n })
     const revoked = (await served.client.grant({ TTL: 100n })).ID
     await served.client.revoke(revoked)
@@ -182,8 +186,8 @@ onServer((served) => {
     await served.client.revoke(ID)
   })
 
-  describe('in time', { concurrent: true }, () => {
-    test('a lease that is renewed stays, and one that is not runs out with its keys, never early', async () => {
+  describe('over time', { concurrent: true }, () => {
+    test('a renewed lease stays, and an unrenewed one expires with its keys, never early', async () => {
       const prefix = served.prefix()
       const kept = (await served.client.grant({ TTL: 4n })).ID
       const startedMs = performance.now()
@@ -218,7 +222,7 @@ onServer((served) => {
       await served.client.revoke(kept)
     })
 
-    test('a renewal begins the whole time anew', async () => {
+    test('a renewal restarts the full TTL', async () => {
       const { ID } = await served.client.grant({ TTL: 100n })
       const remaining = async (): Promise<bigint> => (await member(2).timeToLive(ID)).TTL
       await eventually(
@@ -234,7 +238,7 @@ onServer((served) => {
       await served.client.revoke(ID)
     })
 
-    test('a lease that has run out is not revived, and its renewal answered once it has ended', async () => {
+    test('an expired lease is not revived, and its renewal returns only once it has been revoked', async () => {
       const key = served.prefix()
       const { ID } = await served.client.grant({ TTL: 4n })
       const grantedMs = performance.now()
@@ -251,7 +255,7 @@ onServer((served) => {
       stream.call.halfClose()
     })
 
-    test('more leases than one batch of revocations holds all end when they run out together', async () => {
+    test('leases that expire together all end, even if they exceed one batch of revocations', async () => {
       const prefix = served.prefix()
       const ids: bigint[] = []
       const stream = served.client.keepAlive()
@@ -262,7 +266,7 @@ onServer((served) => {
         await served.client.txn({ success: some.map((ID) => putOp(prefix + ID, '', ID)) })
         ids.push(...some)
         if (ids.length % 50 !== 10) continue
-        // The last time is the one from which all of them run out.
+        // All leases expire relative to the last of these renewals.
         renewedMs = performance.now()
         for (const ID of ids) stream.renew(ID)
         for (const ID of ids) expect(await stream.next()).toMatchObject({ ID, TTL: 5n })

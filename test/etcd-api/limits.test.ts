@@ -1,4 +1,4 @@
-// Settings that bound what a store holds: how much, and how far back.
+// Tests the settings that bound a store: its size and the age of its history.
 
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -18,7 +18,7 @@ const flags = [
 ]
 
 onCluster({ raftbase: flags, etcd: flags }, (running) => {
-  test('history goes by itself once it is older than it is kept', async () => {
+  test('history is compacted automatically once it is older than the retention', async () => {
     const client = running.client((await running.settled()).leader)
     const writtenAt = new Map<number, number>()
     const write = async (): Promise<number> => {
@@ -27,7 +27,7 @@ onCluster({ raftbase: flags, etcd: flags }, (running) => {
       writtenAt.set(revision, at)
       return revision
     }
-    /** How old a revision was when it was found compacted. */
+    /** Returns the age of a revision if it has been compacted. */
     const ageOf = async (revision: number): Promise<number | undefined> => {
       const outcome = await refusalOf(client.range({ key: 'a', revision: BigInt(revision) }))
       expect(['accepted', COMPACTED]).toContain(outcome)
@@ -43,12 +43,12 @@ onCluster({ raftbase: flags, etcd: flags }, (running) => {
       { everyMs: 50 },
     )
     const ages = await Promise.all([...writtenAt.keys()].map(ageOf))
-    // The revision is noted ten times while history is kept.
+    // The revision is sampled ten times per retention period.
     const tooYoung = ages.filter((age) => age !== undefined && age < RETENTION_MS * 0.8)
     expect(tooYoung).toEqual([])
   })
 
-  test('a full store refuses every put, and goes on with reads and deletes', async () => {
+  test('a full store refuses every put, and still serves reads and deletes', async () => {
     const client = running.client((await running.settled()).leader)
     const value = new Uint8Array(100_000)
     const refusal = await eventually('a refusal', async () => {
@@ -60,8 +60,8 @@ onCluster({ raftbase: flags, etcd: flags }, (running) => {
     expect(await refusalOf(client.txn({ success: [put(large)] }))).toBe(NO_SPACE)
     expect(await refusalOf(client.txn({ failure: [put(large)] }))).toBe(NO_SPACE)
     expect(await client.range({ key: 'large' })).toMatchObject({ count: 0 })
-    // A put that no store would take: members of ours say so. etcd may say that it is full: it goes by the size of its file here,
-    // and by its alarm above.
+    // This put is invalid in any store, and raftbase says so. etcd may report a full store instead,
+    // because it uses its file size here and its alarm above.
     const refusalsOfBad = running.isEtcd ? [NO_SPACE, NO_KEY] : [NO_KEY]
     expect(await refusalOf(client.put({ value }))).toBeOneOf(refusalsOfBad)
     expect(await refusalOf(client.txn({ success: [put({ value })] }))).toBeOneOf(refusalsOfBad)

@@ -1,5 +1,6 @@
-// Where clients are served: gRPC and HTTP apart, TLS and plain text on one port, Unix sockets, and port 0. The same servers
-// show the settings that bound clients: operations, calls, pings and the JSON gateway.
+// Tests the client listeners: separate gRPC and HTTP ports, TLS and plain text on one port, Unix
+// sockets, and port 0. The same servers also test the settings that limit clients: operations,
+// calls, pings and the JSON gateway.
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -89,7 +90,7 @@ onLoneServer(
     ...FLAGS,
   ],
   (server) => {
-    /** Over gRPC and over HTTP. */
+    /** Returns whether gRPC and HTTP are served, in that order. */
     async function served(tls?: typeof STRANGER): Promise<boolean[]> {
       const port = server.ports[0]!
       return [await servesGrpc({ port }, tls), await servesHttp(port, tls)]
@@ -100,7 +101,7 @@ onLoneServer(
       expect(await served(TRUSTED)).toEqual([true, true])
     })
 
-    test('its TLS still demands a good certificate, and a port under https alone demands TLS', async () => {
+    test('TLS on that port still requires a valid certificate, and an https-only port requires TLS', async () => {
       expect(await served(STRANGER)).toEqual([false, false])
       expect(await served(REVOKED)).toEqual([false, false])
       expect(await servesGrpc({ port: server.ports[2]! })).toBe(false)
@@ -127,7 +128,7 @@ onLoneServer(
       expect((await ask(`${url}/version`)).status).toBe(200)
     })
 
-    test('a client is told -max-concurrent-streams', async () => {
+    test('-max-concurrent-streams is announced to clients', async () => {
       const { session } = (await connected()).grpc
       expect(session.remoteSettings.maxConcurrentStreams).toBe(3)
     })
@@ -138,13 +139,14 @@ onLoneServer(
       expect(await refusalOf(client.range({ key: 'a' }))).toBe('accepted')
     })
 
-    test('a client that keeps pinging within -grpc-keepalive-min-time is sent away', async () => {
+    test('a client that keeps pinging within -grpc-keepalive-min-time gets GOAWAY', async () => {
       const client = await connected()
       const { session } = client.grpc
       client.watch()
       const reasons: string[] = []
       session.on('goaway', (_code, _last, said) => reasons.push(String(said)))
-      // In one write: a ping that comes after the server has hung up may take the reason with it.
+      // The pings go out in one write, because a ping that arrives after the server has closed can
+      // cause the GOAWAY reason to be lost.
       for (let i = 0; i < 9; i++) session.ping(() => undefined)
       await expect.poll(() => reasons[0]).toBe('too_many_pings')
     })

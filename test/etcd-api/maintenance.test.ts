@@ -1,4 +1,4 @@
-// What backup jobs and tools for upgrades ask of a member: its state as a stream, and whether it could be downgraded.
+// Tests the calls that backup jobs and upgrade tools make: Snapshot and Downgrade.
 
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import { EtcdClient, refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 import { onServer } from './support/servers.ts'
 
-/** As etcdctl checks a file. */
+/** Verifies a snapshot as etcdctl does. */
 function isWhole(blobs: readonly Uint8Array[]): boolean {
   const data = Buffer.concat(blobs.slice(0, -1))
   return data.length % 512 === 0 && createHash('sha256').update(data).digest().equals(blobs.at(-1)!)
@@ -35,7 +35,7 @@ onServer((served) => {
     return decodeDowngradeResponse(answer).version
   }
 
-  test('only the minor version before is a target of a downgrade, and a cancel needs none', async () => {
+  test('only the previous minor version is a valid downgrade target, and a cancel needs no target', async () => {
     // etcd learns its version a moment after its start.
     await eventually('a valid target', async () => {
       return (await refusalOf(downgrade(Action.VALIDATE, '3.6'))) === 'accepted' || undefined
@@ -53,11 +53,14 @@ onServer((served) => {
     expect(await refusalOf(downgrade(7, '3.6'))).toBe('2 etcdserver: unknown method')
   })
 
-  test.skipIf(served.isEtcd)('no downgrade is enabled, and the way back is named', async () => {
-    expect(await refusalOf(downgrade(Action.ENABLE, '3.6'))).toMatch(/^9 .*"raftbase finalize"/)
-  })
+  test.skipIf(served.isEtcd)(
+    'enabling a downgrade is refused with a pointer to the rollback procedure',
+    async () => {
+      expect(await refusalOf(downgrade(Action.ENABLE, '3.6'))).toMatch(/^9 .*"raftbase finalize"/)
+    },
+  )
 
-  test('a snapshot comes in pieces that say how much follows, and then its digest', async () => {
+  test('a snapshot arrives in chunks that state the remaining bytes, followed by its digest', async () => {
     await served.client.put({ key: served.prefix(), value: new Uint8Array(300_000) })
     const call = served.client.grpc.open('/etcdserverpb.Maintenance/Snapshot')
     call.send(new Uint8Array(0))
@@ -75,7 +78,7 @@ onServer((served) => {
     expect(following).toBeGreaterThan(300_000)
   })
 
-  test('as JSON each piece of a snapshot is a line', async () => {
+  test('as JSON, each chunk of a snapshot is one line', async () => {
     const url = `${served.urls[0]}/v3/maintenance/snapshot`
     const lines = (await ask(url, { method: 'POST', body: '{}' })).body.trim().split('\n')
     const pieces = lines.map((line) => JSON.parse(line) as { result: { blob: string } })
@@ -83,7 +86,7 @@ onServer((served) => {
   })
 
   test.skipIf(served.isEtcd || !hasPrograms("etcdctl's maintenance commands", 'etcdctl'))(
-    'what etcdctl saves becomes a cluster with the same keys, revisions and leases',
+    'a snapshot that etcdctl saves restores to a cluster with the same keys, revisions and leases',
     async () => {
       const key = served.prefix()
       const { ID: lease } = await served.client.grant({ TTL: 600n })

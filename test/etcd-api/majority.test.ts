@@ -1,4 +1,5 @@
-// What a member answers alone, what it needs a majority for, and what is left when all of them start again.
+// Tests what a member serves alone, what needs a majority, and what survives a restart of all
+// members.
 
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -10,17 +11,17 @@ import { refusalOf, text } from './support/etcd-client.ts'
 import { below, fill, get, nested, revisionOf, ZERO } from './support/operations.ts'
 
 const NO_LEADER = '14 etcdserver: no leader'
-/** The client knows that its time is up: some servers only end the call then. */
+/** The client knows that its deadline has passed, so some servers merely reset the call. */
 const OWN_DEADLINE = /^(4 .*context deadline exceeded|-1 reset 8)$/
 const TIMED_OUT = '14 etcdserver: request timed out'
 
-/** A member that was away for more than this gets a snapshot. */
+/** A member that falls further behind than this gets a snapshot. */
 const SHORT_LOG = {
   etcd: ['--snapshot-count=50', '--snapshot-catchup-entries=10'],
   raftbase: ['--snapshot-log-bytes=65536'],
 }
 
-/** Members hear and say nothing until the action has ended. */
+/** Freezes the members until the action has ended. */
 async function whileFrozen(
   members: readonly ServerProcess[],
   act: () => Promise<void>,
@@ -34,7 +35,7 @@ async function whileFrozen(
 }
 
 onCluster(SHORT_LOG, (running) => {
-  /** Entries of the log, as the member's metrics count them. */
+  /** Returns the number of committed log entries from the member's metrics. */
   const committedBy = async (member: ServerProcess): Promise<number> => {
     const ours = (member as MemberProcess).api
     const url = running.isEtcd ? `http://127.0.0.1:${member.clientPort}` : ours
@@ -57,14 +58,14 @@ onCluster(SHORT_LOG, (running) => {
       ])
     }
     expect((await committedBy(leader)) - before).toBeLessThan(5)
-    // One with another in it does, although it only reads too.
+    // A nested transaction does write to the log, even if it only reads.
     const inner = nested({ success: [get({ key: 'x' })] })
     for (let i = 0; i < 10; i++) await client.txn({ success: [inner] })
     expect((await committedBy(leader)) - before).toBeGreaterThanOrEqual(10)
   })
 
   describe('without a majority', () => {
-    test('a member answers what may be old, refuses the future, and gives up on everything else', async () => {
+    test('a member serves serializable reads, refuses future revisions, and times out on everything else', async () => {
       const { leader, followers } = await running.settled()
       const client = running.client(leader)
       const old = { key: 'a', serializable: true }
@@ -72,7 +73,8 @@ onCluster(SHORT_LOG, (running) => {
       await whileFrozen(followers, async () => {
         const late = [client.range({ key: 'a' }), client.put({ key: 'a', value: 'late' })]
         const refusals = Promise.all(late.map(refusalOf))
-        // Answered after those have begun: etcd lets reads that come together wait together, and later ones behind them.
+        // This read returns only after those two have begun. etcd batches reads that arrive
+        // together, and later ones wait behind them.
         await client.range(old)
         const deadline = { 'grpc-timeout': '300m' }
         const reads = [
@@ -103,7 +105,7 @@ onCluster(SHORT_LOG, (running) => {
       })
     })
 
-    test('a read waits, and is answered when there is one again', async () => {
+    test('a read waits, and succeeds when the majority returns', async () => {
       const { leader, followers } = await running.settled()
       const client = running.client(leader)
       await client.put({ key: 'a', value: 'new' })
@@ -116,7 +118,7 @@ onCluster(SHORT_LOG, (running) => {
     })
   })
 
-  test('a member that was away comes to the revision of the others, by a snapshot too', async () => {
+  test('a member that was down catches up with the others, also through a snapshot', async () => {
     const { leader, followers } = await running.settled()
     const [away] = followers
     await running.cluster.kill(away!)

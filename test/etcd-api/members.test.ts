@@ -1,4 +1,5 @@
-// etcd's Cluster service, as kubeadm, etcdctl and curl use it. Each story has a cluster of its own, and is told to both systems.
+// Tests etcd's Cluster service as kubeadm, etcdctl and curl use it. Each scenario has its own
+// cluster, and runs against both raftbase and etcd.
 
 import { rm } from 'node:fs/promises'
 import { describe, expect, test, type TestContext } from 'vitest'
@@ -49,7 +50,7 @@ function namesOf(members: readonly Member[]): readonly string[] {
   return members.map(({ name, isLearner }) => (isLearner ? `${name} learns` : name)).toSorted()
 }
 
-/** What a member says as it ends with code 1. */
+/** Expects the member to exit with code 1, and returns its output. */
 async function lastWords(machine: Machine): Promise<string> {
   expect([await machine.ended, machine.output]).toEqual([1, expect.any(String)])
   return machine.output
@@ -69,7 +70,7 @@ async function post(url: string, body: object): Promise<readonly [number, unknow
 describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   const options = { timeout: STORY_MS, retry: RETRIES }
 
-  test('kubeadm grows one member to three, and takes two away', options, async (context) => {
+  test('kubeadm grows one member to three, and removes two', options, async (context) => {
     const { cluster, machines } = await create(IS_ETCD ? 'etcd' : 'raftbase etcd', context)
     const [m1, m2, m3, m4] = machines
     await cluster.found([m1])
@@ -92,7 +93,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     expect(namesOf(promoted.members)).toEqual(['m1', 'm2'])
     await cluster.started(m2, m2)
 
-    // Of a follower, and only after five seconds of connection.
+    // A follower accepts the request too, but only after five seconds of connection.
     const third = await cluster.despite([UNHEALTHY], () => m2.add([m3.peerUrl], true))
     expect(performance.now() - joinedAtMs).toBeGreaterThan(5000)
     cluster.join(m3, listOf([m1, m2, m3]))
@@ -104,7 +105,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
       'before',
     )
 
-    // With one of three down, only that one may go.
+    // With one of three members down, only that member may be removed.
     await m3.kill()
     await cluster.until('that m3 is missed', async () => {
       return (await refusalOf(m1.add([m1.peerUrl], true))) === UNHEALTHY || undefined
@@ -120,7 +121,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     expect(IS_ETCD ? [0, 1] : [0]).toContain(code)
     expect(code === 1 ? REMOVED : m3.output).toContain(REMOVED)
 
-    // `kubeadm reset` on the leader. etcd may stop before it has answered.
+    // This is `kubeadm reset` on the leader. etcd may stop before it has responded.
     const leader = await cluster.leaderOf([m1, m2])
     const other = leader === m1 ? m2 : m1
     const leaderId = await leader.id()
@@ -132,7 +133,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     expect(namesOf(await other.list())).toEqual([other.name])
   })
 
-  test('what cannot be done is refused in the same words', options, async (context) => {
+  test("invalid changes are refused with etcd's messages", options, async (context) => {
     const { cluster, machines } = await create(SYSTEM, context)
     const [m1, m2, m3, m4, m5] = machines
     await cluster.found([m1], { 'max-learners': '2' })
@@ -208,7 +209,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     cluster.join(m2, printed, { flags })
     const second = (await cluster.started(m2, m2)).ID.toString(16)
 
-    // At once: the check that wants five seconds of connection is off.
+    // This succeeds immediately, because the check for five seconds of connection is off.
     cluster.join(m3, await add(m3, `--learner --peer-urls=${m3.peerUrl}`))
     const third = (await cluster.started(m3, m1)).ID
     await cluster.until('that m3 has caught up', async () => {
@@ -224,7 +225,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     )
     expect(await m3.ended).toBe(0)
 
-    // With authentication on it takes root, and a member that joins needs no user.
+    // With authentication enabled, a change requires root, but a joining member needs no user.
     await etcdctl(m1, 'user add root:secret')
     await etcdctl(m1, 'user grant-role root root')
     await etcdctl(m1, 'auth enable')
@@ -238,7 +239,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
 })
 
 describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
-  test('a voter gets its vote from the next leader, however its join is cut short; its blank disk gets none', async (context) => {
+  test('an added voter is promoted by the next leader, however its join is interrupted, but cannot rejoin with a blank disk', async (context) => {
     const { cluster, machines } = await create('raftbase', context)
     const [m1, m2, m3, m4] = machines
     const founders = [m1, m2, m3]
@@ -267,7 +268,7 @@ describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
     cluster.join(m4, list)
     await cluster.until('its vote', async () => (await roleOf(ID)) === 'voter' || undefined)
 
-    // Under other settings it is refused, or told to go by its data.
+    // With other settings the member is refused, unless it is told to trust its data directory.
     await m4.kill()
     const elsewhere = 'http://127.0.0.1:1'
     const flags = { name: 'other', 'initial-advertise-peer-urls': elsewhere }

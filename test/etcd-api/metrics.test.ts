@@ -1,4 +1,5 @@
-// What dashboards and alerts made for etcd read from /metrics: names, labels and buckets, and that the figures move.
+// Tests the metrics that dashboards and alerts for etcd read: their names, labels and buckets, and
+// that their values change.
 
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -7,7 +8,7 @@ import { onCluster, type ServerProcess } from './support/clusters.ts'
 import { refusalOf } from './support/etcd-client.ts'
 import { ask } from './support/http-client.ts'
 
-/** A busy machine is no reason for another leader. */
+/** The long timeout keeps a busy machine from causing an election. */
 const CALM = '--election-timeout=2000'
 /** The default would depend on the machine's memory limit. */
 const QUOTA = `--quota-backend-bytes=${2 ** 31}`
@@ -15,7 +16,9 @@ const PUT = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
 const WATCH = 'grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"'
 
 const CALL = 'grpc_method grpc_service grpc_type'
-/** What etcd's alerts and dashboards read, by type: each name with its labels. */
+/**
+ * The metrics that etcd's alerts and dashboards read, by type. Each name is followed by its labels.
+ */
 const READ = {
   gauge: `etcd_server_has_leader, etcd_server_quota_backend_bytes, etcd_mvcc_db_total_size_in_bytes,
     etcd_mvcc_db_total_size_in_use_in_bytes, etcd_server_proposals_committed_total,
@@ -37,7 +40,7 @@ const READ = {
     etcd_disk_backend_commit_duration_seconds le, grpc_server_handling_seconds ${CALL} le`,
 }
 
-/** Each value by its name and labels, these sorted. */
+/** Returns every value, keyed by its name and sorted labels. */
 async function scrape({ clientPort }: ServerProcess): Promise<Record<string, number>> {
   const { body } = await ask(`http://127.0.0.1:${clientPort}/metrics`)
   const samples = [...body.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)]
@@ -49,7 +52,7 @@ async function scrape({ clientPort }: ServerProcess): Promise<Record<string, num
   )
 }
 
-/** Resolves with the value once it is at least so much. */
+/** Resolves with the value once it is at least `least`. */
 function reaches(member: ServerProcess, series: string, least: number): Promise<number> {
   const read = async (): Promise<number | undefined> => {
     const value = (await scrape(member))[series] ?? 0
@@ -79,14 +82,17 @@ onCluster({ raftbase: [CALM, QUOTA], etcd: [CALM, '--metrics=extensive'] }, (run
     await reaches(leader, 'etcd_network_client_grpc_sent_bytes_total', 200_000)
   })
 
-  test.skipIf(running.isEtcd)('a watch whose client goes has ended as canceled', async () => {
-    const { leader } = await running.settled()
-    const { call } = running.client(leader).watch()
-    await reaches(leader, `grpc_server_started_total{${WATCH}}`, 1)
-    call.cancel()
-    const canceled = `grpc_server_handled_total{grpc_code="Canceled",${WATCH}}`
-    expect(await reaches(leader, canceled, 1)).toBe(1)
-  })
+  test.skipIf(running.isEtcd)(
+    'a watch whose client disconnects is counted as canceled',
+    async () => {
+      const { leader } = await running.settled()
+      const { call } = running.client(leader).watch()
+      await reaches(leader, `grpc_server_started_total{${WATCH}}`, 1)
+      call.cancel()
+      const canceled = `grpc_server_handled_total{grpc_code="Canceled",${WATCH}}`
+      expect(await reaches(leader, canceled, 1)).toBe(1)
+    },
+  )
 
   test('probes are counted by their result, and calls by the version of their client', async () => {
     const { leader } = await running.settled()
@@ -102,7 +108,7 @@ onCluster({ raftbase: [CALM, QUOTA], etcd: [CALM, '--metrics=extensive'] }, (run
     })
   })
 
-  test('each member tells its role, its log, its disk and its size', async () => {
+  test('each member reports its role, its log, its disk and its size', async () => {
     const { leader } = await running.settled()
     for (const member of running.cluster.members) {
       await reaches(member, 'etcd_mvcc_db_total_size_in_use_in_bytes', 200_000)
@@ -136,7 +142,7 @@ onCluster({ raftbase: [CALM, QUOTA], etcd: [CALM, '--metrics=extensive'] }, (run
     await reaches(leader, trips, 1)
   })
 
-  test('what alerts and dashboards read has its type, its labels and its buckets', async () => {
+  test("the metrics that alerts and dashboards read have etcd's types, labels and buckets", async () => {
     const { leader } = await running.settled()
     const { body } = await ask(`http://127.0.0.1:${leader.clientPort}/metrics`)
     const series = Object.keys(await scrape(leader))

@@ -1,4 +1,5 @@
-// Lists, conditions and watches of the REST API against real members, beside a client of etcd: both see one key space.
+// Tests lists, conditional writes and watches of the REST API on real members. They share one key
+// space with etcd clients.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
@@ -25,7 +26,7 @@ afterAll(async () => {
 const api = (member: number, path: string, init?: RequestInit): Promise<Response> =>
   fetch(members[member]!.api + path, init)
 
-test('of writers that have seen the same value one wins', async () => {
+test('exactly one of several writers with the same ETag wins', async () => {
   await api(0, '/v1/kv/race', { method: 'PUT', body: '0' })
   const etag = (await api(1, '/v1/kv/race')).headers.get('etag')!
   const writes = Array.from({ length: 9 }, async (_, i) => {
@@ -53,7 +54,7 @@ async function listed(after: string): Promise<string[]> {
   return keys.map(({ key }) => key)
 }
 
-test('a list stays below its prefix, wherever it is told to go on', async () => {
+test('a list stays within its prefix, whatever `after` is', async () => {
   for (const key of ['middle', 'page/a', 'page/b', 'pagf']) await client.put({ key, value: 'x' })
   expect(await listed('')).toEqual(['page/a', 'page/b'])
   expect(await listed('list')).toEqual(['page/a', 'page/b'])
@@ -61,7 +62,7 @@ test('a list stays below its prefix, wherever it is told to go on', async () => 
   expect(await listed('zzz')).toEqual([])
 })
 
-test('a watch misses nothing between two connections, and is told what is compacted', async () => {
+test('a watch misses nothing between two connections, and is refused at a compacted revision', async () => {
   const { header } = await client.put({ key: 'watch/0', value: 'x' })
   for (const key of ['watch/1', 'watch/2']) await client.put({ key, value: 'x' })
   await client.delete({ key: 'watch/', rangeEnd: 'watch0' })

@@ -1,5 +1,5 @@
-// The client URL with TLS: everything that it serves is served over HTTP/1.1 and HTTP/2 alike, to clients that show a
-// certificate, and goes on when the server's own certificate is exchanged.
+// Tests the client URL with TLS. Everything is served over both HTTP/1.1 and HTTP/2 to clients that
+// present a certificate, and service continues when the server's certificate is rotated.
 
 import { once } from 'node:events'
 import { connect, type IncomingHttpHeaders } from 'node:http2'
@@ -20,7 +20,7 @@ import {
 
 const PUT = { method: 'POST', body: '{"key":"YQ==","value":"Yg=="}' }
 
-/** Of the key a, behind its length. */
+/** A Range request for the key `a`, with its gRPC length prefix. */
 const RANGE = Uint8Array.of(0, 0, 0, 0, 3, 10, 1, 0x61)
 
 describe(`on ${SYSTEM}`, () => {
@@ -51,7 +51,7 @@ describe(`on ${SYSTEM}`, () => {
     }
   })
 
-  test('a connection of HTTP/2 that asks for another handshake is ended', async () => {
+  test('an HTTP/2 connection that requests TLS renegotiation is closed', async () => {
     const socket = await openSocket({ ALPNProtocols: ['h2'], maxVersion: 'TLSv1.2' })
     socket.write(PREFACE)
     await once(socket, 'data')
@@ -61,7 +61,7 @@ describe(`on ${SYSTEM}`, () => {
     await expect.poll(() => hasEnded).toBe(true)
   })
 
-  test('the JSON gateway and the endpoints answer over HTTP/1.1, under any name', async () => {
+  test('the JSON gateway and the endpoints respond over HTTP/1.1, under any host name', async () => {
     const { url } = server!
     const put = await ask(`${url}/v3/kv/put`, { ...TRUSTED, ...PUT })
     expect([put.status, put.body]).toEqual([200, expect.stringContaining('"revision":"')])
@@ -71,7 +71,7 @@ describe(`on ${SYSTEM}`, () => {
     }
   })
 
-  test('one connection of HTTP/2 carries gRPC, the JSON gateway and the endpoints', async () => {
+  test('one HTTP/2 connection carries gRPC, the JSON gateway and the endpoints', async () => {
     const session = connect(server!.url, TRUSTED)
     onTestFinished(() => session.destroy())
     const send = async (path: string, headers: object, body?: Uint8Array | string) => {
@@ -128,7 +128,7 @@ describe(`on ${SYSTEM}`, () => {
     expect(await ending).toBe('closed')
   })
 
-  test('a new certificate is shown without a restart, and open connections go on', async () => {
+  test('a new certificate is presented without a restart, and open connections continue', async () => {
     const before = await openSocket({ ALPNProtocols: ['http/1.1'] })
     expect(before.getPeerCertificate().subject.CN).toBe(server!.commonName)
     await server!.exchange('second')

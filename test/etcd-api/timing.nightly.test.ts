@@ -1,4 +1,4 @@
-// What takes minutes to show, or needs the processors for itself.
+// Tests behaviour that takes minutes to observe, or that needs the processors to itself.
 
 import { describe, expect, test, vi } from 'vitest'
 import { sleep } from '../faults/support/duration.ts'
@@ -16,7 +16,7 @@ const FLAGS = [
   `--watch-progress-notify-interval=${CADENCE_MS}ms`,
 ]
 
-/** What nine of ten rounds stay below: the machine adds its own stalls. */
+/** Returns the 90th percentile of the rounds, because the machine adds stalls of its own. */
 async function usualMs(round: () => Promise<unknown>): Promise<number> {
   const times: number[] = []
   for (let i = 0; i < 30; i++) {
@@ -27,9 +27,9 @@ async function usualMs(round: () => Promise<unknown>): Promise<number> {
   return times.toSorted((a, b) => a - b)[26]!
 }
 
-describe('given time', () => {
+describe('timing', () => {
   onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
-    test('events and notices of progress keep their pace beside clients that read everything', async () => {
+    test('events and progress notifications keep their pace while other clients read everything', async () => {
       const { leader } = await running.settled()
       const [client, reader] = [running.client(leader), running.newClient(leader)]
       const puts = Array.from({ length: 5000 }, (_, i) =>
@@ -58,7 +58,7 @@ describe('given time', () => {
     })
 
     test(
-      'every five minutes the leader compacts all but so many revisions',
+      'every five minutes the leader compacts all but the retained revisions',
       async () => {
         const client = running.client((await running.settled()).leader)
         for (let i = 0; i < 10; i++) await client.put({ key: 'a' })

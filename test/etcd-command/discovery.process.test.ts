@@ -1,4 +1,4 @@
-// Real members found a cluster from the SRV records of DNS servers on loopback.
+// Real members bootstrap a cluster from the SRV records of DNS servers on loopback.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ const READY = 'ready to serve client requests'
 const SERVICE = '_etcd-server-x._tcp.example.test'
 const FLAGS = ['--discovery-srv=example.test.', '--discovery-srv-name=x']
 
-test('founders wait until their records agree, and need none once they have data', {
+test('initial members wait until their records agree, and need none once they have data', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')
@@ -57,7 +57,7 @@ test('founders wait until their records agree, and need none once they have data
   expect(members.map(({ name }) => String(name)).toSorted()).toEqual(['a', 'b', 'c'])
 })
 
-test('a majority founds nothing while a listed member is silent, which may have begun alone', {
+test('a majority does not bootstrap while a listed member is silent, because that one may have started alone', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')

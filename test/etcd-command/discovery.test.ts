@@ -1,4 +1,4 @@
-// Which initial cluster follows from SRV records, and what is said when none does.
+// Tests which initial cluster is derived from SRV records, and the errors when none can be.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { readCommandLine } from '../../member/src/etcd-command/command-line.ts'
@@ -42,7 +42,7 @@ async function read(...flags: readonly string[]) {
   return { ...(await configure(line.given, place, found)), ...found }
 }
 
-test('a founder finds its record by its address, and keeps its name', async () => {
+test('an initial member finds its record by its address, and keeps its name', async () => {
   expect((await read()).config).toMatchObject({
     name: 'a',
     advertisePeerUrls: ['https://a.test:2380'],
@@ -73,7 +73,7 @@ test.each([
   expect(notices).toContainEqual(expect.objectContaining({ message }))
 })
 
-test('a member that finds only itself asks again', async () => {
+test('a member that finds only itself queries again', async () => {
   onTestFinished(() => void vi.restoreAllMocks())
   vi.spyOn(dns, 'patienceMs', 'get').mockReturnValue(600_000)
   const value = [{ name: 'a.test', port: 2380 }]
@@ -81,7 +81,7 @@ test('a member that finds only itself asks again', async () => {
   expect((await read()).config?.initialCluster).toHaveLength(2)
 })
 
-test('a member that joins with a list asks no DNS', async () => {
+test('a member that joins with a list makes no DNS query', async () => {
   const list = '--initial-cluster=a=https://127.0.0.1:2380'
   const { config } = await read(list, '--initial-cluster-state=existing')
   expect(config?.initialCluster).toHaveLength(1)

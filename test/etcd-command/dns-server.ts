@@ -9,7 +9,10 @@ const HEADER_BYTES = 12
 const [FOUND, NXDOMAIN] = [0x8580, 0x8583]
 const [QUESTION_NAME, SRV, INTERNET] = [0xc000 + HEADER_BYTES, 33, 1]
 
-/** Returns the environment in which Node.js asks this server. `urls` is read for each query. */
+/**
+ * Starts the server, and returns the environment that makes Node.js query it. `urls` is called for
+ * each query.
+ */
 export async function serveSrv(name: string, urls: () => readonly string[]): Promise<Environment> {
   const socket = createSocket('udp4', (query, { port, address }) => {
     const question = query.subarray(HEADER_BYTES, query.indexOf(0, HEADER_BYTES) + 5)

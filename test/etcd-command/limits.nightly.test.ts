@@ -70,7 +70,7 @@ test.each(['own', 'node'])(
   },
 )
 
-test('a long name joins through DNS, and a founder from DNS stays out after it lost its disk', {
+test('a long name joins through DNS, and an initial member from DNS stays out after it loses its disk', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')
@@ -101,7 +101,7 @@ test.each([
   [53_248, 4096],
   [4096, 1024],
 ])(
-  'a quota of %i bytes has room again after delete, compact and disarm',
+  'a quota of %i bytes accepts writes again after delete, compact and disarm',
   { timeout: TEST_MS },
   async (quota, size) => {
     const urls = await freeUrls()

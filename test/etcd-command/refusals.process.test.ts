@@ -1,4 +1,5 @@
-// Command lines that etcd refuses: raftbase ends with the same exit code and has the same words in what it says.
+// For command lines that etcd refuses, raftbase exits with the same code and prints the same
+// message.
 
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
@@ -10,7 +11,9 @@ import { ETCD } from '../etcd-api/support/etcd-cluster.ts'
 import { hasPrograms } from '../support/tools.ts'
 import { freeUrls, LAUNCHER, Machine, onProgram, TEST_MS, urlFlags } from './support.ts'
 
-/** Flags behind those of a sound member named a; CLIENT, PEER and OTHER stand for free URLs. */
+/**
+ * These flags follow those of a valid member named a. CLIENT, PEER and OTHER stand for free URLs.
+ */
 const REFUSED: readonly (readonly [flags: string, code: number, text: string])[] = [
   ['--nmae=a', 2, 'flag provided but not defined: -nmae'],
   ['--data-dir', 2, 'flag needs an argument: -data-dir'],
@@ -70,7 +73,7 @@ const REFUSED: readonly (readonly [flags: string, code: number, text: string])[]
 ]
 
 onProgram((kind) => {
-  test.each(REFUSED)('%s ends with %i', async (flags, code, text) => {
+  test.each(REFUSED)('%s exits with %i', async (flags, code, text) => {
     const urls = await freeUrls()
     const filled = (template: string): string =>
       template.replaceAll('PEER', urls.peer).replaceAll('OTHER', urls.metrics)
@@ -84,7 +87,7 @@ onProgram((kind) => {
     expect(said).toContain(filled(text))
   })
 
-  test('a client URL to listen on needs one to advertise', async () => {
+  test('a client listen URL requires an advertised one', async () => {
     const { client, peer } = await freeUrls()
     const run = new Machine(kind).start(['-listen-client-urls', client, '-listen-peer-urls', peer])
     expect(await run.ended).toBe(1)
@@ -94,7 +97,7 @@ onProgram((kind) => {
     )
   })
 
-  test('a flag is not given on the command line and in the environment too', async () => {
+  test('a flag may not be set both on the command line and in the environment', async () => {
     const flags = ['--name=a', ...urlFlags(await freeUrls())]
     const run = new Machine(kind).start(flags, { ETCD_NAME: 'b' })
     expect(await run.ended).toBe(1)
@@ -136,7 +139,7 @@ test.runIf(hasPrograms("etcd's flags", 'etcd'))(
   },
 )
 
-/** A data directory of etcd: by the real one where it is found. */
+/** Returns an etcd data directory, which the real etcd writes if it is installed. */
 async function written(machine: Machine): Promise<string> {
   const directory = join(machine.directory, 'data')
   if (ETCD === undefined) {
@@ -157,7 +160,7 @@ function listing(directory: string): readonly string[] {
 }
 
 describe('a data directory that etcd wrote', { timeout: TEST_MS }, () => {
-  test('is refused untouched, by both commands, and the cure is raftbase migrate', async () => {
+  test('is refused untouched by both commands, which suggest raftbase migrate', async () => {
     const machine = new Machine('raftbase')
     const directory = await written(machine)
     const before = listing(directory)

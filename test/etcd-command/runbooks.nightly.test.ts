@@ -19,7 +19,7 @@ async function threeUnits() {
     succeeds(machine, ['etcdctl', `--endpoints=${a.urls.client}`, ...line.split(' ')])
   const wipe = ({ name }: Unit) =>
     rmSync(join(machine.directory, `${name}.etcd/member`), { recursive: true })
-  /** Does what the refusal says, and returns the flags that it names. */
+  /** Follows the advice in the refusal, and returns the flags that it names. */
   const follow = async (refused: Process, isAdded = false): Promise<readonly string[]> => {
     await refused.ended
     const errors = refused.lines.map(({ error }) => String(error))
@@ -69,7 +69,7 @@ describe.runIf(hasPrograms('runbooks', 'etcd', 'etcdctl'))(
       }
     })
 
-    test('a survivor with users goes on alone, and the flag left in units splits nothing', async () => {
+    test('a survivor with users continues alone, and leaving the flag in units causes no split', async () => {
       const { a, b, c, list, etcdctl, wipe, follow } = await threeUnits()
       const old = await Promise.all([a, b, c].map((one) => one.serve(list)))
       await a.put('kept')
@@ -94,7 +94,7 @@ describe.runIf(hasPrograms('runbooks', 'etcd', 'etcdctl'))(
       }
     })
 
-    test('member moves away and back, a restore is found, and etcd starts on neither', async () => {
+    test('member/ can be moved away and back, a restore is found, and etcd starts on neither', async () => {
       const { machine, a, etcdctl } = await threeUnits()
       const member = join(machine.directory, 'a.etcd/member')
       const served = async (): Promise<string> => {

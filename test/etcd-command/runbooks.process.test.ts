@@ -1,4 +1,4 @@
-// What runbooks for etcd do to the data directory of a single member.
+// Tests what etcd's runbooks do to the data directory of a single member.
 
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { command } from '../member/cli/support.ts'
 import { Machine, TEST_MS } from './support.ts'
 import { raftbase, Unit } from './unit.ts'
 
-test('a restore after the removal of member starts under the name of the unit', {
+test("a restore after the removal of member/ starts under the unit's name", {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')

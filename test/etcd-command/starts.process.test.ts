@@ -1,5 +1,5 @@
-// Starts as unit files, test harnesses and kubeadm make them, on raftbase and on etcd alike: what the process logs, what it
-// answers, and how it ends.
+// Starts raftbase and etcd the way unit files, test harnesses and kubeadm do, and checks what the
+// process logs, what it serves and how it exits.
 
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -50,7 +50,7 @@ function kubeadmFlags(name: string, urls: Urls, cluster: string): readonly strin
   ]
 }
 
-/** Returns those of a client. */
+/** Writes the server's certificates, and returns the TLS options of a client. */
 function writeCertificates({ directory }: Machine, commonName = 'kube-apiserver') {
   const signer = authority()
   const [server, client] = [leaf(signer), leaf(signer, { commonName })]
@@ -98,7 +98,7 @@ onProgram((kind) => {
     expect(run.lines.find(({ msg }) => msg === INSECURE)).toMatchObject(serving)
   })
 
-  test('a unit file gives variables, and those for the first start count only then', async () => {
+  test('a unit file sets variables, and the bootstrap variables apply only to the first start', async () => {
     const machine = new Machine(kind)
     const { client, peer } = await freeUrls()
     const always = {
@@ -136,7 +136,7 @@ onProgram((kind) => {
     expect(await second.stop('SIGINT')).toBe('SIGINT')
   })
 
-  test('with a file, flags and variables do not count', async () => {
+  test('with a configuration file, flags and variables are ignored', async () => {
     const machine = new Machine(kind)
     const { client, peer } = await freeUrls()
     const text = readFileSync(
@@ -157,7 +157,7 @@ onProgram((kind) => {
     expect(existsSync(join(machine.directory, 'state'))).toBe(true)
   })
 
-  test('without --client-cert-auth a certificate lets its client in, and names no user', async () => {
+  test('without --client-cert-auth a certificate admits its client but names no user', async () => {
     const machine = new Machine(kind)
     const tls = writeCertificates(machine, 'root')
     const urls = await freeUrls('https')
@@ -186,7 +186,7 @@ onProgram((kind) => {
     )
     expect(await answers(`${one.metrics}/metrics`, 200)).toMatch(/^etcd_server_has_leader 1$/m)
     expect((await ask(`${one.metrics}/version`)).status).toBe(404)
-    // etcd ends the handshake, raftbase says why.
+    // etcd aborts the handshake, whereas raftbase responds with the reason.
     const stranger = await ask(`${one.client}/health`, { ca: tls.ca }).catch(() => ({
       status: 403,
     }))
@@ -206,7 +206,7 @@ onProgram((kind) => {
     await change('promote', { ID: member.ID })
     await answers(`${two.metrics}/readyz`, 200)
 
-    // Without a majority it is not ready, and the kubelet has no reason to restart it.
+    // Without a majority the member is not ready, but the kubelet has no reason to restart it.
     await learner.stop('SIGKILL')
     await answers(`${one.metrics}/health`, 503)
     expect((await ask(`${one.metrics}/livez`)).body).toBe('ok\n')
@@ -215,7 +215,7 @@ onProgram((kind) => {
     await second.prints(READY)
     await change('remove', { ID: member.ID })
     expect(await second.ended).toBe(0)
-    // Started again, etcd ends with 0 or with 1, as a race goes.
+    // A restarted etcd exits with 0 or 1, depending on a race.
     if (kind === 'etcd') return
     const again = machine.start(joining)
     expect(await again.ended).toBe(0)
@@ -224,7 +224,7 @@ onProgram((kind) => {
   })
 })
 
-test('the REST API, metrics over TLS and a log in columns are there for who asks', {
+test('the REST API, metrics over TLS and the console log format are available on request', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')
@@ -277,7 +277,7 @@ test.each([
   },
 )
 
-test('everything that tells the version of etcd tells the one that is asked for', {
+test('every place that reports the etcd version reports the configured one', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')

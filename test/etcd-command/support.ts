@@ -1,4 +1,5 @@
-// Programs named etcd, for tests that give each the same command line: a link to raftbase, and the real one where it is found.
+// Runs programs named etcd, so that tests can give each the same command line: a link to raftbase,
+// and the real etcd if it is installed.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -27,7 +28,7 @@ export function onProgram(define: (kind: Kind) => void): void {
 export class Process {
   stdout = ''
   stderr = ''
-  /** The exit code, or the signal that ended it. */
+  /** Resolves with the exit code, or with the signal that ended the process. */
   readonly ended: Promise<number | string>
   readonly #child: ChildProcess
   #hasEnded = false
@@ -45,7 +46,7 @@ export class Process {
     })
   }
 
-  /** Throws if a line is not JSON. */
+  /** The parsed log lines. Throws if a line is not JSON. */
   get lines(): readonly LogLine[] {
     return parseLines(this.stderr)
   }
@@ -83,7 +84,7 @@ export class Machine {
     })
   }
 
-  /** With nothing in the environment but what is given. */
+  /** Starts the program with only the given environment. */
   start(argv: readonly string[], env: Environment = {}): Process {
     return this.run([...this.#program, ...argv], env)
   }
@@ -119,7 +120,7 @@ export function urlFlags({ client, peer }: Urls): readonly string[] {
   ]
 }
 
-/** Whole lines only. */
+/** Parses the complete lines as JSON, and ignores a partial last line. */
 export function parseLines(text: string): readonly LogLine[] {
   const lines = text.split('\n').slice(0, -1)
   return lines.map((line) => JSON.parse(line) as LogLine)
@@ -135,7 +136,7 @@ export interface Answer {
   readonly alarms?: readonly { readonly alarm: string }[]
 }
 
-/** A call of the JSON gateway. */
+/** Calls the JSON gateway. */
 export async function call(
   url: string,
   request: object = {},
@@ -145,7 +146,7 @@ export async function call(
   return JSON.parse(body) as Answer
 }
 
-/** Asks until the answer is no error. */
+/** Retries the call until it succeeds. */
 export function callUntilDone(...given: Parameters<typeof call>): Promise<Answer> {
   let last = ''
   const attempt = async (): Promise<Answer | undefined> => {
@@ -156,7 +157,7 @@ export function callUntilDone(...given: Parameters<typeof call>): Promise<Answer
   return eventually(given[0], attempt, { timeoutMs: WAIT_MS, everyMs: 200, explain: () => last })
 }
 
-/** Resolves with the body once the URL answers with this status. */
+/** Resolves with the body once the URL responds with this status. */
 export function answers(url: string, status: number): Promise<string> {
   const attempt = async (): Promise<string | undefined> => {
     const answer = await ask(url)

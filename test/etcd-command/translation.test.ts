@@ -1,4 +1,5 @@
-// What etcd's flags, variables and file make of a member's configuration, without starting one.
+// Tests how etcd's flags, variables and file translate to a member's configuration, without
+// starting a member.
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -35,7 +36,7 @@ function readFile(content: string | Uint8Array): ReturnType<typeof read> {
 }
 
 describe('flags', () => {
-  test("none give etcd's defaults, sticky alarms, and no REST API", async () => {
+  test("default to etcd's values, sticky alarms, and no REST API", async () => {
     expect((await read('')).config).toMatchObject({
       name: 'default',
       dataDir: join(DIRECTORY, 'default.etcd'),
@@ -150,7 +151,7 @@ describe('flags', () => {
     expect(await read(`--data-dir=a ${flags}`)).toMatchObject({ notices: [], config })
   })
 
-  test('one that is ignored gets one line with the reason', async () => {
+  test('an ignored flag gets one line with the reason', async () => {
     const { notices } = await read('--data-dir=a --unsafe-no-fsync')
     expect(notices).toEqual(['flag is ignored | --unsafe-no-fsync | every write is fsynced'])
   })
@@ -160,7 +161,7 @@ describe('flags', () => {
     expect(notices).toEqual([expect.stringMatching(/replaced .* --max-txn-ops \| 65536$/)])
   })
 
-  test('each that is served is a setting of the member, of its log, of discovery, or of the corruption checks', () => {
+  test('every served flag is a setting of the member, its log, discovery or the corruption checks', () => {
     const known = new Set<string>(
       MEMBER_SETTINGS.flatMap(({ name, aliases }) => [name, ...aliases]),
     )
@@ -178,7 +179,7 @@ describe('flags', () => {
     ])
   })
 
-  test('each stands once in the help, which fits a terminal, and each that is refused in the manual', () => {
+  test('every flag appears once in the help, which fits a terminal, and every refused flag is in the manual', () => {
     const names = FLAGS.map(({ name }) => `--${name}`)
     const listed = helpText()
       .split('\n')
@@ -200,13 +201,13 @@ describe('flags', () => {
 })
 
 describe('variables', () => {
-  test('are named in what is wrong with them', async () => {
+  test('are named in their errors', async () => {
     const { problems } = await read('', { ETCD_MAX_TXN_OPS: 'many' })
     expect(problems).toEqual([expect.stringContaining('invalid value "many" for ETCD_MAX_TXN_OPS')])
     expect((await read('', { ETCD_MAX_TXN_OPS: '-1' })).problems[0]).toMatch(/^ETCD_MAX_TXN_OPS: /)
   })
 
-  test('that mean nothing are named without their values, and those of a service not at all', async () => {
+  test('that are unknown are named without their values, and those of a Kubernetes service are not named', async () => {
     const environment = { ETCD_ROOT_PASSWORD: 'x', ETCD_NAEM: 'y', ETCD_SERVICE_PORT: '2379' }
     expect((await read('--data-dir=a', environment)).notices).toEqual([
       'unrecognized environment variable | ETCD_NAEM | ETCD_NAME',
@@ -224,7 +225,7 @@ describe('variables', () => {
 test.each([
   ['default.etcd', 'member/raftbase'],
   ['data/n1', '.'],
-])('no empty cluster is founded beside an unused restore in %s', async (path, place) => {
+])('no empty cluster is bootstrapped beside an unused restore in %s', async (path, place) => {
   const store = join(DIRECTORY, path, place)
   mkdirSync(store, { recursive: true })
   onTestFinished(() => rmSync(join(DIRECTORY, path), { recursive: true }))
@@ -236,7 +237,7 @@ test.each([
 })
 
 describe('the file', () => {
-  test('has durations in nanoseconds, lists, and keys that mean nothing', async () => {
+  test('may have durations in nanoseconds, lists, and unknown keys', async () => {
     const { config, notices } = await readFile(SAMPLE)
     expect(config).toMatchObject({
       name: 'from-file',
@@ -290,7 +291,7 @@ describe('the file', () => {
     expect((await readFile(content)).problems).toEqual([expect.stringMatching(text)])
   })
 
-  test('that is not there is named', async () => {
+  test('is named if it does not exist', async () => {
     const { problems } = await read('--config-file gone.yml')
     expect(problems).toEqual([expect.stringMatching(/^--config-file gone\.yml does not exist/)])
   })

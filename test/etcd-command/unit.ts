@@ -30,7 +30,7 @@ export class Unit {
     return [`--name=${this.name}`, ...urlFlags(this.urls)]
   }
 
-  /** This is free for the REST API, since the unit has no listener for metrics. */
+  /** The REST API uses the metrics port, which is free because the unit has no metrics listener. */
   get apiFlag(): string {
     return `--api-addr=${new URL(this.urls.metrics).host}`
   }
@@ -63,7 +63,7 @@ export class Unit {
   }
 }
 
-/** Rejects unless the command ends with 0. */
+/** Runs a command, and rejects unless it exits with 0. */
 export async function succeeds(machine: Machine, command: readonly string[]): Promise<Process> {
   const run = machine.run(command, { PATH: process.env['PATH']! })
   if ((await run.ended) !== 0) throw new Error(`${command.join(' ')}: ${run.stderr}`)

@@ -1,4 +1,4 @@
-// etcd's services for administrators, as a test asks them.
+// Test wrappers for etcd's Cluster and Maintenance services.
 
 import { expect } from 'vitest'
 import * as cluster from '../../../member/src/wire/cluster.gen.ts'
@@ -24,7 +24,7 @@ export async function memberStatus(client: EtcdClient): Promise<maintenance.Stat
   )
 }
 
-/** Those that are raised, unless `fields` ask for something else. */
+/** Returns the active alarms, unless `fields` requests another action. */
 export async function alarms(
   client: EtcdClient,
   fields: Partial<maintenance.AlarmRequest> = {},
@@ -41,7 +41,7 @@ export async function moveLeader(client: EtcdClient, targetID: bigint): Promise<
   expect(answer).toHaveLength(0)
 }
 
-/** At a revision, 0 for the latest. */
+/** Returns the hash at a revision, where 0 means the latest. */
 export async function hashKv(
   client: EtcdClient,
   revision: number,

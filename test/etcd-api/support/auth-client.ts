@@ -1,5 +1,5 @@
-// A client of gRPC with or without a token. Requests and answers are written as the JSON gateway has them, but keys and values
-// are plain text.
+// A gRPC client with or without a token. Requests and responses use the JSON gateway's format,
+// except that keys and values are plain text.
 
 import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
 import { Refused, refusalOf } from './etcd-client.ts'
@@ -24,7 +24,7 @@ const MESSAGES: Readonly<Record<string, string>> = {
 }
 const BYTES = new Set(['key', 'range_end', 'value'])
 
-/** A call that lasts. */
+/** A streaming call. */
 export interface Stream {
   readonly call: GrpcCall
   send(request: object): void
@@ -44,12 +44,14 @@ export class Login {
     return this.token === undefined ? {} : { token: this.token }
   }
 
-  /** The same token at another member. */
+  /** Returns a login with the same token on another member. */
   at({ grpc }: { readonly grpc: GrpcClient }): Login {
     return new Login(grpc, this.token)
   }
 
-  /** `method` is `Service/Method`. Rejects with Refused. */
+  /**
+   * Calls `method`, which has the form `Service/Method`. Rejects with Refused if the call fails.
+   */
   async ask(method: string, request: object = {}): Promise<Answer> {
     const { path, encode, decode } = codecOf(method)
     const reply = await this.grpc.ask(path, encode(request), this.metadata)
@@ -57,7 +59,7 @@ export class Login {
     return method === 'KV/RangeStream' ? {} : decode(reply.bytes!)
   }
 
-  /** ACCEPTED, or `code message`. */
+  /** Returns ACCEPTED, or the error as `code message`. */
   try(method: string, request: object = {}): Promise<string> {
     return refusalOf(this.ask(method, request))
   }
@@ -77,7 +79,7 @@ export class Login {
     return new Login(this.grpc, String(token))
   }
 
-  /** A user whose password is its name, with a role of that name. */
+  /** Adds a user whose password is its name, with a role of that name. */
   async addUser(name: string, grants: readonly Grant[] = []): Promise<void> {
     await this.ask('Auth/UserAdd', { name, password: name })
     await this.ask('Auth/RoleAdd', { name })

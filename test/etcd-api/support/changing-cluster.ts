@@ -1,5 +1,6 @@
-// A cluster of raftbase or of etcd that grows and shrinks by etcd's Cluster service. Both get the same flags: a founder has a
-// token of its own, and a member that joins has none, since nobody prints it.
+// A cluster of raftbase or etcd that grows and shrinks through etcd's Cluster service. Both systems
+// get the same flags. An initial member has a cluster token, but a joining member has none, because
+// no command prints it.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -28,7 +29,7 @@ const COMMANDS: Readonly<Record<Program, readonly (string | undefined)[]>> = {
   etcd: [ETCD],
 }
 
-/** Where a member may run. */
+/** The directory and ports on which one member can run. */
 export class Machine {
   readonly name: string
   readonly dataDir: string
@@ -36,9 +37,9 @@ export class Machine {
   readonly peerUrl: string
   readonly apiAddress: string
   child: ChildProcess | undefined
-  /** What its last process has printed. */
+  /** The output of the latest process. */
   output = ''
-  /** Resolves with the exit code of its last process. */
+  /** Resolves with the exit code of the latest process. */
   ended: Promise<number | null> = Promise.resolve(null)
 
   constructor(name: string, directory: string, [client, peer, api]: readonly number[]) {
@@ -49,7 +50,7 @@ export class Machine {
     this.apiAddress = `127.0.0.1:${api}`
   }
 
-  /** On a connection of its own. */
+  /** Runs the call on a new connection. */
   async ask<Answer>(call: (client: EtcdClient) => Promise<Answer>): Promise<Answer> {
     const client = new EtcdClient(this.clientUrl)
     try {
@@ -98,7 +99,7 @@ export class Machine {
 }
 
 interface StartOptions {
-  /** They stand last, and win. */
+  /** These flags override the defaults. */
   readonly flags?: Readonly<Record<string, string>>
   readonly environment?: Readonly<Record<string, string>>
 }
@@ -114,7 +115,7 @@ export class ChangingCluster {
     this.machines = machines
   }
 
-  /** Nothing runs yet. */
+  /** Allocates the machines without starting any. */
   static async create(program: Program, count: number): Promise<ChangingCluster> {
     const directory = await mkdtemp(join(tmpdir(), 'raftbase-changing-'))
     const ports = await freePorts(3 * count)
@@ -125,7 +126,7 @@ export class ChangingCluster {
     return new ChangingCluster(program, directory, machines)
   }
 
-  /** Resolves once all of them are listed as started. */
+  /** Bootstraps a cluster, and resolves once all initial members are listed as started. */
   async found(founders: readonly Machine[], flags: StartOptions['flags'] = {}): Promise<void> {
     const initial = { 'initial-cluster': listOf(founders), 'initial-cluster-token': TOKEN }
     for (const machine of founders) this.#start(machine, { flags: { ...initial, ...flags } })
@@ -137,7 +138,7 @@ export class ChangingCluster {
     this.#start(machine, { ...options, flags: { ...initial, ...options.flags } })
   }
 
-  /** Its entry, once `asked` lists it with its client URL. */
+  /** Resolves with the machine's entry once `asked` lists it with its client URL. */
   started(machine: Machine, asked: Machine): Promise<wire.Member> {
     return this.until(`${machine.name} has started`, async () => {
       const members = await asked.list().catch(unlessRefused)
@@ -145,7 +146,7 @@ export class ChangingCluster {
     })
   }
 
-  /** The one of these that says that it leads. */
+  /** Resolves with the machine that reports itself as the leader. */
   leaderOf(machines: readonly Machine[]): Promise<Machine> {
     return this.until('a leader', async () => {
       const all = await Promise.all(machines.map((one) => one.ask(memberStatus)))
@@ -153,7 +154,7 @@ export class ChangingCluster {
     })
   }
 
-  /** Asks again while it is refused in one of these words, as kubeadm does. */
+  /** Retries the call while it fails with one of these errors, as kubeadm does. */
   despite<Answer>(refusals: readonly string[], call: () => Promise<Answer>): Promise<Answer> {
     return this.until(`an answer other than ${refusals.join(', ')}`, () =>
       call().catch((error: unknown) => {
@@ -201,12 +202,12 @@ export class ChangingCluster {
   }
 }
 
-/** As -initial-cluster. */
+/** Formats the machines as a value for -initial-cluster. */
 export function listOf(machines: readonly Machine[]): string {
   return machines.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',')
 }
 
-/** A member that is not up yet refuses, or resets the call. */
+/** Ignores the refusal or reset from a member that is not up yet, and rethrows other errors. */
 export function unlessRefused(error: unknown): undefined {
   if (error instanceof Refused) return undefined
   throw error

@@ -24,15 +24,15 @@ interface ServerCluster {
   destroy(): Promise<void>
 }
 
-/** What a test knows of the cluster that it runs against. */
+/** A test's handle on the cluster that it runs against. */
 export interface Running {
   readonly isEtcd: boolean
   readonly cluster: ServerCluster
-  /** Of a member; the same for all tests. */
+  /** Returns the member's client, which all tests share. */
   client(member: ServerProcess): EtcdClient
-  /** With a connection of its own. */
+  /** Returns a client with its own connection. */
   newClient(member: ServerProcess): EtcdClient
-  /** Once all members run and know who leads. */
+  /** Starts or resumes all members, and resolves once they agree on a leader. */
   settled(): Promise<{
     readonly leader: ServerProcess
     readonly followers: readonly ServerProcess[]

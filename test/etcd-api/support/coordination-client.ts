@@ -1,4 +1,4 @@
-// etcd's services for locks and elections, as a test asks them.
+// Test wrappers for etcd's Lock and Election services.
 
 import { expect, vi } from 'vitest'
 import * as election from '../../../member/src/wire/election.gen.ts'
@@ -7,13 +7,13 @@ import { DEADLINE_MS } from '../../support/eventually.ts'
 import { bytes, type EtcdClient } from './etcd-client.ts'
 import type { GrpcCall } from './grpc-client.ts'
 
-/** The key that holds the lock. */
+/** Acquires the lock and returns the key that holds it. */
 export async function lockKey(client: EtcdClient, name: string, lease = 0n): Promise<Uint8Array> {
   const request = lock.encodeLockRequest({ name: bytes(name), lease })
   return lock.decodeLockResponse(await client.ask('v3lockpb.Lock/Lock', request)).key
 }
 
-/** A call for a lock that can be given up. */
+/** Opens a lock call that the test can cancel. */
 export function openLock(client: EtcdClient, name: string, lease: bigint): GrpcCall {
   const call = client.grpc.open('/v3lockpb.Lock/Lock')
   call.send(lock.encodeLockRequest({ name: bytes(name), lease }))
@@ -59,7 +59,7 @@ export async function leaderOf(
   return election.decodeLeaderResponse(reply).kv
 }
 
-/** Who leads, and each that leads or speaks afterwards. */
+/** Opens a stream of the current leader and of every later leader or proclamation. */
 export function observe(client: EtcdClient, name: string): GrpcCall {
   const call = client.grpc.open('/v3electionpb.Election/Observe')
   call.send(election.encodeLeaderRequest({ name: bytes(name) }))
@@ -67,7 +67,7 @@ export function observe(client: EtcdClient, name: string): GrpcCall {
   return call
 }
 
-/** Resolves once this many keys stand below the name. */
+/** Resolves once exactly `count` keys exist below the name. */
 export async function standing(client: EtcdClient, name: string, count: number): Promise<void> {
   const range = { key: `${name}/`, rangeEnd: `${name}0`, countOnly: true }
   await vi.waitFor(async () => expect((await client.range(range)).count).toBe(count), DEADLINE_MS)

@@ -1,4 +1,5 @@
-// The services of etcd as a test asks them: requests by the fields that matter, answers whole, refusals as `code: message`.
+// A test client for etcd's services. Requests need only the fields that matter, responses are
+// returned whole, and errors are compared as `code message`.
 
 import type { SecureClientSessionOptions } from 'node:http2'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
@@ -14,7 +15,7 @@ export function text(value: Uint8Array | undefined): string {
   return new TextDecoder().decode(value)
 }
 
-/** A refusal, to be compared with what the client of a user would show. */
+/** A failed call, with the code and message that a user's client would show. */
 export class Refused extends Error {
   readonly code: number
 
@@ -24,7 +25,7 @@ export class Refused extends Error {
   }
 }
 
-/** How a call was refused: `code message`, or `accepted`. */
+/** Returns the call's error as `code message`, or `accepted` if it succeeded. */
 export async function refusalOf(call: Promise<unknown>): Promise<string> {
   try {
     await call
@@ -105,7 +106,7 @@ export class EtcdClient {
     this.grpc.close()
   }
 
-  /** `package.Service/Method` */
+  /** Calls `method`, which has the form `package.Service/Method`. */
   async ask(method: string, request: Uint8Array, metadata?: Metadata): Promise<Uint8Array> {
     const reply = await this.grpc.ask(`/${method}`, request, metadata)
     if (reply.code !== 0 || reply.bytes === undefined) throw new Refused(reply)
@@ -157,7 +158,6 @@ export class WatchStream {
     return watch.decodeWatchResponse(await this.call.next(timeoutMs))
   }
 
-  /** What has come and nobody has taken, after everything sent before has been answered. */
   #send(requestUnion: watch.WatchRequest['requestUnion']): void {
     this.call.send(watch.encodeWatchRequest({ requestUnion }))
   }

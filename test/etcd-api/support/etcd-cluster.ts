@@ -1,4 +1,4 @@
-// Real etcd processes on loopback, handled as those of ours are (process-cluster.ts).
+// Runs real etcd processes on loopback, with the same interface as process-cluster.ts.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import { freePorts } from '../../support/process-cluster.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
 import { findProgram } from '../../support/tools.ts'
 
-/** The program, where one is found. */
+/** The path of etcd, if it is installed. */
 export const ETCD = findProgram('etcd')
 
 /** The nightly part `etcd` runs the API tests against etcd itself, which shows that they are right. */
@@ -34,7 +34,7 @@ export interface EtcdProcess {
 
 export class EtcdCluster {
   readonly members: readonly EtcdProcess[]
-  /** Whom the cluster is made of: all of them unless a test says otherwise. */
+  /** The initial members. By default these are all members. */
   founders: readonly EtcdProcess[]
   readonly #directory: string
   readonly #extraFlags: readonly string[]
@@ -98,7 +98,10 @@ export class EtcdCluster {
     return code
   }
 
-  /** The leader all of `among` (default: all that run) agree on and that is one of them. */
+  /**
+   * Waits until all of `among` (default: all running members) agree on a leader that is one of
+   * them, and returns it.
+   */
   agreedLeader(
     options: { readonly among?: readonly EtcdProcess[]; readonly timeoutMs?: number } = {},
   ): Promise<EtcdProcess> {
@@ -122,7 +125,7 @@ export class EtcdCluster {
   }
 }
 
-/** Who a member is, and who leads as far as it knows. */
+/** Returns a member's ID and the leader that it knows. */
 async function viewOf({
   clientPort,
 }: EtcdProcess): Promise<{ readonly id: string; readonly leader: string | undefined } | undefined> {
@@ -133,6 +136,6 @@ async function viewOf({
     const status = JSON.parse(body) as { header: { member_id: string }; leader?: string }
     return { id: status.header.member_id, leader: status.leader }
   } catch {
-    return undefined // Not up yet, or gone: the caller asks again until its deadline.
+    return undefined // The member is not up. The caller retries until its deadline.
   }
 }

@@ -1,4 +1,4 @@
-// A client of gRPC that knows no service: what it sends and receives are bytes, so that tests see what is on the wire.
+// A generic gRPC client that sends and receives raw bytes, so that tests see what is on the wire.
 
 import {
   type ClientHttp2Session,
@@ -36,7 +36,7 @@ export class GrpcClient {
     return this.#session.closed || this.#session.destroyed
   }
 
-  /** `/package.Service/Method` */
+  /** Opens a call. `path` has the form `/package.Service/Method`. */
   open(path: string, metadata: Metadata = {}): GrpcCall {
     const { HTTP2_HEADER_METHOD, HTTP2_HEADER_PATH } = constants
     const headers = { te: 'trailers', 'content-type': 'application/grpc', ...metadata }
@@ -49,7 +49,7 @@ export class GrpcClient {
     )
   }
 
-  /** One request, and the message of its answer if it went well. */
+  /** Sends one request, and returns the status with the response message, if there is one. */
   async ask(path: string, request: Uint8Array, metadata: Metadata = {}): Promise<Reply> {
     const call = this.open(path, metadata)
     call.send(request)
@@ -74,7 +74,7 @@ export class GrpcCall {
   #read = 0
   readonly #waiting: (() => void)[] = []
   #chunks: Buffer[] = []
-  /** Of `#chunks`; and how many there must be before the next message is whole. */
+  /** The size of `#chunks`, and the size that it must reach before the next message is complete. */
   #bytes = 0
   #bytesMin = PREFIX_BYTES
 
@@ -88,7 +88,8 @@ export class GrpcCall {
       this.ending ??= { code: -1, message: `reset ${stream.rstCode}` }
     })
     for (const event of ['response', 'trailers', 'data', 'close']) {
-      // Later in this turn of the event loop: by then the stream has given out all that came together.
+      // Waiters wake later in this event loop turn, once the stream has emitted everything that
+      // arrived together.
       stream.on(event, () => {
         for (const wake of this.#waiting.splice(0)) setImmediate(wake)
       })
@@ -109,7 +110,7 @@ export class GrpcCall {
     this.stream.close(constants.NGHTTP2_CANCEL)
   }
 
-  /** The next message that nobody has taken yet. */
+  /** Resolves with the next unread message. */
   async next(timeoutMs = DEADLINE_MS): Promise<Uint8Array> {
     return this.#until('a message', timeoutMs, () => {
       if (this.#read < this.received.length) return this.received[this.#read++]
@@ -122,7 +123,10 @@ export class GrpcCall {
     return this.#until('the end of a call', timeoutMs, () => this.ending)
   }
 
-  /** The first defined result of `look`, which is asked after each event of the stream. */
+  /**
+   * Resolves with the first defined result of `look`, which is called after each event of the
+   * stream.
+   */
   async #until<T>(what: string, timeoutMs: number, look: () => T | undefined): Promise<T> {
     const untilMs = performance.now() + timeoutMs
     for (;;) {

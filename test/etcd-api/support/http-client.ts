@@ -1,4 +1,5 @@
-// Plain requests as curl sends them, with any header; browsers and `fetch` keep some of them to themselves.
+// Sends plain HTTP requests as curl does, with any header. Browsers and `fetch` forbid some
+// headers.
 
 import { type IncomingHttpHeaders, request } from 'node:http'
 import { type RequestOptions, request as requestSecurely } from 'node:https'

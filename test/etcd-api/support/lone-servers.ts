@@ -1,4 +1,5 @@
-// One server with flags that a test chooses, listeners included: ours, or at night an etcd.
+// Runs one server with flags that the test chooses, including its listeners. It is raftbase, or
+// etcd in the nightly run.
 
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe } from 'vitest'
@@ -8,15 +9,15 @@ import { EtcdCluster, IS_ETCD, SYSTEM } from './etcd-cluster.ts'
 import { ask } from './http-client.ts'
 
 interface Place {
-  /** Removed afterwards. */
+  /** A temporary directory, which is removed afterwards. */
   readonly directory: string
-  /** Free for listeners. */
+  /** Free ports for listeners. */
   readonly ports: readonly number[]
 }
 
 interface LoneServer extends Place {
   readonly isEtcd: boolean
-  /** Kills it and starts it again. */
+  /** Kills the server and starts it again. */
   restart(): Promise<void>
 }
 

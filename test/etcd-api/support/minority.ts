@@ -6,9 +6,9 @@ import { EtcdClient } from './etcd-client.ts'
 
 export interface Minority {
   readonly url: string
-  /** Made while there was a leader. */
+  /** A client that was created while there was a leader. */
   readonly client: EtcdClient
-  /** Ends the other two. */
+  /** Kills the other two members. */
   isolate(): Promise<void>
   stop(): Promise<void>
 }

@@ -1,9 +1,9 @@
-// What requests to the key space are made of in tests: intervals, and the operations and guards of transactions.
+// Builders for the parts of key requests: intervals, and the operations and guards of transactions.
 
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import { bytes, encoded, type EtcdClient, type Fields, text } from './etcd-client.ts'
 
-/** As the start or the end of an interval: before all keys, or behind all of them. */
+/** As the start of an interval this means "before all keys", and as its end "after all keys". */
 export const ZERO = new Uint8Array(1)
 
 const RESULTS = { '=': 0, '>': 1, '<': 2, '!=': 3 } as const
@@ -29,7 +29,10 @@ export function nested(fields: Partial<kv.TxnRequest>): kv.RequestOp {
   return { request: { type: 'requestTxn', value: kv.newTxnRequest(fields) } }
 }
 
-/** `stored <result> operand`, for every key of an interval if it has an end. */
+/**
+ * Builds the guard `stored <result> operand`. With `rangeEnd`, it applies to every key of the
+ * interval.
+ */
 export function guard(
   key: string,
   target: keyof typeof TARGETS,
@@ -52,17 +55,17 @@ function operandOf(target: keyof typeof TARGETS, operand: Operand): kv.Compare['
   return { type: OPERANDS[target], value: BigInt(operand) }
 }
 
-/** The end of the keys that begin with a prefix whose last byte is `/`. */
+/** Returns the range end for a prefix whose last byte is `/`. */
 export function endOf(prefix: string): string {
   return `${prefix.slice(0, -1)}0`
 }
 
-/** Everything below a prefix of a test. */
+/** Returns the interval of all keys with a test's prefix. */
 export function below(prefix: string): { readonly key: string; readonly rangeEnd: string } {
   return { key: prefix, rangeEnd: endOf(prefix) }
 }
 
-/** Puts one after the other, and returns the last revision. */
+/** Puts the keys in sequence, and returns the last revision. */
 export async function fill(
   client: EtcdClient,
   prefix: string,
@@ -75,12 +78,12 @@ export async function fill(
   return revision
 }
 
-/** What stands behind the last slash of each key. */
+/** Returns the part of each key after its last slash. */
 export function namesOf({ kvs }: Pick<kv.RangeResponse, 'kvs'>): string[] {
   return kvs.map(({ key }) => text(key).split('/').at(-1)!)
 }
 
-/** The answers to the operations of a transaction, each as what it has to be. */
+/** Returns the responses to a transaction's operations. Throws if one has another type. */
 export function answersOf({ responses }: kv.TxnResponse, type: 'responseRange'): kv.RangeResponse[]
 export function answersOf({ responses }: kv.TxnResponse, type: 'responseTxn'): kv.TxnResponse[]
 export function answersOf({ responses }: kv.TxnResponse, type: string): unknown[] {
@@ -94,7 +97,10 @@ export async function revisionOf(client: EtcdClient): Promise<number> {
   return (await client.range({ key: ZERO })).header!.revision
 }
 
-/** The first `count` events of an interval from a revision on, as `PUT name` or `DELETE name` with their mod revision. */
+/**
+ * Returns the first `count` events of an interval from a revision on, as `PUT name` or `DELETE
+ * name` with their mod revision.
+ */
 export async function eventsFrom(
   client: EtcdClient,
   interval: { readonly key: string | Uint8Array; readonly rangeEnd?: string | Uint8Array },

@@ -1,5 +1,5 @@
-// One server that encrypts and asks each client for a certificate: ours, or at night an etcd. Its certificate can be
-// exchanged under it.
+// Runs one TLS server that requires client certificates. It is raftbase, or etcd in the nightly
+// run. Its certificate can be rotated while it runs.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,16 +17,16 @@ const [client, revoked] = ['app', 'gone'].map((commonName) =>
   leaf(ca, { commonName, hosts: [], usages: ['client'] }),
 ) as [CertificatePair, CertificatePair]
 
-/** What a client shows and trusts. */
+/** The TLS options of a valid client. */
 export const TRUSTED = { ca: ca.certificate, cert: client.certificate, key: client.key }
 export const STRANGER = { ca: ca.certificate }
 export const REVOKED = { ca: ca.certificate, cert: revoked.certificate, key: revoked.key }
 
 export interface SecureServer {
   readonly url: string
-  /** Of the certificate that it begins with. */
+  /** The common name of the server's initial certificate. */
   readonly commonName: string
-  /** Puts another certificate of the same authority into its files. */
+  /** Writes another certificate from the same CA into the server's files. */
   exchange(commonName: string): Promise<void>
   stop(): Promise<void>
 }
@@ -78,7 +78,7 @@ export async function secureEtcd(program: string): Promise<SecureServer> {
 
 export async function writeCertificates(directory: string) {
   const path = (name: string): string => join(directory, name)
-  /** Neither program ever sees half a file. */
+  /** Writes atomically, so that neither server ever reads a partial file. */
   const put = async (name: string, text: string | Uint8Array): Promise<void> => {
     await writeFile(path(`${name}.new`), text)
     await rename(path(`${name}.new`), path(name))
@@ -91,7 +91,7 @@ export async function writeCertificates(directory: string) {
   const first = leaf(ca, { commonName })
   await use(first)
   await put('ca.crt', ca.certificate)
-  // etcd takes no PEM here.
+  // etcd does not accept a CRL in PEM.
   const list = revocationList(ca, [revoked]).replaceAll(/-----.*-----|\s/g, '')
   await put('revoked.crl', Buffer.from(list, 'base64'))
   return {
@@ -114,7 +114,7 @@ async function healthy(url: string, explain = () => ''): Promise<void> {
       try {
         return (await ask(`${url}/health`, TRUSTED)).status === 200 ? true : undefined
       } catch {
-        return undefined // It does not listen yet: asked again until the deadline.
+        return undefined // The server is not listening yet, so retry until the deadline.
       }
     },
     { everyMs: 50, explain },

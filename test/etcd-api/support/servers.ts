@@ -1,5 +1,5 @@
-// What the tests of the etcd API run against: three members of ours, or at night an etcd. Where etcd answers
-// otherwise the test is wrong, and so are we.
+// Starts the system that the etcd API tests run against: three raftbase members, or etcd in the
+// nightly run. If etcd responds differently, both the test and raftbase are wrong.
 
 import { afterAll, beforeAll, describe, expect } from 'vitest'
 import { ProcessCluster } from '../../support/process-cluster.ts'
@@ -13,12 +13,12 @@ interface Server {
   stop(): Promise<void>
 }
 
-/** What tests know of the server they run against. */
+/** A test's handle on the server that it runs against. */
 export interface Served {
   readonly isEtcd: boolean
   /** A client URL of each member. */
   readonly urls: readonly string[]
-  /** A client of each member, the same for all tests of a subject. */
+  /** One client for each member, shared by all tests of a subject. */
   readonly clients: readonly EtcdClient[]
   readonly client: EtcdClient
   /** A prefix that no other test uses. */
@@ -26,17 +26,20 @@ export interface Served {
 }
 
 type Cases = (served: Served) => void
-/** By their names. */
+/** Groups of tests by name. */
 type Subjects = Readonly<Record<string, Cases>>
 
 let prefixes = 0
 
-/** Defines tests on a server with `flags`, which both systems must know. */
+/** Defines tests on a server with `flags`, which both systems must support. */
 export function onServer(define: Cases, flags: readonly string[] = []): void {
   onSharedServer({ clients: define }, flags)
 }
 
-/** The subjects share a server, whose start costs more than their tests. Each finds no key and no lease. */
+/**
+ * The subjects share one server, because its start costs more than their tests. Each subject starts
+ * without keys or leases.
+ */
 export function onSharedServer(subjects: Subjects, flags: readonly string[] = []): void {
   describe(`on ${SYSTEM}`, { retry: RETRIES }, () => {
     defineSubjects(subjects, flags)
@@ -77,7 +80,7 @@ function defineSubjects(subjects: Subjects, flags: readonly string[]): void {
 
 async function empty(client: EtcdClient): Promise<void> {
   for (const id of await client.leases()) {
-    // It may have run out meanwhile.
+    // The lease may have expired in the meantime.
     expect(await refusalOf(client.revoke(id))).toMatch(/^accepted$|lease not found$/)
   }
   await client.delete({ key: ZERO, rangeEnd: ZERO })

@@ -1,4 +1,4 @@
-// What tests of watches share: how a watcher begins, and what it has heard.
+// Shared helpers of the watch tests, which create watchers and read their responses.
 
 import { expect } from 'vitest'
 import type { RequestOp } from '../../../member/src/wire/kv.gen.ts'
@@ -9,7 +9,10 @@ import type { Metadata } from './grpc-client.ts'
 export const PUT = 0
 export const DELETE = 1
 
-/** `PUT key=value` or `DELETE key`, of an answer with events; of a key what follows its last slash. */
+/**
+ * Formats a response's events as `PUT key=value` or `DELETE key`. Only the part of a key after its
+ * last slash is shown.
+ */
 export function eventsOf({ events }: WatchResponse): string[] {
   return events.map(({ type, kv }) => {
     const key = text(kv?.key).split('/').at(-1)!
@@ -17,14 +20,14 @@ export function eventsOf({ events }: WatchResponse): string[] {
   })
 }
 
-/** The id of a watcher whose making is answered next. */
+/** Expects the next response to confirm a new watcher, and returns that watcher's ID. */
 export async function created(stream: WatchStream): Promise<bigint> {
   const answer = await stream.next()
   expect(answer).toMatchObject({ created: true, canceled: false, events: [], cancelReason: '' })
   return answer.watchId
 }
 
-/** A call with one watcher, of all keys that begin with a prefix that ends in a slash. */
+/** Opens a call with one watcher on a prefix, which must end in a slash. */
 export async function watching(
   client: EtcdClient,
   prefix: string,
@@ -37,7 +40,10 @@ export async function watching(
   return stream
 }
 
-/** What comes until the call has told how far it is. To be asked of the member that took the last change. */
+/**
+ * Requests a progress notification, and returns the responses that precede it. Use it on the member
+ * that served the last change.
+ */
 export async function untilProgress(stream: WatchStream): Promise<WatchResponse[]> {
   stream.askProgress()
   const answers = [await stream.next()]
@@ -46,7 +52,7 @@ export async function untilProgress(stream: WatchStream): Promise<WatchResponse[
   return answers.slice(0, -1)
 }
 
-/** The next events, however many answers they come in. */
+/** Returns the next `count` events, however many responses carry them. */
 export async function nextEvents(stream: WatchStream, count: number): Promise<string[]> {
   const events: string[] = []
   while (events.length < count) events.push(...eventsOf(await stream.next()))
