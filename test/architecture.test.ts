@@ -1,6 +1,5 @@
-// The boundaries of the code base hold, and each rule that says so is shown to fail on a small
-// example. The rules themselves are in support/architecture/: boundaries.ts is the table, rules.ts
-// what is checked.
+// Checks the module boundaries of the code base, and that each rule fails on a small example. The
+// rules are in support/architecture/: boundaries.ts has the table and rules.ts the checks.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -92,7 +91,7 @@ describe('the rules', () => {
 })
 
 describe('the scanner', () => {
-  test('tells imports of types from imports of values', () => {
+  test('distinguishes type imports from value imports', () => {
     const { imports } = scanSource(
       'lib/a.ts',
       [

@@ -1,5 +1,5 @@
-// The documents that list what the code has: every error code, every metric, neither more nor less; and the tests that prove
-// a fault, each of which names its number.
+// Checks that the documents list exactly the error codes and metrics that the code has, and that
+// each test that covers a numbered fault names its number.
 
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -32,7 +32,9 @@ const unread = (): never => {
 
 const NO_ADMISSION = { running: 0, runningMax: 0, waiting: 0, refused: 0 }
 
-/** Whoever registers metrics adds a line here; docs/metrics.md then has to list them. */
+/**
+ * Add a line here for each function that registers metrics. docs/metrics.md must then list them.
+ */
 const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => registerProcessMetrics(registry, { version: '0', startedAtMs: 0 })(),
   (registry) => {
@@ -135,7 +137,7 @@ describe('the numbered faults', () => {
   })
 })
 
-/** Of faults and threats. */
+/** Returns the numbers of the faults and threats in the text. */
 function numbersIn(text: string): readonly string[] {
   return text.match(/\b[FX]\d+\b/g) ?? []
 }

@@ -1,4 +1,5 @@
-// The first instants of both images: a stop that arrives before anything is loaded is heard, and later ones are left to what runs.
+// Tests the first moments of both images. A stop signal that arrives before anything is loaded
+// takes effect, and later ones are left to the running program.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +12,10 @@ const ENTRIES = ['member', 'operator'].map((part) => ({
   entry: fileURLToPath(new URL(`../${part}/src/entry.ts`, import.meta.url)),
 }))
 
-/** Runs the entry with `main` in the place of everything it loads; sends `signal` once that has begun. */
+/**
+ * Runs the entry with `main` in place of everything that it loads, and sends `signal` once that has
+ * begun.
+ */
 async function runWith(
   entry: string,
   main: string,
@@ -54,7 +58,7 @@ describe.each(ENTRIES)('the $part', ({ entry }) => {
     },
   )
 
-  test('a signal that something listens for is its own', async () => {
+  test('a signal that the program handles is left to it', async () => {
     expect(await runWith(entry, RUNNING, 'SIGTERM')).toBe(7)
   })
 

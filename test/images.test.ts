@@ -1,5 +1,5 @@
-// What goes into the images: each takes the packages that its own sources import, and none that only the other one's do, on a base
-// whose end of support is known.
+// Checks the contents of the images. Each has only the packages that its own sources import, on a
+// base image whose end of support is known.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,13 +10,13 @@ import { BASE_IMAGES, type BaseImage, basesOf, judgeBase } from './support/base-
 const ROOT = join(import.meta.dirname, '..')
 const SOURCES = readSources(listFiles())
 
-/** What a package.json lists to run with it. */
+/** Returns the runtime dependencies of a package.json. */
 function dependenciesOf(manifest: string): readonly string[] {
   const text = readFileSync(join(ROOT, manifest), 'utf8')
   return Object.keys((JSON.parse(text) as { readonly dependencies: object }).dependencies)
 }
 
-/** Packages that any source below one of `roots` imports when it runs. */
+/** Returns the packages that the sources below `roots` import at runtime. */
 function importedBelow(roots: readonly string[]): readonly string[] {
   const names = SOURCES.filter(({ path }) => roots.some((root) => path.startsWith(root)))
     .flatMap(({ imports }) => imports)
@@ -47,7 +47,7 @@ describe.each([
     expect(dockerfile).toContain(`\nRUN npm ci ${choice} `)
   })
 
-  test('runs as a user without rights, from a base without a shell (X16)', () => {
+  test('runs as an unprivileged user, on a base without a shell (X16)', () => {
     const final = dockerfile.slice(dockerfile.lastIndexOf('\nFROM '))
     expect(final).toMatch(/^\nFROM gcr\.io\/distroless\/nodejs24-debian13:nonroot[@\n]/)
     expect(final).toContain('\nUSER 65532:65532\n')
@@ -76,12 +76,12 @@ describe('the base images', () => {
   const dockerfiles = listFiles().filter((path) => /(^|\/)Dockerfile[^/]*$/.test(path))
   const used = dockerfiles.flatMap((path) => basesOf(readFileSync(join(ROOT, path), 'utf8')))
 
-  test('are those whose end is known, and no others', () => {
+  test('are exactly those whose end of support is known', () => {
     const known = BASE_IMAGES.map(({ name }) => name)
     expect([...new Set(used)].toSorted()).toEqual(known.toSorted())
   })
 
-  test('an end is announced 90 days ahead, and refused from its day on', () => {
+  test('an end of support is announced 90 days ahead, and fails the check from that day on', () => {
     const image = { endsOn: '2027-09-01' } as BaseImage
     const on = (day: string) => judgeBase(image, Date.parse(day))
     expect(on('2027-06-02')).toBe('maintained')

@@ -1,5 +1,5 @@
-// Links that lead to a document or a section of one: those between documents, those in sources, and those that released
-// members, operators and alerts print, which go on printing them after the documents have changed.
+// Checks links to documents and their sections: between documents, in sources, and those that
+// released members, operators and alerts keep printing after the documents have changed.
 
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path/posix'
@@ -8,7 +8,7 @@ import { listFiles, readDocuments } from './support/architecture/repository.ts'
 
 const PAGES = readDocuments(listFiles().filter((path) => path.endsWith('.md')))
 
-/** What a link to a section of a page may name: its headings, as GitHub turns them into anchors, and ids that are written out. */
+/** Returns a page's anchors: its headings, as GitHub converts them, and its explicit IDs. */
 function anchorsOf(text: string): ReadonlySet<string> {
   const prose = text.replaceAll(/^```.*?^```/gms, '')
   const ids = [...prose.matchAll(/<a id="([^"]+)">/g)].map(([, id]) => id!)
@@ -55,7 +55,8 @@ test('a document that sources, charts or examples name is there, with the sectio
     /^(?:lib|member|operator|charts|crds|examples)\//.test(path),
   )
   const named = readDocuments(sources).flatMap(({ path, text }) =>
-    // Behind `#$` a section is filled in; the tests of errors, reasons and alerts look at those.
+    // After `#$` the section is filled in at runtime. The tests of errors, reasons and alerts check
+    // those.
     [...text.matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([link, page, anchor]) => {
       return { link: `${path}: ${link}`, anchors: ANCHORS.get(page!), anchor }
     }),

@@ -1,4 +1,4 @@
-// What `npm ci` installs is fixed to the byte, on every platform (X15).
+// Checks that `npm ci` installs exactly the same bytes on every platform (X15).
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 
 interface LockedPackage {
-  /** Stands for a folder of ours. */
+  /** True for a link to one of our workspaces. */
   readonly link?: boolean
   readonly version?: string
   readonly integrity?: string
@@ -25,7 +25,7 @@ const lock = JSON.parse(readFileSync(new URL('../package-lock.json', import.meta
   readonly packages: Readonly<Record<string, LockedPackage>>
 }
 
-/** Packages of others, by their paths. */
+/** The third-party packages, by path. */
 const LOCKED = Object.entries(lock.packages).filter(
   ([path, { link }]) => path.startsWith('node_modules/') && link !== true,
 )
@@ -36,14 +36,14 @@ test('every package in the lock file carries its checksum, those of other platfo
   expect(unchecked.map(([path]) => path)).toEqual([])
 })
 
-test('no package that runs with ours has a script that is run when it is installed (X15)', () => {
+test('no runtime dependency has an install script (X15)', () => {
   const packages = LOCKED.filter(([, { dev }]) => !dev)
   expect(packages.length).toBeGreaterThan(5)
   const scripted = packages.filter(([, { hasInstallScript }]) => hasInstallScript === true)
   expect(scripted.map(([path]) => path)).toEqual([])
 })
 
-test('what our own packages name is exact, so that the lock file is all there is (X15)', () => {
+test('our packages pin exact versions, so that the lock file determines everything (X15)', () => {
   const manifests = ['../package.json', '../member/s3/package.json', '../operator/package.json']
   const versions = manifests.flatMap((path) => {
     const text = readFileSync(new URL(path, import.meta.url), 'utf8')
@@ -54,7 +54,10 @@ test('what our own packages name is exact, so that the lock file is all there is
   expect(versions.filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
 })
 
-/** Our own, and packages of nothing but types, of which nothing runs; npm lists one of several versions. */
+/**
+ * Matches our own packages and type-only packages, which run no code and of which npm lists only
+ * one version.
+ */
 const LEFT_OUT = /^pkg:npm\/(raftbase-(?:operator|s3)@|@types\/|undici-types@)/
 
 function running(packages: readonly string[]): readonly string[] {
@@ -66,7 +69,7 @@ interface Component {
   readonly hashes?: readonly { readonly alg: string; readonly content: string }[]
 }
 
-test('the bill of materials lists what runs with ours, with the checksums of the lock file, and nothing else (X15)', () => {
+test("the bill of materials lists exactly the runtime dependencies, with the lock file's checksums (X15)", () => {
   const root = fileURLToPath(new URL('..', import.meta.url))
   const dist = mkdtempSync(join(tmpdir(), 'raftbase-sbom-'))
   onTestFinished(() => rmSync(dist, { recursive: true }))

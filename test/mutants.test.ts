@@ -1,4 +1,4 @@
-// The simulator's mutants run only nightly. This test tells at once when an edit breaks one.
+// The simulator's mutants run only nightly. This test fails at once when an edit breaks one.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

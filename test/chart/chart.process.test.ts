@@ -1,5 +1,6 @@
-// The chart as Helm renders it: golden files for three sets of values, and what must hold whatever the values. To rewrite
-// the golden files after a change: UPDATE_GOLDEN=1 make test TESTS=chart.process, then read the difference like code.
+// Tests the rendered chart: golden files for three sets of values, and properties that hold for any
+// values. To rewrite the golden files, run UPDATE_GOLDEN=1 make test TESTS=chart.process, and
+// review the diff like code.
 
 import { readFileSync, readlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -54,7 +55,7 @@ interface Policy {
   }
 }
 
-/** Of the operator's container. */
+/** Returns the environment variables of the operator's container. */
 function variablesOf(all: readonly Rendered[]): PodSpec['containers'][number]['env'] {
   return all
     .filter(({ kind }) => kind === 'Deployment')
@@ -78,7 +79,7 @@ function trimmed(yaml: string): string {
   return yaml.replaceAll(/\s+(?=\n---\n)/g, '').trimEnd()
 }
 
-/** By arguments: several tests look at the same. */
+/** Caches renderings by their arguments, because several tests use the same ones. */
 const renderings = new Map<string, Promise<string>>()
 
 async function objects(...args: readonly string[]): Promise<readonly Rendered[]> {
@@ -87,7 +88,7 @@ async function objects(...args: readonly string[]): Promise<readonly Rendered[]>
   return documentsIn(await renderings.get(key)!).filter((one) => one !== null) as Rendered[]
 }
 
-/** By text: most of every rendering are the definitions, which are slow to parse. */
+/** Caches parsed documents by text. Most of each rendering is the CRDs, which are slow to parse. */
 const documents = new Map<string, unknown>()
 
 function documentsIn(yaml: string): readonly unknown[] {
@@ -114,7 +115,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
 
   test.each(['default', 'namespaces', 'everything'])('renders the values of %s', async (name) => {
     const values = join(TESTDATA, name, 'values.yaml')
-    // The definition is a file of its own already; the test pod's script and the dashboards as well.
+    // The CRDs, the test pod's script and the dashboards have their own files, so leave them out.
     const rendered = (await render('--values', values, '--set', 'crds.enabled=false'))
       .replace(/(helm-test\.mjs: \|\n)(?: {4}.*\n|\n)*/, '$1    (files/helm-test.mjs)\n')
       .replace(/(raftbase-\w+\.json: \|\n)(?: {4}.*\n|\n)*/g, '$1    (files/dashboards)\n')
@@ -150,7 +151,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     expect(versions[0]).toEqual(versions[1])
   })
 
-  test('its network policies let in peers from members, clients with the label, and monitoring, nobody else (X18)', async () => {
+  test('has network policies that admit only peers, the operator, labelled clients and monitoring (X18)', async () => {
     const made = await objects(
       '--set=networkPolicy.enabled=true',
       '--set=networkPolicy.memberNamespaces={prod}',
@@ -171,7 +172,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
       matchExpressions: [{ key: 'raftbase.io/cluster', operator: 'Exists' }],
     }
     expect(members!.podSelector).toEqual(member)
-    // Without a namespace: of the policy's own.
+    // Without a namespace selector, a rule matches only pods in the policy's own namespace.
     expect(through('peer')).toEqual([JSON.stringify([{ podSelector: member }])])
     const labelled = {
       namespaceSelector: {},
@@ -194,7 +195,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     )
   })
 
-  test('says of itself on Artifact Hub what it installs', () => {
+  test('lists what it installs for Artifact Hub', () => {
     const chart = parse(text('charts', 'raftbase-operator', 'Chart.yaml')) as {
       readonly appVersion: string
       readonly annotations: Readonly<Record<string, string>>
@@ -219,7 +220,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     expect(said('license')).toBe('Apache-2.0')
   })
 
-  test('gives the operator rights on exactly the kinds of objects it works with', async () => {
+  test('gives the operator permissions for exactly the kinds of objects that it uses', async () => {
     const types = Object.values(resourceTypes).filter((value) => typeof value === 'object')
     const wanted = types.map(({ group, resource }) => `${resource}.${group}`)
     const granted = (await operatorRules())
@@ -230,7 +231,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     expect([...new Set(granted)].toSorted()).toEqual(wanted.toSorted())
   })
 
-  test('gives it none on nodes and volumes where that is not wanted, and tells it so', async () => {
+  test('can withhold the permissions for nodes and volumes, and configures the operator to match', async () => {
     for (const set of ['rbac.nodes=false', 'rbac.scope=Namespaces,rbac.namespaces={prod}']) {
       const all = await objects('--set', set)
       const granted = all.flatMap(({ rules = [] }) => rules.flatMap(({ resources }) => resources))
@@ -258,7 +259,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     })
   })
 
-  test('its right to Secrets can be kept to namespaces, or not be given (X17)', async () => {
+  test('can limit the permission for Secrets to namespaces, or withhold it (X17)', async () => {
     const [two, none] = ['rbac.secrets.namespaces={prod,test}', 'rbac.secrets.enabled=false']
     const one = ['--set=rbac.scope=Namespaces', '--set=rbac.namespaces={prod}']
     expect(await secretsIn()).toEqual(['ClusterRole (everywhere)'])
@@ -269,7 +270,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     expect(await secretsIn(...one, `--set=${none}`)).toEqual([])
   })
 
-  test('cert-manager is used only where that is wanted', async () => {
+  test('grants permissions for cert-manager only on request', async () => {
     expect(rulesFor(await objects(), 'cert-manager.io')).toEqual([])
     const narrow = ['--set=rbac.scope=Namespaces', '--set=rbac.namespaces={prod}']
     const all = await objects('--set=rbac.certManager=true', ...narrow)
@@ -283,14 +284,14 @@ describe.runIf(CAN_RUN)('the chart', () => {
     ])
   })
 
-  test('objects of the Prometheus operator are made for clusters only where that is wanted', async () => {
+  test("grants permissions for the Prometheus operator's objects only on request", async () => {
     const group = 'monitoring.coreos.com'
     const rule = {
       apiGroups: ['monitoring.coreos.com'],
       resources: ['podmonitors', 'prometheusrules'],
       verbs: ['get', 'list', 'create', 'patch', 'delete'],
     }
-    // What the chart itself makes is made by who installs it.
+    // The chart's own objects are created by the user who installs it, not by the operator.
     const own = ['podMonitors', 'alerts'].map((one) => `--set=monitoring.${one}.enabled=true`)
     expect(rulesFor(await objects(...own), group)).toEqual([])
     const wide = ['--set=rbac.monitoring=true']
@@ -299,10 +300,10 @@ describe.runIf(CAN_RUN)('the chart', () => {
     expect(rulesFor(await objects(...wide, ...narrow), group)).toEqual([rule])
   })
 
-  test('gives it no right by wildcard, to list secrets, to make pods, or to give rights', async () => {
+  test('does not let the operator use wildcards, list Secrets, create pods or grant permissions', async () => {
     for (const { resources, verbs } of await operatorRules()) {
       expect(resources.filter((name) => name.includes('*') || /role/.test(name))).toEqual([])
-      // One by one, by names that it knows.
+      // The operator accesses Secrets individually, by names that it knows.
       const bulk = ['list', 'watch', 'delete', 'deletecollection']
       const isSecrets = resources.includes('secrets')
       expect(verbs.filter((verb) => isSecrets && bulk.includes(verb))).toEqual([])
@@ -313,7 +314,7 @@ describe.runIf(CAN_RUN)('the chart', () => {
     }
   })
 
-  test('an operator of two namespaces may do no more outside of them than find RaftClusters and let them go', async () => {
+  test('outside its two namespaces, an operator may only find RaftClusters and remove their finalizers', async () => {
     const values = join(TESTDATA, 'namespaces', 'values.yaml')
     const all = await objects('--values', values)
     const wide = all.filter(({ kind }) => kind === 'ClusterRole')
@@ -397,14 +398,14 @@ describe('the files of the chart', () => {
     }
   })
 
-  test('describe each value in the schema, and nothing that is no value', () => {
+  test("have a schema that describes exactly the chart's values", () => {
     const values = parse(text('charts', 'raftbase-operator', 'values.yaml')) as object
     const schema = JSON.parse(text('charts', 'raftbase-operator', 'values.schema.json')) as Schema
     expect(keysOf(values, schema)).toEqual([])
   })
 })
 
-/** Who has a right to Secrets, and where. */
+/** Returns the roles that grant access to Secrets, with their namespaces. */
 async function secretsIn(...args: readonly string[]): Promise<readonly string[]> {
   return (await objects(...args))
     .filter(({ rules }) => rules?.some(({ resources }) => resources.includes('secrets')))
@@ -417,7 +418,7 @@ function rulesFor(all: readonly Rendered[], group: string): readonly Rule[] {
 
 async function operatorRules(): Promise<readonly Rule[]> {
   const names = ['raftbase-operator', 'raftbase-operator-leader-election']
-  // With everything that it can be allowed.
+  // Enable every optional permission.
   const all = await objects('--set=rbac.certManager=true,rbac.monitoring=true')
   const roles = all.filter(
     ({ kind, metadata }) => kind.endsWith('Role') && names.includes(metadata.name),
@@ -433,7 +434,7 @@ interface Schema {
   readonly definitions?: Readonly<Record<string, Schema>>
 }
 
-/** Where values and schema name different keys, as sentences. */
+/** Returns a sentence for each key on which the values and the schema disagree. */
 function keysOf(values: object, root: Schema, schema: Schema = root, path = ''): string[] {
   const resolved =
     schema.$ref === undefined ? schema : root.definitions![schema.$ref.split('/').at(-1)!]!

@@ -1,6 +1,6 @@
-// The chart installed by Helm on a real API server: what others may not do to a cluster's objects, that the operator may,
-// with the rights the chart gives it and no more, what an uninstall leaves, and that no second operator serves the same
-// namespaces.
+// Tests the chart as Helm installs it on a real API server. Other users may not change a cluster's
+// objects, but the operator may, with only the chart's permissions. It also tests what an uninstall
+// leaves, and that no second operator serves the same namespaces.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
@@ -28,7 +28,7 @@ beforeAll(async () => {
   const installed = await install('raftbase', 'raftbase-system', SERVED)
   if (installed.code !== 0) throw new Error(installed.stderr)
   await server.servesRaftClusters()
-  // Whoever takes a namespace away has all rights, in a cluster that has one.
+  // In a real cluster, the namespace controller has all permissions.
   const role = ['create', 'clusterrolebinding', 'collector', '--clusterrole=cluster-admin']
   await server.mustKubectl([...role, '--serviceaccount=kube-system:namespace-controller'])
   await waitFor({ what: 'the policies to be in force', timeoutMs: 30_000 }, async () => {
@@ -63,7 +63,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     expectAllowed(await run('delete', 'raftcluster', 'protected', '-n', SERVED))
   })
 
-  test('only a user who may run pods adds to those of a cluster, or then changes their image', async () => {
+  test("only a user who may run pods may add to a cluster's pods, or then change their image", async () => {
     const grant = async (resource: string): Promise<void> => {
       await server.mustKubectl([
         'create',
@@ -116,7 +116,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     expectAllowed(await patch('statefulset', 'demo', grown, OPERATOR))
   })
 
-  test('only the operator and those who collect garbage delete volumes and ConfigMaps of a cluster', async () => {
+  test("only the operator and garbage collectors may delete a cluster's volumes and ConfigMaps", async () => {
     for (const object of [volumeClaim('data-demo-0'), configMap('demo-membership')]) {
       await create(SERVED, object)
       const { kind, metadata } = object
@@ -140,7 +140,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     expectAllowed(await run('delete', 'pvc', 'data-demo-1', '-n', SERVED, '--wait=false'))
   })
 
-  test('what belongs to no cluster, and namespaces that are not served, are left alone', async () => {
+  test('objects of no cluster, and namespaces that are not served, are left alone', async () => {
     await create(SERVED, statefulSet('foreign', { app: 'foreign' }))
     expectAllowed(await run('scale', 'statefulset', 'foreign', '-n', SERVED, '--replicas=2'))
     expectAllowed(await patch('statefulset', 'foreign', { spec: { replicas: 3 } }))
@@ -148,7 +148,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     expectAllowed(await run('delete', 'raftcluster', 'elsewhere', '-n', 'other'))
   })
 
-  test('the operator may only find RaftClusters and let them go in a namespace it does not serve, and make no pod where it does', async () => {
+  test('the operator may only find and release RaftClusters outside its namespaces, and may create no pod inside them', async () => {
     const can = async (...args: readonly string[]): Promise<string> =>
       (await run('auth', 'can-i', ...args, OPERATOR)).stdout.trim()
     expect(await can('list', 'raftclusters.raftbase.io', '-n', SERVED)).toBe('yes')
@@ -156,7 +156,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     expect(await can('get', 'leases.coordination.k8s.io', '-n', 'raftbase-system')).toBe('yes')
     expect(await can('get', 'leases.coordination.k8s.io', '-n', SERVED)).toBe('no')
     expect(await can('create', 'pods', '-n', SERVED)).toBe('no')
-    // Those of a cluster's certificates, by name; nobody lists them.
+    // The operator reads a cluster's certificates by name, and never lists Secrets.
     expect(await can('get', 'secrets', '-n', SERVED)).toBe('yes')
     expect(await can('list', 'secrets', '-n', SERVED)).toBe('no')
     expect(await can('get', 'secrets', '-n', 'other')).toBe('no')
@@ -199,7 +199,7 @@ describe.runIf(CAN_RUN)('a release', () => {
   })
 })
 
-/** Serves one namespace, or all. */
+/** Installs a release that serves the namespace `served`, or all namespaces. */
 async function install(
   release: string,
   namespace: string,
@@ -209,7 +209,7 @@ async function install(
 ): Promise<HelmResult> {
   const scope = served === undefined ? '' : `,rbac.scope=Namespaces,rbac.namespaces[0]=${served}`
   const flags = ['--namespace', namespace, '--create-namespace', '--set', set + scope, ...rest]
-  // The first is as users do it.
+  // The first install uses Helm's defaults, as users do.
   if (++installCount > 1) flags.push(SERVER_VALIDATES)
   return helm('install', release, CHART, '--kubeconfig', server.kubeconfig, ...flags)
 }

@@ -1,5 +1,5 @@
-// The plain manifest that is made from the chart, for those who install without Helm: whole by itself, applied to a real API
-// server twice, with the rights of the chart.
+// Tests the plain manifest that is generated from the chart for installs without Helm. It must be
+// self-contained, apply twice to a real API server, and grant the chart's permissions.
 
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -69,7 +69,7 @@ describe.runIf(CAN_RUN)('install.yaml', () => {
     expect(applied.match(/configmap\S+ serverside-applied/g)).toHaveLength(2)
   })
 
-  test('is accepted by an API server, twice, and gives the operator the rights of the chart', async () => {
+  test("is accepted twice by an API server, and gives the operator the chart's permissions", async () => {
     const apply = ['apply', '--server-side', '-f', '-']
     const first = await server.mustKubectl(apply, manifest)
     expect(first).toContain('deployment.apps/raftbase-operator serverside-applied')

@@ -1,5 +1,5 @@
-// What the chart brings for Prometheus and Grafana: rules and panels ask for metrics that exist, and every alert says what it
-// is about and where docs/alerts.md says what to do.
+// Tests the chart's files for Prometheus and Grafana. Rules and panels query only metrics that
+// exist, and every alert has a description and a link to its runbook in docs/alerts.md.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -48,14 +48,14 @@ const RULES = (
 const DASHBOARDS = ['cluster', 'fleet'].map(
   (name) => JSON.parse(text(FILES, 'dashboards', `${name}.json`)) as Dashboard,
 )
-/** By name: whether it is a histogram. */
+/** Maps each metric's name to whether it is a histogram. */
 const METRICS = new Map(
   [...text(ROOT, 'docs/metrics.md').matchAll(/^\| `([a-z_]+)` \| (\w+) \|/gm)].map((match) => [
     match[1]!,
     match[2] === 'histogram',
   ]),
 )
-/** Names in an expression that no metric has. */
+/** Returns the names in an expression that belong to no metric. */
 function unknownIn(expr: string): string[] {
   const names = expr.match(/\b(?:raftbase_[a-z_]+|process_[a-z_]+|kubelet_[a-z_]+)\b/g) ?? []
   return names.filter((name) => {
@@ -87,7 +87,7 @@ test('the check of names finds what does not exist, and a histogram without its 
 })
 
 describe('every alert', () => {
-  test.each(RULES)('$alert asks for what exists, and says what it means', (rule) => {
+  test.each(RULES)('$alert queries existing metrics, and explains itself', (rule) => {
     expect(unknownIn(rule.expr)).toEqual([])
     expect(isBalanced(rule.expr)).toBe(true)
     expect(rule.for).toMatch(/^\d+[sm]$/)
@@ -106,7 +106,7 @@ describe('every alert', () => {
 })
 
 describe.each(DASHBOARDS)('the dashboard $title', ({ panels, templating }) => {
-  test('asks for what exists, with variables that it has', () => {
+  test('queries existing metrics, with variables that it defines', () => {
     const known = new Set([...templating.list.map(({ name }) => name), '__rate_interval'])
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {
       expect(unknownIn(expr)).toEqual([])
@@ -116,7 +116,7 @@ describe.each(DASHBOARDS)('the dashboard $title', ({ panels, templating }) => {
     }
   })
 
-  test('has panels that lie side by side, each with an id of its own', () => {
+  test('has panels that do not overlap, each with a unique ID', () => {
     expect(new Set(panels.map(({ id }) => id)).size).toBe(panels.length)
     const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
       Array.from({ length: w * h }, (_, i) => `${x + (i % w)},${y + Math.floor(i / w)}`),

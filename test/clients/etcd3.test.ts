@@ -1,4 +1,4 @@
-// etcd3, the client that programs on Node.js use: its own idea of locks, leases and watches has to come out here as with etcd.
+// Tests etcd3, the Node.js client. Its locks, leases and watches must behave as they do with etcd.
 
 import { Etcd3 } from 'etcd3'
 import { expect, test } from 'vitest'
@@ -33,7 +33,7 @@ onServer((served) => {
     expect((await create()).succeeded).toBe(false)
   })
 
-  test('a watch hears of what others write', async () => {
+  test("a watch receives other clients' writes", async () => {
     using client = disposable(connect())
     const prefix = served.prefix()
     const heard: string[] = []

@@ -1,5 +1,5 @@
-// etcdctl against any member of ours does what it does with etcd: each conversation is had with both, and has to come out the
-// same, to the letter and to the exit code.
+// Runs each etcdctl session against both our members and etcd. The output and exit codes must be
+// identical.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { EtcdCluster } from '../etcd-api/support/etcd-cluster.ts'
@@ -9,10 +9,10 @@ import { Anonymizer, Session } from './support/etcdctl.ts'
 
 const CAN_RUN = hasPrograms('conversations with etcdctl', 'etcd', 'etcdctl')
 
-/** A busy machine is no reason for another leader. */
+/** A long election timeout keeps a busy machine from causing an election. */
 const CALM = ['--election-timeout=2000']
 
-/** A command, and what it reads. */
+/** A command, optionally with its standard input. */
 type Step = string | readonly [command: string, input: string]
 
 class Terminal {
@@ -25,7 +25,7 @@ class Terminal {
     this.#endpoints = endpoints
   }
 
-  /** Words in quotes keep their spaces. Each command asks the next member. */
+  /** Words in quotes keep their spaces. Each command goes to the next member. */
   open(command: string): Session {
     const words = [...command.matchAll(/'([^']*)'|(\S+)/g)].map(
       ([, quoted, word]) => quoted ?? word!,
@@ -33,7 +33,7 @@ class Terminal {
     return new Session(this.#endpoints[this.#count++ % this.#endpoints.length]!, words)
   }
 
-  /** What it printed. */
+  /** Runs a command, and returns its output. */
   async run(step: Step): Promise<string> {
     const [command, input] = typeof step === 'string' ? [step, ''] : step
     const session = this.open(command)
@@ -65,7 +65,7 @@ beforeAll(async () => {
 })
 afterAll(() => Promise.all([clusters.ours?.destroy(), clusters.etcds?.destroy()]))
 
-/** Has the same conversation with both. */
+/** Runs the same session against both clusters, and compares the transcripts. */
 async function expectSame(talk: (terminal: Terminal) => Promise<void>): Promise<void> {
   const terminals = [clusters.ours!, clusters.etcds!].map(
     ({ members }) => new Terminal(endpointsOf(members)),
@@ -160,7 +160,7 @@ test.runIf(CAN_RUN)('watches', async () => {
     const sessions = commands.map((command) => terminal.open(command))
     const talking = terminal.open('watch -i')
     talking.say(`nonsense\nwatch w/a --rev=${revision}\n`)
-    // Else the past might come together with what is new.
+    // Wait for the past events first, or they might arrive in one response with the new ones.
     const beginnings = ['first', 'Zmlyc3Q=', 'first', '"w/a"', 'first']
     for (const [i, text] of beginnings.entries()) await [...sessions, talking][i]!.prints(text)
     talking.say('progress\n')

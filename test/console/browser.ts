@@ -1,5 +1,5 @@
-// Chromium for the console's tests: that of RAFTBASE_CHROMIUM, or one on the PATH. With RAFTBASE_SCREENSHOTS set to a directory,
-// the tests leave pictures of what they saw there.
+// Launches Chromium for the console's tests, from RAFTBASE_CHROMIUM or the PATH. If
+// RAFTBASE_SCREENSHOTS names a directory, the tests save screenshots there.
 
 import { join } from 'node:path'
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
@@ -7,7 +7,7 @@ import { expect, onTestFinished, vi } from 'vitest'
 import { findProgram, unavailable } from '../support/tools.ts'
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome']
-/** Of every wait. */
+/** The timeout of every wait. */
 export const PATIENCE_MS = 30_000
 
 export const CHROMIUM =
@@ -35,7 +35,10 @@ export async function launch(): Promise<Browser> {
   return chromium.launch({ executablePath: CHROMIUM!, args })
 }
 
-/** A page that fails its test if a script throws, the policy blocks something, a dialog opens, or another origin is asked. */
+/**
+ * Opens a page that fails its test if a script throws, the security policy blocks something, a
+ * dialog opens, or another origin is requested.
+ */
 export async function openPage(
   browser: Browser,
   url: string,
@@ -64,7 +67,7 @@ export async function openPage(
   return page
 }
 
-/** Waits until the element shows this. */
+/** Waits until the element's text matches. */
 export async function expectText(locator: Locator, text: string | RegExp): Promise<void> {
   const check = async () => expect((await locator.allInnerTexts()).join('\n')).toMatch(text)
   await vi.waitFor(check, { timeout: PATIENCE_MS, interval: 50 })

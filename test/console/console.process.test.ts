@@ -64,7 +64,7 @@ async function list(page: Page, prefix: string): Promise<void> {
   await page.keyboard.press('Enter')
 }
 
-/** The page of the keys, with the only key below `prefix` open. */
+/** Opens the only key below `prefix` on the keys page. */
 async function openKey(page: Page, prefix: string): Promise<void> {
   await list(page, prefix)
   await expectText(listed(page), new RegExp(`^${prefix}.*\\n.*\\n.*$`))
@@ -80,7 +80,7 @@ async function logIn(page: Page, { user, password }: Login): Promise<void> {
 
 describe.skipIf(CHROMIUM === undefined)('the console', () => {
   beforeAll(async () => {
-    // A browser that starts on a busy machine must not cost the leader its office.
+    // A browser that starts on a busy machine must not cause an election.
     cluster = await ProcessCluster.create(3, ['-election-timeout=2000'])
     cluster.startAll()
     browser = await launch()
@@ -145,7 +145,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await vi.waitFor(async () => expect(await counts()).toEqual([reads + 3, writes + 3]), WAIT)
   })
 
-  test('keys come by prefix and in pages', async () => {
+  test('keys are listed by prefix and in pages', async () => {
     await Promise.all(Array.from({ length: 60 }, (_, i) => put(`pages/${100 + i}`, `value ${i}`)))
     const page = await openKeys()
     await list(page, 'pages/')
@@ -195,7 +195,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     expect(await stored('typed/a%20b%FF')).toBeUndefined()
   })
 
-  test("another's change is neither overwritten nor deleted unseen, and no edit is dropped unasked", async () => {
+  test("another client's change is never overwritten or deleted unseen, and no edit is dropped without confirmation", async () => {
     await put('shared', 'first')
     const page = await openKeys({ colorScheme: 'dark' })
     await openKey(page, 'shared')
@@ -322,7 +322,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await expectText(versions, /^deleted/)
   })
 
-  test('it works below the path prefix of a proxy', async () => {
+  test('the page loads and saves keys below the path prefix of a proxy', async () => {
     const { apiPort: port } = cluster.running[0]!
     const proxy = createServer((incoming, outgoing) => {
       const { method, headers, url = '' } = incoming
@@ -353,7 +353,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     expect(String(await stored('proxied'))).toBe('after')
   })
 
-  test('a failover, a lost majority and the loss of its own member show, and the page comes back by itself', async () => {
+  test('the page shows a failover, a lost majority and the loss of its own member, and recovers by itself', async () => {
     const [first, serving] = [await leader(), await follower()]
     const third = cluster.members.find((member) => member !== first && member !== serving)!
     const page = await openPage(browser, `${serving.api}/console/`)
@@ -368,7 +368,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     )
     await expectText(card(page, 'Leadership'), failover)
     await screenshot(page, 'failover')
-    // The member remembers it for a page that is opened later.
+    // The member remembers the failover for a page that is opened later.
     await page.reload()
     await expectText(card(page, 'Leadership'), failover)
 
@@ -389,7 +389,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await expectText(verdict(page), /Healthy|disk space/)
   })
 
-  test('with authentication on it shows nothing before a login, and then what the user may see', async () => {
+  test('with authentication on, the page shows nothing before a login, and then only what the user may see', async () => {
     const member = await follower()
     const page = await openPage(browser, `${member.api}/console/#keys`)
     await expectText(listed(page), 'pages/100')

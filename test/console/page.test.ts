@@ -1,4 +1,4 @@
-// The parts of the page that need no browser: bytes as text, rates, and the verdict.
+// Tests the parts of the page that need no browser: bytes as text, rates, and the health summary.
 
 import { describe, expect, test } from 'vitest'
 import {
@@ -42,13 +42,13 @@ describe('bytes', () => {
     PIECES.flatMap((b) => PIECES.map((c) => Uint8Array.of(...a, ...b, ...c))),
   )
 
-  test('every key comes back from how it is shown, and from its path', () => {
+  test('every key round-trips through its displayed form and its path', () => {
     expect(ALL.map((key) => unescapeKey(escapeKey(key))).join(' ')).toBe(ALL.join(' '))
     expect(ALL.map((key) => percentDecode(percentEncode(key), 'key')).join(' ')).toBe(ALL.join(' '))
     expect(escapeKey(encodeText('é\\n\u202E\n'))).toBe('é\\n\\xe2\\x80\\xae\\x0a')
   })
 
-  test('every value comes back from a text field, which knows only LF', () => {
+  test('every value round-trips through a text field, which has only LF line endings', () => {
     const edited = ALL.map((value) => {
       const notation = notationOf(value)
       return readValue(writeValue(value, notation).replaceAll(/\r\n?/g, '\n'), notation)
@@ -56,7 +56,7 @@ describe('bytes', () => {
     expect(edited.join(' ')).toBe(ALL.join(' '))
   })
 
-  test.each(['0', '0 0', 'zz', '0x00'])('%s is no hex', (text) => {
+  test.each(['0', '0 0', 'zz', '0x00'])('%s is not valid hex', (text) => {
     expect(readValue(text, 'hex')).toBeUndefined()
   })
 })
@@ -85,7 +85,7 @@ describe('rates', () => {
   })
 })
 
-describe('the verdict', () => {
+describe('the health summary', () => {
   const [n1, n2, n3] = [member('n1'), member('n2', { role: 'leader' }), member('n3')]
   const lost = (name: string) => member(name, { isReachable: false })
   const having = (figures: Partial<Figures>) =>

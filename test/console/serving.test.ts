@@ -1,4 +1,5 @@
-// What a member does for the console: its routes, the figures of its peers, and its memory of leaders.
+// Tests the member's side of the console: its routes, its peers' statistics, and its leader
+// history.
 
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { systemClock, systemTimers } from '../../lib/clock.ts'
@@ -63,7 +64,7 @@ describe('the routes', () => {
     },
   )
 
-  test('a browser is led from the bare address to the console, and a program is not', async () => {
+  test('a browser is redirected from the root to the console, and a program is not', async () => {
     const app = serve()
     const { statusCode, headers } = await app.inject({ url: '/', headers: { accept: 'text/html' } })
     expect([statusCode, headers.location]).toEqual([302, 'console/'])
@@ -71,19 +72,19 @@ describe('the routes', () => {
     expect((await app.inject({ method: 'POST', url: '/console/' })).statusCode).toBe(405)
   })
 
-  test("the console's header gives a page of another site no right", async () => {
+  test("the console's header does not authorize a page from another site", async () => {
     const headers = { origin: 'http://other.example', 'x-requested-with': 'raftbase-console' }
     const answer = await serve().inject({ method: 'PUT', url: '/v1/kv/a', headers })
     expect(answer.json()).toMatchObject({ code: 'ORIGIN_REFUSED' })
   })
 })
 
-describe('the figures of peers', () => {
+describe('the statistics of peers', () => {
   const [A, B, C] = ['a', 'b', 'c'] as unknown as [MemberId, MemberId, MemberId]
   const BLANK = new MemoryMemberNode().status()
   const told = (status: Partial<NodeStatus>) => figuresOf({ ...BLANK, ...status }, new Traffic(), 1)
 
-  /** Of the follower A, whose leader is B. */
+  /** Builds the view of the follower A, whose leader is B. */
   function follower(featureLevel: number) {
     const peers = [B, C].map((id) => {
       return {
@@ -134,7 +135,7 @@ describe('the figures of peers', () => {
     return { view, sent, pass }
   }
 
-  test('load is collected once for all who ask, without silent peers or malformed samples', async () => {
+  test('load is collected once for concurrent callers, without silent peers or malformed samples', async () => {
     const { view, sent, pass } = follower(1)
     const loads = Promise.all([view.loadOfPeers(), view.loadOfPeers()])
     const samples = [{ key: 'a\u00ff', user: 'anna', isWrite: true, perSecond: 2 }]
@@ -148,7 +149,7 @@ describe('the figures of peers', () => {
     expect((await follower(0).view.loadOfPeers()).size).toBe(0)
   })
 
-  test('peers are asked once for all pages, and a silent one delays the answer by one round', async () => {
+  test('peers are polled once for all pages, and a silent one delays the response by one round', async () => {
     const { view, sent, pass } = follower(1)
     expect(sent).toEqual([])
     const states = Promise.all([view.state(), view.state()])
@@ -171,7 +172,7 @@ describe('the figures of peers', () => {
     expect(sent).toEqual([])
   })
 
-  test('what a newer version adds is passed over, and what is malformed is refused', () => {
+  test('fields from a newer version are ignored, and malformed statistics are refused', () => {
     const figures = told({})
     expect(decode({ ...figures, ofTomorrow: 1 })).toEqual(figures)
     const wrong = [{ applied: '1' }, { reads: [1] }, { alarms: [1] }, { matches: { a: -1 } }]

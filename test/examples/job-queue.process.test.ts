@@ -76,7 +76,7 @@ class Instances {
     return (await closed)[0]
   }
 
-  /** Asks one instance after the other until one is available. */
+  /** Tries the instances in turn until one is available. */
   ask(method: string, path: string, body?: object): Promise<Answer> {
     const json = { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
     return this.until(`an answer to ${method} ${path}`, async () => {
@@ -180,7 +180,7 @@ test(`no job is lost or completed twice in ${KILLS} kills, seed ${SEED}`, {
   expect(await Promise.all(ALL.map(() => get('/stats')))).toMatchObject(ALL.map(() => stats))
   expect(await instances.stop(0, 'SIGTERM')).toBe(0)
 
-  // A worker may die before it prints, but only the recorded attempt may ever be told "done".
+  // A worker may die before it prints, but only the recorded attempt may ever get "done".
   const recorded = new Set(
     [...tokens].map(([id, token]) => `job ${id}, token ${String(token)}: done`),
   )

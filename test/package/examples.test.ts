@@ -1,5 +1,5 @@
-// The programs of examples/, as somebody runs them who has copied them: installed with the tarball, checked by the compiler, run.
-// `make test-package` writes the tarball and names it.
+// Tests the programs in examples/ as a user who copies them would: installed with the tarball,
+// type-checked and run. `make test-package` builds the tarball and passes its path.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +23,7 @@ interface Program {
   readonly lines: string[]
 }
 
-/** Ends with the test. */
+/** Starts an example, which is killed when the test ends. */
 function run(example: string, argv: readonly string[], environment = {}): Program {
   const cwd = join(folder, example)
   const env = { ...process.env, ...environment }
@@ -41,10 +41,13 @@ function run(example: string, argv: readonly string[], environment = {}): Progra
   return { child, lines }
 }
 
-/** An expression of scheduler.ts that picks the port of its member. */
+/** Returns an expression for scheduler.ts that picks the port of its member. */
 const ofMember = (ports: number[]) => `[${ports.join()}][Object.keys(PORTS).indexOf(name)]`
 
-/** Ports that nobody else has, in place of the nine that people see: three named ones, and two beside each. */
+/**
+ * Replaces the example's nine ports with free ones. It names three ports and derives two more from
+ * each.
+ */
 async function moveSchedulerPorts(): Promise<void> {
   const path = join(folder, 'scheduler/scheduler.ts')
   const [peer, client, api] = [await freePorts(3), await freePorts(3), await freePorts(3)]
@@ -98,7 +101,7 @@ describe('the examples', () => {
     expect(execFileSync(compiler, argv, { cwd: folder, encoding: 'utf8' })).toBe('')
   })
 
-  test('the counter goes on where it was', async () => {
+  test('the counter keeps its value across runs', async () => {
     const path = join(folder, 'counter/counter.ts')
     const [client, peer, api] = await freePorts(3)
     const ports = `clientUrl: 'http://127.0.0.1:${client}', peerUrl: 'http://127.0.0.1:${peer}', apiAddr: '127.0.0.1:${api}'`
@@ -152,7 +155,7 @@ describe('the examples', () => {
     expect((await fetch(`http://127.0.0.1:${otherPort}/sessions/none`)).status).toBe(404)
   })
 
-  test('one of three schedulers works, and another when it is gone', async () => {
+  test('one of three schedulers runs the jobs, and another takes over when it is killed', async () => {
     await moveSchedulerPorts()
     const programs = ['n1', 'n2', 'n3'].map((name) => run('scheduler', ['scheduler.ts', name]))
     const runs = (): readonly string[] => programs.flatMap(({ lines }) => lines)

@@ -9,7 +9,7 @@ import { MARK_EXTERNAL, portsFor, Project, SERVED, TYPED_PROGRAM } from './proje
 const MODULES = join(import.meta.dirname, '../../node_modules')
 const project = new Project()
 
-test('under node --watch, a member serves and tells a right password from a wrong one', async () => {
+test('under node --watch, a member serves, and accepts only the right password', async () => {
   const watcher = project.start(['node', '--watch', 'member.mjs', ...(await portsFor(1))])
   await eventually(() => /(Completed|Failed) running/.test(watcher.output))
   expect(watcher.output).toContain('served\n')

@@ -1,5 +1,5 @@
-// The npm package as its users have it: installed from the tarball into an empty folder, with nothing of this repository around
-// it. `make test-package` writes the tarball and names it.
+// Tests the npm package as users get it: installed from the tarball into an empty directory outside
+// this repository. `make test-package` builds the tarball and passes its path.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import {
@@ -36,7 +36,7 @@ function listInstalled(): readonly string[] {
   return paths.toSorted().map((path) => `${path} ${lstatSync(join(root, path)).mtimeMs}`)
 }
 
-/** What somebody types in that folder. */
+/** Runs a command in the project's directory, and returns its output. */
 function type(command: string, ...argv: readonly string[]): string {
   return execFileSync(command, argv, { cwd: folder, encoding: 'utf8' })
 }
@@ -118,7 +118,8 @@ describe('the npm package', () => {
     expect([status, JSON.parse(stdout)]).toMatchObject([3, { code: 'LIBRARY_MISSING', cure }])
   })
 
-  // What is committed, not the working tree: npm clones the repository and compiles it.
+  // This tests the last commit, not the working tree, because npm clones and compiles the
+  // repository.
   test.skipIf(!existsSync(join(ROOT, '.git')))(
     'is the same when it is installed from git',
     () => {
@@ -141,22 +142,19 @@ describe('the npm package', () => {
     2 * INSTALL_MS,
   )
 
-  test.each(['raftbase', 'raftbase/simulator'])(
-    '%s tells an old Node.js so in one line',
-    (name) => {
-      const program = `
+  test.each(['raftbase', 'raftbase/simulator'])('%s refuses an old Node.js in one line', (name) => {
+    const program = `
       Object.defineProperty(process.versions, 'node', { value: '22.1.0' })
       await import('${name}')
     `
-      const argv = ['--input-type=module', '--eval', program]
-      expect(spawnSync(process.execPath, argv, { cwd: folder, encoding: 'utf8' })).toMatchObject({
-        status: 1,
-        stderr: 'raftbase needs Node.js 24 or newer, this is 22.1.0\n',
-      })
-    },
-  )
+    const argv = ['--input-type=module', '--eval', program]
+    expect(spawnSync(process.execPath, argv, { cwd: folder, encoding: 'utf8' })).toMatchObject({
+      status: 1,
+      stderr: 'raftbase needs Node.js 24 or newer, this is 22.1.0\n',
+    })
+  })
 
-  test('starts three members that answer', async () => {
+  test('starts three members that serve requests', async () => {
     const offset = 1000 + Math.floor(Math.random() * 20_000)
     const dev = spawn('npx', ['raftbase', 'dev', `--port-offset=${offset}`], {
       cwd: folder,
@@ -222,7 +220,7 @@ describe('the npm package', () => {
     expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
   })
 
-  // This test comes last, so that it also judges what the others have run.
+  // This test comes last, so that it also covers what the others have run.
   test("writes into the user's cache folder, and nothing into node_modules", () => {
     type('npx', 'raftbase', '--version')
     expect(readdirSync(join(folder, 'cache/raftbase'))).not.toEqual([])
@@ -230,7 +228,10 @@ describe('the npm package', () => {
   })
 })
 
-/** Ends npx and what it runs, as Ctrl-C does, and waits. Members end with what has started them. */
+/**
+ * Stops npx and its children as Ctrl-C does, and waits. Members exit with the process that started
+ * them.
+ */
 async function end(child: ChildProcess): Promise<void> {
   const ended = new Promise((resolve) => child.once('close', resolve))
   process.kill(-child.pid!, 'SIGINT')

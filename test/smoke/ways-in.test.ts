@@ -1,5 +1,5 @@
-// A real cluster of three: two member processes and one member embedded in this one. What is written
-// through any way in is read through every other, also after kill -9 of the majority.
+// Runs a real cluster of two member processes and one embedded member. A write through any API is
+// read through every other, also after kill -9 of the majority.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type EmbeddedMember, startMember } from '../../member/src/sdk/index.ts'
@@ -106,7 +106,7 @@ afterAll(async () => {
 })
 
 test.each(Object.entries(WAYS))(
-  'a write through %s is read through every way in',
+  'a write through %s is read through every API',
   async (name, way) => {
     for (const via of cluster.members) await way.put(via, name, `from ${via.name}`)
     await expectEverywhere(name, 'from n3')

@@ -1,5 +1,5 @@
-// etcdctl as somebody at a terminal has it: what it prints, and with which code it ends. Whatever differs from cluster to
-// cluster is replaced by what it is, so that two clusters can be compared.
+// Runs etcdctl as a user at a terminal would, and captures its output and exit code. Values that
+// differ between clusters become placeholders, so that two clusters can be compared.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { eventually } from '../../support/eventually.ts'
@@ -10,7 +10,7 @@ export const ETCDCTL = findProgram('etcdctl')
 
 const RUN_MS_MAX = 30_000
 
-/** One that runs until it has nothing more to do, or is stopped. */
+/** An etcdctl process that runs until it finishes or is stopped. */
 export class Session {
   readonly #child: ChildProcess
   readonly #ended: Promise<number | null>
@@ -22,14 +22,14 @@ export class Session {
       ...QUICK_GO,
       PATH: process.env['PATH'],
       ETCDCTL_ENDPOINTS: endpoint,
-      // A busy machine is no difference between two clusters.
+      // Long timeouts keep a busy machine from causing a difference between the clusters.
       ETCDCTL_DIAL_TIMEOUT: '20s',
       ETCDCTL_COMMAND_TIMEOUT: '20s',
     }
     this.#child = spawn(ETCDCTL!, args, { env, timeout: RUN_MS_MAX })
     this.#child.stdout!.on('data', (chunk: Buffer) => (this.#out += chunk.toString()))
     this.#child.stderr!.on('data', (chunk: Buffer) => (this.#complaints += chunk.toString()))
-    // It may have ended before it has read everything.
+    // The process may exit before it has read all its input.
     this.#child.stdin!.on('error', () => undefined)
     this.#ended = new Promise((resolve, reject) => {
       this.#child.once('error', reject)
@@ -37,7 +37,7 @@ export class Session {
     })
   }
 
-  /** Resolves once it has printed this. */
+  /** Resolves once the process has printed `text`. */
   async prints(text: string): Promise<void> {
     await eventually(
       `"${text}" from etcdctl`,
@@ -54,7 +54,7 @@ export class Session {
     this.#child.kill(signal)
   }
 
-  /** Everything it printed and its exit code, once it has ended. */
+  /** Resolves with the output and exit code once the process has exited. */
   async ended(): Promise<{
     readonly out: string
     readonly complaints: string
@@ -66,7 +66,10 @@ export class Session {
   }
 }
 
-/** Ids, terms and times of a cluster become what they are; an id is the same one wherever it appears. */
+/**
+ * Replaces a cluster's IDs, terms and times with placeholders. An ID gets the same one wherever it
+ * appears.
+ */
 export class Anonymizer {
   readonly #names = new Map<bigint, string>()
 

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 interface Result {
   readonly code: number | null
   readonly said: string
-  /** Read by people only: the clients' own threads may complain while the program ends. */
+  /** This is only for diagnostics, because a client's threads may log errors while it exits. */
   readonly complaints: string
 }
 

@@ -8,7 +8,7 @@ import { type CommandResult, runCommand } from '../../support/command.ts'
 const DOCUMENTS = join(import.meta.dirname, '..', '..', '..', 'docs')
 const COMMAND_PAGES = ['managing-clusters.md', 'drills.md']
 const TIMEOUT_MS = 60_000
-/** Of a whole block, with its waits. */
+/** The timeout of a whole block, including its waits. */
 const DRILL_TIMEOUT_MS = 400_000
 
 function shellBlocks(text: string): readonly string[] {
@@ -23,14 +23,14 @@ function inNamespace(namespace: string): string {
   }`
 }
 
-/** All at once: what is put in is not replaced again. */
+/** Replaces all examples in one pass, so that a replacement is never replaced again. */
 function withOthers(text: string, others: Readonly<Record<string, string>>): string {
   const examples = Object.keys(others).map((one) => one.replaceAll(/[^\w -]/g, '\\$&'))
   if (examples.length === 0) return text
   return text.replaceAll(new RegExp(examples.join('|'), 'g'), (example) => others[example]!)
 }
 
-/** The commands of the shell blocks, without the remarks behind them. */
+/** Returns the commands of the shell blocks, without their trailing comments. */
 function documented(): readonly string[] {
   const blocks = COMMAND_PAGES.flatMap((page) =>
     shellBlocks(readFileSync(join(DOCUMENTS, page), 'utf8')),
@@ -41,8 +41,8 @@ function documented(): readonly string[] {
 }
 
 /**
- * Runs a command of the document in a shell whose kubectl means this namespace. `others` are what the document says for an
- * example and a reader puts something else for: `demo-1` for the name of a member.
+ * Runs a documented command in a shell whose kubectl uses this namespace. `others` maps the
+ * manual's example values to real ones, such as `demo-1` to the name of a member.
  */
 export function tryDocumented(
   namespace: string,
@@ -55,7 +55,7 @@ export function tryDocumented(
   return runCommand('bash', ['-c', script], { timeoutMs: TIMEOUT_MS })
 }
 
-/** The same, for commands that succeed; what it printed. */
+/** Runs a documented command that must succeed, and returns its output. */
 export async function asDocumented(
   namespace: string,
   command: string,
@@ -67,15 +67,15 @@ export async function asDocumented(
 }
 
 interface DrillOptions {
-  /** Of docs/; drills.md unless given. */
+  /** The page in docs/. Defaults to drills.md. */
   readonly page?: string
-  /** Which block of the section; the first is 0. */
+  /** The index of the block within the section, from 0. */
   readonly step?: number
-  /** As for {@link tryDocumented}. */
+  /** Replacements for example values, as for {@link tryDocumented}. */
   readonly others?: Readonly<Record<string, string>>
 }
 
-/** The script of one block under a heading. */
+/** Returns the script of one block under a heading. */
 function drillScript(heading: string, options: DrillOptions): string {
   const { page = 'drills.md', step = 0, others = {} } = options
   const sections = readFileSync(join(DOCUMENTS, page), 'utf8').split(/^## /m)
@@ -84,7 +84,7 @@ function drillScript(heading: string, options: DrillOptions): string {
   return withOthers(block, others)
 }
 
-/** Runs a whole block, each command of which has to succeed; what it printed. */
+/** Runs a whole block, in which every command must succeed, and returns its output. */
 export async function drill(
   namespace: string,
   heading: string,

@@ -1,4 +1,5 @@
-// A pod that serves one file of a volume over HTTP, whole and with one byte changed: what a restore from a URL fetches.
+// A pod that serves one file of a volume over HTTP for a restore from a URL, both intact and with
+// one byte changed.
 
 import { apply, kubectl } from './kubectl.ts'
 import { RUN } from './run.ts'
@@ -14,7 +15,10 @@ http.createServer(({ url }, answer) => {
 }).listen(${PORT})
 process.on('SIGTERM', () => process.exit(0))`
 
-/** Resolves once it serves, with its address. That is the pod's own: a Service leads there only some seconds later. */
+/**
+ * Resolves with the pod's own address once it serves, because a Service would route to it only some
+ * seconds later.
+ */
 export async function serveFile(
   namespace: string,
   volumeSource: object,
@@ -34,7 +38,7 @@ export async function serveFile(
       containers: [
         {
           name: NAME,
-          // For its Node.js: nothing of the member runs in it.
+          // The pod uses only the Node.js of this image, and none of the member's code.
           image: RUN.memberImage,
           command: ['/nodejs/bin/node', '--eval', SCRIPT],
           env: [{ name: 'FILE', value: `/files/${path}` }],

@@ -1,11 +1,12 @@
-// The operator in one pod, as its log tells it until its process ends: what it changed, and why it ended.
+// Follows one operator pod's log until its process exits, to learn what it changed and why it
+// exited.
 
 import { WatchedCommand } from './kubectl.ts'
 import { RUN } from './run.ts'
 import { waitFor } from './wait.ts'
 
 interface Line {
-  /** ISO 8601 in UTC: one clock, as all nodes are on one machine. */
+  /** ISO 8601 in UTC. Timestamps are comparable, because all nodes run on one machine. */
   readonly ts: string
   readonly level: string
   readonly msg: string
@@ -22,7 +23,7 @@ export class FollowedOperator {
     this.#log = new WatchedCommand(['logs', '--follow', pod, '-n', RUN.operatorNamespace])
   }
 
-  /** From its start; resolves once there is something to read. */
+  /** Follows the log from its start, and resolves once it has a line. */
   static async of(pod: string): Promise<FollowedOperator> {
     const operator = new FollowedOperator(pod)
     const what = { what: `the log of ${pod}`, timeoutMs: 10_000 }
@@ -30,19 +31,19 @@ export class FollowedOperator {
     return operator
   }
 
-  /** What it asked the API server or a member for, and got. */
+  /** The changes that the operator has made through the API server or a member. */
   get changes(): readonly Line[] {
     return this.#lines.filter(({ msg }) => ['carried out', 'asked a member'].includes(msg))
   }
 
-  /** Resolves once it has changed something. */
+  /** Resolves once the operator has changed something. */
   async acts(timeoutMs: number): Promise<void> {
     await waitFor({ what: `${this.pod} to act`, timeoutMs }, async () => {
       return this.changes.length > 0 || { notYet: this.#lines.at(-1) }
     })
   }
 
-  /** Resolves once it has ended because it does not lead any more. */
+  /** Resolves once the operator has exited because it lost leadership. */
   async losesTheLease(timeoutMs: number): Promise<void> {
     await waitFor({ what: `${this.pod} to lose the Lease`, timeoutMs }, async () => {
       const last = this.#lines.findLast(({ level }) => level === 'fatal')

@@ -4,7 +4,7 @@ export const JOB_QUEUE_IMAGES = {
   first: 'raftbase/job-queue:dev',
   /** Its rules of version 2 give every new job one more attempt. */
   newRules: 'raftbase/job-queue:new-rules',
-  /** It gives one more still, without a new version. */
+  /** This image gives yet another attempt, without a new version. */
   diverging: 'raftbase/job-queue:diverging',
 } as const
 

@@ -1,5 +1,5 @@
-// What must hold at every moment of a scenario, whoever acts: seen by watches from the beginning to
-// the end, so that nothing in between is missed but what the API server itself merged into one event.
+// Checks the invariants that must hold at every moment of a scenario. Watches run from start to
+// end, so they miss only states that the API server merged into one event.
 
 import { type WatchedCommand, watchObject } from './kubectl.ts'
 import type { RaftCluster } from './raft-cluster.ts'
@@ -21,7 +21,7 @@ export class KeptPromises {
     await this.#statefulSet.stop()
   }
 
-  /** What has been broken until now, in words. */
+  /** Descriptions of the invariant violations so far. */
   get breaches(): readonly string[] {
     const seen = this.#cluster.lines.map(({ text }) => text.split('|'))
     const sizes = this.#statefulSet.lines.map(({ text }) => Number(text))
@@ -36,7 +36,10 @@ export class KeptPromises {
   }
 }
 
-/** Of lines of `name=id`: an id belongs to one member, who never becomes who it was before. */
+/**
+ * Checks lines of `name=id` pairs. An ID belongs to one member, and a member never returns to an
+ * earlier ID.
+ */
 function identityBreaches(lines: readonly string[]): readonly string[] {
   const breaches: string[] = []
   const owners = new Map<string, string>()

@@ -1,14 +1,15 @@
-// Runs once before the Kubernetes scenarios, and once after: builds both images from their Dockerfiles, brings them to a
-// cluster, and installs the chart with Helm. Both projects of the configuration ask for it; the first one to do so gets it
-// done, and undone at the end of the run.
+// Runs once before the Kubernetes scenarios and once after. It builds both images from their
+// Dockerfiles, loads them into a cluster, and installs the chart with Helm. Both Vitest projects
+// request this setup. The first performs it, and tears it down at the end of the run.
 //
-//   E2E_CLUSTER=current     the cluster that the kubeconfig means, instead of one of kind's that is made and removed
-//   E2E_LOAD_IMAGE=COMMAND  brings the images it is given to the nodes of the current cluster; without it the nodes must
-//                           have them, or be able to pull them
-//   E2E_KIND_IMAGE=IMAGE    the node image of the kind cluster, instead of the one kind was published with
+//   E2E_CLUSTER=current     uses the kubeconfig's cluster instead of a temporary kind cluster
+//   E2E_LOAD_IMAGE=COMMAND  loads the given images onto the nodes of the current cluster;
+//                           without it, the nodes must have them or be able to pull them
+//   E2E_KIND_IMAGE=IMAGE    replaces kind's default node image
 //   E2E_KUBERNETES=1.30     fails unless the API server and every kubelet have this minor version
-//   E2E_STORAGE_CLASS=NAME  a class of the current cluster that is not its default and cannot expand volumes
-//   E2E_KEEP=1              leaves cluster and release for a look around
+//   E2E_STORAGE_CLASS=NAME  names a class of the current cluster that is not its default and
+//                           cannot expand volumes
+//   E2E_KEEP=1              keeps the cluster and the release for inspection
 
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -28,13 +29,13 @@ const KIND_CONFIG = JSON.stringify({
   apiVersion: 'kind.x-k8s.io/v1alpha4',
   nodes: [{ role: 'control-plane' }, { role: 'worker' }, { role: 'worker' }, { role: 'worker' }],
   networking: SUBNETS,
-  // Instead of a minute: scenarios wait for changed Secrets and ConfigMaps to arrive.
+  // The default is a minute, but scenarios wait for changed Secrets and ConfigMaps to arrive.
   kubeadmConfigPatches: [JSON.stringify({ kind: 'KubeletConfiguration', syncFrequency: '10s' })],
 })
 
 type Undo = () => Promise<void>
 
-/** Of this process: each project loads this module anew. */
+/** This state is global to the process, because each project loads the module again. */
 const shared = globalThis as { raftbaseKindSetup?: Promise<Undo> }
 
 export async function setup(): Promise<Undo | void> {
@@ -75,7 +76,7 @@ async function setUp(): Promise<Undo> {
 async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const built = buildImages()
   const created = current ? undefined : createKindCluster(undo)
-  // Both end before either's failure is told: what is half made could not be removed.
+  // Wait for both before reporting a failure, because a half-created cluster could not be removed.
   await Promise.allSettled([built, created])
   await built
   const { memberImage, nextMemberImage, brokenMemberImage } = RUN
@@ -101,7 +102,7 @@ async function buildImages(): Promise<void> {
     await run('make', ['--no-print-directory', 'images'], 540_000)
     await run('docker', ['tag', RUN.memberImage, RUN.nextMemberImage], 20_000)
     await run('docker', ['tag', RUN.operatorImage, RUN.nextOperatorImage], 20_000)
-    // The operator does not know the settings of a member, and ends.
+    // The operator rejects a member's flags and exits, so it serves as a broken member.
     await run('docker', ['tag', RUN.operatorImage, RUN.brokenMemberImage], 20_000)
     await buildOlderOperator()
     if (needsJobQueue()) await buildJobQueue()
@@ -121,7 +122,7 @@ async function buildJobQueue(): Promise<void> {
   }
 }
 
-/** Everything of it is as it is now but for one number: which revision of the template is its newest. */
+/** Builds an operator that differs from the current one only in its newest renderer revision. */
 async function buildOlderOperator(): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-older-operator-'))
   try {
@@ -184,13 +185,16 @@ async function loadImages(images: readonly string[], kindCluster: string | undef
   })
 }
 
-/** Every namespace enforces the restricted level: whatever does not comply does not start. */
+/**
+ * Every namespace enforces the restricted Pod Security level, so a pod that violates it does not
+ * start.
+ */
 async function createNamespace(name: string): Promise<void> {
   await kubectl(['create', 'namespace', name])
   await kubectl(['label', 'namespace', name, 'pod-security.kubernetes.io/enforce=restricted'])
 }
 
-/** Beside kind's own, with the same provisioner. */
+/** Creates a second storage class with the provisioner of kind's own. */
 async function createOtherClass(): Promise<void> {
   await apply('default', {
     apiVersion: 'storage.k8s.io/v1',
@@ -201,7 +205,10 @@ async function createOtherClass(): Promise<void> {
   })
 }
 
-/** What failed scenarios left: without an operator its finalizer would hold its namespace. */
+/**
+ * Deletes the RaftClusters of failed scenarios. Without an operator, their finalizers would block
+ * their namespaces.
+ */
 async function removeClusters(namespaces: readonly string[]): Promise<void> {
   for (const name of namespaces) {
     await kubectl(['delete', 'raftclusters', '--all', '--namespace', name, '--timeout=60s'], {
@@ -248,7 +255,7 @@ async function requireVersion(minor: string): Promise<void> {
   say(found)
 }
 
-/** What it printed. */
+/** Runs a command that must succeed, and returns its output. */
 async function run(
   command: string,
   args: readonly string[],

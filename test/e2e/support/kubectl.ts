@@ -1,17 +1,18 @@
-// kubectl and helm against the cluster of this run, which KUBECONFIG names. A command that fails carries what it said.
+// Runs kubectl and helm against this run's cluster, which KUBECONFIG names. The error of a failed
+// command includes its output.
 
 import { spawn } from 'node:child_process'
 import { type CommandResult, runCommand } from '../../support/command.ts'
 
 export interface KubectlOptions {
   readonly timeoutMs?: number
-  /** Given on standard input, for `-f -`. */
+  /** The standard input, for `-f -`. */
   readonly input?: string
 }
 
 const TIMEOUT_MS = 30_000
 
-/** What the command printed; throws when it ends with anything but 0. */
+/** Returns kubectl's output, and throws if its exit code is not 0. */
 export async function kubectl(
   args: readonly string[],
   options: KubectlOptions = {},
@@ -21,7 +22,7 @@ export async function kubectl(
   return stdout
 }
 
-/** The same, for commands that may fail. */
+/** Runs a kubectl command that may fail. */
 export function tryKubectl(
   args: readonly string[],
   { timeoutMs = TIMEOUT_MS, input }: KubectlOptions = {},
@@ -29,7 +30,7 @@ export function tryKubectl(
   return runCommand('kubectl', args, { timeoutMs, ...(input === undefined ? {} : { input }) })
 }
 
-/** An object as JSON, or undefined when there is none of that name. */
+/** Returns an object, or undefined if it does not exist. */
 export async function getObject<T>(
   namespace: string,
   kind: string,
@@ -48,7 +49,7 @@ export async function getObject<T>(
   return text === '' ? undefined : (JSON.parse(text) as T)
 }
 
-/** Every object of a kind with these labels (`a=b,c=d`; empty for all). */
+/** Returns every object of a kind with these labels (`a=b,c=d`; empty for all). */
 export async function listObjects<T>(
   namespace: string,
   kind: string,
@@ -79,7 +80,10 @@ export async function helm(args: readonly string[], timeoutMs: number): Promise<
   return stdout
 }
 
-/** Of each state of an object from now on one line of these columns, a JSONPath whose root is the event. */
+/**
+ * Watches an object, and prints one line for each state. `columns` is a JSONPath whose root is the
+ * event.
+ */
 export function watchObject(watched: {
   readonly namespace: string
   readonly kind: string
@@ -92,7 +96,10 @@ export function watchObject(watched: {
   return new WatchedCommand([...object, '--watch', '--output-watch-events', ...output])
 }
 
-/** Lines of a command that runs until it is stopped, such as `kubectl get --watch`, with the time each arrived. */
+/**
+ * Collects the lines of a long-running command, such as `kubectl get --watch`, with their arrival
+ * times.
+ */
 export class WatchedCommand {
   readonly lines: { readonly atMs: number; readonly text: string }[] = []
   readonly #child
@@ -109,7 +116,7 @@ export class WatchedCommand {
     })
   }
 
-  /** Resolves once it has ended by itself and its last line is here. */
+  /** Resolves once the command has exited by itself and its last line has arrived. */
   async ends(): Promise<void> {
     await this.#closed
   }

@@ -1,4 +1,4 @@
-// What a scenario asks of one member over HTTP, as any client would: no code of the member is used.
+// Sends HTTP requests to one member as any client would, without using the member's code.
 
 export interface ClusterNode {
   readonly id: string
@@ -26,7 +26,7 @@ export class MemberApi {
     return body.nodes
   }
 
-  /** Name to status, sorted by name: `n1=leader n2=follower n3=follower`. */
+  /** Returns each member's role, sorted by name: `n1=leader n2=follower n3=follower`. */
   async roles(): Promise<string> {
     const nodes = await this.nodes()
     return nodes
@@ -40,7 +40,7 @@ export class MemberApi {
     return { status: response.status, body: await response.text() }
   }
 
-  /** Whether the write was acknowledged. False and errors leave open what happened. */
+  /** True if the write was acknowledged. After false or an error, the outcome is unknown. */
   async put(key: string, value: string, timeoutMs: number): Promise<boolean> {
     const response = await this.#request(`/v1/kv/${encodeURIComponent(key)}`, {
       method: 'PUT',

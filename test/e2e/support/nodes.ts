@@ -1,11 +1,12 @@
-// The nodes members may run on, and what is done to them. A scenario that takes one away needs several.
+// Lists and disrupts the nodes that members may run on. A scenario that takes one away needs
+// several.
 
 import { runCommand } from '../../support/command.ts'
 import { kubectl, tryKubectl } from './kubectl.ts'
 import { RUN } from './run.ts'
 import { waitFor } from './wait.ts'
 
-/** Apart from kind's defaults, which another cluster on this machine may have. */
+/** These differ from kind's defaults, which another cluster on the same host may use. */
 export const SUBNETS = { podSubnet: '10.112.0.0/16', serviceSubnet: '10.113.0.0/16' } as const
 
 interface NodeObject {
@@ -16,7 +17,7 @@ interface NodeObject {
   }
 }
 
-/** Names of the nodes that take any pod. */
+/** Returns the names of the nodes that accept any pod. */
 export async function workerNodes(): Promise<readonly string[]> {
   const { items } = JSON.parse(await kubectl(['get', 'nodes', '--output', 'json'])) as {
     items: readonly NodeObject[]
@@ -27,7 +28,10 @@ export async function workerNodes(): Promise<readonly string[]> {
     .map(({ metadata }) => metadata.name)
 }
 
-/** Says loudly why a scenario that takes hold of nodes is left out; undefined when it can run. */
+/**
+ * Prints and returns the reason to skip a scenario that disrupts nodes, or returns undefined if it
+ * can run.
+ */
 export async function cannotTakeNodes(
   scenario: string,
   needed: number,
@@ -51,7 +55,7 @@ export async function uncordon(node: string): Promise<void> {
   await kubectl(['uncordon', node])
 }
 
-/** Whether the node was emptied within the time; what kubectl said either way. */
+/** Returns whether the node was drained in time, and kubectl's output. */
 export async function drain(
   node: string,
   seconds: number,
@@ -70,7 +74,7 @@ export async function drain(
   return { done: code === 0, said: stdout + stderr }
 }
 
-/** As pulling the plug: a node of kind is a container of the same name. */
+/** Stops a node as a power failure would. A kind node is a container of the same name. */
 export async function stopWorker(node: string): Promise<void> {
   await engine(['stop', '--time', '0', node])
 }
@@ -98,13 +102,13 @@ export async function fence(node: string): Promise<void> {
   }
 }
 
-/** Gone for good, disks and all, and Kubernetes is told so. */
+/** Destroys a node with its disks, and deletes its Node object. */
 export async function removeWorker(node: string): Promise<void> {
   await engine(['rm', '--force', '--volumes', node])
   await kubectl(['delete', 'node', node])
 }
 
-/** Runs a command on a node as its administrator; what it printed. */
+/** Runs a command on a node as root, and returns its output. */
 export async function onNode(node: string, command: readonly string[]): Promise<string> {
   return engine(['exec', node, ...command])
 }

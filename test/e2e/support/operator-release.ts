@@ -1,5 +1,6 @@
-// The chart, installed by Helm as its users do. In a cluster of this run's own the operator serves every namespace; in one
-// that is shared with others only the scenarios' own, and the CRD belongs to nobody's release.
+// Installs the chart with Helm, as users do. In this run's own cluster, the operator serves every
+// namespace. In a shared cluster it serves only the scenarios' namespaces, and the CRDs belong to
+// no release.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,13 +17,16 @@ export async function installOperator(): Promise<void> {
   await release(['install', RUN.release, CHART])
 }
 
-/** In the place of the one that runs: an operator that knows the first revision of the template only. */
+/** Replaces the running operator with one that knows only the first renderer revision. */
 export async function installOlderOperator(): Promise<void> {
   const tag = RUN.olderOperatorImage.slice(RUN.olderOperatorImage.lastIndexOf(':') + 1)
   await release(['upgrade', RUN.release, CHART, '--set', `image.tag=${tag}`])
 }
 
-/** As users do when a version comes out: a newer chart with a newer image of the operator, and other values, too. */
+/**
+ * Upgrades as users do after a release: with a newer chart, a newer operator image and other
+ * values.
+ */
 export async function upgradeOperator(values: readonly string[]): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-chart-'))
   try {
@@ -73,7 +77,7 @@ export async function operatorLogs(lines: number): Promise<string> {
   ])
 }
 
-/** Name of the pod whose operator acts: the one that the Lease names. */
+/** Returns the name of the operator pod that holds the Lease. */
 export async function actingOperator(): Promise<string> {
   const what = { what: 'an operator that acts', timeoutMs: 60_000, periodMs: 100 }
   return waitFor(what, async () => {
@@ -92,7 +96,7 @@ export async function operatorRolledOut(): Promise<void> {
   )
 }
 
-/** Where somebody else's CRD may be installed already: it is brought up to date and left there. */
+/** Updates the CRDs and leaves them in place, because a shared cluster may already have them. */
 export async function applyCrd(): Promise<void> {
   const file = join(ROOT, 'crds')
   await kubectl(['apply', '--server-side', '--force-conflicts', '--filename', file])

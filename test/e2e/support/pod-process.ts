@@ -1,5 +1,6 @@
-// The process in a pod, taken hold of from its node: stopped as a machine under a hypervisor is, or cut off from an address or
-// a port as by a firewall. A node of kind is a container, in which the processes of its pods and their networks can be reached.
+// Disrupts a pod's process from its node. It can be paused, as by a hypervisor, or cut off from an
+// address or port, as by a firewall. A kind node is a container from which its pods' processes and
+// networks can be reached.
 
 import { getObject } from './kubectl.ts'
 import { onNode } from './nodes.ts'
@@ -20,7 +21,9 @@ export class PodProcess {
   readonly pod: string
   readonly #node: string
   readonly #pid: string
-  /** Outlives the process: a container that starts again in this pod is in it as well. */
+  /**
+   * The pod's network namespace. It outlives the process, so a restarted container is in it too.
+   */
   readonly #network: string
 
   private constructor(pod: string, where: { node: string; pid: string; network: string }) {
@@ -30,7 +33,7 @@ export class PodProcess {
     this.#network = where.network
   }
 
-  /** Of the first container, which runs. */
+  /** Finds the process of the pod's first container, which must be running. */
   static async of(namespace: string, name: string): Promise<PodProcess> {
     const pod = await getObject<PodObject>(namespace, 'pod', name)
     const node = pod?.spec.nodeName
@@ -43,7 +46,7 @@ export class PodProcess {
     return new PodProcess(name, { node, pid: String(info.pid), network })
   }
 
-  /** It does nothing more until {@link thaw}, and its sockets stay open. */
+  /** Pauses the process until {@link thaw}. Its sockets stay open. */
   async freeze(): Promise<void> {
     await onNode(this.#node, ['sh', '-c', `kill -STOP ${this.#pid}`])
   }
@@ -52,7 +55,7 @@ export class PodProcess {
     await onNode(this.#node, ['sh', '-c', `kill -CONT ${this.#pid}`])
   }
 
-  /** Nothing the pod sends to this address arrives any more, and nobody tells it so. */
+  /** Silently drops everything that the pod sends to this address. */
   async cutOff(address: string): Promise<void> {
     await this.#filter('--insert', ['OUTPUT', '--destination', address])
   }
@@ -61,7 +64,7 @@ export class PodProcess {
     await this.#filter('--delete', ['OUTPUT', '--destination', address])
   }
 
-  /** It reaches this port of nobody else any more; the connections that there are go on. */
+  /** Drops the pod's new connections to this port. Existing connections continue. */
   async stopDialling(port: number): Promise<void> {
     await this.#filter('--insert', ['OUTPUT', ...dialling(port)])
   }
@@ -80,7 +83,7 @@ function dialling(port: number): readonly string[] {
   return ['--protocol', 'tcp', '--destination-port', String(port), '--syn']
 }
 
-/** How the first container of a pod is, and how the one before it ended. */
+/** Returns the status of a pod's first container, including how its previous run ended. */
 export function containerOf(pod: PodObject | undefined) {
   return pod?.status.containerStatuses?.[0]
 }

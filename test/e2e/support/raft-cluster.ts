@@ -1,4 +1,4 @@
-// One RaftCluster of a scenario, seen the way its user sees it: through kubectl alone.
+// One RaftCluster of a scenario, seen as its user sees it: only through kubectl.
 
 import type { ApplicationStatus } from '../../../operator/src/api/application.ts'
 import type { ArchiveStatus } from '../../../operator/src/api/archive.ts'
@@ -84,7 +84,7 @@ export class RaftCluster {
     this.replicas = replicas
   }
 
-  /** Applies it; nothing has happened yet when this resolves. */
+  /** Applies the RaftCluster, and resolves without waiting for the operator. */
   static async create(
     namespace: string,
     name: string,
@@ -104,7 +104,7 @@ export class RaftCluster {
     return new RaftCluster(namespace, name, spec.replicas)
   }
 
-  /** Applies a manifest as it stands, which makes a RaftCluster of this name and size. */
+  /** Applies an unchanged manifest that defines a RaftCluster of this name and size. */
   static async apply(
     namespace: string,
     file: string,
@@ -114,7 +114,7 @@ export class RaftCluster {
     return new RaftCluster(namespace, name, replicas)
   }
 
-  /** One that somebody else makes, as a drill does. */
+  /** Refers to a cluster that is created elsewhere, for example by a drill. */
   static named(namespace: string, name: string, replicas: number): RaftCluster {
     return new RaftCluster(namespace, name, replicas)
   }
@@ -131,12 +131,12 @@ export class RaftCluster {
     return listObjects<PodObject>(this.namespace, 'pods', this.selector)
   }
 
-  /** Name and uid of each pod, by name. */
+  /** Returns the name and UID of each pod, sorted by name. */
   async podUids(): Promise<readonly string[]> {
     return (await this.pods()).map(({ metadata }) => `${metadata.name} ${metadata.uid}`).toSorted()
   }
 
-  /** The same, with everything that a restart of a container changes. */
+  /** Returns each pod's name and UID with everything that a container restart changes. */
   async lives(): Promise<readonly string[]> {
     const pods = (await this.pods()).map(({ metadata, status }) => {
       const containers = (status.containerStatuses ?? []).map((one) => {
@@ -153,7 +153,7 @@ export class RaftCluster {
     return claims.map(({ metadata }) => metadata.name).toSorted()
   }
 
-  /** Size and class of each volume, by name. */
+  /** Returns the size and class of each volume, sorted by name. */
   async volumeKinds(): Promise<readonly string[]> {
     const each = '{.status.capacity.storage} {.spec.storageClassName}'
     const output = `--output=jsonpath={range .items[*]}${each}{"\\n"}{end}`
@@ -161,13 +161,13 @@ export class RaftCluster {
     return text.trim().split('\n')
   }
 
-  /** The JSON that its first member answers; of a cluster without TLS. */
+  /** Returns the first member's JSON response. The cluster must not use TLS. */
   async ask<T>(path: string): Promise<T> {
     const pod = `/api/v1/namespaces/${this.namespace}/pods/${this.name}-0:8080`
     return JSON.parse(await kubectl(['get', '--raw', `${pod}/proxy${path}`])) as T
   }
 
-  /** What each member that runs says of itself; of a cluster without TLS. */
+  /** Returns the status that each running member reports. The cluster must not use TLS. */
   async memberStatuses(): Promise<readonly MemberReport[]> {
     const pods = (await this.pods()).map(({ metadata }) => metadata.name)
     const base = `/api/v1/namespaces/${this.namespace}/pods`
@@ -188,7 +188,7 @@ export class RaftCluster {
     })
   }
 
-  /** Resolves once as many members vote and serve, each in a pod, and nothing is under way. */
+  /** Resolves once this many members vote and serve, each in a pod, and no operation is running. */
   async hasSize(replicas: number, timeoutMs = 180_000): Promise<RaftClusterObject> {
     const seen = await this.shows(`${replicas} members`, timeoutMs, ({ status }) => {
       const isWhole = status?.ready === `${replicas}/${replicas}` && status.phase === 'Healthy'
@@ -199,7 +199,7 @@ export class RaftCluster {
     return seen
   }
 
-  /** Resolves once its object is as `test` wants it. */
+  /** Resolves once the RaftCluster satisfies `test`. */
   async shows(
     what: string,
     timeoutMs: number,
@@ -211,7 +211,7 @@ export class RaftCluster {
     })
   }
 
-  /** Asks for its deletion, and waits for its end. */
+  /** Deletes the RaftCluster, and waits until it is gone. */
   async delete(timeoutMs = 180_000): Promise<void> {
     await kubectl(
       [
@@ -231,7 +231,7 @@ export function condition(cluster: RaftClusterObject, type: string): Condition |
   return cluster.status?.conditions?.find((one) => one.type === type)
 }
 
-/** Name to identity: what must be the same after pods have come and gone. */
+/** Returns each member's Raft ID by name. Recreating a pod must not change it. */
 export function identities(cluster: RaftClusterObject): Readonly<Record<string, string>> {
   const members = cluster.status?.members ?? []
   return Object.fromEntries(members.map(({ name, raftId }) => [name, raftId ?? '']))

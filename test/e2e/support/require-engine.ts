@@ -1,5 +1,5 @@
-// Runs once before the container scenarios: whoever asks for them explicitly gets them or a reason,
-// never a silent skip.
+// Runs once before the container scenarios. They are requested explicitly, so they either run or
+// fail with a reason, and are never silently skipped.
 
 import { runCommand } from '../../support/command.ts'
 

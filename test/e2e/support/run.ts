@@ -1,11 +1,12 @@
-// What one run of the Kubernetes scenarios works with. The setup decides it, and hands it to the scenarios' processes
-// through the environment.
+// The settings of one run of the Kubernetes scenarios. The setup chooses them, and passes them to
+// the scenarios' processes through the environment.
 
 import { VERSION } from '../../../member/src/version.ts'
 
 /**
- * Each is a file of test/e2e/kind/ and gets a namespace of its own. These leave nodes alone, ask of the operator no more than
- * that it is back within seconds when one of them has killed it, and wait most of their time: two run beside one another.
+ * Each scenario is a file in test/e2e/kind/ and gets its own namespace. These scenarios leave nodes
+ * alone, need only that a killed operator is back within seconds, and mostly wait, so two run at a
+ * time.
  */
 export const SHARING_SCENARIOS = [
   'day-two',
@@ -24,7 +25,10 @@ export const SHARING_SCENARIOS = [
   'plugin',
 ] as const
 
-/** These do something to nodes or to the operator, or want no leader to change: one after the other, in this order. */
+/**
+ * These scenarios disrupt nodes or the operator, or need a stable leader. They run one at a time,
+ * in this order.
+ */
 const SCENARIOS_ALONE = [
   'leader-pod-deleted',
   'certificates',
@@ -41,19 +45,22 @@ export const SCENARIOS = [...SHARING_SCENARIOS, ...SCENARIOS_ALONE] as const
 export type Scenario = (typeof SCENARIOS)[number]
 
 export interface Run {
-  /** `kind`: a cluster of this run alone. `current`: whatever the kubeconfig means, shared with others. */
+  /**
+   * `kind` is this run's own cluster. `current` is the kubeconfig's cluster, which others may
+   * share.
+   */
   readonly cluster: 'kind' | 'current'
   readonly id: string
   readonly memberImage: string
-  /** The same program under the tag of a later version: what matters to an upgrade is that it is another image. */
+  /** The same program under a later version's tag. An upgrade needs only a different image. */
   readonly nextVersion: string
   readonly nextMemberImage: string
-  /** Another program under the tag of a version: it ends as soon as it is started. */
+  /** A version whose tag holds another program, which exits as soon as it starts. */
   readonly brokenVersion: string
   readonly brokenMemberImage: string
   readonly operatorImage: string
   readonly nextOperatorImage: string
-  /** The same program, which makes pods by the first revision of the template and knows no other. */
+  /** The same operator, but limited to the first renderer revision. */
   readonly olderOperatorImage: string
   /** A storage class that is not the default and cannot expand volumes; undefined where none is known. */
   readonly otherClass: string | undefined
@@ -65,7 +72,10 @@ export interface Run {
 const NEXT_VERSION = VERSION.replace(/\d+$/, (patch) => String(Number(patch) + 1))
 const BROKEN_VERSION = VERSION.replace(/\d+$/, '998')
 
-/** Read each time: this module may be loaded before the setup has decided. */
+/**
+ * The getters read the environment each time, because this module may load before the setup has
+ * run.
+ */
 export const RUN: Run = {
   get cluster() {
     return process.env['E2E_CLUSTER'] === 'current' ? 'current' : 'kind'

@@ -1,5 +1,5 @@
-// A real S3 server in a pod, with the certificate of a private authority and the bucket `backups`. A second container tells which
-// files the bucket has.
+// A real S3 server in a pod, with a certificate from a private CA and the bucket `backups`. A
+// second container lists the bucket's files.
 
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,7 +23,10 @@ http.createServer((_request, answer) => {
   answer.end(JSON.stringify(Object.fromEntries(names.map((name) => [name, sum(name)]))))
 }).listen(${LIST_PORT})`
 
-/** Resolves once it serves. `program`: the static binary. `authority`: the certificate that clients have to trust. */
+/**
+ * Resolves once the server is ready, with its endpoint and the CA that clients must trust.
+ * `program` is the static binary.
+ */
 export async function startS3Pod(
   namespace: string,
   program: string,
@@ -35,7 +38,7 @@ export async function startS3Pod(
   const request = { commonName: NAME, usages: ['server'], hosts: [host], ...validity } as const
   const { certificate, key } = issueCertificate(request, authority)
   const head = { apiVersion: 'v1', metadata: { name: NAME, labels: { app: NAME } } }
-  // The name resolves to the pod itself: the address of a Service leads there only some seconds later.
+  // The Service is headless, because a cluster IP would route to the pod only some seconds later.
   const items = [
     { ...head, kind: 'Secret', stringData: { 'tls.crt': certificate, 'tls.key': key } },
     {
@@ -114,7 +117,7 @@ function podSpec(): object {
       },
       {
         name: 'list',
-        // For its Node.js: nothing of the member runs in it.
+        // The container uses only the Node.js of this image, and none of the member's code.
         image: RUN.memberImage,
         command: ['/nodejs/bin/node', '--eval', LIST],
         readinessProbe: { tcpSocket: { port: LIST_PORT }, periodSeconds: 1 },

@@ -7,11 +7,11 @@ export interface WaitOptions {
   /** Completes the sentence "timed out waiting for …". */
   readonly what: string
   readonly timeoutMs: number
-  /** Between the end of one probe and the start of the next. */
+  /** The pause between the end of one probe and the start of the next. */
   readonly periodMs?: number
 }
 
-/** Not yet: with what was seen instead, for the failure's message. */
+/** An unsuccessful probe's result. It holds what the probe saw, for the failure message. */
 export interface NotYet {
   readonly notYet: unknown
 }

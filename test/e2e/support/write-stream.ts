@@ -1,6 +1,6 @@
-// A stream of writes through the REST API: several lanes, each one write after the other, each to
-// the next member in turn. Every key is written once with a value of its own; what was acknowledged
-// must never be missing again.
+// A stream of writes through the REST API. Each of several lanes writes sequentially, to each
+// member in turn. Every key is written once with its own value, and an acknowledged write must
+// never go missing.
 
 import type { MemberApi } from './member-api.ts'
 
@@ -27,7 +27,7 @@ export class WriteStream {
     for (let lane = 0; lane < LANES; lane++) this.#lanes.push(this.#run(lane))
   }
 
-  /** Resolves when the writes under way have been answered or have timed out. */
+  /** Resolves when the writes in flight have completed or timed out. */
   async stop(): Promise<void> {
     this.#stopped = true
     await Promise.all(this.#lanes)
@@ -37,7 +37,7 @@ export class WriteStream {
     return this.#acknowledged
   }
 
-  /** Writes refused, timed out or cut off: they may or may not have happened. */
+  /** The number of writes that were refused, timed out or cut off. Their outcome is unknown. */
   get failures(): number {
     return this.#failures
   }
@@ -54,8 +54,7 @@ export class WriteStream {
       const key = `${this.#prefix}/${this.#sequence++}`
       const value = `${key}#${lane}`
       const member = this.#members[turn % this.#members.length]!
-      // A refused connection or a time-out is an outcome like any other here: the write is not
-      // counted on.
+      // After a refused connection or a timeout, the write simply counts as not acknowledged.
       const done = await member.put(key, value, WRITE_TIMEOUT_MS).catch(() => false)
       if (!done) {
         this.#failures++

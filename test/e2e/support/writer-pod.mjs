@@ -1,7 +1,8 @@
-// Runs in a pod beside a cluster, as an application would: writes through the client Service, one key after the other on
-// several lanes, each with a value of its own, and remembers what was acknowledged. Every tenth write is read back at
-// once, from whichever member the Service chooses. A test asks it over HTTP: /report, /mark (starts a new measurement of
-// the longest gap) and /verify (reads every acknowledged key). With TLS it shows what is mounted at /tls, as it is then.
+// Runs in a pod beside a cluster, as an application would. It writes unique keys and values through
+// the client Service on several lanes, and remembers which were acknowledged. Every tenth write is
+// read back at once, from whichever member the Service chooses. A test queries it over HTTP:
+// /report, /mark (restarts the measurement of the longest gap) and /verify (reads every
+// acknowledged key). With TLS, it presents the certificate that is currently mounted at /tls.
 
 import { readFileSync } from 'node:fs'
 import http, { createServer } from 'node:http'
@@ -41,8 +42,9 @@ if (isSecure) {
 }
 
 /**
- * Only a member's answer is one. A connection to a Service that its node does not translate (yet) leaves the cluster, and
- * whatever it meets there is not ours to write to: nothing is sent after such an answer.
+ * Accepts only a member's response. A connection to a Service that the node does not yet translate
+ * leaves the cluster, and the writer must not write to whatever it reaches there. It therefore
+ * sends nothing after a foreign response.
  */
 function request(key, { method = 'GET', body } = {}) {
   return new Promise((resolve, reject) => {
@@ -65,7 +67,9 @@ function request(key, { method = 'GET', body } = {}) {
   })
 }
 
-/** Reads tell the revision that they saw, missing keys too; everything else is JSON. */
+/**
+ * A member's reads report their revision, even for missing keys. All its other responses are JSON.
+ */
 function isOfMember({ headers }) {
   const { 'raftbase-revision': revision, 'content-type': type = '' } = headers
   return revision !== undefined || /^application\/(problem\+)?json\b/.test(type)
@@ -82,7 +86,7 @@ async function write(lane) {
   acknowledged.set(key, value)
   if (acknowledged.size % 10 !== 0) return
   const read = await request(key)
-  // An answer that is not there yet is no answer; one that lacks the write is a stale read.
+  // A failed read proves nothing, but a successful one that lacks the write is stale.
   if ((read.status === 200 || read.status === 404) && read.text !== value) {
     staleReads.push(`${key}: ${read.status} ${read.text}`)
   }
@@ -100,7 +104,10 @@ async function run(lane) {
   }
 }
 
-/** Keys whose acknowledged value is not what the cluster answers; what cannot be read is tried again for a while. */
+/**
+ * Finds the keys whose acknowledged value the cluster does not return. Failed reads are retried for
+ * a while.
+ */
 async function verify() {
   const missing = []
   const entries = strangers > 0 ? [] : [...acknowledged]
