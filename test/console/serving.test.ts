@@ -203,7 +203,7 @@ describe('the history of leaders', () => {
 
   test.each<[string, Step[], string[]]>([
     [
-      'a hand-over is no failover',
+      'a leadership transfer is not a failover',
       [
         [50, 2],
         [55, 2, 'b'],
@@ -211,7 +211,7 @@ describe('the history of leaders', () => {
       ['a 0-50', 'b 55-'],
     ],
     [
-      'a failover counts from the last word of the leader',
+      'a failover counts from the last message of the leader',
       [
         [1500, 2, undefined, 400],
         [1510, 2, 'b', 400],
@@ -227,7 +227,7 @@ describe('the history of leaders', () => {
       ['a 0-50', 'failover b 5000-'],
     ],
     [
-      'a moment of doubt leaves no trace',
+      'a moment without the leader leaves no trace',
       [
         [50, 1],
         [90, 1, 'a'],

@@ -14,7 +14,7 @@ import { CERT_MANAGER, PROMETHEUS } from './support/installed-kinds.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
 
-const WHAT = "the operator's rights on a real API server"
+const WHAT = "the operator's permissions on a real API server"
 const CAN_RUN = hasApiServer(WHAT) && hasPrograms(WHAT, 'helm')
 const OPERATOR_NAMESPACE = 'raftbase-system'
 const ACCOUNT = 'raftbase-operator'
@@ -457,7 +457,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
       expect(refused.every((labels) => labels.includes('verb="get"'))).toBe(true)
       // Once the permission is granted, the operator continues by itself.
       await install(['rbac.secrets.enabled=true'])
-      await eventually('its authority is made', () => prod.exists('Secret', 'closed-ca'))
+      await eventually('its CA is created', () => prod.exists('Secret', 'closed-ca'))
     },
     TEST_MS,
   )

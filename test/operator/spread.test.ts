@@ -1,4 +1,4 @@
-// Operator pods that share a node after drains are spread again. The leader evicts another pod, but
+// Operator pods that share a node after drains are spread again. The leader deletes another pod, but
 // only if that helps.
 
 import { afterEach, beforeEach, expect, test } from 'vitest'

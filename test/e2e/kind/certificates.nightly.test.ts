@@ -77,7 +77,7 @@ test.concurrent('lost certificates are reissued although the operator is killed,
 
   const names = LEAVES.map((use) => `demo-${use}-tls`)
   await asDocumented(NAMESPACE, `kubectl delete secret ${names.join(' ')}`)
-  await waitFor({ what: 'the renewal to be told of', timeoutMs: 30_000 }, async () => {
+  await waitFor({ what: 'the renewal to be reported', timeoutMs: 30_000 }, async () => {
     return told.lines.some(({ text }) => text !== 'Issued') || { notYet: told.lines }
   })
   await killOperators()
@@ -89,7 +89,7 @@ test.concurrent('lost certificates are reissued although the operator is killed,
   await operatorRolledOut()
   await inForce(demo)
   await told.stop()
-  await writer.settle('made anew')
+  await writer.settle('reissued')
 
   expect(await demo.lives()).toEqual(before.lives)
   const report = await writer.report()

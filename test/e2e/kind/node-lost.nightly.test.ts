@@ -62,7 +62,7 @@ test('the member of a stopped node returns, and that of a node lost with its dis
   const lost = back.status!.members!.find(({ role }) => role === 'Follower')!.name
   const startedMs = performance.now()
   await removeWorker(nodeOf.get(lost)!)
-  const after = await cluster.shows(`${lost} to be made anew`, 240_000, (seen) => {
+  const after = await cluster.shows(`${lost} to be replaced`, 240_000, (seen) => {
     const isNew = ![identities(before)[lost], ''].includes(identities(seen)[lost] ?? '')
     return isNew && seen.status?.ready === '3/3' && seen.status.phase === 'Healthy'
   })
@@ -73,5 +73,5 @@ test('the member of a stopped node returns, and that of a node lost with its dis
   await writer.acknowledges(50)
   const verified = await writer.verify()
   await writer.stop()
-  console.info(`${lost} made anew ${seconds} s after its node was gone; ${verified} writes there`)
+  console.info(`${lost} replaced ${seconds} s after its node was gone; ${verified} writes there`)
 }, 480_000)

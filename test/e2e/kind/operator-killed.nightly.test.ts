@@ -202,7 +202,7 @@ async function takesOver({ pod }: FollowedOperator): Promise<FollowedOperator> {
  * the membership.
  */
 async function keepsItsPromises(size: number): Promise<void> {
-  await writer.settle('it keeps its promises')
+  await writer.settle('the invariants hold')
   expect(promises.breaches).toEqual([])
   const configurations = (await cluster.memberStatuses()).map((one) =>
     JSON.stringify([

@@ -93,7 +93,7 @@ test('the newer operator recreates the pods once the user approves, and they the
     NAMESPACE,
     'kubectl annotate raftcluster demo --overwrite raftbase.io/restamp=2',
   )
-  const restamped = await cluster!.shows('every pod made anew', ROLLED_MS_MAX, (seen) => {
+  const restamped = await cluster!.shows('every pod to be recreated', ROLLED_MS_MAX, (seen) => {
     const isCurrent = condition(seen, 'UpToDate')?.status === 'True'
     const isWhole = seen.status?.phase === 'Healthy' && seen.status.ready === '3/3'
     return isCurrent && isWhole && seen.status?.rendererRevision === 2

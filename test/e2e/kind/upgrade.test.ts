@@ -140,7 +140,7 @@ async function takenBackByItself(): Promise<number> {
   expect(after.status).toMatchObject({ failedVersion: RUN.brokenVersion, rollbackVersion: VERSION })
   expect(identities(after)).toEqual(identities(before.cluster))
   const same = (await careful.podUids()).filter((one) => before.uids.includes(one))
-  expect(same, 'pods that nobody touched').toHaveLength(2)
+  expect(same, 'untouched pods').toHaveLength(2)
   await upgrade(careful, VERSION)
   await runs(careful, VERSION)
   expect((await careful.get())!.status).not.toHaveProperty('failedVersion')

@@ -11,17 +11,17 @@ import {
 
 describe('a live object includes the desired one', () => {
   test.each<[string, unknown, unknown]>([
-    ['with fields beside it', { a: 1, b: 2 }, { a: 1 }],
+    ['with extra fields', { a: 1, b: 2 }, { a: 1 }],
     ['with defaults inside of list items', [{ name: 'x', p: 1, q: 2 }], [{ name: 'x', p: 1 }]],
     ['with list items in another order', [{ name: 'y' }, { name: 'x' }], [{ name: 'x' }]],
     [
-      'with a quantity in other words',
+      'with a quantity in another notation',
       { requests: { cpu: '1', memory: '1Gi' } },
       { requests: { cpu: '1000m', memory: '1024Mi' } },
     ],
     ['with a quantity that was a number', { limits: { cpu: '2' } }, { limits: { cpu: 2 } }],
     ['when nothing is wanted of a field', { a: 1 }, { b: undefined }],
-    ['without what is empty', { a: 1 }, { a: 1, b: [], c: {}, d: '', e: { f: [] }, g: null }],
+    ['without empty fields', { a: 1 }, { a: 1, b: [], c: {}, d: '', e: { f: [] }, g: null }],
     ['without an empty value in a list', [{ key: 'a' }], [{ key: 'a', value: '' }]],
     [
       'with several items of one key',

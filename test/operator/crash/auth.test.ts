@@ -162,8 +162,8 @@ describeRareScenarios([
     },
     50,
   ],
-  ['what somebody does to users by hand is mended or reported', SPEC, meddle, 50],
-  ['users come together with TLS, and go with it', {}, comeAndGoWithTls, 50],
+  ['manual changes to users are repaired or reported', SPEC, meddle, 50],
+  ['auth is enabled and disabled together with TLS', {}, comeAndGoWithTls, 50],
 ])
 
 test('enabling auth, rotating the password and disabling auth restart no pod, and each emits an event', async () => {

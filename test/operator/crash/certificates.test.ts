@@ -83,7 +83,7 @@ async function isTaken(world: World, leaves: readonly string[], given: string): 
   await world.until('it is taken', () =>
     leaves.every((leaf) => field(world, leaf, 'tls.crt') === given),
   )
-  await world.until('whoever was before is forgotten', () =>
+  await world.until('the previous CA is dropped', () =>
     leaves.every((leaf) => authoritiesIn(world, leaf) === 1),
   )
   // Let the status catch up, so that an earlier one does not satisfy the wait.
@@ -107,7 +107,7 @@ function authoritiesIn(world: World, secret: string): number {
 const SCENARIOS: readonly NamedScenario[] = [
   ['a cluster with certificates is made', { tls: TLS }, secured, 2],
   [
-    'certificates are renewed at two thirds of their life, and again',
+    'certificates are renewed twice, at two thirds of their lifetime',
     { tls: TLS },
     async (world) => {
       await secured(world)
@@ -123,7 +123,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     11,
   ],
   [
-    'the authority is exchanged when the user wants it',
+    'the CA is rotated on request',
     { tls: TLS },
     async (world) => {
       await secured(world)
@@ -133,7 +133,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     21,
   ],
   [
-    'the authority is exchanged while a member is away, and another is added',
+    'the CA is rotated while members are being added',
     { replicas: 1, tls: TLS },
     async (world) => {
       await secured(world)
@@ -145,7 +145,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     50,
   ],
   [
-    'certificates that are given are renewed, and exchanged for those of others',
+    'provided certificates are renewed, and replaced by those of other CAs',
     { tls: { peer: GIVEN, client: GIVEN } },
     async (world) => {
       const leaves = ['peer-tls', 'server-tls', 'operator-tls']
@@ -166,7 +166,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     41,
   ],
   [
-    "given certificates take the place of the operator's own, and make way for them",
+    "provided certificates replace the operator's own, and are replaced by them again",
     { tls: { peer: TLS.peer } },
     async (world) => {
       await secured(world)
@@ -185,7 +185,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     41,
   ],
   [
-    'clients are encrypted later, and not any more',
+    'client TLS is enabled later, and disabled again',
     { tls: { peer: TLS.peer } },
     async (world) => {
       await secured(world)

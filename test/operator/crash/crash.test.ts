@@ -42,7 +42,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     2,
   ],
   [
-    'a cluster is deleted in the middle of its first start',
+    'a cluster is deleted during its bootstrap',
     { storage: { size: '1Gi', whenDeleted: 'Delete' } },
     async (world) => {
       world.createCluster()
@@ -85,13 +85,13 @@ const SCENARIOS: readonly NamedScenario[] = [
     async (world) => {
       await bootstrap(world)
       world.wipeStatus()
-      await world.until('it is derived anew', isSettled(world))
+      await world.until('the status is derived again', isSettled(world))
       world.invariants.checkSize()
     },
     3,
   ],
   [
-    'the status is wiped in the middle of the first start',
+    'the status is wiped during the bootstrap',
     {},
     async (world) => {
       world.createCluster()

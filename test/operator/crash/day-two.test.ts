@@ -68,10 +68,13 @@ async function loseMajority(world: World, survivor: number): Promise<void> {
  */
 async function askForRecovery(world: World): Promise<void> {
   for (let count = 1; world.status.recovery?.previousClusterId === undefined; count += 1) {
-    await world.until('somebody is left', () => world.status.survivors !== undefined)
+    await world.until('a survivor is listed', () => world.status.survivors !== undefined)
     const requestId = `request-${count}`
     world.change('a recovery', { recovery: { requestId, acceptDataLoss: true } })
-    await world.until('it is judged', () => world.status.recovery?.requestId === requestId)
+    await world.until(
+      'the request is evaluated',
+      () => world.status.recovery?.requestId === requestId,
+    )
   }
 }
 
@@ -105,7 +108,7 @@ function wipeAll(world: World): void {
 
 const SCENARIOS: readonly NamedScenario[] = [
   [
-    'it hibernates, and wakes with the members and volumes that it had',
+    'a cluster hibernates, and wakes with the same members and volumes',
     {},
     async (world) => {
       await bootstrap(world)
@@ -135,7 +138,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     30,
   ],
   [
-    'it is restored from a file, once, also when its first member is replaced',
+    'a cluster is restored from a file only once, even if its first member is replaced',
     RESTORE,
     async (world) => {
       world.createCluster()
@@ -168,7 +171,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     30,
   ],
   [
-    'it is recovered from its last member, and grows back',
+    'a cluster is recovered from its last member, and grows back',
     {},
     async (world) => {
       await loseMajority(world, 2)
@@ -179,7 +182,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     15,
   ],
   [
-    'volumes grow one by one, and no pod is made anew',
+    'volumes grow one by one, and no pod is recreated',
     {},
     async (world) => {
       await bootstrap(world)
@@ -426,7 +429,7 @@ describe('a recovery', () => {
       world.kubernetes.unschedulable.add(name)
       world.kubernetes.lose(name, { withVolume: false })
     }
-    await world.until('both tell', () => world.status.survivors?.length === 2)
+    await world.until('both survivors are listed', () => world.status.survivors?.length === 2)
     expect(world.status.survivors?.map(({ name }) => name)).toEqual(['demo-3', 'demo-0'])
     await askForRecovery(world)
     await world.until(

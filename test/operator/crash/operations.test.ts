@@ -20,7 +20,7 @@ const ROLLBACK_WINDOW_SECONDS = 60
 
 const SCENARIOS: readonly NamedScenario[] = [
   [
-    'it grows from one to three to five and shrinks back to one',
+    'a cluster grows from one to three to five and shrinks back to one',
     { replicas: 1 },
     async (world) => {
       await bootstrap(world)
@@ -121,7 +121,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     18,
   ],
   [
-    'a node is gone for good with its disk, and its member is made anew on another one',
+    'a node is lost with its disk, and its member is replaced on another node',
     { selfHeal: { unreachableSeconds: 20 } },
     async (world) => {
       world.kubernetes.addNodes(['host-0', 'host-1', 'host-2', 'host-3'])
@@ -156,7 +156,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     18,
   ],
   [
-    'a version is rolled out, and taken back',
+    'a version is rolled out and rolled back',
     { update: { minHealthySeconds: 2 } },
     async (world) => {
       await bootstrap(world)
@@ -169,7 +169,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     30,
   ],
   [
-    'a version that does not start stops at its first pod, and is taken back by hand',
+    'a version that does not start stops at its first pod, and is rolled back by hand',
     { update: { minHealthySeconds: 2 } },
     async (world) => {
       await bootstrap(world)
@@ -191,7 +191,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     18,
   ],
   [
-    'a version that does not start is taken back by the operator',
+    'a version that does not start is rolled back by the operator',
     { update: { minHealthySeconds: 2, onFailure: 'Rollback', progressDeadlineSeconds: 20 } },
     async (world) => {
       await bootstrap(world)
@@ -211,7 +211,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     18,
   ],
   [
-    'a version proves itself, and its level is raised once nothing leads back any more',
+    'a version is proven, and its level is raised once the rollback window has closed',
     { update: { minHealthySeconds: 2, progressDeadlineSeconds: ROLLBACK_WINDOW_SECONDS } },
     async (world) => {
       await bootstrap(world)
@@ -247,7 +247,7 @@ describeScenarios(SCENARIOS)
 
 const RARE: readonly NamedScenario[] = [
   [
-    'a version is taken back in time, and its level is never raised',
+    'a version is rolled back in time, and its level is never raised',
     { update: { minHealthySeconds: 2, progressDeadlineSeconds: ROLLBACK_WINDOW_SECONDS } },
     async (world) => {
       await bootstrap(world)
@@ -268,7 +268,7 @@ const RARE: readonly NamedScenario[] = [
       await bootstrap(world)
       world.note('no member hears another any more')
       world.members.deafTags.add('0.1.0')
-      await world.until('nobody leads', () => world.status.leader === undefined)
+      await world.until('no member leads', () => world.status.leader === undefined)
       world.upgrade('0.1.1')
       await world.until('every pod has the new template', isAt(world, '0.1.1'))
       world.invariants.checkSize()

@@ -77,7 +77,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     9,
   ],
   [
-    'a protected cluster outlives a deletion in the foreground, and goes whole once it may',
+    'a protected cluster survives a foreground deletion, and is deleted once unprotected',
     { deletionProtection: true, tls: { peer: SOURCE, client: SOURCE } },
     async (world) => {
       await protectedOutlives(world)
@@ -90,7 +90,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     9,
   ],
   [
-    'the members of a protected cluster are left when it goes as an owner of orphans',
+    'the members of a protected cluster keep running after an orphaning deletion',
     { deletionProtection: true },
     async (world) => {
       await bootstrap(world)

@@ -19,11 +19,16 @@ const CERTIFICATES: Spec = { tls: { client: { source: 'SelfManaged' } } }
 /** Each row has the old spec, the new spec, and the refused write: its verb, kind and name. */
 const REFUSED: readonly (readonly [string, Spec, Spec, RegExp])[] = [
   ['a new Service', {}, leader(true), /^apply \S+services demo-leader$/],
-  ['the end of a Service', leader(true), leader(false), /^delete \S+services demo-leader$/],
+  ['the deletion of a Service', leader(true), leader(false), /^delete \S+services demo-leader$/],
   ['a new budget', budget('None'), budget('Managed'), /^apply \S+poddisruptionbudgets/],
-  ['the end of a budget', budget('Managed'), budget('None'), /^delete \S+poddisruptionbudgets/],
+  [
+    'the deletion of a budget',
+    budget('Managed'),
+    budget('None'),
+    /^delete \S+poddisruptionbudgets/,
+  ],
   ['a new certificate', {}, CERTIFICATES, /^create \S+secrets demo-server-tls$/],
-  ['an authority', {}, CERTIFICATES, /^create \S+secrets demo-ca$/],
+  ['a new CA', {}, CERTIFICATES, /^create \S+secrets demo-ca$/],
   [
     'another owner of a Secret',
     CERTIFICATES,

@@ -61,7 +61,7 @@ const KEPT_AN_HOUR = {
 
 const SCENARIOS: readonly NamedScenario[] = [
   [
-    'what members keep is changed, its file is deleted, and it is changed back',
+    'the retention is changed, its file is deleted, and the retention is changed back',
     {},
     async (world) => {
       await bootstrap(world)
@@ -85,7 +85,7 @@ describeScenarios(SCENARIOS)
 
 const RARE: readonly NamedScenario[] = [
   [
-    'a newer operator restarts nobody until it is approved, and neither does the older one when it comes back',
+    'a newer operator restarts no member until approved, nor does the older one when it returns',
     { update: { minHealthySeconds: 2 } },
     async (world) => {
       world.replaceOperators(1)
@@ -118,7 +118,7 @@ const RARE: readonly NamedScenario[] = [
     45,
   ],
   [
-    'a version brings the newer template, fails, and is taken back with the older one',
+    'a version brings the newer template, fails, and is rolled back with the older one',
     { update: { minHealthySeconds: 2, onFailure: 'Rollback', progressDeadlineSeconds: 20 } },
     async (world) => {
       world.replaceOperators(1)

@@ -34,15 +34,18 @@ interface Trouble {
 }
 
 const TROUBLES: readonly (readonly [name: string, trouble: Trouble])[] = [
-  ['it is killed before each change', { accident: { operator: 'diesBefore' }, rarity: 1 }],
-  ['it is killed after each change', { accident: { operator: 'diesAfter' }, rarity: 1 }],
-  ['the answer to each change is lost', { accident: { operator: 'hearsNothing' }, rarity: 9 }],
+  [
+    'the operator is killed before each change',
+    { accident: { operator: 'diesBefore' }, rarity: 1 },
+  ],
+  ['the operator is killed after each change', { accident: { operator: 'diesAfter' }, rarity: 1 }],
+  ['the response to each change is lost', { accident: { operator: 'hearsNothing' }, rarity: 9 }],
   [
     'one of two is killed after each change while the other acts',
     { accident: { operator: 'diesAfter' }, operators: 2, rarity: 9 },
   ],
   [
-    'it is killed after each change, and everything is seen late',
+    'the operator is killed after each change, and its caches lag',
     { accident: { operator: 'diesAfter' }, turnPercent: 25, rarity: 9 },
   ],
   [
@@ -50,7 +53,7 @@ const TROUBLES: readonly (readonly [name: string, trouble: Trouble])[] = [
     { accident: { operator: 'goesOn', losesPod: true }, rarity: 9 },
   ],
   [
-    'a pod is lost, and it is killed, after each change',
+    'a pod is lost and the operator is killed after each change',
     { accident: { operator: 'diesAfter', losesPod: true }, rarity: 9 },
   ],
 ]
@@ -135,7 +138,7 @@ class Lives {
   /** Injects the fault at each selected point, and returns the number of injected faults. */
   async tryPoints(seed: number, { accident, rarity, ...others }: Trouble): Promise<number> {
     const calm = await this.calm({ seed, ...others })
-    if (calm.effectCount > POINTS_MAX) throw new Error(`a life of more than ${POINTS_MAX} changes`)
+    if (calm.effectCount > POINTS_MAX) throw new Error(`a run of more than ${POINTS_MAX} changes`)
     const isBefore = accident.operator === 'diesBefore'
     const points = isBefore ? calm.points.before : calm.points.after
     const every = IS_NIGHTLY ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
@@ -145,7 +148,8 @@ class Lives {
     for (let effect = first; effect <= calm.effectCount; ) {
       if (points.has(effect)) {
         const world = await this.#live({ seed, ...others, accident: { ...accident, effect } })
-        if (world.accidentCount === 0) throw new Error(world.explain('unlike the calm life'))
+        if (world.accidentCount === 0)
+          throw new Error(world.explain('the run differs from the baseline'))
         count += world.accidentCount
       }
       // A refused change has no point after it, so the next change is tried instead.

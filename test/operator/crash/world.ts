@@ -170,7 +170,7 @@ export class World implements Gate, Scene {
 
   /** Removes the status, as a restore from a backup or another tool would. */
   wipeStatus(): void {
-    this.note('somebody wipes the status')
+    this.note('another client wipes the status')
     this.invariants.forget()
     this.store.patch(CLUSTER, { status: null }, 'status')
   }

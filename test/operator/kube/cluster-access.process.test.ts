@@ -282,18 +282,14 @@ describe('a kubeconfig', () => {
   })
 
   test.each<[string, object, RegExp]>([
+    ['a missing CA file', { 'certificate-authority': 'no.crt' }, /no\.crt does not exist/],
     [
-      'an authority that is not there',
-      { 'certificate-authority': 'no.crt' },
-      /no\.crt does not exist/,
-    ],
-    [
-      'an authority that is a key',
+      'a CA file that holds a key',
       { 'certificate-authority': 'x.key' },
       /has a private key, but no/,
     ],
     [
-      'an authority that is no certificate',
+      'CA data that is not a certificate',
       { 'certificate-authority-data': 'aGVsbG8=' },
       /^certificate-authority-data has no certificate/,
     ],

@@ -84,7 +84,7 @@ export const KUBE_API_PROMISES: readonly PromiseCase[] = [
     },
   },
   {
-    name: 'a watch tells changes after its position in order, and ends with its signal',
+    name: 'a watch delivers changes after its position in order, and ends with its signal',
     run: async (api, namespace) => {
       const { resourceVersion } = await api.list(CONFIG_MAPS, { namespace, labelSelector: 'w' })
       const labelled = map(namespace, 'a', { x: '1' })

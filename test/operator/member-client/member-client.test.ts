@@ -277,7 +277,7 @@ describe('status streams', () => {
     streams.follow(CLUSTER, [{ name: 'demo-0', baseUrl: baseUrl() }])
     await eventually('it follows', () => open.length === 1)
     open[0]!.write('x'.repeat(70_000))
-    await eventually('it gives up and connects anew', () => open.length === 2)
+    await eventually('it gives up and reconnects', () => open.length === 2)
     expect(open.length).toBe(2)
   })
 })

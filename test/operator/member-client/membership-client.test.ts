@@ -93,8 +93,8 @@ test('a refusal comes back with its code and reason', async () => {
 })
 
 test.each([
-  ['an outcome nobody knows', problem(504, { code: 'OUTCOME_UNKNOWN', outcome: 'unknown' })],
-  ['an answer of something else', problem(502, [])],
+  ['OUTCOME_UNKNOWN', problem(504, { code: 'OUTCOME_UNKNOWN', outcome: 'unknown' })],
+  ['a response from another server', problem(502, [])],
   ['a page', (response: ServerResponse) => response.writeHead(500).end('<html>')],
   ['a broken connection', (response: ServerResponse) => void response.destroy()],
   ['silence', () => timers.advance(500)],

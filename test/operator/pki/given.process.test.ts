@@ -100,7 +100,7 @@ describe('a Secret with a member certificate', () => {
 
   test.each<readonly [string, () => Record<string, string>, RegExp]>([
     [
-      'is signed by nobody there',
+      'is signed by an untrusted CA',
       () => givenData(memberLeaf(OTHER), [CA]),
       /does not chain to an issuer in ca\.crt.*CN=other/,
     ],
@@ -171,7 +171,7 @@ describe('a Secret with a member certificate', () => {
       /tls\.key is not the key of tls\.crt: use the key/,
     ],
     [
-      'nobody to trust',
+      'no ca.crt',
       { 'ca.crt': undefined },
       /^ca\.crt is missing: add the certificate of the issuing CA/,
     ],
@@ -212,12 +212,12 @@ describe('a Secret with a member certificate', () => {
       /^tls\.key has an encrypted private key.*openssl pkey -in tls\.key/,
     ],
     [
-      'both exchanged',
+      'certificate and key swapped',
       ({ certificate, key }) => ({ 'tls.crt': encode(key), 'tls.key': encode(certificate) }),
       /^tls\.crt has the key, and the other file has the certificate: swap the two$/,
     ],
     [
-      'the key of the authority',
+      'the key of the CA',
       ({ certificate }) => ({
         'tls.crt': encode(certificate + CA.certificate),
         'tls.key': encode(CA.key),

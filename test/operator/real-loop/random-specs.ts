@@ -245,7 +245,7 @@ async function writesNoMore(world: RealScene): Promise<void> {
     await world.passes(10)
     after = await world.versions()
   }
-  expect(after, 'ten more passes write nothing').toEqual(before)
+  expect(after, 'ten more reconciles write nothing').toEqual(before)
 }
 
 /** Returns the patch that a user would make knowing only the message. */

@@ -96,7 +96,7 @@ describe('a new cluster', () => {
     const scene = new Scene()
     const observed = await scene.observe()
     const [action] = plan(observed).actions
-    if (action?.type !== 'writeCertificate') throw new Error('no authority is made')
+    if (action?.type !== 'writeCertificate') throw new Error('no CA is created')
     const clock = { monotonicMs: () => 0, wallMs: () => scene.nowMs }
     const [one, other] = [0, 1].map(() => new Certificates({ api: scene.secrets.api, clock }))
     await one!.write(action, observed.cluster, SIGNAL)
@@ -398,7 +398,7 @@ describe('a user-provided CA', () => {
   })
 
   test.each([
-    ['for nobody here', () => leaf(authority('x')), {}, 'ca.crt is missing'],
+    ['a leaf without its CA', () => leaf(authority('x')), {}, 'ca.crt is missing'],
     ['without a key', () => authority('x'), { 'tls.key': '' }, 'tls.key is missing'],
   ])(
     'that is %s is reported, and the current CA stays in use',

@@ -135,7 +135,7 @@ describe('the settings derived from a memory limit', () => {
   test.each([
     ['a limit that grows counts once every pod has it', '1Gi', undefined, [128], 8],
     ['a limit that shrinks counts at once', '128Mi', undefined, [1024], 8],
-    ['a pod without a limit holds nobody back', '1Gi', undefined, [undefined], 216],
+    ['a pod without a limit does not lower the quota', '1Gi', undefined, [undefined], 216],
     ['a limit that goes counts until no pod has it', undefined, undefined, [1024, undefined], 216],
     ['the quota of the spec is taken as it is', '4Gi', '700Mi', [4096], 700],
     ['and without a limit', undefined, '700Mi', [undefined], 700],

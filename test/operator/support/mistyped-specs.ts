@@ -42,6 +42,6 @@ export const MISTYPED: readonly (readonly [string, Json, RegExp])[] = [
   ['a volume in GB', { storage: { size: '10GB' } }, /size must be a quantity of at least 256Mi/],
   ['an image with a digest', { image: { repository: 'a/b@sha256:0123' } }, IMAGE],
   ['an image as a URL', { image: { repository: 'https://a.example.org/b' } }, IMAGE],
-  ['a life of days', life('90d'), HOURS],
-  ['a life as cert-manager writes it', life('2160h0m0s'), HOURS],
+  ['a duration in days', life('90d'), HOURS],
+  ['a duration as cert-manager writes it', life('2160h0m0s'), HOURS],
 ]

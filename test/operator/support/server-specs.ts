@@ -60,8 +60,8 @@ export const SERVER_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
 ]
 
 export const SERVER_CHANGES: readonly (readonly [string, Json, Json, RegExp | undefined])[] = [
-  ['history that goes', {}, kept('Periodic', '1h'), undefined],
-  ['history that stays again', kept('Periodic', '1h'), { server: null }, undefined],
+  ['auto-compaction that is enabled', {}, kept('Periodic', '1h'), undefined],
+  ['auto-compaction that is disabled', kept('Periodic', '1h'), { server: null }, undefined],
   ['history by number', kept('Periodic', '1h'), kept('Revision', '1000'), undefined],
   ['by number, and still a time', kept('Periodic', '1h'), kept('Revision', '1h'), RETENTION],
   ['a quota', quota('1Gi'), quota('2Gi'), undefined],

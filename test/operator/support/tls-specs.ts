@@ -14,15 +14,15 @@ const ONE_SOURCE = /peer and client share one CA, so they must have the same sou
 const FIXED = /spec\.tls\.peer is part of every peer URL and cannot be added or removed later/
 
 export const TLS_ACCEPTED: readonly (readonly [string, Json])[] = [
-  ['certificates of its own authority', { tls: { peer: OWN, client: OWN } }],
+  ['certificates from its own CA', { tls: { peer: OWN, client: OWN } }],
   ['certificates for peers alone', { tls: { peer: OWN } }],
-  ['certificates of a given authority', { tls: { peer: GIVEN, client: GIVEN } }],
+  ['certificates from a provided CA', { tls: { peer: GIVEN, client: GIVEN } }],
   [
     'certificates of two Secrets',
     { tls: { peer: GIVEN, client: { source: 'Secret', secretRef: { name: 'servers' } } } },
   ],
-  ['an authority of cert-manager', { tls: { peer: ASKED, client: { ...ASKED, mode: 'Server' } } }],
-  ['an issuer of no namespace', { tls: { peer: ASKED_OF_ALL } }],
+  ['a CA from cert-manager', { tls: { peer: ASKED, client: { ...ASKED, mode: 'Server' } } }],
+  ['a ClusterIssuer', { tls: { peer: ASKED_OF_ALL } }],
 ]
 
 export const TLS_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
@@ -34,7 +34,7 @@ export const TLS_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     /issuerRef is required/,
   ],
   [
-    'an issuer of nobody',
+    'an issuer without cert-manager',
     { tls: { peer: { ...OWN, issuerRef: { name: 'a' } } } },
     /issuerRef is required/,
   ],
@@ -55,14 +55,14 @@ export const TLS_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
   ],
   ['two sources', { tls: { peer: OWN, client: ASKED } }, ONE_SOURCE],
   ['two issuers', { tls: { peer: ASKED, client: ASKED_OF_ALL } }, ONE_SOURCE],
-  ['a life of days', { tls: { peer: { ...OWN, duration: '90d' } } }, /number of hours/],
+  ['a duration in days', { tls: { peer: { ...OWN, duration: '90d' } } }, /number of hours/],
 ]
 
 export const TLS_CHANGES: readonly (readonly [string, Json, Json, RegExp | undefined])[] = [
   ['clients that are encrypted later', {}, { tls: { client: OWN } }, undefined],
   ['clients that are not any more', { tls: { client: OWN } }, { tls: { client: null } }, undefined],
   [
-    'whether clients show who they are',
+    'whether clients present certificates',
     { tls: { client: OWN } },
     { tls: { client: { mode: 'Server' } } },
     undefined,
