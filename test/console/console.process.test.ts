@@ -26,7 +26,7 @@ let browser: Browser
 
 const leader = () => cluster.agreedLeader({ timeoutMs: PATIENCE_MS })
 const keyUrl = (path: string) => `${cluster.running[0]!.api}/v1/kv/${path}`
-const verdict = (page: Page) => page.getByRole('heading', { level: 1 })
+const healthHeading = (page: Page) => page.getByRole('heading', { level: 1 })
 const card = (page: Page, name: string) => page.getByRole('region', { name, exact: true })
 const rowOf = (page: Page, { name }: MemberProcess) =>
   page.getByRole('row').filter({ has: page.getByRole('rowheader', { name }) })
@@ -361,7 +361,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await cluster.kill(first)
     await leader()
     await put('missed', 'by the old leader')
-    await expectText(verdict(page), `${first.name} is unreachable`)
+    await expectText(healthHeading(page), `${first.name} is unreachable`)
     await expectText(rowOf(page, first), /Unreachable[^]*\b[1-9]\d* entr/)
     const failover = new RegExp(
       `Failover\\s+n\\d took over from ${first.name} in term \\d+, after .* without a leader`,
@@ -373,7 +373,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await expectText(card(page, 'Leadership'), failover)
 
     await cluster.kill(third)
-    await expectText(verdict(page), 'No majority')
+    await expectText(healthHeading(page), 'No majority')
     await expectText(card(page, 'Leadership'), /No leader\s+None for/)
     await screenshot(page, 'no-majority')
     await page.getByRole('link', { name: 'Keys' }).click()
@@ -381,12 +381,12 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await expectText(listed(page), 'missed')
 
     await cluster.kill(serving)
-    await expectText(verdict(page), `${serving.name} does not answer`)
+    await expectText(healthHeading(page), `${serving.name} does not answer`)
     await page.getByRole('link', { name: 'Overview' }).click()
     await screenshot(page, 'member-gone')
     cluster.startAll()
     await expectText(rowOf(page, first), /(Leader|Follower)\s+0 entries/)
-    await expectText(verdict(page), /Healthy|disk space/)
+    await expectText(healthHeading(page), /Healthy|disk space/)
   })
 
   test('with authentication on, the page shows nothing before a login, and then only what the user may see', async () => {
@@ -401,7 +401,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     ])
     await admin.turn('on')
     const expectNothingShown = async (): Promise<void> => {
-      await expectText(verdict(page), 'Log in')
+      await expectText(healthHeading(page), 'Log in')
       expect(await page.content()).not.toMatch(new RegExp(`pages/|${member.name}`))
     }
     await expectNothingShown()
@@ -430,6 +430,6 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     for (const other of cluster.running.filter((one) => one !== member)) await cluster.kill(other)
     await page.reload()
     await logIn(page, reader)
-    await expectText(verdict(page), 'No majority')
+    await expectText(healthHeading(page), 'No majority')
   })
 })

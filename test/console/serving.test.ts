@@ -82,7 +82,8 @@ describe('the routes', () => {
 describe('the statistics of peers', () => {
   const [A, B, C] = ['a', 'b', 'c'] as unknown as [MemberId, MemberId, MemberId]
   const BLANK = new MemoryMemberNode().status()
-  const told = (status: Partial<NodeStatus>) => figuresOf({ ...BLANK, ...status }, new Traffic(), 1)
+  const figuresWith = (status: Partial<NodeStatus>) =>
+    figuresOf({ ...BLANK, ...status }, new Traffic(), 1)
 
   /** Builds the view of the follower A, whose leader is B. */
   function follower(featureLevel: number) {
@@ -154,7 +155,7 @@ describe('the statistics of peers', () => {
     expect(sent).toEqual([])
     const states = Promise.all([view.state(), view.state()])
     expect(sent).toEqual([B, C])
-    const ofLeader = { ...told({ committed: 100, applied: 100 }), matches: { [C]: 40 } }
+    const ofLeader = { ...figuresWith({ committed: 100, applied: 100 }), matches: { [C]: 40 } }
     view.received(B, encodeFigures(ofLeader))
     pass(ROUND_MS)
     const [{ members }] = await states
@@ -173,7 +174,7 @@ describe('the statistics of peers', () => {
   })
 
   test('fields from a newer version are ignored, and malformed statistics are refused', () => {
-    const figures = told({})
+    const figures = figuresWith({})
     expect(decode({ ...figures, ofTomorrow: 1 })).toEqual(figures)
     const wrong = [{ applied: '1' }, { reads: [1] }, { alarms: [1] }, { matches: { a: -1 } }]
     for (const fields of wrong) expect(decode({ ...figures, ...fields })).toBeUndefined()

@@ -6,8 +6,8 @@ import type { CertificatePair } from '../../lib/pki/certificate.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
 import { Scene } from '../operator/support/certificate-scene.ts'
 import {
-  company,
-  givenData,
+  createCompanyCa,
+  tlsSecretData,
   memberLeaf,
   SERVER_HOSTS,
 } from '../operator/support/given-certificates.ts'
@@ -23,7 +23,7 @@ const HOSTS = [...SERVER_HOSTS, 'localhost', '127.0.0.1', '::1']
 const COPY = 'demo-peer-tls'
 
 function give(scene: Scene, authority: CertificatePair): void {
-  const data = givenData(memberLeaf(authority, { hosts: HOSTS }), [authority])
+  const data = tlsSecretData(memberLeaf(authority, { hosts: HOSTS }), [authority])
   const metadata = { name: 'company', namespace: 'prod', uid: 'uid-company' }
   scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })
   scene.nowMs += 31_000
@@ -34,7 +34,7 @@ function application(authority: CertificatePair): CertificatePair {
 }
 
 test('F44: certificates that a user gives of another authority are taken in phases that cost nothing', async () => {
-  const [first, second] = [company('first'), company('second')]
+  const [first, second] = [createCompanyCa('first'), createCompanyCa('second')]
   const [old, next] = [first, second].map((one) => tls([first, second], application(one))) as [
     ProbeTls,
     ProbeTls,

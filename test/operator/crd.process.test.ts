@@ -19,7 +19,7 @@ import {
   DAY_TWO_REFUSED,
   FIRST_START_CHANGES,
 } from './support/day-two-specs.ts'
-import { argoHealthOf, ASK_FLUX, fluxPolicy, HEALTH_VERDICTS } from './support/gitops-health.ts'
+import { argoHealthOf, ASK_FLUX, fluxPolicy, EXPECTED_HEALTH } from './support/gitops-health.ts'
 import { DEFINITION } from './support/installed-kinds.ts'
 import { MISTYPED } from './support/mistyped-specs.ts'
 import { merge, observationOf, type Scene } from './support/observation.ts'
@@ -296,7 +296,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     }
   })
 
-  test.each(HEALTH_VERDICTS)(
+  test.each(EXPECTED_HEALTH)(
     'as in %s is %s to Argo CD and %s to Flux',
     async (scene, argo, flux) => {
       const text = readFileSync(new URL(`testdata/${scene}/observed.yaml`, import.meta.url), 'utf8')

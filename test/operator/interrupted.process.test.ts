@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
 import type { ParsedRequest } from '../support/fake-api-request.ts'
 import { IS_NIGHTLY } from '../support/nightly.ts'
-import { LivingCluster, hasMemberPort } from './support/living-cluster.ts'
+import { SimulatedCluster, hasMemberPort } from './support/living-cluster.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 import { tagsOf } from './crash/sim-kubernetes.ts'
 
@@ -22,7 +22,7 @@ const QUICK = ['-lease-duration', '6s', '-renew-deadline', '4s', '-retry-period'
 const TEST_MS = 180_000
 
 let server: FakeApiServer
-let cluster: LivingCluster
+let cluster: SimulatedCluster
 let kubeconfig: { path: string; remove: () => void }
 let operators: OperatorProcess[]
 
@@ -61,7 +61,7 @@ const OPERATIONS: readonly Operation[] = [
 beforeEach(async () => {
   if (!CAN_RUN) return
   server = await FakeApiServer.start()
-  cluster = await LivingCluster.start(server.store)
+  cluster = await SimulatedCluster.start(server.store)
   kubeconfig = plainKubeconfig(server.url)
   operators = []
 })
@@ -105,7 +105,7 @@ function changesBy({ identity }: OperatorProcess, from: number): string[] {
 }
 
 function expectUnharmed(): void {
-  expect(cluster.breaches).toEqual([])
+  expect(cluster.violations).toEqual([])
   expect(cluster.members.formedCount).toBe(1)
 }
 

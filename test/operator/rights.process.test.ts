@@ -9,7 +9,7 @@ import { type ApiAnswer, ApiServer, hasApiServer } from '../support/api-server.t
 import { eventually } from '../support/eventually.ts'
 import { CHART, helm, SERVER_VALIDATES } from '../support/helm.ts'
 import { hasPrograms } from '../support/tools.ts'
-import { company, givenData, memberLeaf } from './support/given-certificates.ts'
+import { createCompanyCa, tlsSecretData, memberLeaf } from './support/given-certificates.ts'
 import { CERT_MANAGER, PROMETHEUS } from './support/installed-kinds.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
@@ -160,7 +160,7 @@ async function monitoring(): Promise<string | undefined> {
 }
 
 /** Sets the Ready condition of a cert-manager object. An empty message means that it is ready. */
-function tell(kind: 'Issuer' | 'Certificate', name: string, message: string): Promise<void> {
+function setReady(kind: 'Issuer' | 'Certificate', name: string, message: string): Promise<void> {
   const conditions = [{ type: 'Ready', status: message === '' ? 'True' : 'False', message }]
   return prod.merge(kind, `${name}/status`, { status: { conditions } })
 }
@@ -188,7 +188,7 @@ async function playCertManager(name: string): Promise<X509Certificate> {
     stringData: { 'tls.crt': pair.certificate, 'tls.key': pair.key, 'ca.crt': pair.certificate },
   }
   await prod.apply(secret)
-  await tell('Certificate', certificate, '')
+  await setReady('Certificate', certificate, '')
   return new X509Certificate(pair.certificate)
 }
 
@@ -350,10 +350,10 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
       const issuer = { apiVersion: 'cert-manager.io/v1', kind: 'Issuer', spec: {} }
       const metadata = { name: 'company', namespace: 'prod' }
       await prod.apply({ ...issuer, metadata })
-      await tell('Issuer', 'company', 'no such vault')
+      await setReady('Issuer', 'company', 'no such vault')
       await said('IssuerNotReady: Issuer company is not ready: no such vault')
-      await tell('Issuer', 'company', '')
-      await tell('Certificate', 'signed-authority', 'it is being issued')
+      await setReady('Issuer', 'company', '')
+      await setReady('Certificate', 'signed-authority', 'it is being issued')
       await said('Certificate signed-authority is not ready: it is being issued')
       expect(await prod.read('Certificate', 'signed-authority', 'spec')).toEqual({
         isCA: true,
@@ -377,13 +377,13 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
       await eventually('no monitors', async () => (await monitoring()) === undefined)
       expect(await prod.exists('PodMonitor', 'signed')).toBe(false)
       expect(await prod.exists('PrometheusRule', 'signed')).toBe(false)
-      const authority = await playCertManager('signed')
+      const ca = await playCertManager('signed')
       for (const use of ['peer', 'server', 'client', 'operator']) {
         await eventually(`the certificate for ${use}`, () =>
           prod.exists('Secret', `signed-${use}-tls`),
         )
         const leaf = await certificateIn(`signed-${use}-tls`)
-        expect(leaf!.verify(authority.publicKey)).toBe(true)
+        expect(leaf!.verify(ca.publicKey)).toBe(true)
       }
       // The operator deletes the Certificate once the spec no longer needs it.
       const own = { source: 'SelfManaged', issuerRef: null }
@@ -416,12 +416,12 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
       }
       await prod.apply(cluster)
       await tlsSays('CertificateInvalid: Secret company: there is no such Secret')
-      const authority = company()
-      await apply(givenData(memberLeaf(authority, { hosts: ['demo'] }), [authority]))
+      const ca = createCompanyCa()
+      await apply(tlsSecretData(memberLeaf(ca, { hosts: ['demo'] }), [ca]))
       await tlsSays('tls.crt is not valid for *.demo-peer.prod.svc.cluster.local')
       expect(await prod.exists('Secret', 'demo-peer-tls')).toBe(false)
-      const good = memberLeaf(authority)
-      await apply(givenData(good, [authority]))
+      const good = memberLeaf(ca)
+      await apply(tlsSecretData(good, [ca]))
       for (const use of ['peer', 'server', 'operator']) {
         await eventually(`the copy for ${use}`, () => prod.exists('Secret', `demo-${use}-tls`))
         const copy = await certificateIn(`demo-${use}-tls`)

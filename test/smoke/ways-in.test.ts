@@ -15,12 +15,12 @@ const ELECTION_MS = 5000
 let cluster: ProcessCluster
 let embedded: EmbeddedMember
 
-interface WayIn {
+interface Api {
   put(via: MemberProcess, key: string, value: string): Promise<unknown>
   get(via: MemberProcess, key: string): Promise<unknown>
 }
 
-const WAYS: Readonly<Record<string, WayIn>> = {
+const APIS: Readonly<Record<string, Api>> = {
   REST: {
     put: ({ api }, key, body) => http(`${api}/v1/kv/${key}`, { method: 'PUT', body }),
     get: ({ api }, key) => http(`${api}/v1/kv/${key}`),
@@ -77,7 +77,7 @@ async function allReady(): Promise<void> {
 }
 
 async function expectEverywhere(key: string, value: string): Promise<void> {
-  for (const [name, way] of Object.entries(WAYS)) {
+  for (const [name, way] of Object.entries(APIS)) {
     const values = await Promise.all(cluster.members.map((via) => way.get(via, key)))
     expect(values, `read through ${name}`).toEqual([value, value, value])
   }
@@ -105,7 +105,7 @@ afterAll(async () => {
   await cluster?.destroy()
 })
 
-test.each(Object.entries(WAYS))(
+test.each(Object.entries(APIS))(
   'a write through %s is read through every API',
   async (name, way) => {
     for (const via of cluster.members) await way.put(via, name, `from ${via.name}`)

@@ -111,7 +111,7 @@ describe.runIf(IS_NIGHTLY)('in the nightly run', () => {
     ['diverges', { application: { image: IMAGES.diverging } }, 'MACHINE_DIVERGED'],
     ['lacks the active rules', { application: { image: IMAGES.first } }, 'LEVEL_UNSUPPORTED'],
   ])('an image that %s is rolled back from its first pod', async (_what, spec, cause) => {
-    const before = await cluster.lives()
+    const before = await cluster.podFingerprints()
     await change({ ...spec, update: { onFailure: 'Rollback' } })
     const failed = await cluster.shows('the rollback', STEP_MS_MAX, (one) => {
       return condition(one, 'UpToDate')?.reason === 'RolledBack'
@@ -119,13 +119,16 @@ describe.runIf(IS_NIGHTLY)('in the nightly run', () => {
     await change({ version: VERSION, application: { image: IMAGES.newRules, args: null } })
     await cluster.hasSize(3)
     expect(condition(failed, 'UpToDate')?.message).toContain(cause)
-    expect((await cluster.lives()).filter((life) => before.includes(life))).toHaveLength(2)
+    expect(
+      (await cluster.podFingerprints()).filter((fingerprint) => before.includes(fingerprint)),
+    ).toHaveLength(2)
   })
 
   test.each([5, 3])('the application scales to %i instances', async (replicas) => {
     await change({ replicas, update: { progressDeadlineSeconds: 600 } })
     await cluster.hasSize(replicas)
-    for (const life of await cluster.lives()) expect(life).toContain('after 0 restarts')
+    for (const fingerprint of await cluster.podFingerprints())
+      expect(fingerprint).toContain('after 0 restarts')
   })
 
   test('a lost volume is replaced', async () => {
@@ -145,7 +148,7 @@ describe.runIf(IS_NIGHTLY)('in the nightly run', () => {
     const secured = await cluster.hasSize(3, STEP_MS_MAX)
     expect(condition(secured, 'AuthReady')?.status).toBe('True')
 
-    const lives = await cluster.lives()
+    const podsBefore = await cluster.podFingerprints()
     const expiryOf = ({ status }: typeof secured) =>
       status?.certificates?.find(({ role }) => role === 'server')?.notAfter
     await inNamespace('delete', 'secret', 'jobs-server-tls')
@@ -155,7 +158,7 @@ describe.runIf(IS_NIGHTLY)('in the nightly run', () => {
     })
     expect(await plugin('status', 'jobs')).toContain(IMAGES.newRules)
     await plugin('transfer-leader', 'jobs')
-    expect(await cluster.lives()).toEqual(lives)
+    expect(await cluster.podFingerprints()).toEqual(podsBefore)
   })
 
   test('a backup is restored with its jobs', async () => {

@@ -73,10 +73,10 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
   })
 
   test('archiving starts without a member restart, and continues when TLS and auth are enabled', async () => {
-    const before = await demo.lives()
+    const before = await demo.podFingerprints()
     const others = { '"archive":{}': '"archive":{"encryptionKeySecretRef":{"name":"archive-key"}}' }
     expect(await drill(NAMESPACE, DRILL, { others })).toMatch(/^Window: .* revisions \d+ to \d+$/m)
-    expect(await demo.lives()).toEqual(before)
+    expect(await demo.podFingerprints()).toEqual(before)
     await change('demo', {
       tls: { client: { source: 'SelfManaged' } },
       auth: { enabled: true, rootCredentialsSecretRef: { name: 'root' } },

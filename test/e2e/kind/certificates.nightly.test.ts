@@ -7,7 +7,7 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { givenData } from '../../operator/support/given-certificates.ts'
+import { tlsSecretData } from '../../operator/support/given-certificates.ts'
 import { authority, leaf, VALID } from '../../support/certificates.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
@@ -68,17 +68,17 @@ test.concurrent('lost certificates are reissued although the operator is killed,
   onTestFailed,
 }) => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
-  const before = { lives: await demo.lives(), certificates: await certificates() }
+  const before = { lives: await demo.podFingerprints(), certificates: await certificates() }
   const term = (await demo.get())!.status!.leader!.term
   const writer = await ClusterWriter.start(NAMESPACE, 'demo', { isSecure: true })
   const { failures } = await writer.report()
   const columns = '{.object.status.conditions[?(@.type=="TLSReady")].reason}'
-  const told = watchObject({ namespace: NAMESPACE, kind: 'raftcluster', name: 'demo', columns })
+  const watch = watchObject({ namespace: NAMESPACE, kind: 'raftcluster', name: 'demo', columns })
 
   const names = LEAVES.map((use) => `demo-${use}-tls`)
   await asDocumented(NAMESPACE, `kubectl delete secret ${names.join(' ')}`)
   await waitFor({ what: 'the renewal to be reported', timeoutMs: 30_000 }, async () => {
-    return told.lines.some(({ text }) => text !== 'Issued') || { notYet: told.lines }
+    return watch.lines.some(({ text }) => text !== 'Issued') || { notYet: watch.lines }
   })
   await killOperators()
   await waitFor({ what: 'new certificates', timeoutMs: 90_000 }, async () => {
@@ -88,30 +88,30 @@ test.concurrent('lost certificates are reissued although the operator is killed,
   })
   await operatorRolledOut()
   await inForce(demo)
-  await told.stop()
+  await watch.stop()
   await writer.settle('reissued')
 
-  expect(await demo.lives()).toEqual(before.lives)
+  expect(await demo.podFingerprints()).toEqual(before.lives)
   const report = await writer.report()
   expect({ ...report, failures: report.failures - failures }).toMatchObject({ failures: 0 })
   expect((await demo.get())!.status!.leader!.term).toBe(term)
   await writer.stop()
 
   await turnAuthOn()
-  expect(await demo.lives()).toEqual(before.lives)
+  expect(await demo.podFingerprints()).toEqual(before.lives)
 }, 400_000)
 
 test.concurrent('provided certificates are used once they are valid, and are rotated, and no pod restarts', async ({
   onTestFailed,
 }) => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
-  const lives = await given.lives()
+  const podsBefore = await given.podFingerprints()
   const writer = await ClusterWriter.start(NAMESPACE, 'given', {
     isSecure: true,
     secretName: APPLICATION,
   })
   const { failures } = await writer.report()
-  const first = await shown()
+  const first = await presentedFingerprint()
 
   await giveCertificate(leaf(company, { hosts: HOSTS.slice(2) }), company)
   const faulty = await given.shows('what is wrong with it', 60_000, (seen) => {
@@ -119,7 +119,7 @@ test.concurrent('provided certificates are used once they are valid, and are rot
   })
   expect(condition(faulty, 'TLSReady')!.message).toContain(`not valid for ${HOSTS[0]}`)
   expect(faulty.status!.phase).toBe('Healthy')
-  expect(await shown()).toBe(first)
+  expect(await presentedFingerprint()).toBe(first)
 
   for (const [hours, signer] of [
     [2, company],
@@ -129,7 +129,7 @@ test.concurrent('provided certificates are used once they are valid, and are rot
     const pair = memberLeaf(signer, hours)
     await giveCertificate(pair, signer)
     await inForce(given, new X509Certificate(pair.certificate).validToDate)
-    expect(await shown()).toBe(fingerprintOf(pair.certificate))
+    expect(await presentedFingerprint()).toBe(fingerprintOf(pair.certificate))
     const trusts = [signer, applications].map(({ certificate }) => fingerprintOf(certificate))
     expect(await trusted()).toEqual(trusts.toSorted())
     console.info(
@@ -138,7 +138,7 @@ test.concurrent('provided certificates are used once they are valid, and are rot
     await writer.acknowledges(50)
   }
 
-  expect(await given.lives()).toEqual(lives)
+  expect(await given.podFingerprints()).toEqual(podsBefore)
   expect(await getObject(NAMESPACE, 'secret', 'given-client-tls')).toBeUndefined()
   await writer.settle('exchanged')
   const report = await writer.report()
@@ -201,7 +201,7 @@ async function fieldOf(secret: string, field: string): Promise<string> {
 }
 
 /** Returns the fingerprint of the certificate that a member presents to a client. */
-async function shown(): Promise<string> {
+async function presentedFingerprint(): Promise<string> {
   const print = 'console.log(this.getPeerCertificate().fingerprint256),process.exit()'
   const options = '{host:"localhost",port:8080,rejectUnauthorized:false}'
   const script = `require("tls").connect(${options}).on("secureConnect",function(){${print}})`
@@ -224,7 +224,7 @@ async function give(
   pair: CertificatePair,
   trusts: readonly CertificatePair[],
 ): Promise<void> {
-  const data = givenData(pair, trusts)
+  const data = tlsSecretData(pair, trusts)
   const type = 'kubernetes.io/tls'
   await apply(NAMESPACE, { apiVersion: 'v1', kind: 'Secret', metadata: { name }, type, data })
 }

@@ -95,14 +95,14 @@ async function expandClaims(size: string): Promise<void> {
 
 test('volumes that can expand grow one by one, and no member restarts', LONG, async ({ skip }) => {
   skip(RUN.cluster !== 'kind', 'it changes a storage class')
-  const [lives, volumes] = [await cluster.lives(), await cluster.volumes()]
+  const [podsBefore, volumes] = [await cluster.podFingerprints(), await cluster.volumes()]
   await patch(`storageclass ${RUN.otherClass}`, { allowVolumeExpansion: true })
   await Promise.all([
     drill(NAMESPACE, 'Grow the volumes', { others: { '2Gi': '3Gi' } }),
     expandClaims('3Gi'),
   ])
   await isAsBefore('expanded')
-  expect([await cluster.lives(), await cluster.volumes()]).toEqual([lives, volumes])
+  expect([await cluster.podFingerprints(), await cluster.volumes()]).toEqual([podsBefore, volumes])
 })
 
 test('a cluster without replicas keeps its data, and comes back with it', LONG, async () => {

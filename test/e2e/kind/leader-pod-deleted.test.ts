@@ -19,7 +19,7 @@ const NAMESPACE = namespaceOf('leader-pod-deleted')
  * takes up to five seconds to transfer leadership.
  */
 const SHOWN_MS_MAX = 2_000
-const HAND_OVER_MS_MAX = 5_000
+const TRANSFER_MS_MAX = 5_000
 /**
  * The longest time without an acknowledgement, for a client that is connected to the member that
  * dies.
@@ -34,7 +34,7 @@ afterAll(async () => {
 
 test.each([
   { how: 'killed', args: ['--grace-period=0', '--force'], shownMsMax: SHOWN_MS_MAX },
-  { how: 'deleted', args: [], shownMsMax: HAND_OVER_MS_MAX + SHOWN_MS_MAX },
+  { how: 'deleted', args: [], shownMsMax: TRANSFER_MS_MAX + SHOWN_MS_MAX },
 ])(
   'a leader that is $how gets a successor in time, and returns with its data',
   async ({ how, args, shownMsMax }) => {
@@ -57,7 +57,7 @@ test.each([
     const askedMs = performance.now()
     await kubectl(['delete', 'pod', leader, '-n', NAMESPACE, '--wait=false', ...args])
     // kubectl is slow to start, and the pod lives until the API server has the request.
-    const toldMs = performance.now()
+    const deletedMs = performance.now()
     const shown = await waitFor(
       { what: 'another leader', timeoutMs: 90_000, periodMs: 20 },
       async () => {
@@ -68,14 +68,14 @@ test.each([
       },
     )
     await watch.stop()
-    const shownMs = Math.max(0, shown.atMs - toldMs)
+    const shownMs = Math.max(0, shown.atMs - deletedMs)
 
     const after = await cluster.shows(`${leader} to be back`, 90_000, ({ status }) => {
       const member = status?.members?.find(({ name }) => name === leader)
       return status?.ready === '3/3' && status.phase === 'Healthy' && member?.role !== 'Unknown'
     })
-    const told = `${leader} ${how}: ${shown.text} shown as leader after ${Math.round(shownMs)} ms`
-    const { longestGapMs } = await writer.settle(told)
+    const summary = `${leader} ${how}: ${shown.text} shown as leader after ${Math.round(shownMs)} ms`
+    const { longestGapMs } = await writer.settle(summary)
     await writer.stop()
     expectAtMostNightly('time until the table shows a leader', shownMs, shownMsMax)
     expectAtMostNightly('longest gap between writes', longestGapMs, GAP_MS_MAX)
@@ -97,7 +97,7 @@ test('a leader that freezes gets a successor, and follows it when it resumes', a
   skip(reason !== undefined, reason)
   onTestFailed(() => printDiagnostics(NAMESPACE))
   const before = await cluster!.becomesReady()
-  const lives = await cluster!.lives()
+  const podsBefore = await cluster!.podFingerprints()
   const { name, term } = before.status!.leader!
   const writer = await ClusterWriter.start(NAMESPACE, 'demo')
   await writer.mark()
@@ -125,5 +125,5 @@ test('a leader that freezes gets a successor, and follows it when it resumes', a
   await writer.stop()
   expectAtMostNightly('longest gap between writes', longestGapMs, FROZEN_GAP_MS_MAX)
   expect(identities(after)).toEqual(identities(before))
-  expect(await cluster!.lives()).toEqual(lives)
+  expect(await cluster!.podFingerprints()).toEqual(podsBefore)
 })

@@ -9,7 +9,7 @@ import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { asDocumented } from '../support/drills.ts'
 import { FollowedOperator } from '../support/followed-operator.ts'
-import { KeptPromises } from '../support/kept-promises.ts'
+import { InvariantWatch } from '../support/kept-promises.ts'
 import { getObject, kubectl } from '../support/kubectl.ts'
 import { cannotTakeNodes } from '../support/nodes.ts'
 import { actingOperator, killOperators, operatorRolledOut } from '../support/operator-release.ts'
@@ -29,10 +29,10 @@ interface Named {
 
 let cluster: RaftCluster
 let writer: ClusterWriter
-let promises: KeptPromises
+let invariants: InvariantWatch
 
 afterAll(async () => {
-  await promises?.stop()
+  await invariants?.stop()
   await operatorRolledOut()
   if ((await cluster?.get()) !== undefined) await cluster.delete()
 })
@@ -46,7 +46,7 @@ test('a cluster forms once, however often the operator is killed meanwhile', asy
   await exists('configmap', 'demo-membership')
   await killOperators()
   const statefulSet = await exists('statefulset', 'demo')
-  promises = new KeptPromises(cluster)
+  invariants = new InvariantWatch(cluster)
   await killOperators()
   await waitFor({ what: 'a first running pod', timeoutMs: 60_000, periodMs: 50 }, async () => {
     const phases = (await cluster.pods()).map(({ status }) => status.phase)
@@ -101,7 +101,7 @@ test('an operator that is frozen while the cluster grows changes nothing when it
   expect(first.changes.filter(({ ts }) => ts > frozenAt).length).toBeLessThan(2)
   expect((await cluster.podUids()).slice(0, 3)).toEqual(before.uids)
   expect(identities(after)).toMatchObject(identities(before.cluster))
-  await keepsItsPromises(5)
+  await expectInvariantsHold(5)
 })
 
 test('an operator that is cut off while it replaces a member with a damaged log exits before another acts', async ({
@@ -145,7 +145,7 @@ test('an operator that is cut off while it replaces a member with a damaged log 
   const others = (all: readonly string[]) => all.filter((_, ordinal) => ordinal !== lost)
   expect(others(await cluster.podUids())).toEqual(others(before.uids))
   await operatorRolledOut()
-  await keepsItsPromises(5)
+  await expectInvariantsHold(5)
 })
 
 test('a deletion completes and removes every volume although every operator is killed', async () => {
@@ -153,8 +153,8 @@ test('a deletion completes and removes every volume although every operator is k
   await operatorRolledOut()
   const { length: size } = await cluster.pods()
   await cluster.hasSize(size)
-  await keepsItsPromises(size)
-  await promises.stop()
+  await expectInvariantsHold(size)
+  await invariants.stop()
   const before = await cluster.podUids()
   const startedMs = performance.now()
   await Promise.all([cluster.delete(OVER_MS_MAX), killedOnceMembersEnd(before)])
@@ -201,9 +201,9 @@ async function takesOver({ pod }: FollowedOperator): Promise<FollowedOperator> {
  * Checks that no acknowledged write is missing, no invariant was violated, and the members agree on
  * the membership.
  */
-async function keepsItsPromises(size: number): Promise<void> {
+async function expectInvariantsHold(size: number): Promise<void> {
   await writer.settle('the invariants hold')
-  expect(promises.breaches).toEqual([])
+  expect(invariants.violations).toEqual([])
   const configurations = (await cluster.memberStatuses()).map((one) =>
     JSON.stringify([
       one.clusterId,

@@ -36,10 +36,10 @@ afterAll(async () => {
 })
 
 /** Returns everything that a member's restart would change. */
-async function lives(): Promise<unknown> {
+async function restartFingerprint(): Promise<unknown> {
   type StatefulSet = { readonly status?: { readonly updateRevision?: string } }
   const set = await getObject<StatefulSet>(NAMESPACE, 'statefulset', 'demo')
-  return { template: set?.status?.updateRevision, pods: await cluster!.lives() }
+  return { template: set?.status?.updateRevision, pods: await cluster!.podFingerprints() }
 }
 
 test('a newer chart with a newer operator and other values restarts no member', async () => {
@@ -54,7 +54,7 @@ test('a newer chart with a newer operator and other values restarts no member', 
   expect(status!.rendererRevision).toBe(1)
   writer = await ClusterWriter.start(NAMESPACE, 'demo')
   await writer.mark()
-  const before = await lives()
+  const before = await restartFingerprint()
   expect(JSON.stringify(before)).toContain('containerd://')
 
   await upgradeOperator([
@@ -81,7 +81,7 @@ test('a newer chart with a newer operator and other values restarts no member', 
     return isPending && seen.status?.ready === '3/3'
   })
   await writer.settle('upgraded')
-  expect(await lives()).toEqual(before)
+  expect(await restartFingerprint()).toEqual(before)
   expect((await cluster.get())!.status!.leader).toMatchObject({ term: status!.leader!.term })
 })
 
@@ -108,14 +108,14 @@ test('the newer operator recreates the pods once the user approves, and they the
   expect(longestGapMs).toBeLessThan(GAP_MS_MAX)
 
   // The retention reaches the members in a file that their kubelets deliver.
-  const settled = await lives()
+  const settled = await restartFingerprint()
   await keepsFor('2h')
   await cluster!.shows('every member with the new configuration', 180_000, ({ status }) => {
     return status?.members?.every(({ configEpoch }) => configEpoch === epoch + 1) === true
   })
   await cluster!.shows('all as it was', 60_000, (seen) => seen.status?.phase === 'Healthy')
   await writer.settle('told of another setting')
-  expect(await lives()).toEqual(settled)
+  expect(await restartFingerprint()).toEqual(settled)
 })
 
 test('members keep serving while no operator is installed, and a new one takes over without a restart', async () => {

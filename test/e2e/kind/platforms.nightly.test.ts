@@ -131,14 +131,14 @@ describe.runIf(hasS3Server('the platforms'))('a cluster on every platform', () =
     expect(await run('get pod demo-0 -o jsonpath={.spec.containers[*].name}')).toBe(
       'mesh member program',
     )
-    const lives = await demo.lives()
+    const podsBefore = await demo.podFingerprints()
     for (const isServerSide of [false, true, true, false]) {
       await kubectl(['apply', `--server-side=${isServerSide}`, '-f', '-'], { input })
     }
     expect(
       await run('get raftcluster,statefulset demo -o jsonpath={.items[*].metadata.generation}'),
     ).toBe('1 1')
-    expect(await demo.lives()).toEqual(lives)
+    expect(await demo.podFingerprints()).toEqual(podsBefore)
     expect(await run('get events')).not.toMatch(/FieldsOverridden|DriftReverted/)
   })
 

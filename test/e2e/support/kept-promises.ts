@@ -4,7 +4,7 @@
 import { type WatchedCommand, watchObject } from './kubectl.ts'
 import type { RaftCluster } from './raft-cluster.ts'
 
-export class KeptPromises {
+export class InvariantWatch {
   readonly #cluster: WatchedCommand
   readonly #statefulSet: WatchedCommand
 
@@ -22,7 +22,7 @@ export class KeptPromises {
   }
 
   /** Descriptions of the invariant violations so far. */
-  get breaches(): readonly string[] {
+  get violations(): readonly string[] {
     const seen = this.#cluster.lines.map(({ text }) => text.split('|'))
     const sizes = this.#statefulSet.lines.map(({ text }) => Number(text))
     if (seen.length === 0 || sizes.length === 0) return ['nothing was seen']
@@ -30,7 +30,7 @@ export class KeptPromises {
     const isStep = sizes.every((size, at) => Math.abs(size - (sizes[at - 1] ?? size)) <= 1)
     return [
       ...(clusters.size <= 1 ? [] : [`two clusters: ${[...clusters].join()} (1)`]),
-      ...identityBreaches(seen.map(([, members = '']) => members)),
+      ...identityViolations(seen.map(([, members = '']) => members)),
       ...(isStep ? [] : [`the StatefulSet changed by more than one: ${sizes.join()} (6)`]),
     ]
   }
@@ -40,10 +40,10 @@ export class KeptPromises {
  * Checks lines of `name=id` pairs. An ID belongs to one member, and a member never returns to an
  * earlier ID.
  */
-function identityBreaches(lines: readonly string[]): readonly string[] {
+function identityViolations(lines: readonly string[]): readonly string[] {
   const breaches: string[] = []
   const owners = new Map<string, string>()
-  const lives = new Map<string, string[]>()
+  const idsByName = new Map<string, string[]>()
   for (const [name = '', id = ''] of lines.flatMap((line) =>
     line.split(' ').map((one) => one.split('=')),
   )) {
@@ -51,8 +51,8 @@ function identityBreaches(lines: readonly string[]): readonly string[] {
     const owner = owners.get(id) ?? name
     if (owner !== name) breaches.push(`${id} was ${owner} and is ${name} (4)`)
     owners.set(id, name)
-    const ids = lives.get(name) ?? []
-    lives.set(name, ids)
+    const ids = idsByName.get(name) ?? []
+    idsByName.set(name, ids)
     if (ids.at(-1) === id) continue
     if (ids.includes(id)) breaches.push(`${name} is ${id} again (4)`)
     ids.push(id)

@@ -137,7 +137,7 @@ export class RaftCluster {
   }
 
   /** Returns each pod's name and UID with everything that a container restart changes. */
-  async lives(): Promise<readonly string[]> {
+  async podFingerprints(): Promise<readonly string[]> {
     const pods = (await this.pods()).map(({ metadata, status }) => {
       const containers = (status.containerStatuses ?? []).map((one) => {
         return `${one.containerID} after ${one.restartCount} restarts`

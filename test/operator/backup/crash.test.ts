@@ -5,20 +5,20 @@
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { STORIES } from './stories.ts'
-import { World } from './world.ts'
+import { BackupSimulation } from './world.ts'
 
 const KINDS = ['dies after', 'loses the answer'] as const
 
 test.each(STORIES)('$title', { timeout: 600_000 }, async ({ play }) => {
-  const calm = new World()
+  const calm = new BackupSimulation()
   await play(calm)
   expect(calm.effectCount).toBeGreaterThan(2)
   for (let at = 1; at <= calm.effectCount; at++) {
     for (const kind of KINDS) {
       const prng = new SeededPrng(at)
-      const world = new World({ fault: { at, kind }, lag: () => prng.next(3) })
+      const world = new BackupSimulation({ fault: { at, kind }, lag: () => prng.next(3) })
       await play(world)
-      const outcome = { at, kind, table: world.table(), breaches: world.breaches }
+      const outcome = { at, kind, table: world.table(), breaches: world.violations }
       expect(outcome).toEqual({ at, kind, table: calm.table(), breaches: [] })
     }
   }

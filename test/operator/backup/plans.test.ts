@@ -11,7 +11,7 @@ import { registerBackupMetrics } from '../../../operator/src/backup/metrics.ts'
 import { BACKUP_EVENT_REASONS } from '../../../operator/src/backup/model.ts'
 import { SimCaches } from '../crash/sim-caches.ts'
 import { STORIES } from './stories.ts'
-import { World } from './world.ts'
+import { BackupSimulation } from './world.ts'
 
 function golden(name: string, text: string): string {
   const path = new URL(`testdata/${name}`, import.meta.url)
@@ -20,16 +20,16 @@ function golden(name: string, text: string): string {
 }
 
 test.each(STORIES)('$title', async ({ name, title, play, leaves }) => {
-  const world = new World()
+  const world = new BackupSimulation()
   await play(world)
   const text = `# ${title}\n${world.lines.join('\n')}\n\n# left\n${world.table()}\n`
   expect(text).toBe(golden(`${name}.txt`, text))
   expect(world.backups.map((one) => `${one.metadata.name} ${one.status.verdict}`)).toEqual(leaves)
-  expect(world.breaches).toEqual([])
+  expect(world.violations).toEqual([])
 })
 
 test('the Jobs of a cluster of 0.1.0 with TLS and users run the newer image with all that they need', async () => {
-  const world = new World()
+  const world = new BackupSimulation()
   const spec = {
     tls: { client: { source: 'SelfManaged' } },
     auth: { enabled: true },
@@ -63,7 +63,7 @@ test('the Jobs of a cluster of 0.1.0 with TLS and users run the newer image with
 })
 
 test('the operator reconciles again before a run is due', async () => {
-  const world = new World()
+  const world = new BackupSimulation()
   world.schedule()
   world.at('2027-01-02T02:29:00Z')
   // The controller adds up to 10% of jitter.
@@ -71,7 +71,7 @@ test('the operator reconciles again before a run is due', async () => {
 })
 
 test('the metrics report the last good backup and a failure after it', async () => {
-  const world = new World()
+  const world = new BackupSimulation()
   world.schedule()
   world.at('2027-01-02T02:30:00Z')
   await world.run()
@@ -124,7 +124,7 @@ describe('a timetable', () => {
 })
 
 test('a backup reports why Kubernetes refuses its pod, and continues once the pod is admitted', async () => {
-  const world = new World()
+  const world = new BackupSimulation()
   world.backup('a')
   await world.settle()
   world.make(EVENTS, 'refusal', {

@@ -107,7 +107,7 @@ async function install(...values: readonly string[]): Promise<void> {
 /**
  * Removes all other rules from the operator's ClusterRole. Returns a function that restores them.
  */
-async function keepRights(
+async function keepPermissions(
   keep: (resources: readonly string[]) => boolean,
 ): Promise<() => Promise<unknown>> {
   const path = '/apis/rbac.authorization.k8s.io/v1/clusterroles/raftbase-operator'
@@ -132,7 +132,9 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
   })
 
   test('an operator without the backup CRDs and permissions serves RaftClusters, and serves backups once both exist', async () => {
-    const restore = await keepRights(([first]) => !/^(raftbackup|jobs|storageclasses)/.test(first!))
+    const restore = await keepPermissions(
+      ([first]) => !/^(raftbackup|jobs|storageclasses)/.test(first!),
+    )
     const token = await server.mustKubectl([
       'create',
       'token',
@@ -211,7 +213,7 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
 
   test("a backup is taken, fails and expires with the chart's permissions", async () => {
     // Without this permission, the operator cannot overwrite the status that the test sets.
-    await keepRights(([first]) => first !== 'raftclusters/status')
+    await keepPermissions(([first]) => first !== 'raftclusters/status')
     await vi.waitFor(async () => {
       const as = '--as=system:serviceaccount:raftbase-system:raftbase-operator'
       const asked = await server.kubectl([

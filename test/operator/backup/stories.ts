@@ -6,22 +6,22 @@ import {
   RAFT_BACKUPS,
   RAFT_CLUSTERS,
 } from '../../../operator/src/api/resource-types.ts'
-import { BUCKET, type Fate, servingStatus, type World } from './world.ts'
+import { BUCKET, type JobOutcome, servingStatus, type BackupSimulation } from './world.ts'
 
 export interface Story {
   /** The name of the story's golden file. */
   readonly name: string
   readonly title: string
-  readonly play: (world: World) => Promise<void>
+  readonly play: (world: BackupSimulation) => Promise<void>
   /** The names of the backups that are left, with their verdicts. */
   readonly leaves: readonly string[]
 }
 
 /** Performs the scheduled runs of these days in January. */
 async function nights(
-  world: World,
+  world: BackupSimulation,
   days: readonly number[],
-  fates: { take?: Fate; discard?: Fate } = {},
+  fates: { take?: JobOutcome; discard?: JobOutcome } = {},
 ): Promise<void> {
   for (const day of days) {
     world.at(`2027-01-${String(day).padStart(2, '0')}T02:30:00Z`)

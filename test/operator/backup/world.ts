@@ -62,7 +62,7 @@ export function servingStatus(clusterId = 'c1'): Fields {
  * The outcome of a Job. With `pod-gone` it succeeds, but its pod vanishes before the operator reads
  * it.
  */
-export type Fate =
+export type JobOutcome =
   | 'success'
   | 'full'
   | 'denied'
@@ -79,13 +79,13 @@ export interface Fault {
   readonly kind: 'dies after' | 'loses the answer'
 }
 
-export class World {
+export class BackupSimulation {
   readonly store = new FakeApiStore()
   /** The backup ID of each stored file, by URL. */
   readonly files = new Map<string, string>()
   /** The operator's actions and events. */
   readonly lines: string[] = []
-  readonly breaches: string[] = []
+  readonly violations: string[] = []
   nowMs = Date.parse('2027-01-01T12:00:00Z')
   effectCount = 0
   /** The message with which the API server refuses to create objects of each type. */
@@ -159,37 +159,45 @@ export class World {
       this.#caches.deliver(this.#lag)
       const [isCurrent, askedBefore] = [this.#caches.isCurrent, this.#askedCount]
       const revision = this.store.revision
-      const waitMs = await this.#pass()
+      const waitMs = await this.#reconcile()
       // A reconcile that saw current caches and did nothing would only repeat itself.
       const isIdle = this.#askedCount === askedBefore && this.store.revision === revision
       if (isCurrent && isIdle && waitMs !== 'again') return waitMs
       this.#caches.deliver(() => Infinity)
       const before = this.store.revision
-      const afterMs = await this.#pass()
+      const afterMs = await this.#reconcile()
       if (this.store.revision === before && afterMs !== 'again') return afterMs
     }
     throw new Error(`it does not come to rest:\n${this.lines.slice(-10).join('\n')}`)
   }
 
   /** Reconciles and ends Jobs until no Job is left to run. */
-  async run(fates: { readonly take?: Fate; readonly discard?: Fate } = {}): Promise<void> {
-    for (await this.settle(); this.endJobs(fates) > 0; ) await this.settle()
+  async run(
+    outcomes: { readonly take?: JobOutcome; readonly discard?: JobOutcome } = {},
+  ): Promise<void> {
+    for (await this.settle(); this.endJobs(outcomes) > 0; ) await this.settle()
   }
 
   /** Ends every active Job with the given outcome. Returns the number of Jobs. */
-  endJobs({ take = 'success', discard = 'success' }: { take?: Fate; discard?: Fate } = {}): number {
+  endJobs({
+    take = 'success',
+    discard = 'success',
+  }: {
+    take?: JobOutcome
+    discard?: JobOutcome
+  } = {}): number {
     const active = this.#activeJobs()
     for (const job of active) {
       const [, verb, target = '', ...flags] = argsOf(job)
       const url = target.replace(/^\/backups\//, 'pvc://backups/')
       const id = flags.find((flag) => flag.startsWith('--id='))!.slice('--id='.length)
-      const fate = verb === 'take' ? take : discard
+      const outcome = verb === 'take' ? take : discard
       const isVerified = flags.some((flag) => flag.startsWith('--verify-dir='))
       const message =
         verb === 'take'
-          ? this.#take({ url, id, isVerified }, fate)
-          : this.#delete({ url, id }, fate)
-      this.#end(job, fate, message)
+          ? this.#take({ url, id, isVerified }, outcome)
+          : this.#delete({ url, id }, outcome)
+      this.#end(job, outcome, message)
     }
     return active.length
   }
@@ -204,7 +212,7 @@ export class World {
     return [...schedules, ...backups, ...files.toSorted()].join('\n')
   }
 
-  async #pass(): Promise<number | undefined | 'again'> {
+  async #reconcile(): Promise<number | undefined | 'again'> {
     const gate = {
       travel: () => Promise.resolve(),
       before: (effect: SideEffect) => this.#before(effect),
@@ -265,16 +273,16 @@ export class World {
 
   #take(
     order: { url: string; id: string; isVerified: boolean },
-    fate: Fate,
+    outcome: JobOutcome,
   ): BackupMessage | undefined {
     const { url, id, isVerified } = order
-    if (fate === 'full') return refusal('STORAGE_FULL', 'the bucket is full', 'make room')
-    if (fate === 'denied') return refusal('STORAGE_DENIED', 'the keys are refused', 'check them')
-    if (fate === 'no-user') return refusal('CLUSTER_DENIED', 'the login is refused', 'check it')
-    if (fate === 'oom' || fate === 'unplaced' || fate === 'deadline') return undefined
-    if ((this.files.get(url) ?? id) !== id) this.breaches.push(`${url} is overwritten`)
+    if (outcome === 'full') return refusal('STORAGE_FULL', 'the bucket is full', 'make room')
+    if (outcome === 'denied') return refusal('STORAGE_DENIED', 'the keys are refused', 'check them')
+    if (outcome === 'no-user') return refusal('CLUSTER_DENIED', 'the login is refused', 'check it')
+    if (outcome === 'oom' || outcome === 'unplaced' || outcome === 'deadline') return undefined
+    if ((this.files.get(url) ?? id) !== id) this.violations.push(`${url} is overwritten`)
     if (!this.backups.some(({ status }) => status.url === url))
-      this.breaches.push(`nobody knows ${url}`)
+      this.violations.push(`nobody knows ${url}`)
     this.files.set(url, id)
     const cluster = this.store.get(targetOf(RAFT_CLUSTERS, 'demo'))
     const taken = {
@@ -287,37 +295,37 @@ export class World {
       raftTerm: 2,
       revision: (this.#revision += 100),
       encryption: 'AES256',
-      verified: isVerified && fate !== 'damaged',
+      verified: isVerified && outcome !== 'damaged',
       reused: false,
       durationMs: 1,
     } as const
-    if (fate !== 'damaged') return taken
+    if (outcome !== 'damaged') return taken
     return {
       ...refusal('BACKUP_DAMAGED', 'a record is damaged', 'check the storage'),
       stored: taken,
     }
   }
 
-  #delete({ url, id }: { url: string; id: string }, fate: Fate): BackupMessage {
-    if (fate !== 'success') return refusal('STORAGE_DENIED', 'deleting is refused', 'allow it')
-    if ((this.files.get(url) ?? id) !== id) this.breaches.push(`${url} of another is deleted`)
+  #delete({ url, id }: { url: string; id: string }, outcome: JobOutcome): BackupMessage {
+    if (outcome !== 'success') return refusal('STORAGE_DENIED', 'deleting is refused', 'allow it')
+    if ((this.files.get(url) ?? id) !== id) this.violations.push(`${url} of another is deleted`)
     if (this.backups.some((one) => one.status.url === url && isGood(one))) {
-      this.breaches.push(`${url} of a good backup is deleted`)
+      this.violations.push(`${url} of a good backup is deleted`)
     }
     return { result: this.files.delete(url) ? 'deleted' : 'absent', location: url }
   }
 
-  #end(job: KubeObject, fate: Fate, message: BackupMessage | undefined): void {
+  #end(job: KubeObject, outcome: JobOutcome, message: BackupMessage | undefined): void {
     const { name, uid = '', labels } = job.metadata
     const pod = `${name}-pod`
     if (this.store.find(targetOf(PODS, pod)) !== undefined) this.delete(PODS, pod)
-    const isSuccess = fate === 'success' || fate === 'pod-gone'
-    if (fate !== 'pod-gone' && fate !== 'deadline') {
+    const isSuccess = outcome === 'success' || outcome === 'pod-gone'
+    if (outcome !== 'pod-gone' && outcome !== 'deadline') {
       const ownerReferences = [{ apiVersion: 'batch/v1', kind: 'Job', name, uid }]
       this.make(PODS, pod, { metadata: { labels: { ...labels }, ownerReferences } })
       const terminated = {
         exitCode: isSuccess ? 0 : 3,
-        reason: fate === 'oom' ? 'OOMKilled' : 'Completed',
+        reason: outcome === 'oom' ? 'OOMKilled' : 'Completed',
         message: message === undefined ? '' : JSON.stringify(message),
         finishedAt: new Date(this.nowMs + 72_000).toISOString(),
       }
@@ -328,13 +336,13 @@ export class World {
         message: 'no such claim',
       }
       const status =
-        fate === 'unplaced'
+        outcome === 'unplaced'
           ? { conditions: [unplaced] }
           : { containerStatuses: [{ name: 'backup', state: { terminated } }] }
       this.patch(PODS, pod, { status })
     }
-    if (fate === 'unplaced') return
-    const reason = fate === 'deadline' ? 'DeadlineExceeded' : 'Ended'
+    if (outcome === 'unplaced') return
+    const reason = outcome === 'deadline' ? 'DeadlineExceeded' : 'Ended'
     const conditions = [{ type: isSuccess ? 'Complete' : 'Failed', status: 'True', reason }]
     this.patch(JOBS, name, { status: { conditions } })
   }
@@ -346,16 +354,16 @@ export class World {
       status: { message },
     } of this.backups) {
       if (message !== undefined && MISSING_VALUE.test(message))
-        this.breaches.push(`a value is missing in "${message}"`)
+        this.violations.push(`a value is missing in "${message}"`)
     }
     const takes = this.#activeJobs().filter((job) => argsOf(job)[1] === 'take')
-    if (takes.length > 1) this.breaches.push('two backups are taken at once')
+    if (takes.length > 1) this.violations.push('two backups are taken at once')
     for (const backup of this.backups.filter(isGood)) {
       if (!this.files.has(backup.status.url!))
-        this.breaches.push(`${backup.metadata.name} has no file`)
+        this.violations.push(`${backup.metadata.name} has no file`)
     }
     if (change.before?.kind !== RAFT_BACKUPS.kind || !isGood(readRaftBackup(change.before))) return
-    if (!this.backups.some(isGood)) this.breaches.push('the last good backup is removed')
+    if (!this.backups.some(isGood)) this.violations.push('the last good backup is removed')
   }
 }
 

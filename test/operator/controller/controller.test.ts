@@ -61,17 +61,17 @@ async function work(
   controller: Controller,
   answer: (name: string, signal: AbortSignal) => Promise<ReconcileResult>,
 ): Promise<string[]> {
-  const passes: string[] = []
+  const reconciled: string[] = []
   await eventually('the caches have synced', () => controller.hasSynced)
   await eventually('all is watched', () => server.watchCount === WATCHES.length)
   const reconciler: Reconciler = {
     reconcile: ({ namespace, name }, { signal }) => {
-      passes.push(`${namespace}/${name}`)
+      reconciled.push(`${namespace}/${name}`)
       return answer(name, signal)
     },
   }
   ending.push(controller.runWorkers(reconciler, workers.signal))
-  return passes
+  return reconciled
 }
 
 const done = (): Promise<ReconcileResult> => Promise.resolve({ kind: 'done' })
@@ -91,11 +91,11 @@ function create(
 test('existing clusters and those created later are each reconciled once', async () => {
   create(CLUSTERS, 'a')
   create(CLUSTERS, 'b')
-  const passes = await work(newController(), done)
-  await eventually('both are done', () => passes.length === 2)
+  const reconciled = await work(newController(), done)
+  await eventually('both are done', () => reconciled.length === 2)
   create(CLUSTERS, 'c', {}, 'other')
-  await eventually('the third is done', () => passes.length === 3)
-  expect(passes.toSorted()).toEqual(['default/a', 'default/b', 'other/c'])
+  await eventually('the third is done', () => reconciled.length === 3)
+  expect(reconciled.toSorted()).toEqual(['default/a', 'default/b', 'other/c'])
 })
 
 test.each([
@@ -109,20 +109,20 @@ test.each([
 ])(
   '%s: %s queues its cluster when created, changed or deleted, but only if it has our label',
   async (collection) => {
-    const passes = await work(newController(), done)
+    const reconciled = await work(newController(), done)
     const target = { collection, namespace: 'default', name: 'child' }
     create(collection, 'foreign')
     create(collection, 'child', { 'raftbase.io/cluster': 'demo' })
-    await eventually('made', () => passes.length === 1)
+    await eventually('made', () => reconciled.length === 1)
     server.store.patch(target, { spec: { x: 1 } })
-    await eventually('changed', () => passes.length === 2)
+    await eventually('changed', () => reconciled.length === 2)
     server.store.patch(target, { metadata: { labels: { 'raftbase.io/cluster': 'moved' } } })
-    await eventually('moved', () => passes.length === 4)
+    await eventually('moved', () => reconciled.length === 4)
     server.store.delete(target)
-    await eventually('deleted', () => passes.length === 5)
-    expect(passes.slice(0, 2)).toEqual(['default/demo', 'default/demo'])
-    expect(passes.slice(2, 4).toSorted()).toEqual(['default/demo', 'default/moved'])
-    expect(passes[4]).toBe('default/moved')
+    await eventually('deleted', () => reconciled.length === 5)
+    expect(reconciled.slice(0, 2)).toEqual(['default/demo', 'default/demo'])
+    expect(reconciled.slice(2, 4).toSorted()).toEqual(['default/demo', 'default/moved'])
+    expect(reconciled[4]).toBe('default/moved')
   },
 )
 
@@ -147,8 +147,8 @@ test('the cache keeps only the pod fields that the operator reads, whether the p
 
 test('the status of a RaftCluster queues no reconcile; its spec, labels, annotations, finalizers and deletion do', async () => {
   create(CLUSTERS, 'demo')
-  const passes = await work(newController(), done)
-  await eventually('the first pass', () => passes.length === 1)
+  const reconciled = await work(newController(), done)
+  await eventually('the first pass', () => reconciled.length === 1)
   const target = { collection: CLUSTERS, namespace: 'default', name: 'demo' }
   server.store.patch(target, { status: { phase: 'Healthy' } }, 'status')
   const changes = [
@@ -159,11 +159,11 @@ test('the status of a RaftCluster queues no reconcile; its spec, labels, annotat
   ]
   for (const [i, change] of changes.entries()) {
     server.store.patch(target, change)
-    await eventually('a pass for it', () => passes.length === i + 2)
+    await eventually('a pass for it', () => reconciled.length === i + 2)
   }
   server.store.delete(target)
-  await eventually('a pass for its deletion', () => passes.length === 6)
-  expect(passes.length).toBe(6)
+  await eventually('a pass for its deletion', () => reconciled.length === 6)
+  expect(reconciled.length).toBe(6)
 })
 
 test('a cluster is never reconciled concurrently, and changes during a reconcile queue one more', async () => {
@@ -172,23 +172,23 @@ test('a cluster is never reconciled concurrently, and changes during a reconcile
   let most = 0
   const gate = Promise.withResolvers<void>()
   const controller = newController()
-  const passes = await work(controller, async () => {
+  const reconciled = await work(controller, async () => {
     most = Math.max(most, ++running)
     await gate.promise
     running--
     return { kind: 'done' }
   })
-  await eventually('the pass runs', () => passes.length === 1)
+  await eventually('the pass runs', () => reconciled.length === 1)
   for (let i = 0; i < 5; i++) create('v1/pods', `pod-${i}`, { 'raftbase.io/cluster': 'demo' })
   await eventually('the pods are seen', () => controller.caches.of(PODS).list().length === 5)
   gate.resolve()
-  await eventually('one more pass', () => passes.length === 2)
-  expect([most, passes.length]).toEqual([1, 2])
+  await eventually('one more pass', () => reconciled.length === 2)
+  expect([most, reconciled.length]).toEqual([1, 2])
 })
 
 test('wait requeues after its delay, retry and errors back off, and done waits for a change', async () => {
   for (const name of ['wait', 'retry', 'throw', 'done']) create(CLUSTERS, name)
-  const passes = await work(newController(), (name) => {
+  const reconciled = await work(newController(), (name) => {
     switch (name) {
       case 'wait':
         return Promise.resolve({ kind: 'wait', afterMs: 50 })
@@ -200,7 +200,7 @@ test('wait requeues after its delay, retry and errors back off, and done waits f
         return Promise.resolve({ kind: 'done' })
     }
   })
-  const count = (name: string) => passes.filter((key) => key === `default/${name}`).length
+  const count = (name: string) => reconciled.filter((key) => key === `default/${name}`).length
   await eventually('passes', () => count('wait') >= 3 && count('retry') >= 3 && count('throw') >= 3)
   expect(count('done')).toBe(1)
 })
@@ -216,8 +216,8 @@ test('clusters that wait for the same delay are requeued with jitter', async () 
     delays.push(delayMs)
     addAfter(key, delayMs)
   }
-  const passes = await work(controller, () => Promise.resolve({ kind: 'wait', afterMs: 1000 }))
-  await eventually('each came twice', () => passes.length >= 2 * names.length)
+  const reconciled = await work(controller, () => Promise.resolve({ kind: 'wait', afterMs: 1000 }))
+  await eventually('each came twice', () => reconciled.length >= 2 * names.length)
   expect(Math.min(...delays)).toBeGreaterThanOrEqual(1000)
   expect(Math.max(...delays)).toBeLessThanOrEqual(1100)
   expect(Math.max(...delays) - Math.min(...delays)).toBeGreaterThan(20)
@@ -236,23 +236,23 @@ test("a retry honours the server's Retry-After", async () => {
 
 test('a reconcile that takes too long is aborted through its signal', async () => {
   create(CLUSTERS, 'demo')
-  const passes = await work(newController({ reconcileMsMax: 50 }), (_name, signal) => {
+  const reconciled = await work(newController({ reconcileMsMax: 50 }), (_name, signal) => {
     return new Promise((_resolve, reject) => {
       signal.addEventListener('abort', () => reject(new Error('ended')), { once: true })
     })
   })
-  await eventually('it is tried again', () => passes.length >= 2)
-  expect(passes.length).toBeGreaterThanOrEqual(2)
+  await eventually('it is tried again', () => reconciled.length >= 2)
+  expect(reconciled.length).toBeGreaterThanOrEqual(2)
 })
 
 test('shutdown waits for running reconciles and starts no new ones', async () => {
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) create(CLUSTERS, name)
   const gate = Promise.withResolvers<void>()
-  const passes = await work(newController(), async () => {
+  const reconciled = await work(newController(), async () => {
     await gate.promise
     return { kind: 'done' }
   })
-  await eventually('four workers are busy', () => passes.length === 4)
+  await eventually('four workers are busy', () => reconciled.length === 4)
   workers.abort()
   let isStopped = false
   const stopped = Promise.all(ending.slice(1)).then(() => (isStopped = true))
@@ -260,7 +260,7 @@ test('shutdown waits for running reconciles and starts no new ones', async () =>
   expect(isStopped).toBe(false)
   gate.resolve()
   await stopped
-  expect(passes.length).toBe(4)
+  expect(reconciled.length).toBe(4)
 })
 
 test('only the named namespaces are watched, each separately', async () => {
@@ -310,16 +310,16 @@ test('clusters whose namespace cannot be read wait until it can; others do not',
     false,
     [expect.stringMatching(/^Pod in closed: forbidden, /)],
   ])
-  const passes: string[] = []
+  const reconciled: string[] = []
   const reconcile: Reconciler['reconcile'] = ({ name }) => {
-    passes.push(name)
+    reconciled.push(name)
     return done()
   }
   ending.push(controller.runWorkers({ reconcile }, workers.signal))
-  await eventually('the one is reconciled', () => passes.length === 1)
+  await eventually('the one is reconciled', () => reconciled.length === 1)
   server.heal()
-  await eventually('the other one is reconciled', () => passes.includes('b'))
-  expect(passes).toEqual(['a', 'b'])
+  await eventually('the other one is reconciled', () => reconciled.includes('b'))
+  expect(reconciled).toEqual(['a', 'b'])
 })
 
 test('the controller waits for a kind that is not installed, and names it', async () => {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { isRunning, tagOf, tagsOf } from './sim-kubernetes.ts'
 import { bootstrap, describeSparseScenarios, isAt, type NamedScenario } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 const DEADLINE_SECONDS = 60
 const UPDATE = { minHealthySeconds: 2, progressDeadlineSeconds: DEADLINE_SECONDS }
@@ -13,25 +13,25 @@ const SPEC = {
   update: { ...UPDATE, onFailure: 'Rollback' },
 }
 
-function deploy(world: World, tag: string): void {
+function deploy(world: ClusterSimulation, tag: string): void {
   world.change(`image ${tag}`, { application: { image: `app:${tag}` } })
 }
 
-function podsOf(world: World, tag: string) {
+function podsOf(world: ClusterSimulation, tag: string) {
   return world.kubernetes.pods().filter((pod) => tagOf(pod) === tag)
 }
 
-function upToDate(world: World): string {
+function upToDate(world: ClusterSimulation): string {
   const { reason, message } = conditionOf(world.status.conditions, 'UpToDate') ?? {}
   return `${reason}: ${message}`
 }
 
-function setContainer(world: World, name: string, container: object): void {
+function setContainer(world: ClusterSimulation, name: string, container: object): void {
   const status = { containerStatuses: [{ name: 'member', restartCount: 1, ...container }] }
   world.store.patch({ collection: 'v1/pods', namespace: 'prod', name }, { status }, 'status')
 }
 
-function restart(world: World, tag: string, message: string): void {
+function restart(world: ClusterSimulation, tag: string, message: string): void {
   const now = world.store.now().toISOString()
   setContainer(world, podsOf(world, tag)[0]!.metadata.name, {
     state: { running: { startedAt: now } },
@@ -67,13 +67,13 @@ test.each([
   ['diverged', 'MACHINE_DIVERGED'],
   ['newer', 'embeds raftbase 0.7.0, but spec.version is 0.1.0'],
 ])('a program that is %s reaches one pod and is rolled back', async (tag, cause) => {
-  const world = new World({ seed: 1, spec: SPEC })
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
   await bootstrap(world)
   const uids = () => world.kubernetes.pods().map(({ metadata }) => metadata.uid)
   const before = uids()
   deploy(world, tag)
   await world.until('it is rolled back', () => upToDate(world).startsWith('RolledBack'))
-  await world.pass(4 * DEADLINE_SECONDS)
+  await world.runSteps(4 * DEADLINE_SECONDS)
   expect(upToDate(world)).toContain(cause)
   expect(tagsOf(world.kubernetes.pods())).toEqual(['1'])
   expect(uids().filter((uid) => before.includes(uid))).toHaveLength(2)
@@ -85,21 +85,21 @@ test.each([
 
 test.each(['2', '1'])('a divergence of image %s holds the rollout after restarts', async (tag) => {
   const update = { ...UPDATE, minHealthySeconds: 20 }
-  const world = new World({ seed: 1, spec: { ...SPEC, update } })
+  const world = new ClusterSimulation({ seed: 1, spec: { ...SPEC, update } })
   await bootstrap(world)
   deploy(world, '2')
   await world.until('one pod runs it', () => podsOf(world, '2').some(isRunning))
   for (const message of ['{"code":"MACHINE_DIVERGED"}', 'another crash']) {
-    await world.pass(12)
+    await world.runSteps(12)
     restart(world, tag, message)
   }
-  await world.pass(4 * DEADLINE_SECONDS)
+  await world.runSteps(4 * DEADLINE_SECONDS)
   expect(upToDate(world)).toMatch(/^RolloutPaused.*MACHINE_DIVERGED/)
 
   // An old pod that crashes meanwhile keeps its good image.
   const waiting = { reason: 'CrashLoopBackOff' }
   setContainer(world, podsOf(world, '1')[0]!.metadata.name, { state: { waiting } })
-  await world.pass(20)
+  await world.runSteps(20)
   expect(podsOf(world, '2')).toHaveLength(1)
 })
 
@@ -107,21 +107,21 @@ test.each([
   { crashes: 1, tag: '2' },
   { crashes: 4, tag: '1' },
 ])('$crashes crashes after the last pod leave image $tag', async ({ crashes, tag }) => {
-  const world = new World({ seed: 1, spec: SPEC })
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
   await bootstrap(world)
   deploy(world, '2')
   await world.until('every pod has it', isAt(world, '2'))
   for (let i = 0; i < crashes; i++) {
     restart(world, '2', 'a crash')
-    await world.pass(36)
+    await world.runSteps(36)
   }
-  await world.pass(6 * DEADLINE_SECONDS)
+  await world.runSteps(6 * DEADLINE_SECONDS)
   expect(tagsOf(world.kubernetes.pods())).toEqual([tag])
   expect(world.members.programs.activeVersion).toBe(Number(tag))
 })
 
 test('an image that never starts its member is rolled back without a quorum', async () => {
-  const world = new World({ seed: 1, spec: SPEC })
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
   await bootstrap(world)
   deploy(world, 'silent')
   await world.until('one pod runs it', () => podsOf(world, 'silent').some(isRunning))
@@ -132,19 +132,22 @@ test('an image that never starts its member is rolled back without a quorum', as
 })
 
 test.each(['silent', 'unready'])('a first image that is %s can be corrected', async (tag) => {
-  const world = new World({ seed: 1, spec: { ...SPEC, application: { image: `app:${tag}` } } })
+  const world = new ClusterSimulation({
+    seed: 1,
+    spec: { ...SPEC, application: { image: `app:${tag}` } },
+  })
   world.createCluster()
-  await world.pass(30)
+  await world.runSteps(30)
   expect(world.status.ready).toBe('0/3')
   deploy(world, '2')
   await world.until('it serves', isAt(world, '2'))
   // There is nothing to roll back to, so its rules do not wait for the deadline.
-  await world.pass(30)
+  await world.runSteps(30)
   expect(world.members.programs.activeVersion).toBe(2)
 })
 
 test('plain members become an application, and plain members again', async () => {
-  const world = new World({ seed: 1, spec: { update: UPDATE } })
+  const world = new ClusterSimulation({ seed: 1, spec: { update: UPDATE } })
   await bootstrap(world)
   deploy(world, '1')
   await world.until('the program runs', isAt(world, '1'))

@@ -3,10 +3,10 @@
 import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { bootstrap } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 test('a refused write of the archiver leaves the cluster ready, and is repeated later', async () => {
-  const world = new World({ seed: 1, spec: { replicas: 1 } })
+  const world = new ClusterSimulation({ seed: 1, spec: { replicas: 1 } })
   world.members.levels.set('0.1.0', 2)
   await bootstrap(world)
   world.members.raft!.level = 2

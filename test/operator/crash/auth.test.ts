@@ -14,7 +14,7 @@ import {
   isOfSize,
   isSettled,
 } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 const TLS = { client: { source: 'SelfManaged', mode: 'Server', duration: '2160h' } }
 const AUTH = { enabled: true, rootCredentialsSecretRef: { name: 'demo-root' } }
@@ -25,7 +25,7 @@ const RECORD = { ...GIVEN, name: 'demo-operator-auth' }
 /** The interval after which the operator reads Secrets again. */
 const READ_AGAIN_MS = 30_000
 
-function give(world: World, password: string): void {
+function setPassword(world: ClusterSimulation, password: string): void {
   world.note(`the user gives the password ${JSON.stringify(password)}`)
   const data = { password: btoa(password) }
   if (world.store.find(GIVEN) !== undefined) world.store.patch(GIVEN, { data })
@@ -35,16 +35,16 @@ function give(world: World, password: string): void {
   }
 }
 
-function reasonOf(world: World): string | undefined {
+function reasonOf(world: ClusterSimulation): string | undefined {
   return conditionOf(world.status.conditions, 'AuthReady')?.reason
 }
 
-function recordOf(world: World): Readonly<Record<string, string>> {
+function recordOf(world: ClusterSimulation): Readonly<Record<string, string>> {
   return (world.store.find(RECORD)?.['data'] ?? {}) as Record<string, string>
 }
 
 /** Waits until root has this password and the operator has recorded that. */
-async function inForce(world: World, password: string): Promise<void> {
+async function inForce(world: ClusterSimulation, password: string): Promise<void> {
   await world.until(`root has ${password}`, () => {
     const isRecorded = atob(recordOf(world)['root-fingerprint'] ?? '').length === 64
     const isSet = world.auth.isEnabled && world.auth.admits(`root:${password}`)
@@ -52,9 +52,9 @@ async function inForce(world: World, password: string): Promise<void> {
   })
 }
 
-async function secured(world: World): Promise<void> {
+async function secured(world: ClusterSimulation): Promise<void> {
   for (const version of ['0.1.0', '0.1.1']) world.members.levels.set(version, 1)
-  give(world, 'first')
+  setPassword(world, 'first')
   world.createCluster()
   await world.until('it has formed', () => world.members.raft !== undefined)
   // Members of one version raise the feature level by themselves.
@@ -62,20 +62,20 @@ async function secured(world: World): Promise<void> {
   await inForce(world, 'first')
 }
 
-async function says(world: World, reason: string | undefined): Promise<void> {
+async function says(world: ClusterSimulation, reason: string | undefined): Promise<void> {
   world.skip(READ_AGAIN_MS)
   await world.until(`AuthReady says ${reason}`, () => reasonOf(world) === reason)
 }
 
-function podsOf(world: World): readonly string[] {
+function podsOf(world: ClusterSimulation): readonly string[] {
   return world.kubernetes.pods().map(({ metadata }) => metadata.uid)
 }
 
-function toldOf(world: World): readonly string[] {
+function eventReasonsOf(world: ClusterSimulation): readonly string[] {
   return world.events.map(({ reason }) => reason)
 }
 
-async function isOff(world: World): Promise<void> {
+async function isOff(world: ClusterSimulation): Promise<void> {
   await world.until('auth is off', () => reasonOf(world) === undefined && isSettled(world)())
   expect(world.auth.isEnabled).toBe(false)
   expect([...world.auth.users.keys()]).toEqual(['root'])
@@ -89,7 +89,7 @@ describeScenarios([
     async (world) => {
       await secured(world)
       for (const password of ['second', 'first']) {
-        give(world, password)
+        setPassword(world, password)
         world.skip(READ_AGAIN_MS)
         // The next password arrives while the operator may still be applying this one.
         await world.until('it is set', () => world.auth.admits(`root:${password}`))
@@ -102,14 +102,14 @@ describeScenarios([
   ],
 ])
 
-async function meddle(world: World): Promise<void> {
+async function changeUsersByHand(world: ClusterSimulation): Promise<void> {
   await secured(world)
   const { auth } = world
   auth.byHand({ type: 'setPassword', user: 'root', password: 'by hand' })
   await says(world, 'PasswordChangedByHand')
-  await world.pass(20)
+  await world.runSteps(20)
   expect(auth.admits('root:by hand')).toBe(true)
-  give(world, 'second')
+  setPassword(world, 'second')
   await inForce(world, 'second')
 
   auth.byHand({ type: 'deleteUser', user: 'raftbase-operator' })
@@ -123,15 +123,15 @@ async function meddle(world: World): Promise<void> {
   auth.byHand({ type: 'deleteUser', user: 'raftbase-operator' })
   auth.byHand({ type: 'setPassword', user: 'root', password: 'by hand' })
   await says(world, 'AccessDenied')
-  give(world, 'by hand')
+  setPassword(world, 'by hand')
   await inForce(world, 'by hand')
 }
 
-async function comeAndGoWithTls(world: World): Promise<void> {
+async function comeAndGoWithTls(world: ClusterSimulation): Promise<void> {
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
   world.members.raft!.level = 1
-  give(world, 'first')
+  setPassword(world, 'first')
   world.change('users', SPEC)
   await world.until('auth is on', () => world.auth.isEnabled)
   const plain = world.kubernetes.pods().filter((pod) => !/-cert-file/.test(JSON.stringify(pod)))
@@ -162,12 +162,12 @@ describeRareScenarios([
     },
     50,
   ],
-  ['manual changes to users are repaired or reported', SPEC, meddle, 50],
+  ['manual changes to users are repaired or reported', SPEC, changeUsersByHand, 50],
   ['auth is enabled and disabled together with TLS', {}, comeAndGoWithTls, 50],
 ])
 
 test('enabling auth, rotating the password and disabling auth restart no pod, and each emits an event', async () => {
-  const world = new World({ seed: 1, spec: { tls: TLS } })
+  const world = new ClusterSimulation({ seed: 1, spec: { tls: TLS } })
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
   world.members.raft!.level = 1
@@ -175,20 +175,20 @@ test('enabling auth, rotating the password and disabling auth restart no pod, an
   world.change('users', { auth: AUTH })
   await says(world, 'SecretMissing')
   expect(conditionOf(world.status.conditions, 'Ready')?.reason).toBe('AuthPending')
-  give(world, 'first\n')
+  setPassword(world, 'first\n')
   await says(world, 'PasswordInvalid')
   expect(world.auth.users.size).toBe(0)
-  give(world, 'first')
+  setPassword(world, 'first')
   await inForce(world, 'first')
-  give(world, '')
+  setPassword(world, '')
   await says(world, 'PasswordMissing')
   expect(world.status).toMatchObject({ phase: 'Healthy', problem: 'PasswordMissing' })
-  give(world, 'second')
+  setPassword(world, 'second')
   await inForce(world, 'second')
   world.change('no users', { auth: { enabled: false } })
   await isOff(world)
   expect(podsOf(world)).toEqual(pods)
-  expect(toldOf(world).slice(told)).toEqual([
+  expect(eventReasonsOf(world).slice(told)).toEqual([
     'SecretMissing',
     'PasswordInvalid',
     'AuthEnabled',
@@ -199,39 +199,39 @@ test('enabling auth, rotating the password and disabling auth restart no pod, an
 })
 
 test('the operator does not log in to an idle cluster, and a new operator keeps its conditions', async () => {
-  const world = new World({ seed: 1, spec: SPEC })
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
   await secured(world)
-  await world.pass(20)
+  await world.runSteps(20)
   const [logins, { conditions }] = [world.auth.loginCount, world.status]
-  await world.pass(200)
+  await world.runSteps(200)
   expect(world.auth.loginCount).toBe(logins)
   world.replaceOperators(world.newestRenderer)
-  await world.pass(20)
+  await world.runSteps(20)
   expect(world.status.conditions).toEqual(conditions)
 })
 
 test.each(['setPassword', 'enable'])(
   'a crash after %s followed by a new password in the Secret is not taken for a manual change',
   async (change) => {
-    const world = new World({ seed: 1, spec: ONE })
+    const world = new ClusterSimulation({ seed: 1, spec: ONE })
     await secured(world)
-    give(world, 'second')
+    setPassword(world, 'second')
     if (change === 'enable') world.auth.byHand({ type: 'disable' })
     await world.until('it is set', () => world.auth.isEnabled && world.auth.admits('root:second'))
     world.replaceOperators(world.newestRenderer)
-    give(world, 'first')
+    setPassword(world, 'first')
     await inForce(world, 'first')
-    expect(toldOf(world)).not.toContain('PasswordChangedByHand')
+    expect(eventReasonsOf(world)).not.toContain('PasswordChangedByHand')
   },
 )
 
 test("auth stays off while the API server refuses the operator's record, and scaling continues", async () => {
-  const world = new World({ seed: 1, spec: { tls: TLS, replicas: 1 } })
+  const world = new ClusterSimulation({ seed: 1, spec: { tls: TLS, replicas: 1 } })
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
   world.members.raft!.level = 1
   world.refuses = ({ target }) => target.name === RECORD.name
-  give(world, 'first')
+  setPassword(world, 'first')
   world.change('users and more members', { auth: AUTH, replicas: 3 })
   await world.until('three members vote', () => world.status.votingMembers === 3)
   expect([world.status.problem, world.auth.users.size]).toEqual(['Rejected', 0])
@@ -240,12 +240,12 @@ test("auth stays off while the API server refuses the operator's record, and sca
 })
 
 test('manually enabled auth stays on without spec.auth, and no Secret is created', async () => {
-  const world = new World({ seed: 1, spec: { tls: TLS, replicas: 1 } })
+  const world = new ClusterSimulation({ seed: 1, spec: { tls: TLS, replicas: 1 } })
   await bootstrap(world)
   world.auth.byHand({ type: 'addUser', user: 'root', password: 'theirs' })
   world.auth.byHand({ type: 'grantRole', user: 'root', role: 'root' })
   world.auth.byHand({ type: 'enable' })
-  await world.pass(100)
+  await world.runSteps(100)
   expect([world.auth.isEnabled, world.auth.loginCount]).toEqual([true, 0])
   expect([reasonOf(world), world.store.find(RECORD)]).toEqual([undefined, undefined])
 })

@@ -3,10 +3,10 @@
 
 import { expect } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { company, givenData, memberLeaf } from '../support/given-certificates.ts'
+import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/given-certificates.ts'
 import { CLUSTER, KEY } from './scene.ts'
 import { bootstrap, describeScenarios, isSettled, type NamedScenario } from './suite.ts'
-import type { World } from './world.ts'
+import type { ClusterSimulation } from './world.ts'
 
 const TLS = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
 /** The minimum duration of each phase of a CA rotation. */
@@ -15,43 +15,43 @@ const KUBELETS_MS = 45_000
 const LEAVES = ['peer-tls', 'server-tls', 'client-tls', 'operator-tls'] as const
 const DAY_MS = 24 * 3_600_000
 
-function field(world: World, secret: string, name: string): string | undefined {
+function field(world: ClusterSimulation, secret: string, name: string): string | undefined {
   const target = { collection: 'v1/secrets', namespace: KEY.namespace, name: `demo-${secret}` }
   const data = world.store.find(target)?.['data'] as Record<string, string> | undefined
   return data?.[name]
 }
 
-function isTrusting(world: World, secret: string, authority: string | undefined): boolean {
-  const [trusted, wanted] = [field(world, secret, 'ca.crt'), authority].map((text = '') =>
+function isTrusting(world: ClusterSimulation, secret: string, ca: string | undefined): boolean {
+  const [trusted, wanted] = [field(world, secret, 'ca.crt'), ca].map((text = '') =>
     Buffer.from(text, 'base64').toString(),
   )
   return wanted !== '' && trusted!.includes(wanted!)
 }
 
-const isIssued = (world: World) => () =>
+const isIssued = (world: ClusterSimulation) => () =>
   world.status.conditions?.find(({ type }) => type === 'TLSReady')?.reason === 'Issued' &&
   isSettled(world)()
 
-async function secured(world: World): Promise<void> {
+async function secured(world: ClusterSimulation): Promise<void> {
   await bootstrap(world)
   await world.until('every certificate is in force', isIssued(world))
 }
 
-async function exchange(world: World): Promise<void> {
+async function awaitCaRotation(world: ClusterSimulation): Promise<void> {
   const before = LEAVES.map((leaf) => field(world, leaf, 'tls.crt'))
-  const authority = field(world, 'ca', 'tls.crt')
+  const ca = field(world, 'ca', 'tls.crt')
   await world.until('another is trusted', () =>
     LEAVES.every((leaf) => isTrusting(world, leaf, field(world, 'ca', 'next.crt'))),
   )
   world.skip(PHASE_MS)
-  await world.until('it signs', () => field(world, 'ca', 'tls.crt') !== authority)
+  await world.until('it signs', () => field(world, 'ca', 'tls.crt') !== ca)
   await world.until('everything is signed by it', () =>
     LEAVES.every((leaf, at) => field(world, leaf, 'tls.crt') !== before[at]),
   )
   world.skip(PHASE_MS)
   await world.until('it is alone', () => field(world, 'ca', 'previous.crt') === undefined)
   // Let the status catch up, so that an earlier one does not satisfy the wait.
-  await world.pass(4)
+  await world.runSteps(4)
   await world.until('every certificate is in force', isIssued(world))
   // Each Secret trusts only the current CA.
   for (const secret of LEAVES) {
@@ -62,12 +62,12 @@ async function exchange(world: World): Promise<void> {
 const GIVEN = { source: 'Secret', secretRef: { name: 'company' } }
 const GIVEN_SECRET = { collection: 'v1/secrets', namespace: KEY.namespace, name: 'company' }
 /** These CAs are created once, because the tests do not depend on their keys. */
-const COMPANIES = ['first', 'second', 'third'].map((name) => company(name))
+const COMPANIES = ['first', 'second', 'third'].map((name) => createCompanyCa(name))
 
 /** Writes the user's Secret as `kubectl apply` would. Returns its new certificate. */
-function give(world: World, authority: CertificatePair): string {
+function give(world: ClusterSimulation, ca: CertificatePair): string {
   world.note('the user gives another certificate')
-  const data = givenData(memberLeaf(authority), [authority])
+  const data = tlsSecretData(memberLeaf(ca), [ca])
   if (world.store.find(GIVEN_SECRET) !== undefined) world.store.patch(GIVEN_SECRET, { data })
   else {
     const metadata = { name: GIVEN_SECRET.name }
@@ -78,28 +78,32 @@ function give(world: World, authority: CertificatePair): string {
 }
 
 /** Waits until the given certificate is in use and only the user's CA is trusted. */
-async function isTaken(world: World, leaves: readonly string[], given: string): Promise<void> {
+async function isTaken(
+  world: ClusterSimulation,
+  leaves: readonly string[],
+  given: string,
+): Promise<void> {
   await quickly(world)
   await world.until('it is taken', () =>
     leaves.every((leaf) => field(world, leaf, 'tls.crt') === given),
   )
   await world.until('the previous CA is dropped', () =>
-    leaves.every((leaf) => authoritiesIn(world, leaf) === 1),
+    leaves.every((leaf) => trustedCaCount(world, leaf) === 1),
   )
   // Let the status catch up, so that an earlier one does not satisfy the wait.
-  await world.pass(4)
+  await world.runSteps(4)
   await world.until('it is in force', isIssued(world))
 }
 
 /** Runs each phase just long enough for the slowest kubelet to refresh its mounts. */
-async function quickly(world: World): Promise<void> {
+async function quickly(world: ClusterSimulation): Promise<void> {
   for (let phase = 0; phase < 3; phase += 1) {
-    await world.pass(4)
+    await world.runSteps(4)
     world.skip(KUBELETS_MS)
   }
 }
 
-function authoritiesIn(world: World, secret: string): number {
+function trustedCaCount(world: ClusterSimulation, secret: string): number {
   const pem = Buffer.from(field(world, secret, 'ca.crt') ?? '', 'base64').toString()
   return pem.split('BEGIN CERTIFICATE').length - 1
 }
@@ -128,7 +132,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     async (world) => {
       await secured(world)
       world.annotate({ 'raftbase.io/rotate-ca': 'today' })
-      await exchange(world)
+      await awaitCaRotation(world)
     },
     21,
   ],
@@ -139,7 +143,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       await secured(world)
       world.annotate({ 'raftbase.io/rotate-ca': 'today' })
       world.scale(3)
-      await exchange(world)
+      await awaitCaRotation(world)
       expect(world.status.votingMembers).toBe(3)
     },
     50,
@@ -158,7 +162,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       await secured(world)
       await isTaken(world, leaves, give(world, first))
       give(world, second)
-      await world.until('another is trusted', () => authoritiesIn(world, 'peer-tls') === 2)
+      await world.until('another is trusted', () => trustedCaCount(world, 'peer-tls') === 2)
       // The third certificate arrives before the second is in use.
       await isTaken(world, leaves, give(world, third))
       expect(field(world, 'ca', 'tls.crt')).toBeUndefined()
@@ -179,7 +183,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       world.store.patch(CLUSTER, { spec: { tls: { peer: { ...TLS.peer, secretRef: null } } } })
       await quickly(world)
       await world.until('the own is back', () => field(world, 'peer-tls', 'ca.crt') === own)
-      await world.pass(4)
+      await world.runSteps(4)
       await world.until('it is in force', isIssued(world))
     },
     41,

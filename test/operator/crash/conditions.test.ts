@@ -6,19 +6,19 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import { messagesOf } from './messages.ts'
 import { bootstrap, isSettled } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 const MEBIBYTE = 1024 ** 2
 const SPEC = { resources: { limits: { memory: '256Mi' } }, update: { minHealthySeconds: 1 } }
 /** The volume lies between the thresholds at which its warning begins and ends. */
-const ROOMY = {
+const ENOUGH_SPACE = {
   quotaBytes: 24 * MEBIBYTE,
   quotaUsedBytes: 0,
   diskBytes: 100e9,
   diskFreeBytes: 17e9,
 }
 
-type Switch = (world: World, isOn: boolean) => void
+type Switch = (world: ClusterSimulation, isOn: boolean) => void
 
 const edit =
   (on: Record<string, Json>, off: Record<string, Json>): Switch =>
@@ -30,9 +30,9 @@ const fill =
   ({ members }, isOn) => {
     const quotaUsedBytes = isOn ? mebibytes * MEBIBYTE : 0
     members.space = {
-      ...ROOMY,
+      ...ENOUGH_SPACE,
       quotaUsedBytes,
-      alarms: quotaUsedBytes < ROOMY.quotaBytes ? [] : ['NOSPACE'],
+      alarms: quotaUsedBytes < ENOUGH_SPACE.quotaBytes ? [] : ['NOSPACE'],
     }
   }
 
@@ -46,7 +46,7 @@ const evict =
     }
   }
 
-const TROUBLES: readonly (readonly [problem: string, words: string, Switch])[] = [
+const PROBLEMS: readonly (readonly [problem: string, words: string, Switch])[] = [
   ['StorageNearFull', 'space quota of demo-0', fill(23)],
   ['NoSpace', 'can hold only 24Mi', fill(24)],
   [
@@ -80,23 +80,23 @@ const TROUBLES: readonly (readonly [problem: string, words: string, Switch])[] =
   ],
 ]
 
-const textOf = ({ status }: World) => messagesOf(status).join('\n')
-const says = (world: World, problem: string | undefined, words: string) =>
+const textOf = ({ status }: ClusterSimulation) => messagesOf(status).join('\n')
+const says = (world: ClusterSimulation, problem: string | undefined, words: string) =>
   world.until(
     `${problem}: ${words}`,
     () => world.status.problem === problem && textOf(world).includes(words),
   )
 
 test.each([1, 2])('every condition clears once its cause is gone, seed %i', async (seed) => {
-  const world = new World({ seed, spec: SPEC })
+  const world = new ClusterSimulation({ seed, spec: SPEC })
   const reasons = () => world.status.conditions?.map(({ reason }) => reason).join()
   await bootstrap(world)
-  const [healthy, prng, left] = [reasons(), new SeededPrng(seed), [...TROUBLES]]
+  const [healthy, prng, left] = [reasons(), new SeededPrng(seed), [...PROBLEMS]]
   while (left.length > 0) {
     const [problem, words, turn] = left.splice(prng.next(left.length), 1)[0]!
     turn(world, true)
     await says(world, problem, words)
-    await world.pass(prng.next(10))
+    await world.runSteps(prng.next(10))
     turn(world, false)
     await world.until(`${problem} has cleared`, () => reasons() === healthy && isSettled(world)())
     expect(world.status.problem).toBeUndefined()
@@ -104,7 +104,7 @@ test.each([1, 2])('every condition clears once its cause is gone, seed %i', asyn
 })
 
 test('the values that NoSpace advises give a larger quota without a warning', async () => {
-  const world = new World({ seed: 1, spec: { ...SPEC, storage: { size: '256Mi' } } })
+  const world = new ClusterSimulation({ seed: 1, spec: { ...SPEC, storage: { size: '256Mi' } } })
   await bootstrap(world)
   fill(24)(world, true)
   await says(world, 'NoSpace', '`kubectl raftbase compact demo -n prod`')
@@ -123,7 +123,7 @@ test('the values that NoSpace advises give a larger quota without a warning', as
 
 test('a restore reports why its pod is refused, and continues once the pod is admitted', async () => {
   const restore = { url: 'https://example.org/demo.snap' }
-  const world = new World({ seed: 1, spec: { replicas: 1, bootstrap: { restore } } })
+  const world = new ClusterSimulation({ seed: 1, spec: { replicas: 1, bootstrap: { restore } } })
   world.kubernetes.refusesPods = true
   world.createCluster()
   await says(world, 'Rejected', 'pod of Job demo-restore-check: exceeded quota')
@@ -133,7 +133,7 @@ test('a restore reports why its pod is refused, and continues once the pod is ad
 })
 
 test('a volume that is not provisioned is explained in the words of its driver', async () => {
-  const world = new World({ seed: 1, spec: { replicas: 1 } })
+  const world = new ClusterSimulation({ seed: 1, spec: { replicas: 1 } })
   const { kubernetes } = world
   kubernetes.isUnprovisioned = () => true
   world.createCluster()
@@ -142,6 +142,6 @@ test('a volume that is not provisioned is explained in the words of its driver',
   kubernetes.record(claim, { type: 'Warning', reason: 'ProvisioningFailed', note: 'no disks left' })
   world.skip(60_000)
   kubernetes.record(claim, { type: 'Normal', reason: 'ExternalProvisioning', note: 'waiting' })
-  await world.pass(10)
+  await world.runSteps(10)
   expect(textOf(world)).toContain('not bound yet: no disks left')
 })

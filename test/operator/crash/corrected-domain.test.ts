@@ -7,14 +7,14 @@ import { readRaftCluster } from '../../../operator/src/api/validate.ts'
 import { MEMBERSHIP } from './scene.ts'
 import { WRONG_DOMAIN } from './sim-kubernetes.ts'
 import { describeSparseScenarios, isOfSize } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 const WRONG = { clusterDomain: WRONG_DOMAIN }
 const OWN = { source: 'SelfManaged', duration: '2160h' }
 const uidsOf = (objects: readonly { metadata: { uid: string } }[]) =>
   objects.map(({ metadata }) => metadata.uid)
 
-async function correct(world: World): Promise<void> {
+async function correct(world: ClusterSimulation): Promise<void> {
   world.createCluster()
   await world.until(
     'the members wait for each other',
@@ -48,19 +48,19 @@ test.each([
   ['stay silent for a while', 80, false],
   ['restart in the other domain', 80, true],
 ])('members that have formed unseen and %s keep their data', async (_what, steps, restarts) => {
-  const world = new World({ seed: 1 })
+  const world = new ClusterSimulation({ seed: 1 })
   const { members, kubernetes } = world
   for (const name of NAMES) members.silent.add(name)
   world.createCluster()
   await world.until('they have formed', () => members.hasQuorum)
-  await world.pass(10)
+  await world.runSteps(10)
   const objects = () => uidsOf([...kubernetes.claims(), ...(restarts ? [] : kubernetes.pods())])
   const before = objects()
   world.change('another domain', { clusterDomain: 'other.example' })
-  await world.pass(steps)
+  await world.runSteps(steps)
   for (const name of restarts ? NAMES : []) kubernetes.deletePod(name)
   members.silent.clear()
-  await world.pass(20)
+  await world.runSteps(20)
   expect([world.status.phase, world.status.clusterId]).toEqual(['Failed', undefined])
   expect(conditionOf(world.status.conditions, 'Ready')?.message).toContain('change it back')
   world.change('the previous domain', { clusterDomain: null })

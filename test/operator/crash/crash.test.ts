@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest'
 import { CLUSTER, KEY, MEMBERSHIP, replicasOf, STATEFUL_SET } from './scene.ts'
 import { bootstrap, describeScenarios, destroy, isSettled, type NamedScenario } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 const SCENARIOS: readonly NamedScenario[] = [
   ['a cluster of one is made', { replicas: 1 }, bootstrap, 1],
@@ -60,7 +60,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       for (const name of ['demo-0', 'demo-1', 'demo-2', 'demo-0']) {
         world.note(`the user deletes pod ${name}`)
         world.kubernetes.deletePod(name)
-        await world.pass(4)
+        await world.runSteps(4)
         await world.until('the cluster is healthy again', isSettled(world))
       }
     },
@@ -110,12 +110,12 @@ const SCENARIOS: readonly NamedScenario[] = [
       world.note('the user scales the StatefulSet')
       world.invariants.allowTampering()
       world.store.patch(target, { spec: { replicas: 1 } })
-      await world.pass(3)
+      await world.runSteps(3)
       await world.until('the cluster is healthy', isSettled(world))
       world.invariants.checkSize()
       world.note('the user deletes the StatefulSet')
       world.store.delete(target)
-      await world.pass(3)
+      await world.runSteps(3)
       await world.until('the cluster is healthy', isSettled(world))
       world.invariants.checkSize()
     },
@@ -155,7 +155,7 @@ const SCENARIOS: readonly NamedScenario[] = [
           world.status.conditions?.find(({ type }) => type === 'RecoveryRequired')?.status ===
             'True' && world.status.members?.[0]?.reason === 'AwaitingReplacement',
       )
-      await world.pass(50)
+      await world.runSteps(50)
       expect([world.status.phase, world.members.formedCount]).toEqual(['NoQuorum', 1])
     },
     3,
@@ -168,10 +168,10 @@ const SCENARIOS: readonly NamedScenario[] = [
       world.note('the user pauses it')
       world.store.patch(CLUSTER, { spec: { paused: true } })
       await world.until('it is paused', () => world.status.phase === 'Paused')
-      await world.pass(20)
+      await world.runSteps(20)
       world.note('the user scales the StatefulSet')
       world.store.patch(STATEFUL_SET, { spec: { replicas: 2 } })
-      await world.pass(20)
+      await world.runSteps(20)
       expect(replicasOf(world.store.find(STATEFUL_SET))).toBe(2)
       await destroy(world)
       expect(world.kubernetes.claims()).toEqual([])
@@ -197,7 +197,7 @@ describeScenarios(SCENARIOS)
 
 describe('foreign objects', () => {
   test('a StatefulSet under our name is never touched, and the cluster starts when it goes', async () => {
-    const world = new World({ seed: 1 })
+    const world = new ClusterSimulation({ seed: 1 })
     const target = STATEFUL_SET
     const foreign = {
       apiVersion: 'apps/v1',
@@ -212,13 +212,13 @@ describe('foreign objects', () => {
     world.invariants.protect(target.collection, target.name)
     world.createCluster()
     await world.until('it is reported', () => world.status.phase === 'Failed')
-    await world.pass(50)
+    await world.runSteps(50)
     expect(world.events.map(({ reason }) => reason)).toContain('NameConflict')
     expect(world.kubernetes.pods()).toEqual([])
   })
 
   test('volumes of an earlier cluster are never used, and the cluster starts when they are gone', async () => {
-    const world = new World({ seed: 1 })
+    const world = new ClusterSimulation({ seed: 1 })
     world.createCluster()
     await world.until('it is healthy', isSettled(world))
     await destroy(world)
@@ -228,7 +228,7 @@ describe('foreign objects', () => {
     world.invariants.forget()
     world.createCluster()
     await world.until('they are reported', () => world.status.phase === 'Failed')
-    await world.pass(50)
+    await world.runSteps(50)
     expect(world.kubernetes.pods()).toEqual([])
     expect(world.events.map(({ reason }) => reason)).toContain('PVCConflict')
     world.invariants.release()
@@ -247,11 +247,11 @@ describe('foreign objects', () => {
 
   test('a protected cluster is held, running, until the protection is lifted', async () => {
     const spec = { deletionProtection: true, storage: { size: '1Gi', whenDeleted: 'Delete' } }
-    const world = new World({ seed: 1, spec })
+    const world = new ClusterSimulation({ seed: 1, spec })
     await bootstrap(world)
     world.deleteCluster()
     await world.until('it is held', () => world.status.operation?.step === 'Held')
-    await world.pass(50)
+    await world.runSteps(50)
     expect(world.kubernetes.pods()).toHaveLength(3)
     world.store.patch(CLUSTER, { spec: { deletionProtection: false } })
     await world.until('it is gone', () => world.cluster === undefined)

@@ -17,26 +17,26 @@ import {
   isSettled,
   type NamedScenario,
 } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 const RESTORE = { bootstrap: { restore: { url: 'https://example.org/demo.snap' } } }
 const BACKUP = { backup: { pvc: { claimName: 'backups' } } }
 const QUICK = { update: { minHealthySeconds: 1 } }
 
-const reasonOf = (world: World, type: ConditionType) =>
+const reasonOf = (world: ClusterSimulation, type: ConditionType) =>
   conditionOf(world.status.conditions, type)?.reason
 const uidsOf = (objects: readonly { readonly metadata: { readonly uid: string } }[]) =>
   objects.map(({ metadata }) => metadata.uid).toSorted()
-const warningsOf = (world: World) =>
+const warningsOf = (world: ClusterSimulation) =>
   world.events.filter(({ type }) => type === 'Warning').map(({ reason }) => reason)
 
-async function hibernate(world: World): Promise<void> {
+async function hibernate(world: ClusterSimulation): Promise<void> {
   world.scale(0)
   await world.until('it hibernates', () => world.status.phase === 'Hibernated')
 }
 
 async function resize(
-  world: World,
+  world: ClusterSimulation,
   storage: { size?: string; storageClassName?: string },
   volumes: readonly string[],
 ): Promise<void> {
@@ -50,7 +50,7 @@ async function resize(
 }
 
 /** Bootstraps three members and destroys every volume but the survivor's. */
-async function loseMajority(world: World, survivor: number): Promise<void> {
+async function loseMajority(world: ClusterSimulation, survivor: number): Promise<void> {
   world.members.levels.set('0.1.0', 1)
   await bootstrap(world)
   for (const ordinal of [0, 1, 2].filter((one) => one !== survivor)) {
@@ -66,7 +66,7 @@ async function loseMajority(world: World, survivor: number): Promise<void> {
  * Repeats the request as a user would, because it is refused while the survivor's pod is briefly
  * down.
  */
-async function askForRecovery(world: World): Promise<void> {
+async function askForRecovery(world: ClusterSimulation): Promise<void> {
   for (let count = 1; world.status.recovery?.previousClusterId === undefined; count += 1) {
     await world.until('a survivor is listed', () => world.status.survivors !== undefined)
     const requestId = `request-${count}`
@@ -78,7 +78,7 @@ async function askForRecovery(world: World): Promise<void> {
   }
 }
 
-async function expectRecovered(world: World): Promise<void> {
+async function expectRecovered(world: ClusterSimulation): Promise<void> {
   await world.until(
     'it has grown back',
     () => world.members.fence.recovered.length > 0 && isOfSize(world, 3)(),
@@ -88,7 +88,10 @@ async function expectRecovered(world: World): Promise<void> {
 }
 
 /** Deletes the RaftCluster, keeps its volumes, and creates another of the same name. */
-async function recreate(world: World, spec: Readonly<Record<string, unknown>>): Promise<void> {
+async function recreate(
+  world: ClusterSimulation,
+  spec: Readonly<Record<string, unknown>>,
+): Promise<void> {
   await destroy(world)
   await world.until(
     'its objects are gone',
@@ -100,7 +103,7 @@ async function recreate(world: World, spec: Readonly<Record<string, unknown>>): 
 }
 
 /** Wipes both the status and its copy in the StatefulSet's annotation. */
-function wipeAll(world: World): void {
+function wipeAll(world: ClusterSimulation): void {
   world.wipeStatus()
   if (world.store.find(STATEFUL_SET) === undefined) return
   world.store.patch(STATEFUL_SET, { metadata: { annotations: { 'raftbase.io/memory': null } } })
@@ -225,12 +228,12 @@ describeSparseScenarios(SCENARIOS)
 
 describe('a hibernation', () => {
   test('emits no warning, defers a new version, and wakes at its previous size before it grows', async () => {
-    const world = new World({ seed: 1, spec: QUICK })
+    const world = new ClusterSimulation({ seed: 1, spec: QUICK })
     await bootstrap(world)
     await hibernate(world)
     world.wipeStatus()
     world.upgrade('0.1.1')
-    await world.pass(20)
+    await world.runSteps(20)
     expect(world.status).toMatchObject({ phase: 'Hibernated', hibernatedReplicas: 3 })
     expect(world.status.problem).toBeUndefined()
     expect(world.status.members?.map(({ role }) => role)).toEqual(['Stopped', 'Stopped', 'Stopped'])
@@ -245,7 +248,7 @@ describe('a hibernation', () => {
   })
 
   test('waits for scaling to finish', async () => {
-    const world = new World({ seed: 2 })
+    const world = new ClusterSimulation({ seed: 2 })
     await bootstrap(world)
     world.scale(5)
     await world.until('it grows', () => world.status.operation?.type === 'ScaleUp')
@@ -254,9 +257,9 @@ describe('a hibernation', () => {
   })
 
   test('from the start creates nothing until replicas is raised', async () => {
-    const world = new World({ seed: 3, spec: { replicas: 0 } })
+    const world = new ClusterSimulation({ seed: 3, spec: { replicas: 0 } })
     world.createCluster()
-    await world.pass(20)
+    await world.runSteps(20)
     expect([world.status.phase, world.store.find(STATEFUL_SET)]).toEqual(['Hibernated', undefined])
     world.scale(3)
     await world.until('it has formed', isOfSize(world, 3))
@@ -264,13 +267,13 @@ describe('a hibernation', () => {
 })
 
 test('an upgrade whose backup fails changes nothing until another one has completed', async () => {
-  const world = new World({ seed: 1, spec: { ...BACKUP, ...QUICK } })
+  const world = new ClusterSimulation({ seed: 1, spec: { ...BACKUP, ...QUICK } })
   world.data.backupsFail = true
   await bootstrap(world)
   const pods = uidsOf(world.kubernetes.pods())
   world.change('two things at once', { version: '0.1.1', podMetadata: { labels: { tier: 'a' } } })
   await world.until('it is said', () => reasonOf(world, 'UpToDate') === 'BackupFailed')
-  await world.pass(40)
+  await world.runSteps(40)
   expect(uidsOf(world.kubernetes.pods())).toEqual(pods)
   world.data.backupsFail = false
   world.store.delete(targetOf(BACKUPS, world.store.list(BACKUPS)[0]!.metadata.name))
@@ -280,11 +283,11 @@ test('an upgrade whose backup fails changes nothing until another one has comple
 
 describe('a restore', () => {
   test('of a damaged file creates nothing, and continues with another file', async () => {
-    const world = new World({ seed: 1, spec: RESTORE })
+    const world = new ClusterSimulation({ seed: 1, spec: RESTORE })
     world.data.isFileDamaged = true
     world.createCluster()
     await world.until('it is refused', () => world.status.problem === 'RestoreFailed')
-    await world.pass(20)
+    await world.runSteps(20)
     expect(world.status.restore?.message).toContain('the file is damaged')
     expect([
       world.kubernetes.claims(),
@@ -299,10 +302,10 @@ describe('a restore', () => {
   test.each(['Checking', 'Restoring', 'Starting', 'Growing'])(
     'continues when the status is wiped in phase %s',
     async (phase) => {
-      const world = new World({ seed: 2, spec: RESTORE })
+      const world = new ClusterSimulation({ seed: 2, spec: RESTORE })
       world.createCluster()
       await world.until(phase, () => world.status.restore?.phase === phase)
-      await world.pass(3)
+      await world.runSteps(3)
       wipeAll(world)
       await world.until('it is restored', isOfSize(world, 3))
       expect([world.status.clusterId, world.data.restoredCount]).toEqual([RESTORED_ID, 1])
@@ -310,20 +313,20 @@ describe('a restore', () => {
   )
 
   test('whose volume is lost before the first start does not become an empty cluster', async () => {
-    const world = new World({ seed: 3, spec: RESTORE })
+    const world = new ClusterSimulation({ seed: 3, spec: RESTORE })
     world.createCluster()
     await world.until('it starts', () => world.status.restore?.phase === 'Starting')
     world.kubernetes.lose('demo-0', { withVolume: true })
-    await world.pass(60)
+    await world.runSteps(60)
     expect(world.members.formedCount).toBe(0)
   })
 })
 
 describe('an adoption', () => {
   test('without volumes creates no empty cluster', async () => {
-    const world = new World({ seed: 1, spec: { bootstrap: { adopt: {} } } })
+    const world = new ClusterSimulation({ seed: 1, spec: { bootstrap: { adopt: {} } } })
     world.createCluster()
-    await world.pass(30)
+    await world.runSteps(30)
     expect([world.status.problem, world.store.find(STATEFUL_SET)]).toEqual([
       'NothingToAdopt',
       undefined,
@@ -331,7 +334,7 @@ describe('an adoption', () => {
   })
 
   test('with the wrong cluster ID starts no member and deletes nothing', async () => {
-    const world = new World({ seed: 2 })
+    const world = new ClusterSimulation({ seed: 2 })
     await bootstrap(world)
     const { clusterId } = world.status
     const wrong = { adopt: { clusterId: '0000000000000000' } }
@@ -346,11 +349,11 @@ describe('an adoption', () => {
   })
 
   test('after a manifest with leftovers was applied again reports no restore', async () => {
-    const world = new World({ seed: 4 })
+    const world = new ClusterSimulation({ seed: 4 })
     await bootstrap(world)
     await recreate(world, { ...RESTORE, recovery: { requestId: 'old', acceptDataLoss: true } })
     await world.until('it is held', () => world.status.problem === 'ForeignCluster')
-    await world.pass(100)
+    await world.runSteps(100)
     world.change('an adoption', { bootstrap: { restore: null, adopt: {} } })
     await world.until('it is back', isOfSize(world, 3))
     expect(world.status.restore).toBeUndefined()
@@ -358,7 +361,7 @@ describe('an adoption', () => {
   })
 
   test('of one volume of three can be recovered', async () => {
-    const world = new World({ seed: 3 })
+    const world = new ClusterSimulation({ seed: 3 })
     await loseMajority(world, 1)
     await recreate(world, {
       bootstrap: { adopt: {} },
@@ -368,7 +371,7 @@ describe('an adoption', () => {
       'the status says who is left',
       () => reasonOf(world, 'RecoveryRequired') === 'MajorityLost',
     )
-    await world.pass(20)
+    await world.runSteps(20)
     expect([world.status.recovery?.phase, world.members.fence.recovered]).toEqual(['Refused', []])
     await askForRecovery(world)
     await expectRecovered(world)
@@ -377,20 +380,20 @@ describe('an adoption', () => {
 
 describe('a recovery', () => {
   test('that was requested while the cluster was healthy does not run after a later loss, even if the status is wiped', async () => {
-    const world = new World({
+    const world = new ClusterSimulation({
       seed: 1,
       spec: { recovery: { requestId: 'early', acceptDataLoss: true } },
     })
     await loseMajority(world, 0)
     for (const wipe of [() => world.wipeStatus(), () => wipeAll(world)]) {
       wipe()
-      await world.pass(40)
+      await world.runSteps(40)
       expect([world.status.recovery?.phase, world.members.fence.recovered]).toEqual(['Refused', []])
     }
   })
 
   test('does not run again at the next loss, even if the status is wiped', async () => {
-    const world = new World({ seed: 2 })
+    const world = new ClusterSimulation({ seed: 2 })
     await loseMajority(world, 0)
     await askForRecovery(world)
     await expectRecovered(world)
@@ -398,7 +401,7 @@ describe('a recovery', () => {
     await world.until('it is said', () => reasonOf(world, 'RecoveryRequired') === 'MajorityLost')
     for (const wipe of [() => world.wipeStatus(), () => wipeAll(world)]) {
       wipe()
-      await world.pass(40)
+      await world.runSteps(40)
       expect(world.members.fence.recovered).toHaveLength(1)
     }
   })
@@ -406,13 +409,13 @@ describe('a recovery', () => {
   test.each([0, 1, 2, 3, 5, 8, 12])(
     'completes once when the status is wiped %i steps after it was ordered',
     async (steps) => {
-      const world = new World({ seed: 3 + steps })
+      const world = new ClusterSimulation({ seed: 3 + steps })
       await loseMajority(world, 1)
       await askForRecovery(world)
       await world.until('it is ordered', () =>
         JSON.stringify(world.store.find(MEMBERSHIP)).includes('survivor'),
       )
-      await world.pass(steps)
+      await world.runSteps(steps)
       if (steps % 2 === 0) wipeAll(world)
       else world.wipeStatus()
       await expectRecovered(world)
@@ -420,11 +423,11 @@ describe('a recovery', () => {
   )
 
   test('picks the member with the longest log, and gives the others new volumes when they return', async () => {
-    const world = new World({ seed: 4, spec: { replicas: 5 } })
+    const world = new ClusterSimulation({ seed: 4, spec: { replicas: 5 } })
     world.members.levels.set('0.1.0', 1)
     await bootstrap(world)
     world.members.stuck.add('demo-0')
-    await world.pass(10)
+    await world.runSteps(10)
     for (const name of ['demo-1', 'demo-2', 'demo-4']) {
       world.kubernetes.unschedulable.add(name)
       world.kubernetes.lose(name, { withVolume: false })
@@ -444,23 +447,23 @@ describe('a recovery', () => {
   })
 
   test('can be cancelled while members are being fenced', async () => {
-    const world = new World({ seed: 5 })
+    const world = new ClusterSimulation({ seed: 5 })
     await loseMajority(world, 0)
     await askForRecovery(world)
     world.store.patch(CLUSTER, { spec: { recovery: null } })
-    await world.pass(40)
+    await world.runSteps(40)
     expect([world.status.recovery?.phase, world.members.fence.recovered]).toEqual(['Cancelled', []])
     expect(world.status.members?.[0]?.role).toBe('Follower')
   })
 })
 
 test('a storage class that does not exist disrupts no pod', async () => {
-  const world = new World({ seed: 1 })
+  const world = new ClusterSimulation({ seed: 1 })
   await bootstrap(world)
   const before = uidsOf([...world.kubernetes.pods(), world.store.get(STATEFUL_SET)])
   world.change('a misspelt class', { storage: { storageClassName: 'fats' } })
   await world.until('it is said', () => world.status.problem === 'ClassMissing')
-  await world.pass(40)
+  await world.runSteps(40)
   world.change('the class of before', { storage: { storageClassName: null } })
   await world.until('it has settled', isSettled(world))
   expect(uidsOf([...world.kubernetes.pods(), world.store.get(STATEFUL_SET)])).toEqual(before)

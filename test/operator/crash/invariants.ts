@@ -4,8 +4,8 @@ import type { StoredObject } from '../../support/fake-api-store.ts'
 import { Messages } from './messages.ts'
 import type { SideEffect } from './sim-api.ts'
 import { isRunning } from './sim-kubernetes.ts'
-import { CLUSTER, KEY, phaseTold, replicasOf, type Scene, STATEFUL_SET } from './scene.ts'
-import { untruthIn } from './status-oracle.ts'
+import { CLUSTER, KEY, membershipPhase, replicasOf, type Scene, STATEFUL_SET } from './scene.ts'
+import { findStatusError } from './status-oracle.ts'
 import { Truth } from './truth.ts'
 
 /** The maximum lag of the caches in this suite. */
@@ -16,7 +16,7 @@ export class Invariants {
   readonly #world: Scene
   readonly #messages = new Messages()
   #pausedAtMs: number | undefined
-  #judgedAtMs = 0
+  #checkedAtMs = 0
   #wasFormed = false
   #latched: string | undefined
   readonly #foreign = new Map<string, StoredObject>()
@@ -49,16 +49,16 @@ export class Invariants {
   check(): void {
     const { members, certificates, status, nowMs, store } = this.#world
     certificates.check(nowMs)
-    const [mistrust] = certificates.breaches
+    const [mistrust] = certificates.violations
     this.#holds(mistrust === undefined, `certificates: ${mistrust}`)
     const fault = this.#messages.faultIn(this.#world)
     if (fault !== undefined) this.#holds(false, fault)
     this.#isPausedForLong()
     this.#hasSlept ||= replicasOf(this.#world.cluster) === 0
     this.#holds(members.formedCount <= 1, 'never two clusters for one token (1, 2)')
-    const breach = members.raft?.breaches[0]
+    const breach = members.raft?.violations[0]
     this.#holds(breach === undefined, `${breach} (2, 4)`)
-    const [confusion] = members.breaches
+    const [confusion] = members.violations
     this.#holds(confusion === undefined, `members are told ${confusion}`)
     const { rollbackVersion } = status
     const isOpen = rollbackVersion !== undefined
@@ -89,12 +89,12 @@ export class Invariants {
   #checkStatus(): void {
     const { status, horizonMs, nowMs } = this.#world
     if (!this.truth.isCurrent) this.truth.sample()
-    else if (nowMs === this.#judgedAtMs) return
-    this.#judgedAtMs = nowMs
+    else if (nowMs === this.#checkedAtMs) return
+    this.#checkedAtMs = nowMs
     const formed = status.conditions?.find(({ type }) => type === 'Bootstrapped')?.status
     this.#holds(!this.#wasFormed || formed !== 'False', 'Bootstrapped never becomes False again')
     this.#wasFormed ||= formed === 'True'
-    const untruth = untruthIn(status, this.truth, horizonMs)
+    const untruth = findStatusError(status, this.truth, horizonMs)
     if (untruth !== undefined) this.#holds(false, `the status says ${untruth} (9)`)
   }
 
@@ -119,7 +119,8 @@ export class Invariants {
       )
       if (target.collection === STATEFUL_SET.collection && cluster !== undefined && !isDeleting) {
         this.#holds(
-          this.#world.status.bootstrap !== undefined || phaseTold(this.#world.store) === 'Running',
+          this.#world.status.bootstrap !== undefined ||
+            membershipPhase(this.#world.store) === 'Running',
           'the target of a new cluster is latched before its StatefulSet is made (5)',
         )
       }

@@ -13,7 +13,7 @@ import {
   isOfSize,
   type NamedScenario,
 } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 /** This outlasts the restart of an operator with slow caches, so that the user acts within the window. */
 const ROLLBACK_WINDOW_SECONDS = 60
@@ -78,7 +78,7 @@ const SCENARIOS: readonly NamedScenario[] = [
         () =>
           world.status.operation?.step === 'StartPod' || world.status.operation?.step === 'CatchUp',
       )
-      await world.pass(40)
+      await world.runSteps(40)
       expect(world.members.raft?.voters).toHaveLength(3)
       world.scale(3)
       await world.until('it is as it was', isOfSize(world, 3))
@@ -179,7 +179,7 @@ const SCENARIOS: readonly NamedScenario[] = [
         'one pod does not start',
         () => tagsOf(world.kubernetes.pods()).length === 2,
       )
-      await world.pass(60)
+      await world.runSteps(60)
       // A pod that is lost meanwhile comes back under the new template.
       const spared = world.lostPodAtMs === undefined ? 2 : 1
       const running = world.kubernetes.pods().filter(isRunning).length
@@ -203,7 +203,7 @@ const SCENARIOS: readonly NamedScenario[] = [
         () => tagsOf(world.kubernetes.pods()).join() === '0.1.0' && world.status.ready === '3/3',
       )
       // A version that runs only because of a rollback does not count as proven.
-      await world.pass(60)
+      await world.runSteps(60)
       expect(world.status.rollbackVersion).toBe('0.1.0')
       world.upgrade('0.1.0')
       await world.until('nothing is left of it', isAt(world, '0.1.0'))
@@ -256,7 +256,7 @@ const RARE: readonly NamedScenario[] = [
       await world.until('every pod has it', isAt(world, '0.2.0'))
       world.upgrade('0.1.0')
       await world.until('every pod is back', isAt(world, '0.1.0'))
-      await world.pass(4 * ROLLBACK_WINDOW_SECONDS)
+      await world.runSteps(4 * ROLLBACK_WINDOW_SECONDS)
       expect(world.members.raft?.level).toBe(0)
     },
     30,
@@ -303,7 +303,7 @@ test.each([1, 2])(
   'a version that does not start is rolled back even after it has cost the majority, seed %i',
   async (seed) => {
     const update = { minHealthySeconds: 2, onFailure: 'Rollback', progressDeadlineSeconds: 20 }
-    const world = new World({ seed, spec: { update } })
+    const world = new ClusterSimulation({ seed, spec: { update } })
     await bootstrap(world)
     world.kubernetes.brokenTags.add('0.1.2')
     world.upgrade('0.1.2')

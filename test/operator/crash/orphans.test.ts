@@ -6,7 +6,7 @@ import { expect } from 'vitest'
 import { ownersOf } from '../../support/fake-api-store.ts'
 import { KEY } from './scene.ts'
 import { bootstrap, describeScenarios, destroy, isSettled, type NamedScenario } from './suite.ts'
-import type { World } from './world.ts'
+import type { ClusterSimulation } from './world.ts'
 
 const SOURCE = { source: 'SelfManaged' } as const
 const OWNED = [
@@ -19,41 +19,41 @@ const OWNED = [
 ]
 
 /** Returns the operators' pod deletions and StatefulSet scalings. */
-function stopsIn(world: World): readonly string[] {
+function stopsIn(world: ClusterSimulation): readonly string[] {
   return world.trace.filter((line) =>
     / (delete pods \S+|patch statefulsets \S+ \(spec\))/.test(line),
   )
 }
 
-function ownersIn(world: World): ReadonlySet<string> {
+function ownersIn(world: ClusterSimulation): ReadonlySet<string> {
   const objects = OWNED.flatMap((collection) => world.store.list(collection, KEY.namespace))
   return new Set(objects.flatMap(({ metadata }) => ownersOf(metadata)))
 }
 
-async function leaveAndAdopt(world: World): Promise<void> {
+async function leaveAndAdopt(world: ClusterSimulation): Promise<void> {
   await bootstrap(world)
   const { clusterId } = world.status
   world.deleteCluster('Orphan')
   await world.until('the RaftCluster is gone', () => world.cluster === undefined)
-  await world.pass(20)
+  await world.runSteps(20)
   expect([...ownersIn(world)]).toEqual([])
   expect(world.members.hasQuorum).toBe(true)
   world.invariants.forget()
   world.createCluster()
   await world.until('the new one has taken them over', isSettled(world))
   await world.until('it owns everything', () => ownersIn(world).has(world.uid))
-  await world.pass(20)
+  await world.runSteps(20)
   expect([...ownersIn(world)]).toEqual([world.uid])
   expect(stopsIn(world)).toEqual([])
   expect(world.status.clusterId).toBe(clusterId)
 }
 
 /** In a foreground deletion, the garbage collector does not wait for the owner's finalizers. */
-async function protectedOutlives(world: World): Promise<void> {
+async function protectedOutlives(world: ClusterSimulation): Promise<void> {
   await bootstrap(world)
   world.deleteCluster('Foreground')
   await world.until('it is held', () => world.status.operation?.step === 'Held')
-  await world.pass(40)
+  await world.runSteps(40)
   expect([world.status.operation?.step, world.members.hasQuorum]).toEqual(['Held', true])
   expect(stopsIn(world)).toEqual([])
   expect(world.store.list('v1/serviceaccounts')).toHaveLength(1)
@@ -84,7 +84,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       world.change('no protection', { deletionProtection: false })
       await world.until('the cluster is gone', () => world.cluster === undefined)
       await world.until('its objects are gone', () => world.kubernetes.pods().length === 0)
-      await world.pass(10)
+      await world.runSteps(10)
       expect(OWNED.flatMap((collection) => world.store.list(collection))).toEqual([])
     },
     9,
@@ -98,7 +98,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       await world.until('it is held', () => world.status.operation?.step === 'Held')
       world.change('no protection', { deletionProtection: false })
       await world.until('the RaftCluster is gone', () => world.cluster === undefined)
-      await world.pass(20)
+      await world.runSteps(20)
       expect([stopsIn(world), world.members.hasQuorum]).toEqual([[], true])
     },
     3,

@@ -8,7 +8,7 @@ import type { Json } from '../../support/fake-api-json.ts'
 import { KEY } from './scene.ts'
 import type { SideEffect } from './sim-api.ts'
 import { bootstrap } from './suite.ts'
-import { World } from './world.ts'
+import { ClusterSimulation } from './world.ts'
 
 type Spec = Readonly<Record<string, Json>>
 
@@ -38,7 +38,7 @@ const REFUSED: readonly (readonly [string, Spec, Spec, RegExp])[] = [
 ]
 
 /** Returns the UIDs of the pods labelled as leader. A recreated pod has no label. */
-function labelled(world: World): readonly (string | undefined)[] {
+function labelled(world: ClusterSimulation): readonly (string | undefined)[] {
   return world.kubernetes
     .pods()
     .filter(({ metadata }) => {
@@ -55,7 +55,7 @@ function isOf(wanted: RegExp): (effect: SideEffect) => boolean {
 test.each(REFUSED)(
   'the operator continues when the API server refuses %s',
   async (_what, before, wanted, refused) => {
-    const world = new World({ seed: 1, spec: before })
+    const world = new ClusterSimulation({ seed: 1, spec: before })
     await bootstrap(world)
     world.refuses = isOf(refused)
     world.change(JSON.stringify(wanted), wanted)
@@ -66,7 +66,7 @@ test.each(REFUSED)(
 test.each(['demo-ca', 'demo-server-tls'])(
   'the operator continues with the current CA if %s cannot be changed',
   async (secret) => {
-    const world = new World({ seed: 1, spec: CERTIFICATES })
+    const world = new ClusterSimulation({ seed: 1, spec: CERTIFICATES })
     await bootstrap(world)
     world.refuses = isOf(new RegExp(`^patch \\S+secrets ${secret}$`))
     world.annotate({ [ROTATE_ANNOTATION]: 'now' })
@@ -77,7 +77,7 @@ test.each(['demo-ca', 'demo-server-tls'])(
 /**
  * Replaces the leader and scales the cluster after a refusal. Returns the reasons of all events.
  */
-async function eventsOfGoingOn(world: World): Promise<readonly string[]> {
+async function eventsOfGoingOn(world: ClusterSimulation): Promise<readonly string[]> {
   await world.until('it is refused', () => world.trace.some((line) => line.includes('refused: ')))
   await labelsTheNext(world)
   world.scale(5)
@@ -85,7 +85,7 @@ async function eventsOfGoingOn(world: World): Promise<readonly string[]> {
   return world.events.map(({ reason }) => reason)
 }
 
-async function labelsTheNext(world: World): Promise<void> {
+async function labelsTheNext(world: ClusterSimulation): Promise<void> {
   const [first] = labelled(world)
   world.kubernetes.deletePod(world.status.leader!.name)
   await world.until('the next leader is labelled', () => {
@@ -95,13 +95,13 @@ async function labelsTheNext(world: World): Promise<void> {
 }
 
 test("without the members' ServiceAccount, the operator labels the leader but adds no member", async () => {
-  const world = new World({ seed: 1 })
+  const world = new ClusterSimulation({ seed: 1 })
   await bootstrap(world)
   world.refuses = isOf(/^apply \S+serviceaccounts/)
   world.store.delete({ ...KEY, collection: 'v1/serviceaccounts', name: 'demo-member' }, {})
   await labelsTheNext(world)
   world.scale(5)
-  await world.pass(60)
+  await world.runSteps(60)
   expect([world.status.votingMembers, world.kubernetes.pods().length]).toEqual([3, 3])
   world.refuses = () => false
   await world.until('it has grown', () => world.status.votingMembers === 5)

@@ -15,7 +15,7 @@ import {
   isSettled,
   type NamedScenario,
 } from './suite.ts'
-import type { World } from './world.ts'
+import type { ClusterSimulation } from './world.ts'
 
 const CONFIGURATION = {
   collection: 'v1/configmaps',
@@ -29,7 +29,7 @@ function reasonOf(status: RaftClusterStatus, type: string): string | undefined {
 }
 
 /** Returns the part of the StatefulSet whose change restarts pods. */
-function templateOf(world: World): unknown {
+function templateOf(world: ClusterSimulation): unknown {
   return (world.store.get(STATEFUL_SET)['spec'] as { template?: unknown }).template
 }
 
@@ -42,7 +42,7 @@ function revisionsOf(pods: readonly StoredObject[]): readonly unknown[] {
 }
 
 /** True if every member has applied the settings and reported that. */
-const isInForce = (world: World, settings: Readonly<Record<string, unknown>>) => () => {
+const isInForce = (world: ClusterSimulation, settings: Readonly<Record<string, unknown>>) => () => {
   const names = (world.status.members ?? []).map(({ name }) => name)
   const wanted = JSON.stringify(settings)
   const has = (name: string): boolean => {
@@ -97,7 +97,7 @@ const RARE: readonly NamedScenario[] = [
         'it is said to wait',
         () => reasonOf(world.status, 'UpToDate') === 'RestampPending',
       )
-      await world.pass(10)
+      await world.runSteps(10)
       expect(templateOf(world)).toEqual(before)
       world.annotate({ 'raftbase.io/restamp': '2' })
       await world.until('every member keeps an hour', isInForce(world, KEPT_AN_HOUR))

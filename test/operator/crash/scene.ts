@@ -28,7 +28,7 @@ export interface Scene {
   readonly events: readonly { readonly message: string }[]
   readonly nowMs: number
   /** The time at which the last reconcile ended. */
-  readonly passedAtMs: number
+  readonly reconciledAtMs: number
   /** The status may describe any moment since then. */
   readonly horizonMs: number
   /** The time at which an injected fault destroyed a pod. */
@@ -42,7 +42,7 @@ export function replicasOf(object: StoredObject | KubeObject | undefined): numbe
 }
 
 /** Returns the phase in the membership file. */
-export function phaseTold(store: FakeApiStore): string | undefined {
+export function membershipPhase(store: FakeApiStore): string | undefined {
   const data = store.find(MEMBERSHIP)?.['data'] as Record<string, string> | undefined
   return /"phase": "(\w+)"/.exec(data?.['membership.json'] ?? '')?.[1]
 }

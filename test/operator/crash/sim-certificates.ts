@@ -44,7 +44,7 @@ interface Mount {
   nextLookMs: number
 }
 
-interface Authority {
+interface CaState {
   readonly owner: string
   readonly current: string
   readonly next: string | undefined
@@ -73,10 +73,10 @@ export class SimCertificates {
     return certificate
   }
   readonly #named = new Map<string, boolean>()
-  #authority: Authority | undefined
-  #authorityVersion: string | undefined
+  #ca: CaState | undefined
+  #caVersion: string | undefined
   /** The invariant violations so far. */
-  readonly breaches: string[] = []
+  readonly violations: string[] = []
 
   constructor(store: FakeApiStore, kubernetes: SimKubernetes) {
     this.#store = store
@@ -99,17 +99,18 @@ export class SimCertificates {
    * Checks that the files of all pods are compatible with each other. Call it after every change.
    */
   check(nowMs: number): void {
-    this.#checkAuthority()
+    this.#checkCa()
     const mounts = [...this.#mounts.values()]
     for (const one of mounts) {
       for (const other of mounts) {
-        if (one !== other) this.#mustMeet(one, other, 'peer', nowMs)
+        if (one !== other) this.#checkTrust(one, other, 'peer', nowMs)
       }
       const asked = one.files.get('server')
-      const shown = this.#application.files.get('client')
-      if (asked === undefined || shown === undefined) continue
-      this.#holds(this.#meets(asked, shown, nowMs), `an application trusts ${one.name}`)
-      if (one.isMutual) this.#holds(this.#meets(shown, asked, nowMs), `${one.name} an application`)
+      const presented = this.#application.files.get('client')
+      if (asked === undefined || presented === undefined) continue
+      this.#holds(this.#isTrustedBy(asked, presented, nowMs), `an application trusts ${one.name}`)
+      if (one.isMutual)
+        this.#holds(this.#isTrustedBy(presented, asked, nowMs), `${one.name} an application`)
     }
   }
 
@@ -165,16 +166,18 @@ export class SimCertificates {
     const isSecure = url.protocol === 'https:'
     if (isSecure !== (files !== undefined)) return refused('another protocol')
     if (files === undefined) return undefined
-    let shown: Files
+    let presented: Files
     try {
       const { ca, cert, servername } = trust.of(url)
-      shown = this.#filesOf(cert, ca)
+      presented = this.#filesOf(cert, ca)
       if (!this.#isNamed(files, servername)) return refused('another name')
     } catch (error) {
       return refused(String(error))
     }
-    if (!this.#meets(files, shown, nowMs)) return refused('the operator does not trust the member')
-    if (mount.isMutual && !this.#meets(shown, files, nowMs)) return refused('the member refuses it')
+    if (!this.#isTrustedBy(files, presented, nowMs))
+      return refused('the operator does not trust the member')
+    if (mount.isMutual && !this.#isTrustedBy(presented, files, nowMs))
+      return refused('the member refuses it')
     return undefined
   }
 
@@ -210,34 +213,37 @@ export class SimCertificates {
     }
   }
 
-  #mustMeet(one: Mount, other: Mount, use: 'peer', nowMs: number): void {
-    const [shown, trusting] = [one.files.get(use), other.files.get(use)]
-    if (shown === undefined || trusting === undefined) {
+  #checkTrust(one: Mount, other: Mount, use: 'peer', nowMs: number): void {
+    const [presented, trusting] = [one.files.get(use), other.files.get(use)]
+    if (presented === undefined || trusting === undefined) {
       // A pod does not start without the Secrets of its template.
       const lacks = [one, other].find(({ uses, files }) => uses.includes(use) && !files.has(use))
       this.#holds(lacks === undefined, `${lacks?.name} has its certificate`)
       return
     }
-    this.#holds(this.#meets(shown, trusting, nowMs), `${other.name} trusts its peer ${one.name}`)
+    this.#holds(
+      this.#isTrustedBy(presented, trusting, nowMs),
+      `${other.name} trusts its peer ${one.name}`,
+    )
   }
 
   /**
    * Checks that a signing key stays while it is needed: the current CA remains, or the next CA
    * replaces it.
    */
-  #checkAuthority(): void {
+  #checkCa(): void {
     const secret = this.#secret(`${NAME}-ca`)
     if (secret === undefined) {
-      this.#authority = undefined
+      this.#ca = undefined
       return
     }
-    if (secret.metadata.resourceVersion === this.#authorityVersion) return
-    this.#authorityVersion = secret.metadata.resourceVersion
+    if (secret.metadata.resourceVersion === this.#caVersion) return
+    this.#caVersion = secret.metadata.resourceVersion
     const owners = (secret.metadata['ownerReferences'] ?? []) as unknown as { uid: string }[]
     const current = pairIn(secret, 'tls', this.#parse)
     const next = pairIn(secret, 'next', this.#parse)
     const owner = owners[0]?.uid ?? ''
-    const before = this.#authority?.owner === owner ? this.#authority : undefined
+    const before = this.#ca?.owner === owner ? this.#ca : undefined
     this.#holds(current !== undefined, 'the authority has its key')
     if (current === undefined) return
     if (before !== undefined && before.current !== current) {
@@ -250,18 +256,19 @@ export class SimCertificates {
     } else if (before?.next !== undefined) {
       this.#holds(next === before.next, 'the next authority stays until it signs')
     }
-    this.#authority = { owner, current, next }
+    this.#ca = { owner, current, next }
   }
 
-  #meets(shown: Files, trusting: Files, nowMs: number): boolean {
-    if (nowMs < shown.fromMs || nowMs > shown.toMs) return false
-    let met = shown.trustedBy.get(trusting.trustedText)
+  #isTrustedBy(presented: Files, trusting: Files, nowMs: number): boolean {
+    if (nowMs < presented.fromMs || nowMs > presented.toMs) return false
+    let met = presented.trustedBy.get(trusting.trustedText)
     if (met === undefined) {
       met = trusting.trusts.some(
         (authority) =>
-          shown.certificate.checkIssued(authority) && shown.certificate.verify(authority.publicKey),
+          presented.certificate.checkIssued(authority) &&
+          presented.certificate.verify(authority.publicKey),
       )
-      shown.trustedBy.set(trusting.trustedText, met)
+      presented.trustedBy.set(trusting.trustedText, met)
     }
     return met
   }
@@ -279,10 +286,10 @@ export class SimCertificates {
     return files
   }
 
-  #filesOf(certificate: string, authorities: string): Files {
+  #filesOf(certificate: string, caBundle: string): Files {
     const known = this.#parsed.get(certificate) ?? new Map<string, Files>()
-    const files = known.get(authorities) ?? filesOf(certificate, authorities, this.#parse)
-    this.#parsed.set(certificate, known.set(authorities, files))
+    const files = known.get(caBundle) ?? filesOf(certificate, caBundle, this.#parse)
+    this.#parsed.set(certificate, known.set(caBundle, files))
     return files
   }
 
@@ -298,7 +305,7 @@ export class SimCertificates {
   }
 
   #holds(fact: boolean, what: string): void {
-    if (!fact) this.breaches.push(`not so: ${what}`)
+    if (!fact) this.violations.push(`not so: ${what}`)
   }
 }
 
@@ -315,8 +322,8 @@ function addressOf(pod: StoredObject): string | undefined {
   return (pod['status'] as { podIP?: string } | undefined)?.podIP
 }
 
-function filesOf(certificate: string, authorities: string, parse: Parse): Files {
-  const blocks = authorities.match(/-----BEGIN[^-]*-----[^-]*-----END[^-]*-----\n?/g) ?? []
+function filesOf(certificate: string, caBundle: string, parse: Parse): Files {
+  const blocks = caBundle.match(/-----BEGIN[^-]*-----[^-]*-----END[^-]*-----\n?/g) ?? []
   const trusts = blocks.map(parse)
   const trustedSha256 = trusts.map(sha256Of)
   const own = parse(certificate)

@@ -42,7 +42,7 @@ export class SimMembers implements MemberClient {
   readonly programs: SimPrograms
   readonly #parsed = new Map<string, ParsedMembership>()
   /** Descriptions of the guarantees to members that the operator has violated. */
-  readonly breaches: string[] = []
+  readonly violations: string[] = []
   /** The highest feature level of each image tag. Other tags have level 0. */
   readonly levels = new Map<string, number>()
   /** Tags of images whose members run and respond, but cannot reach their peers. */
@@ -255,7 +255,7 @@ export class SimMembers implements MemberClient {
     if (process.config === undefined || file === undefined) return
     if (file.epoch < process.config.epoch) return
     if (file.epoch === process.config.epoch && file.text !== process.config.text) {
-      this.breaches.push(`two configurations of epoch ${file.epoch}`)
+      this.violations.push(`two configurations of epoch ${file.epoch}`)
     }
     process.config = file
   }
@@ -357,17 +357,21 @@ export class SimMembers implements MemberClient {
     const able = [...this.#processes.values()].filter(
       ({ volume, parked, isDeaf }) => volume.id !== undefined && parked === undefined && !isDeaf,
     )
-    const founders = this.#founders()
-    if (founders === undefined || able.length < Math.floor(founders.names.length / 2) + 1) return
+    const initialMembers = this.#initialMembers()
+    if (
+      initialMembers === undefined ||
+      able.length < Math.floor(initialMembers.names.length / 2) + 1
+    )
+      return
     const known = able.some(({ volume }) => volume.cluster !== undefined)
     if (!known) {
       this.formedCount += 1
-      this.raft = new SimRaft(founders.token, founders.names)
+      this.raft = new SimRaft(initialMembers.token, initialMembers.names)
     }
     for (const { volume } of able) volume.cluster ??= this.formedCount
   }
 
-  #founders(): { readonly token: string; readonly names: readonly string[] } | undefined {
+  #initialMembers(): { readonly token: string; readonly names: readonly string[] } | undefined {
     for (const { membership } of this.#processes.values()) {
       const parsed = this.#parse(membership)
       if (!parsed.ok) continue

@@ -47,8 +47,8 @@ export function isGated({ isDeaf, volume }: Process): boolean {
   return isDeaf && volume.id !== undefined && volume.cluster === undefined
 }
 
-export function begin(volume: Volume, told: MembershipDocument, incarnation: number): void {
-  volume.id = memberIdOf(told.token, volume.name, incarnation)
+export function begin(volume: Volume, document: MembershipDocument, incarnation: number): void {
+  volume.id = memberIdOf(document.token, volume.name, incarnation)
   volume.incarnation = incarnation
-  volume.clusterId ??= told.clusterId
+  volume.clusterId ??= document.clusterId
 }

@@ -57,11 +57,11 @@ export class SimRaft {
   /** The active feature level. */
   level = 0
   /** Descriptions of the invariant violations so far. */
-  readonly breaches: string[] = []
+  readonly violations: string[] = []
 
-  constructor(token: string, founders: readonly string[]) {
+  constructor(token: string, initialMembers: readonly string[]) {
     this.#token = token
-    const members = founders.map(
+    const members = initialMembers.map(
       (name) => [memberIdOf(token, name, 1), { name, role: 'voter' }] as const,
     )
     this.configuration = { epoch: 0, members: new Map(members) }
@@ -79,7 +79,7 @@ export class SimRaft {
    */
   step(running: readonly Disk[]): void {
     const old = running.find((disk) => this.#isMember(disk) && disk.knownLevel < this.level)
-    if (old !== undefined) this.breaches.push(`${old.name} is too old for level ${this.level}`)
+    if (old !== undefined) this.violations.push(`${old.name} is too old for level ${this.level}`)
     for (const disk of running) {
       if (disk.id !== undefined && this.removed.has(disk.id)) disk.isTombstoned = true
     }
@@ -121,7 +121,7 @@ export class SimRaft {
     if (id === undefined || !this.configuration.members.has(id)) return false
     const before = this.#disks.get(id)
     if (before !== undefined && before !== disk && this.voters.includes(id)) {
-      this.breaches.push(`a blank disk takes part as the voter ${disk.name}@${disk.incarnation}`)
+      this.violations.push(`a blank disk takes part as the voter ${disk.name}@${disk.incarnation}`)
     }
     this.#disks.set(id, disk)
     return true
@@ -135,7 +135,7 @@ export class SimRaft {
     // With its first leader the cluster has a history.
     if (this.term === 1) this.committed = FIRST_ENTRIES
     else if (best.holds < this.committed) {
-      this.breaches.push(`${best.name} leads with ${best.holds} of ${this.committed} entries`)
+      this.violations.push(`${best.name} leads with ${best.holds} of ${this.committed} entries`)
     }
   }
 

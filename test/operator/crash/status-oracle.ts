@@ -185,7 +185,7 @@ const CONDITIONS: Readonly<Record<ConditionType, Definitions>> = {
 }
 
 /** Returns the first part of the status that has not been true at any moment since `horizonMs`. */
-export function untruthIn(
+export function findStatusError(
   status: RaftClusterStatus,
   truth: Truth,
   horizonMs: number,

@@ -6,7 +6,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { targetOf } from './sim-data.ts'
 import { bootstrap, isAt, isOfSize, isSettled } from './suite.ts'
-import { World, type WorldOptions } from './world.ts'
+import { ClusterSimulation, type SimulationOptions } from './world.ts'
 import { seeds } from '../../support/seeds.ts'
 
 const NAMES = ['demo-0', 'demo-1', 'demo-2']
@@ -15,15 +15,15 @@ const APPLICATION = { application: { image: 'app:1' }, update: { minHealthySecon
 /**
  * Returns a cluster whose operator has been idle for seven of the ten seconds between reconciles.
  */
-async function idle(spec: WorldOptions['spec'] = {}, seed = 1): Promise<World> {
-  const world = new World({ seed, spec, isPaced: true, turnPercent: 100 })
+async function idle(spec: SimulationOptions['spec'] = {}, seed = 1): Promise<ClusterSimulation> {
+  const world = new ClusterSimulation({ seed, spec, isPaced: true, turnPercent: 100 })
   await bootstrap(world)
-  await world.until('the operator is idle', () => world.nowMs - world.passedAtMs >= 7000)
+  await world.until('the operator is idle', () => world.nowMs - world.reconciledAtMs >= 7000)
   return world
 }
 
 /** Returns the phases that are shown during that time, without repetitions. */
-async function phasesIn(world: World, seconds: number): Promise<readonly unknown[]> {
+async function phasesIn(world: ClusterSimulation, seconds: number): Promise<readonly unknown[]> {
   const phases = [world.status.phase]
   for (let step = 0; step < 2 * seconds; step += 1) {
     await world.step()
@@ -32,18 +32,18 @@ async function phasesIn(world: World, seconds: number): Promise<readonly unknown
   return phases
 }
 
-function freeze({ members }: World, names: readonly string[]): void {
+function freeze({ members }: ClusterSimulation, names: readonly string[]): void {
   for (const set of [members.stuck, members.silent]) {
     set.clear()
     for (const name of names) set.add(name)
   }
 }
 
-function setContainers(world: World, name: string, containerStatuses: object[]): void {
+function setContainers(world: ClusterSimulation, name: string, containerStatuses: object[]): void {
   world.store.patch(targetOf('v1/pods', name), { status: { containerStatuses } } as never, 'status')
 }
 
-const running = ({ store }: World) => ({
+const running = ({ store }: ClusterSimulation) => ({
   name: 'member',
   state: { running: { startedAt: store.now().toISOString() } },
 })
@@ -67,7 +67,7 @@ test('an election that does not end is an outage within ten seconds', async () =
 
 test('a frozen leader is reported within ten seconds', async () => {
   const world = await idle()
-  await world.until('the operator has just looked', () => world.passedAtMs === world.nowMs)
+  await world.until('the operator has just looked', () => world.reconciledAtMs === world.nowMs)
   freeze(world, [world.members.leader!.name])
   expect(await phasesIn(world, 10)).toEqual(['Healthy', 'Degraded'])
   expect(world.status.ready).toBe('2/3')
@@ -89,7 +89,7 @@ test('a container that is slow to start is not reported as an update', async () 
 test('members that only the operator cannot reach are not called lost', async () => {
   const world = await idle()
   for (const name of NAMES.slice(1)) world.members.silent.add(name)
-  await world.pass(60)
+  await world.runSteps(60)
   expect(world.status.problem).toBe('Unobserved')
 })
 
@@ -101,7 +101,7 @@ test('Ready is False while scaling waits for a rollout', async () => {
   setContainers(world, 'demo-1', [{ ...running(world), lastState: { terminated } }])
   await world.until('the crash is noticed', () => world.status.operation?.type === 'Rollout')
   world.scale(5)
-  await world.pass(20)
+  await world.runSteps(20)
   expect(world.status.ready).toBe('3/5')
   expect(conditionOf(world.status.conditions, 'Ready')).toMatchObject({
     status: 'False',
@@ -128,7 +128,7 @@ test.each(seeds(6))(
       const index = prng.next(changes.length)
       world.note(`change ${index}`)
       changes[index]!()
-      await world.pass(1 + prng.next(60))
+      await world.runSteps(1 + prng.next(60))
     }
     freeze(world, [])
     world.members.raft!.isElecting = false

@@ -5,9 +5,9 @@
 import { describe, expect, test } from 'vitest'
 import { defined } from '../../../lib/defined.ts'
 import { IS_NIGHTLY } from '../../support/nightly.ts'
-import { phaseTold, replicasOf, STATEFUL_SET } from './scene.ts'
+import { membershipPhase, replicasOf, STATEFUL_SET } from './scene.ts'
 import { tagsOf } from './sim-kubernetes.ts'
-import { type Accident, World, type WorldOptions } from './world.ts'
+import { type InjectedFault, ClusterSimulation, type SimulationOptions } from './world.ts'
 import { seeds } from '../../support/seeds.ts'
 
 const POINTS_MAX = 600
@@ -16,24 +16,24 @@ const EVERY_MAX = 45
 /** The timeout of one test. Trying every point of a long scenario takes minutes. */
 const TIMEOUT_MS = IS_NIGHTLY ? 1_200_000 : 600_000
 
-export type Scenario = (world: World) => Promise<void>
+export type Scenario = (world: ClusterSimulation) => Promise<void>
 export type NamedScenario = readonly [
   name: string,
-  spec: WorldOptions['spec'],
+  spec: SimulationOptions['spec'],
   scenario: Scenario,
   /** One in this many points is tried. The nightly run tries all of them. */
   stride: number,
 ]
 
-interface Trouble {
-  readonly accident: Omit<Accident, 'effect'>
+interface FaultCase {
+  readonly accident: Omit<InjectedFault, 'effect'>
   readonly operators?: 1 | 2
   readonly turnPercent?: number
   /** When points are sampled, this fault is tried this many times less often than a plain crash. */
   readonly rarity: number
 }
 
-const TROUBLES: readonly (readonly [name: string, trouble: Trouble])[] = [
+const FAULT_CASES: readonly (readonly [name: string, trouble: FaultCase])[] = [
   [
     'the operator is killed before each change',
     { accident: { operator: 'diesBefore' }, rarity: 1 },
@@ -58,13 +58,13 @@ const TROUBLES: readonly (readonly [name: string, trouble: Trouble])[] = [
   ],
 ]
 
-export const isHealthy = (world: World) => () =>
+export const isHealthy = (world: ClusterSimulation) => () =>
   world.status.phase === 'Healthy' && world.status.clusterId !== undefined
 
 /**
  * True if the cluster is healthy, the membership file says Running, and the pods have role labels.
  */
-export const isSettled = (world: World) => () => {
+export const isSettled = (world: ClusterSimulation) => () => {
   const labels = world.kubernetes
     .pods()
     .map(({ metadata }) => (metadata['labels'] as Record<string, string>)['raftbase.io/role'])
@@ -73,52 +73,52 @@ export const isSettled = (world: World) => () => {
     isHealthy(world)() &&
     replicasOf(set) === replicasOf(world.cluster) &&
     world.status.operation === undefined &&
-    phaseTold(world.store) === 'Running' &&
+    membershipPhase(world.store) === 'Running' &&
     labels.filter((label) => label === 'leader').length === 1 &&
     labels.every((label) => label !== undefined)
   )
 }
 
-export const isOfSize = (world: World, replicas: number) => () =>
+export const isOfSize = (world: ClusterSimulation, replicas: number) => () =>
   world.status.votingMembers === replicas &&
   world.status.members?.length === replicas &&
   replicasOf(world.cluster) === replicas &&
   world.kubernetes.pods().length === replicas &&
   isSettled(world)()
 
-export const isAt = (world: World, version: string) => () =>
+export const isAt = (world: ClusterSimulation, version: string) => () =>
   tagsOf(world.kubernetes.pods()).join() === version &&
   world.status.updatedReplicas === world.kubernetes.pods().length &&
   isSettled(world)()
 
-export function incarnationOf(world: World, name: string): number | undefined {
+export function incarnationOf(world: ClusterSimulation, name: string): number | undefined {
   return world.status.members?.find((member) => member.name === name)?.incarnation
 }
 
-export async function bootstrap(world: World): Promise<void> {
+export async function bootstrap(world: ClusterSimulation): Promise<void> {
   world.createCluster()
   await world.until('the cluster is healthy', isSettled(world))
   world.invariants.checkSize()
 }
 
-export async function destroy(world: World): Promise<void> {
+export async function destroy(world: ClusterSimulation): Promise<void> {
   world.deleteCluster()
   await world.until('the cluster is gone', () => world.cluster === undefined)
   await world.until('its objects are gone', () => world.kubernetes.pods().length === 0)
 }
 
-type Circumstances = Pick<WorldOptions, 'seed' | 'operators' | 'turnPercent'>
-type CalmLife = Pick<World, 'effectCount' | 'points'>
+type Circumstances = Pick<SimulationOptions, 'seed' | 'operators' | 'turnPercent'>
+type BaselineRun = Pick<ClusterSimulation, 'effectCount' | 'points'>
 
 /**
  * The runs of one scenario. Up to its fault, each run is identical to the fault-free baseline, so
  * the baseline shows where faults can be injected.
  */
-class Lives {
-  readonly #spec: WorldOptions['spec']
+class ScenarioRuns {
+  readonly #spec: SimulationOptions['spec']
   readonly #scenario: Scenario
   readonly #stride: number
-  readonly #calm = new Map<string, CalmLife>()
+  readonly #baselines = new Map<string, BaselineRun>()
 
   constructor([_name, spec, scenario, stride]: NamedScenario) {
     this.#spec = spec
@@ -127,30 +127,31 @@ class Lives {
   }
 
   /** Returns the run without faults, which all tests of the scenario share. */
-  async calm(circumstances: Circumstances): Promise<CalmLife> {
+  async baseline(circumstances: Circumstances): Promise<BaselineRun> {
     const { seed, operators = 1, turnPercent } = circumstances
     const key = [seed, operators, turnPercent].join()
-    const { effectCount, points } = this.#calm.get(key) ?? (await this.#live(circumstances))
-    this.#calm.set(key, { effectCount, points })
+    const { effectCount, points } = this.#baselines.get(key) ?? (await this.#run(circumstances))
+    this.#baselines.set(key, { effectCount, points })
     return { effectCount, points }
   }
 
   /** Injects the fault at each selected point, and returns the number of injected faults. */
-  async tryPoints(seed: number, { accident, rarity, ...others }: Trouble): Promise<number> {
-    const calm = await this.calm({ seed, ...others })
-    if (calm.effectCount > POINTS_MAX) throw new Error(`a run of more than ${POINTS_MAX} changes`)
+  async tryPoints(seed: number, { accident, rarity, ...others }: FaultCase): Promise<number> {
+    const baseline = await this.baseline({ seed, ...others })
+    if (baseline.effectCount > POINTS_MAX)
+      throw new Error(`a run of more than ${POINTS_MAX} changes`)
     const isBefore = accident.operator === 'diesBefore'
-    const points = isBefore ? calm.points.before : calm.points.after
+    const points = isBefore ? baseline.points.before : baseline.points.after
     const every = IS_NIGHTLY ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
     // When points are sampled, the two plain crashes use different ones.
     const first = isBefore ? 1 : 1 + (every >> 1)
     let count = 0
-    for (let effect = first; effect <= calm.effectCount; ) {
+    for (let effect = first; effect <= baseline.effectCount; ) {
       if (points.has(effect)) {
-        const world = await this.#live({ seed, ...others, accident: { ...accident, effect } })
-        if (world.accidentCount === 0)
+        const world = await this.#run({ seed, ...others, fault: { ...accident, effect } })
+        if (world.faultCount === 0)
           throw new Error(world.explain('the run differs from the baseline'))
-        count += world.accidentCount
+        count += world.faultCount
       }
       // A refused change has no point after it, so the next change is tried instead.
       effect += points.has(effect) ? every : 1
@@ -158,15 +159,15 @@ class Lives {
     return count
   }
 
-  async #live(options: Omit<WorldOptions, 'spec'>): Promise<World> {
-    const world = new World({ ...options, ...defined({ spec: this.#spec }) })
+  async #run(options: Omit<SimulationOptions, 'spec'>): Promise<ClusterSimulation> {
+    const world = new ClusterSimulation({ ...options, ...defined({ spec: this.#spec }) })
     await this.#scenario(world)
     return world
   }
 }
 
-function livesOf(scenarios: readonly NamedScenario[]): readonly (readonly [string, Lives])[] {
-  return scenarios.map((scenario) => [scenario[0], new Lives(scenario)])
+function runsOf(scenarios: readonly NamedScenario[]): readonly (readonly [string, ScenarioRuns])[] {
+  return scenarios.map((scenario) => [scenario[0], new ScenarioRuns(scenario)])
 }
 
 /**
@@ -174,27 +175,27 @@ function livesOf(scenarios: readonly NamedScenario[]): readonly (readonly [strin
  * lagging caches.
  */
 export function describeScenarios(scenarios: readonly NamedScenario[]): void {
-  describe.each(livesOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (_name, lives) => {
+  describe.each(runsOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (_name, runs) => {
     test.each(seeds(3))('without a crash, seed %i', async (seed) => {
-      expect((await lives.calm({ seed })).effectCount).toBeGreaterThan(0)
+      expect((await runs.baseline({ seed })).effectCount).toBeGreaterThan(0)
     })
 
-    test.each(TROUBLES)('%s', async (what, trouble) => {
+    test.each(FAULT_CASES)('%s', async (what, faultCase) => {
       let count = 0
-      for (const seed of seeds(1)) count += await lives.tryPoints(seed, trouble)
+      for (const seed of seeds(1)) count += await runs.tryPoints(seed, faultCase)
       if (IS_NIGHTLY) console.info(`${count} points: ${what}`)
       expect(count).toBeGreaterThan(0)
     })
 
     test('with two operators that act at the same time', async () => {
       for (const seed of seeds(4)) {
-        expect((await lives.calm({ seed, operators: 2 })).effectCount).toBeGreaterThan(0)
+        expect((await runs.baseline({ seed, operators: 2 })).effectCount).toBeGreaterThan(0)
       }
     })
 
     test('with caches that are far behind', async () => {
       for (const seed of seeds(2)) {
-        expect((await lives.calm({ seed, turnPercent: 25 })).effectCount).toBeGreaterThan(0)
+        expect((await runs.baseline({ seed, turnPercent: 25 })).effectCount).toBeGreaterThan(0)
       }
     })
   })
@@ -206,7 +207,7 @@ export function describeScenarios(scenarios: readonly NamedScenario[]): void {
  */
 export function describeRareScenarios(scenarios: readonly NamedScenario[]): void {
   if (IS_NIGHTLY) describeScenarios(scenarios)
-  describeCalmLives(livesOf(scenarios))
+  describeBaselineRuns(runsOf(scenarios))
 }
 
 /**
@@ -217,22 +218,22 @@ export function describeSparseScenarios(scenarios: readonly NamedScenario[]): vo
     describeRareScenarios(scenarios)
     return
   }
-  const all = livesOf(scenarios)
-  describeCalmLives(all)
-  const trouble = { accident: { operator: 'diesAfter' }, rarity: 1 } as const
-  test.each(all)('%s, killed after some changes', { timeout: TIMEOUT_MS }, async (_name, lives) => {
-    expect(await lives.tryPoints(1, trouble)).toBeGreaterThan(0)
+  const all = runsOf(scenarios)
+  describeBaselineRuns(all)
+  const faultCase = { accident: { operator: 'diesAfter' }, rarity: 1 } as const
+  test.each(all)('%s, killed after some changes', { timeout: TIMEOUT_MS }, async (_name, runs) => {
+    expect(await runs.tryPoints(1, faultCase)).toBeGreaterThan(0)
   })
 }
 
-function describeCalmLives(all: ReturnType<typeof livesOf>): void {
-  describe.each(all)('%s', (_name, lives) => {
+function describeBaselineRuns(all: ReturnType<typeof runsOf>): void {
+  describe.each(all)('%s', (_name, runs) => {
     test.each([
       { seed: 1, operators: 1 },
       { seed: 2, operators: 2 },
       { seed: 3, operators: 1, turnPercent: 25 },
     ] as const)('%j', async (circumstances) => {
-      expect((await lives.calm(circumstances)).effectCount).toBeGreaterThan(0)
+      expect((await runs.baseline(circumstances)).effectCount).toBeGreaterThan(0)
     })
   })
 }

@@ -41,7 +41,7 @@ const STEPS_MAX = 1500
 const STALE_MS_MAX = 20_000
 
 /** A fault that is injected around one change. Changes are counted from 1. */
-export interface Accident {
+export interface InjectedFault {
   readonly effect: number
   /**
    * The operator that requests the change crashes before or after it, loses the response, or
@@ -55,12 +55,12 @@ export interface Accident {
   readonly losesPod?: boolean
 }
 
-export interface WorldOptions {
+export interface SimulationOptions {
   readonly seed: number
   readonly spec?: Readonly<Record<string, unknown>>
   /** Two operators act at the same time, as if the Lease did not exclude one. */
   readonly operators?: 1 | 2
-  readonly accident?: Accident
+  readonly fault?: InjectedFault
   /** The percentage of steps in which each component runs. */
   readonly turnPercent?: number
   /** The operator reconciles only when a real one would: after its own delay, or on an event. */
@@ -78,7 +78,7 @@ interface Operator {
   leadership: string
 }
 
-export class World implements Gate, Scene {
+export class ClusterSimulation implements Gate, Scene {
   readonly store = new FakeApiStore()
   readonly kubernetes = new SimKubernetes(this.store)
   readonly certificates = new SimCertificates(this.store, this.kubernetes)
@@ -90,25 +90,25 @@ export class World implements Gate, Scene {
   /** The changes that operators requested and the actions of the test. */
   readonly trace: string[] = []
   effectCount = 0
-  accidentCount = 0
+  faultCount = 0
   /**
    * The changes before and after which a fault can be injected. A refused change has no point after
    * it.
    */
   readonly points = { before: new Set<number>(), after: new Set<number>() }
-  passedAtMs = Number.NEGATIVE_INFINITY
+  reconciledAtMs = Number.NEGATIVE_INFINITY
   lostPodAtMs: number | undefined
   nowMs = Date.parse('2026-03-01T08:00:00Z')
   /** Selects the changes that the API server refuses, as an admission policy or a quota would. */
   refuses: (effect: SideEffect) => boolean = () => false
   /** The newest renderer revision of the operators that start from now on. */
   newestRenderer: number
-  readonly #options: WorldOptions
+  readonly #options: SimulationOptions
   readonly #prng: Prng
   readonly #operators: Operator[] = []
   #horizonMs = Number.NEGATIVE_INFINITY
 
-  constructor(options: WorldOptions) {
+  constructor(options: SimulationOptions) {
     this.#options = options
     this.newestRenderer = RENDERER_REVISION
     this.#prng = new SeededPrng(options.seed)
@@ -217,7 +217,7 @@ export class World implements Gate, Scene {
   }
 
   /** Runs this many steps. */
-  async pass(steps: number): Promise<void> {
+  async runSteps(steps: number): Promise<void> {
     for (let step = 0; step < steps; step += 1) await this.step()
   }
 
@@ -277,9 +277,9 @@ export class World implements Gate, Scene {
       throw new KubeError('forbidden', 'refused', { status: 403, serverMessage })
     }
     this.points.before.add(this.effectCount)
-    const { accident } = this.#options
-    if (accident?.effect !== this.effectCount || accident.operator !== 'diesBefore') return
-    this.accidentCount += 1
+    const { fault } = this.#options
+    if (fault?.effect !== this.effectCount || fault.operator !== 'diesBefore') return
+    this.faultCount += 1
     this.note(`the operator dies before ${nameOf(effect)}`)
     throw new Crash()
   }
@@ -290,22 +290,22 @@ export class World implements Gate, Scene {
     this.invariants.check()
     this.invariants.checkAfter(effect)
     this.points.after.add(count)
-    const { accident } = this.#options
-    if (accident?.effect !== count || accident.operator === 'diesBefore') return 'heard'
-    this.accidentCount += 1
-    if (accident.losesPod === true) this.#losePod(accident.effect)
-    if (accident.operator === 'diesAfter') {
+    const { fault } = this.#options
+    if (fault?.effect !== count || fault.operator === 'diesBefore') return 'heard'
+    this.faultCount += 1
+    if (fault.losesPod === true) this.#losePod(fault.effect)
+    if (fault.operator === 'diesAfter') {
       this.note(`the operator dies after ${nameOf(effect)}`)
       throw new Crash()
     }
-    if (accident.operator === 'goesOn') return 'heard'
+    if (fault.operator === 'goesOn') return 'heard'
     this.note(`the answer to ${nameOf(effect)} is lost`)
     return 'unheard'
   }
 
   explain(what: string): string {
-    const { seed, accident, operators = 1 } = this.#options
-    const crash = accident === undefined ? 'no accident' : JSON.stringify(accident)
+    const { seed, fault, operators = 1 } = this.#options
+    const crash = fault === undefined ? 'no accident' : JSON.stringify(fault)
     const status = JSON.stringify(this.status, undefined, 1).slice(0, 6000)
     const done = this.trace.slice(-60).join('\n  ')
     return `${what} (seed ${seed}, ${crash}, ${operators} operators)\n  ${done}\nstatus: ${status}`
@@ -346,12 +346,12 @@ export class World implements Gate, Scene {
   /**
    * Anything that a reconcile has seen must be in the status of any reconcile five seconds later.
    */
-  #passed(operator: Operator, viewMs: number): void {
+  #recordReconcile(operator: Operator, viewMs: number): void {
     const { passes } = operator
     passes.push({ atMs: this.nowMs, viewMs })
     while (passes[0]!.atMs <= this.nowMs - ELECTION_MS) operator.horizonMs = passes.shift()!.viewMs
     this.#horizonMs = Math.min(...this.#operators.map(({ horizonMs }) => horizonMs))
-    this.passedAtMs = this.nowMs
+    this.reconciledAtMs = this.nowMs
   }
 
   async #reconcile(operator: Operator): Promise<void> {
@@ -363,7 +363,7 @@ export class World implements Gate, Scene {
         reconcileId: '',
       })
       operator.dueAtMs = this.nowMs + (result.kind === 'wait' ? result.afterMs : 0)
-      this.#passed(operator, viewMs)
+      this.#recordReconcile(operator, viewMs)
     } catch (error) {
       // Like the controller, retry later when a response is lost.
       if (isKubeError(error, 'unavailable')) return
@@ -385,7 +385,7 @@ export class World implements Gate, Scene {
    * True if the operator may change the membership. Only its password counts, as without client
    * certificates.
    */
-  #isLetIn(url: string, trust: MemberTrust): boolean {
+  #isAuthenticated(url: string, trust: MemberTrust): boolean {
     if (!this.auth.isEnabled) return true
     return url.startsWith('https:') && this.auth.admits(trust.of(new URL(url)).auth)
   }
@@ -443,7 +443,7 @@ export class World implements Gate, Scene {
       members: { status: (url) => this.travel().then(() => this.#ask(url, trust)) },
       membership: {
         change: (url, request, options) =>
-          this.#isLetIn(url, trust)
+          this.#isAuthenticated(url, trust)
             ? this.#change(url, request, options)
             : Promise.resolve({ kind: 'refused', code: 'UNAUTHENTICATED', detail: 'no user' }),
       },

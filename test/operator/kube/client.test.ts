@@ -11,7 +11,7 @@ import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import { clientOf, configMap, plainAccess } from '../support.ts'
-import { iterate, KUBE_API_PROMISES } from './kube-api-promises.ts'
+import { iterate, KUBE_API_CONTRACT } from './kube-api-promises.ts'
 
 const KEY = { namespace: 'default', name: 'a' }
 
@@ -55,7 +55,7 @@ function watchFrom(resourceVersion: string, options: { inactivityMs?: number } =
 }
 
 describe('the fake API server meets the contract of KubeApi', () => {
-  test.each(KUBE_API_PROMISES)('$name', async ({ run }) => {
+  test.each(KUBE_API_CONTRACT)('$name', async ({ run }) => {
     await expect(run(client, 'default')).resolves.toBeUndefined()
   })
 })

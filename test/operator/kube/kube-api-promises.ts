@@ -7,7 +7,7 @@ import { CONFIG_MAPS } from '../../../operator/src/api/resource-types.ts'
 import { isKubeError, type KubeErrorCode } from '../../../operator/src/kube/errors.ts'
 import type { KubeApi, WatchEvent } from '../../../operator/src/kube/kube-api.ts'
 
-export interface PromiseCase {
+export interface ContractCase {
   readonly name: string
   /** `namespace` exists and is empty. */
   readonly run: (api: KubeApi, namespace: string) => Promise<void>
@@ -44,7 +44,7 @@ async function take(events: AsyncIterator<WatchEvent>, count: number): Promise<s
   return seen
 }
 
-export const KUBE_API_PROMISES: readonly PromiseCase[] = [
+export const KUBE_API_CONTRACT: readonly ContractCase[] = [
   {
     name: 'get returns undefined for what does not exist, and the object with its kind otherwise',
     run: async (api, namespace) => {

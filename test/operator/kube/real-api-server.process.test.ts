@@ -16,7 +16,7 @@ import { openKubeconfigAccess } from '../../../operator/src/kube/cluster-access.
 import { ApiServer, hasApiServer } from '../../support/api-server.ts'
 import { eventually } from '../../support/eventually.ts'
 import { clientOf, configMap, silentLog } from '../support.ts'
-import { KUBE_API_PROMISES } from './kube-api-promises.ts'
+import { KUBE_API_CONTRACT } from './kube-api-promises.ts'
 
 const CAN_RUN = hasApiServer('the client of the operator on a real API server')
 const START_MS = 120_000
@@ -42,7 +42,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
     return name
   }
 
-  test.each(KUBE_API_PROMISES)('meets the contract: $name', async ({ run }) => {
+  test.each(KUBE_API_CONTRACT)('meets the contract: $name', async ({ run }) => {
     await expect(run(client, await newNamespace())).resolves.toBeUndefined()
   })
 

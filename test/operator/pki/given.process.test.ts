@@ -13,9 +13,9 @@ import { providedTrustOf, leafOf } from '../../../operator/src/pki/secrets.ts'
 import { makeChain, makeShortKeyed } from '../../support/openssl.ts'
 import { hasPrograms } from '../../support/tools.ts'
 import {
-  company,
+  createCompanyCa,
   encode,
-  givenData,
+  tlsSecretData,
   LONG,
   MEMBER_HOSTS,
   memberLeaf,
@@ -25,8 +25,8 @@ import { observationOf } from '../support/observation.ts'
 
 const HAS_OPENSSL = hasPrograms('intermediates and short keys in Secrets of users', 'openssl')
 const HOST = 'demo-1.demo-peer.prod.svc.cluster.local'
-const CA = company()
-const OTHER = company('other')
+const CA = createCompanyCa()
+const OTHER = createCompanyCa('other')
 const GIVEN = { source: 'Secret', secretRef: { name: 'members' } }
 
 function needOf(use: 'peer' | 'server', spec: object = {}): ProvidedNeed {
@@ -41,7 +41,7 @@ function secretOf(data: Readonly<Record<string, string>>): KubeObject {
   return { apiVersion: 'v1', kind: 'Secret', metadata, data }
 }
 
-function judge(
+function problemOf(
   data: Readonly<Record<string, string>> | undefined,
   need: ProvidedNeed = needOf('peer'),
 ): string | undefined {
@@ -54,7 +54,7 @@ function judge(
  * Performs a handshake with the Secret on both sides, as between members. Returns both sides'
  * verification errors.
  */
-async function meet(data: Readonly<Record<string, string>>): Promise<string[]> {
+async function handshake(data: Readonly<Record<string, string>>): Promise<string[]> {
   const pem = (field: string) => Buffer.from(data[field] ?? '', 'base64').toString()
   const shared = {
     cert: pem('tls.crt'),
@@ -92,47 +92,47 @@ function trusted(pem: string): CertificatePair[] {
 
 describe('a Secret with a member certificate', () => {
   test('that is complete has no problem, and members complete a handshake with it', async () => {
-    const data = givenData(memberLeaf(CA), [CA, OTHER])
-    expect(judge(data)).toBeUndefined()
-    expect(judge(data, needOf('server'))).toBeUndefined()
-    expect(await meet(data)).toEqual([])
+    const data = tlsSecretData(memberLeaf(CA), [CA, OTHER])
+    expect(problemOf(data)).toBeUndefined()
+    expect(problemOf(data, needOf('server'))).toBeUndefined()
+    expect(await handshake(data)).toEqual([])
   })
 
   test.each<readonly [string, () => Record<string, string>, RegExp]>([
     [
       'is signed by an untrusted CA',
-      () => givenData(memberLeaf(OTHER), [CA]),
+      () => tlsSecretData(memberLeaf(OTHER), [CA]),
       /does not chain to an issuer in ca\.crt.*CN=other/,
     ],
     [
       'is for servers alone',
-      () => givenData(memberLeaf(CA, { usages: ['server'] }), [CA]),
+      () => tlsSecretData(memberLeaf(CA, { usages: ['server'] }), [CA]),
       /not usable for clients \(extended key usage clientAuth\)/,
     ],
     [
       'is for clients alone',
-      () => givenData(memberLeaf(CA, { usages: ['client'] }), [CA]),
+      () => tlsSecretData(memberLeaf(CA, { usages: ['client'] }), [CA]),
       /not usable for servers \(extended key usage serverAuth\)/,
     ],
     [
       'has expired',
-      () => givenData(memberLeaf(CA, { notAfterMs: Date.now() - 60_000 }), [CA]),
+      () => tlsSecretData(memberLeaf(CA, { notAfterMs: Date.now() - 60_000 }), [CA]),
       /tls\.crt expired on 20/,
     ],
     [
       'is not valid yet',
-      () => givenData(memberLeaf(CA, { notBeforeMs: Date.now() + 3_600_000 }), [CA]),
+      () => tlsSecretData(memberLeaf(CA, { notBeforeMs: Date.now() + 3_600_000 }), [CA]),
       /tls\.crt is not valid before 20/,
     ],
     [
       'is for other hosts',
-      () => givenData(memberLeaf(CA, { hosts: ['demo-client.prod.svc'] }), [CA]),
+      () => tlsSecretData(memberLeaf(CA, { hosts: ['demo-client.prod.svc'] }), [CA]),
       /^tls\.crt is not valid for \*\.demo-peer\.prod\.svc\.cluster\.local$/,
     ],
   ])('that %s is refused, as OpenSSL does', async (_, make, problem) => {
     const data = make()
-    expect(judge(data)).toMatch(problem)
-    expect(await meet(data)).not.toEqual([])
+    expect(problemOf(data)).toMatch(problem)
+    expect(await handshake(data)).not.toEqual([])
   })
 
   test.runIf(HAS_OPENSSL)(
@@ -145,15 +145,15 @@ describe('a Secret with a member certificate', () => {
         [leaf, middle],
         [leaf, middle + root],
       ] as const) {
-        const data = givenData(pair, trusted(ca))
-        expect(judge(data)).toBeUndefined()
-        expect(await meet(data)).toEqual([])
+        const data = tlsSecretData(pair, trusted(ca))
+        expect(problemOf(data)).toBeUndefined()
+        expect(await handshake(data)).toEqual([])
       }
-      const without = givenData(leaf, trusted(root))
-      expect(judge(without)).toMatch(
+      const without = tlsSecretData(leaf, trusted(root))
+      expect(problemOf(without)).toMatch(
         /does not chain to an issuer in ca\.crt: add the current CA certificate of CN=middle/,
       )
-      expect(await meet(without)).not.toEqual([])
+      expect(await handshake(without)).not.toEqual([])
     },
   )
 
@@ -183,9 +183,9 @@ describe('a Secret with a member certificate', () => {
     ],
     ['too many', { 'ca.crt': encode(CA.certificate.repeat(65)) }, /more than 64 certificates/],
   ])('with %s gets an error that names the field', (_, changed, problem) => {
-    const all = { ...givenData(memberLeaf(CA), [CA]), ...changed }
+    const all = { ...tlsSecretData(memberLeaf(CA), [CA]), ...changed }
     const data = Object.entries(all).filter(([, value]) => value !== undefined)
-    expect(judge(Object.fromEntries(data) as Record<string, string>)).toMatch(problem)
+    expect(problemOf(Object.fromEntries(data) as Record<string, string>)).toMatch(problem)
   })
 
   test('is read in the encodings that people use, and its copy is normalized', async () => {
@@ -194,11 +194,11 @@ describe('a Secret with a member certificate', () => {
     const utf16 = Buffer.from(`\ufeff${key}`, 'utf16le').toString('base64')
     const joined = OTHER.certificate.trimEnd() + CA.certificate
     const data = { 'tls.crt': encode(windows), 'tls.key': utf16, 'ca.crt': encode(joined) }
-    expect(judge(data)).toBeUndefined()
+    expect(problemOf(data)).toBeUndefined()
     const given = secretOf(data)
     const copy = { ...leafOf(given), ...providedTrustOf(given) } as Record<string, string>
-    expect(judge(copy)).toBeUndefined()
-    expect(await meet(copy)).toEqual([])
+    expect(problemOf(copy)).toBeUndefined()
+    expect(await handshake(copy)).toEqual([])
   })
 
   test.each<readonly [string, (pair: CertificatePair) => Record<string, string>, RegExp]>([
@@ -226,45 +226,45 @@ describe('a Secret with a member certificate', () => {
     ],
   ])('with %s gets an error with the remedy', (_, changed, problem) => {
     const pair = memberLeaf(CA)
-    expect(judge({ ...givenData(pair, [CA]), ...changed(pair) })).toMatch(problem)
+    expect(problemOf({ ...tlsSecretData(pair, [CA]), ...changed(pair) })).toMatch(problem)
   })
 
   test('that does not exist is reported as missing', () => {
-    expect(judge(undefined)).toBe('there is no such Secret')
+    expect(problemOf(undefined)).toBe('there is no such Secret')
   })
 
   test('with several faults names them all', () => {
     const pair = memberLeaf(OTHER, { usages: ['server'], hosts: [], notAfterMs: Date.now() - 1000 })
-    expect(judge(givenData(pair, [CA]))?.split('; ')).toHaveLength(4)
+    expect(problemOf(tlsSecretData(pair, [CA]))?.split('; ')).toHaveLength(4)
   })
 
   test.runIf(HAS_OPENSSL)('with a key that is too short for OpenSSL is refused', () => {
     const pair = makeShortKeyed(SERVER_HOSTS)
-    expect(judge(givenData(pair, [pair]))).toMatch(/^tls\.crt has a key that is too short/)
+    expect(problemOf(tlsSecretData(pair, [pair]))).toMatch(/^tls\.crt has a key that is too short/)
   })
 })
 
 describe('names', () => {
   test('may list each member instead of a wildcard, but must cover all of them', () => {
     const names = [0, 1, 2].map((i) => `demo-${i}.demo-peer.prod.svc.cluster.local`)
-    expect(judge(givenData(memberLeaf(CA, { hosts: names }), [CA]))).toBeUndefined()
-    const few = givenData(memberLeaf(CA, { hosts: names.slice(0, 2) }), [CA])
-    expect(judge(few)).toBe(`tls.crt is not valid for ${names[2]}`)
+    expect(problemOf(tlsSecretData(memberLeaf(CA, { hosts: names }), [CA]))).toBeUndefined()
+    const few = tlsSecretData(memberLeaf(CA, { hosts: names.slice(0, 2) }), [CA])
+    expect(problemOf(few)).toBe(`tls.crt is not valid for ${names[2]}`)
   })
 
   test('of servers must include those by which clients reach them', () => {
-    const short = givenData(memberLeaf(CA, { hosts: MEMBER_HOSTS }), [CA])
-    expect(judge(short, needOf('server'))).toBe(
+    const short = tlsSecretData(memberLeaf(CA, { hosts: MEMBER_HOSTS }), [CA])
+    expect(problemOf(short, needOf('server'))).toBe(
       'tls.crt is not valid for *.demo-peer.prod.svc, demo-client.prod.svc, ' +
         'demo-client.prod.svc.cluster.local',
     )
   })
 
   test('a server certificate needs clientAuth only if the operator must present it', () => {
-    const data = givenData(memberLeaf(CA, { usages: ['server'] }), [CA])
-    expect(judge(data, needOf('server'))).toMatch(/not usable for the operator .*clientAuth/)
+    const data = tlsSecretData(memberLeaf(CA, { usages: ['server'] }), [CA])
+    expect(problemOf(data, needOf('server'))).toMatch(/not usable for the operator .*clientAuth/)
     const open = needOf('server', { client: { ...GIVEN, mode: 'Server' } })
-    expect(judge(data, open)).toBeUndefined()
+    expect(problemOf(data, open)).toBeUndefined()
   })
 })
 
@@ -274,8 +274,8 @@ describe('two Secrets', () => {
   test('are validated independently', () => {
     const read = readProvidedSecrets(
       [
-        { need: peer, secret: secretOf(givenData(memberLeaf(CA), [CA])) },
-        { need: server, secret: secretOf(givenData(memberLeaf(OTHER), [CA])) },
+        { need: peer, secret: secretOf(tlsSecretData(memberLeaf(CA), [CA])) },
+        { need: server, secret: secretOf(tlsSecretData(memberLeaf(OTHER), [CA])) },
       ],
       Date.now(),
     )
@@ -285,8 +285,8 @@ describe('two Secrets', () => {
 
   test('are refused if only one holds a CA', () => {
     const secrets = [
-      { need: peer, secret: secretOf(givenData(memberLeaf(CA), [CA])) },
-      { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
+      { need: peer, secret: secretOf(tlsSecretData(memberLeaf(CA), [CA])) },
+      { need: server, secret: secretOf(tlsSecretData(OTHER, [OTHER])) },
     ]
     expect(readProvidedSecrets(secrets, Date.now()).leaves?.server?.problem).toMatch(
       /tls\.crt is a CA certificate, not a member certificate/,
@@ -295,8 +295,8 @@ describe('two Secrets', () => {
 
   test('are refused if each holds a CA', () => {
     const secrets = [
-      { need: peer, secret: secretOf(givenData(CA, [CA])) },
-      { need: server, secret: secretOf(givenData(OTHER, [OTHER])) },
+      { need: peer, secret: secretOf(tlsSecretData(CA, [CA])) },
+      { need: server, secret: secretOf(tlsSecretData(OTHER, [OTHER])) },
     ]
     const { authority, leaves } = readProvidedSecrets(secrets, Date.now())
     expect(leaves).toBeUndefined()
@@ -305,12 +305,14 @@ describe('two Secrets', () => {
 })
 
 test('a certificate from an expired CA is refused', () => {
-  const old = company('old')
+  const old = createCompanyCa('old')
   const { leaves } = readProvidedSecrets(
     [
       {
         need: needOf('peer'),
-        secret: secretOf(givenData(memberLeaf(old, { notAfterMs: LONG.notAfterMs + 1e12 }), [old])),
+        secret: secretOf(
+          tlsSecretData(memberLeaf(old, { notAfterMs: LONG.notAfterMs + 1e12 }), [old]),
+        ),
       },
     ],
     LONG.notAfterMs + 60_000,

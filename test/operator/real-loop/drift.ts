@@ -22,7 +22,7 @@ import { AdmissionPolicies, type Mutation } from '../support/admission-policies.
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
 import { PLATFORM_SPEC } from '../support/platform-specs.ts'
-import { RealScene } from '../support/real-scene.ts'
+import { RealApiFixture } from '../support/real-scene.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -117,7 +117,10 @@ export function driftCases(started: () => ApiServer): void {
   })
 
   /** Returns a cluster with three serving members, in a namespace with these labels. */
-  async function formed(spec: Json = {}, labels: Record<string, string> = {}): Promise<RealScene> {
+  async function formed(
+    spec: Json = {},
+    labels: Record<string, string> = {},
+  ): Promise<RealApiFixture> {
     const namespace = `formed-${(count += 1)}`
     const metadata = { name: namespace, labels }
     await client.create(NAMESPACES, { apiVersion: 'v1', kind: 'Namespace', metadata })
@@ -130,9 +133,9 @@ export function driftCases(started: () => ApiServer): void {
     const issuer = new CertificateIssuer({ client, server, namespace })
     await issuer.prepare(spec)
     const key = { namespace, name: 'demo' }
-    const world = new RealScene({ client, server, key, installed: WRITTEN_KINDS })
+    const world = new RealApiFixture({ client, server, key, installed: WRITTEN_KINDS })
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
-      await world.passes(1)
+      await world.reconcile(1)
       await issuer.issue()
       if ((await world.get(STATEFUL_SETS, 'demo')) !== undefined) break
     }
@@ -141,14 +144,14 @@ export function driftCases(started: () => ApiServer): void {
     }
     await world.startPods()
     world.members.leader = 0
-    await world.passes(4)
+    await world.reconcile(4)
     return world
   }
 
   test.each(SPECS)('keeps working with %s', async (_what, spec) => {
     const world = await formed(spec)
     expect((await world.status()).phase).toBe('Healthy')
-    await goesOn(world)
+    await expectStillWorks(world)
     expect(world.reasons).not.toContain('DriftReverted')
     expect(world.reasons).not.toContain('FieldsOverridden')
   })
@@ -158,7 +161,7 @@ export function driftCases(started: () => ApiServer): void {
     const generation = await generationOf(world)
     const tolerations = [{ key: 'dedicated', operator: 'Exists', tolerationSeconds: 60 }]
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { scheduling: { tolerations } } })
-    await world.passes(3)
+    await world.reconcile(3)
     expect(conditionOf((await world.status()).conditions, 'Progressing')).toMatchObject({
       reason: 'Rejected',
       message: expect.stringMatching(/must be 'NoExecute'.*correct spec\.scheduling\.tolerations/),
@@ -183,15 +186,15 @@ export function driftCases(started: () => ApiServer): void {
     // The next operator, for instance after a restart, checks once with an apply that changes no
     // field.
     const generation = await generationOf(world)
-    const next = new RealScene({ client, server, key: world.key, installed: WRITTEN_KINDS })
+    const next = new RealApiFixture({ client, server, key: world.key, installed: WRITTEN_KINDS })
     next.members.leader = 0
-    await next.passes(1)
+    await next.reconcile(1)
     const before = await next.versions()
-    await next.passes(3)
+    await next.reconcile(3)
     expect(await next.versions()).toEqual(before)
     expect(await generationOf(next)).toBe(generation)
     expect(next.reasons).toEqual([])
-    await goesOn(world)
+    await expectStillWorks(world)
   })
 
   test('keeps working when policies change each of its objects, and reports each once', async () => {
@@ -223,7 +226,7 @@ export function driftCases(started: () => ApiServer): void {
       'membership ConfigMap',
       'peer Service',
     ])
-    await goesOn(world)
+    await expectStillWorks(world)
     expect(world.reasons).not.toContain('DriftReverted')
   })
 
@@ -235,15 +238,15 @@ export function driftCases(started: () => ApiServer): void {
       message: 'images of evil are not allowed',
     })
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { image: { repository: 'evil/member' } } })
-    await world.passes(3)
+    await world.reconcile(3)
     const progress = conditionOf((await world.status()).conditions, 'Progressing')
     expect(progress).toMatchObject({ reason: 'Rejected' })
     expect(progress?.message).toMatch(
       /update StatefulSet demo was refused: .*images of evil are not allowed/,
     )
-    await goesOn(world)
+    await expectStillWorks(world)
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { image: null } })
-    await world.passes(2)
+    await world.reconcile(2)
     expect(conditionOf((await world.status()).conditions, 'Progressing')?.reason).not.toBe(
       'Rejected',
     )
@@ -255,12 +258,12 @@ export function driftCases(started: () => ApiServer): void {
     // The rotation requires the Secret to trust another CA.
     const annotations = { 'raftbase.io/rotate-ca': 'now' }
     await world.patch(RAFT_CLUSTERS, 'demo', { metadata: { annotations } })
-    await world.passes(4)
+    await world.reconcile(4)
     const progress = conditionOf((await world.status()).conditions, 'Progressing')
     expect(progress?.message).toMatch(
       /into Secret demo-server-tls: .* was refused: .*; it is marked immutable: delete it, and/,
     )
-    await goesOn(world)
+    await expectStillWorks(world)
   })
 
   test('leaves its objects without an owner while it is protected', async () => {
@@ -278,10 +281,10 @@ export function driftCases(started: () => ApiServer): void {
     const before = await owned()
     expect(before.length).toBeGreaterThan(9)
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { deletionProtection: true } })
-    await world.passes(4)
+    await world.reconcile(4)
     expect(await owned()).toEqual([])
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { deletionProtection: false } })
-    await world.passes(4)
+    await world.reconcile(4)
     expect(await owned()).toEqual(before)
   })
 
@@ -290,9 +293,9 @@ export function driftCases(started: () => ApiServer): void {
     const marks = { metadata: { annotations: { 'raftbase.io/version': null } } }
     await world.patch(STATEFUL_SETS, 'demo', marks)
     const before = await world.versions()
-    const next = new RealScene({ client, server, key: world.key, installed: WRITTEN_KINDS })
+    const next = new RealApiFixture({ client, server, key: world.key, installed: WRITTEN_KINDS })
     next.members.leader = 0
-    await next.passes(3)
+    await next.reconcile(3)
     expect(await next.versions()).toEqual(before)
   })
 
@@ -300,11 +303,11 @@ export function driftCases(started: () => ApiServer): void {
     const world = await formed()
     for (let round = 0; round < 5; round += 1) {
       await world.patch(SERVICES, 'demo-client', { spec: { selector: { app: 'other' } } })
-      await world.passes(1)
+      await world.reconcile(1)
     }
     const service = await world.get(SERVICES, 'demo-client')
     expect(JSON.stringify(service)).toContain('"app":"other"')
-    await goesOn(world)
+    await expectStillWorks(world)
   })
 
   test.each([
@@ -330,7 +333,7 @@ export function driftCases(started: () => ApiServer): void {
         await server.request('PATCH', path, { body, contentType: 'application/merge-patch+json' })
       }
       await world.patch(RAFT_CLUSTERS, 'demo', { spec: { storage: { size: '2Gi' } } })
-      await world.passes(3)
+      await world.reconcile(3)
       const { conditions } = await world.status()
       expect(conditionOf(conditions, 'StorageReady')?.reason).toBe(reason)
       expect(await world.get(VOLUME_CLAIMS, 'data-demo-0')).toMatchObject({
@@ -341,19 +344,19 @@ export function driftCases(started: () => ApiServer): void {
   )
 }
 
-async function generationOf(world: RealScene): Promise<number | undefined> {
+async function generationOf(world: RealApiFixture): Promise<number | undefined> {
   return (await world.get(STATEFUL_SETS, 'demo'))?.metadata.generation
 }
 
 /** Checks that idle reconciles write nothing, a new leader is labelled, and scaling starts. */
-async function goesOn(world: RealScene): Promise<void> {
+async function expectStillWorks(world: RealApiFixture): Promise<void> {
   const before = await world.versions()
-  await world.passes(3)
+  await world.reconcile(3)
   expect(await world.versions()).toEqual(before)
   world.members.leader = 2
-  await world.passes(2)
+  await world.reconcile(2)
   expect(await world.labelsOf('raftbase.io/role')).toEqual(['follower', 'follower', 'leader'])
   await world.patch(RAFT_CLUSTERS, 'demo', { spec: { replicas: 5 } })
-  await world.passes(2)
+  await world.reconcile(2)
   expect((await world.status()).operation).toMatchObject({ type: 'ScaleUp', toReplicas: 5 })
 }

@@ -25,7 +25,7 @@ import { adminClientOf } from '../support.ts'
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { DEFINITION, installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
 import { acceptedSpec, type Schema } from '../support/random-specs.ts'
-import { RealScene } from '../support/real-scene.ts'
+import { RealApiFixture } from '../support/real-scene.ts'
 import { seeds } from '../../support/seeds.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -126,14 +126,14 @@ export function randomSpecCases(started: () => ApiServer): void {
     { namespace, seed }: { readonly namespace: string; readonly seed: number },
   ): Promise<Change> {
     const key = { namespace, name: 'demo' }
-    const world = new RealScene({ client, server, key, installed: WRITTEN_KINDS })
+    const world = new RealApiFixture({ client, server, key, installed: WRITTEN_KINDS })
     const issuer = new CertificateIssuer({ client, server, namespace })
     await issuer.prepare(spec)
-    await world.passes(2)
+    await world.reconcile(2)
     if (spec['paused'] === true)
       await world.patch(RAFT_CLUSTERS, 'demo', { spec: { paused: false } })
     for (let round = 0; round < FORMING_MAX; round += 1) {
-      await world.passes(1)
+      await world.reconcile(1)
       await issuer.issue()
       const { conditions } = await world.status()
       const progress = conditionOf(conditions, 'Progressing')
@@ -148,20 +148,20 @@ export function randomSpecCases(started: () => ApiServer): void {
     await world.startPods()
     for (let round = 0; hasUsers(seed) && !world.auth.isEnabled; round += 1) {
       expect(round, 'auth is turned on').toBeLessThan(FORMING_MAX)
-      await world.passes(1)
+      await world.reconcile(1)
     }
     await writesNoMore(world)
     await changeSpec(world, { seed, issuer })
     await writesNoMore(world)
     const replicas = world.members.size === 3 ? 5 : 3
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { replicas } })
-    await world.passes(3)
+    await world.reconcile(3)
     return { asked: replicas, begun: (await world.status()).operation?.toReplicas }
   }
 
   /** Replaces the spec with another accepted one, but keeps the immutable fields. */
   async function changeSpec(
-    world: RealScene,
+    world: RealApiFixture,
     { seed, issuer }: { readonly seed: number; readonly issuer: CertificateIssuer },
   ): Promise<void> {
     const { namespace } = world.key
@@ -183,7 +183,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     await issuer.prepare((await cluster(namespace))['spec'] as Json)
     await givePassword(namespace)
     for (let round = 0; round < 10; round += 1) {
-      await world.passes(1)
+      await world.reconcile(1)
       await issuer.issue()
       await world.noteTemplate()
       const progress = conditionOf((await world.status()).conditions, 'Progressing')
@@ -237,12 +237,12 @@ function partlyChanged(before: Json, drafted: Json): Json {
   return Object.fromEntries(parts)
 }
 
-async function writesNoMore(world: RealScene): Promise<void> {
+async function writesNoMore(world: RealApiFixture): Promise<void> {
   let before: ReadonlyMap<string, string> = new Map()
   let after = await world.versions()
   for (let round = 0; round < ROUNDS_MAX && !isDeepStrictEqual(before, after); round += 1) {
     before = after
-    await world.passes(10)
+    await world.reconcile(10)
     after = await world.versions()
   }
   expect(after, 'ten more reconciles write nothing').toEqual(before)

@@ -22,7 +22,7 @@ import type { ApiServer } from '../../support/api-server.ts'
 import { eventually } from '../../support/eventually.ts'
 import { adminClientOf } from '../support.ts'
 import { DEFINITION, PROMETHEUS } from '../support/installed-kinds.ts'
-import { podSpec, RealScene } from '../support/real-scene.ts'
+import { podSpec, RealApiFixture } from '../support/real-scene.ts'
 
 /**
  * Sets every optional field, so that everything the operator can render is stored and read back.
@@ -83,16 +83,16 @@ export function reconcileCases(started: () => ApiServer): void {
   afterAll(() => client?.close())
 
   /** Creates a namespace with a RaftCluster `demo`, and an operator for it. */
-  async function scene(spec: Readonly<Record<string, unknown>> = {}): Promise<RealScene> {
+  async function scene(spec: Readonly<Record<string, unknown>> = {}): Promise<RealApiFixture> {
     const namespace = `scene-${(count += 1)}`
     await client.create(NAMESPACES, namespaceObject(namespace))
     await client.create(RAFT_CLUSTERS, cluster(namespace, { version: '0.1.0', ...spec }))
-    return new RealScene({ client, server, key: { namespace, name: 'demo' } })
+    return new RealApiFixture({ client, server, key: { namespace, name: 'demo' } })
   }
 
   test('every object is created once, is valid, and is not written again', async () => {
     const world = await scene(FULL_SPEC)
-    await world.passes(4)
+    await world.reconcile(4)
     const before = await world.versions()
     expect([...before.keys()].toSorted()).toEqual([
       'configmaps/demo-config',
@@ -105,7 +105,7 @@ export function reconcileCases(started: () => ApiServer): void {
       'services/demo-peer',
       'statefulsets/demo',
     ])
-    await world.passes(3)
+    await world.reconcile(3)
     expect(await world.versions()).toEqual(before)
     expect(world.reasons).toEqual(['BootstrapStarted'])
   })
@@ -113,7 +113,7 @@ export function reconcileCases(started: () => ApiServer): void {
   test('with TLS the certificates come first, are valid, and are not written again', async () => {
     const tls = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
     const world = await scene({ tls })
-    await world.passes(6)
+    await world.reconcile(6)
     const { namespace } = world.key
     const read = async () => {
       const names = ['ca', 'peer-tls', 'server-tls', 'client-tls', 'operator-tls']
@@ -124,7 +124,7 @@ export function reconcileCases(started: () => ApiServer): void {
     }
     const before = await read()
     expect(before.map(([type]) => type)).toEqual(Array(5).fill('kubernetes.io/tls'))
-    await world.passes(3)
+    await world.reconcile(3)
     expect(await read()).toEqual(before)
     const made = await client.get(STATEFUL_SETS, world.key)
     expect(JSON.stringify(made)).toContain('-peer-url=https://[::]:2380')
@@ -140,10 +140,10 @@ export function reconcileCases(started: () => ApiServer): void {
 
   test('an operator that comes after another one, as in an upgrade, writes nothing', async () => {
     const world = await scene(FULL_SPEC)
-    await world.passes(4)
+    await world.reconcile(4)
     const before = await world.versions()
-    const next = new RealScene({ client, server, key: world.key })
-    await next.passes(3)
+    const next = new RealApiFixture({ client, server, key: world.key })
+    await next.reconcile(3)
     expect(await next.versions()).toEqual(before)
     expect(next.reasons).toEqual([])
   })
@@ -151,19 +151,19 @@ export function reconcileCases(started: () => ApiServer): void {
   test('an operator with a newer template, and the older one after it, leave the pods as they are', async () => {
     const { key } = await scene(FULL_SPEC)
     const [first, newer, older] = [1, 2, 1].map(
-      (newestRenderer) => new RealScene({ client, server, key, newestRenderer }),
-    ) as [RealScene, RealScene, RealScene]
+      (newestRenderer) => new RealApiFixture({ client, server, key, newestRenderer }),
+    ) as [RealApiFixture, RealApiFixture, RealApiFixture]
     const live = async () => (await newer.get(STATEFUL_SETS, 'demo'))!
-    await first.passes(4)
+    await first.reconcile(4)
     const before = await first.versions()
     expect([...before.keys()]).not.toContain('configmaps/demo-config')
-    await newer.passes(3)
+    await newer.reconcile(3)
     expect(await newer.versions()).toEqual(before)
 
     await newer.patch(RAFT_CLUSTERS, 'demo', {
       metadata: { annotations: { 'raftbase.io/restamp': '2' } },
     })
-    await newer.passes(3)
+    await newer.reconcile(3)
     const approved = await live()
     expect(approved.metadata.annotations).toMatchObject({ 'raftbase.io/renderer': '2' })
     expect(JSON.stringify(templateOf(approved))).toContain(
@@ -178,13 +178,13 @@ export function reconcileCases(started: () => ApiServer): void {
 
     await newer.patch(RAFT_CLUSTERS, 'demo', { spec: { scheduling: { priorityClassName: null } } })
     await newer.patch(STATEFUL_SETS, 'demo', { spec: { replicas: 5 } })
-    await older.passes(3)
+    await older.reconcile(3)
     expect(specOf(await live())['replicas']).toBe(3)
     expect(templateOf(await live())).toEqual(templateOf(approved))
     const { rendererRevision } = await older.status()
     expect(rendererRevision).toBe(2)
 
-    await newer.passes(3)
+    await newer.reconcile(3)
     const template = templateOf(await live()) as { spec: Record<string, unknown> }
     expect(template.spec['priorityClassName']).toBeUndefined()
     expect(template).toMatchObject({ metadata: templateOf(approved)['metadata'] })
@@ -193,7 +193,7 @@ export function reconcileCases(started: () => ApiServer): void {
 
   test('pods of the template are admitted under the restricted level', async () => {
     const world = await scene({ resources: { limits: { memory: '256Mi' } } })
-    await world.passes(3)
+    await world.reconcile(3)
     const set = await world.get(STATEFUL_SETS, 'demo')
     const { template } = set!['spec'] as { template: { metadata: object; spec: object } }
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
@@ -245,14 +245,14 @@ export function reconcileCases(started: () => ApiServer): void {
     ],
   ])('a changed %s is reverted and reported', async (_what, type, name, patch, look) => {
     const world = await scene()
-    await world.passes(3)
+    await world.reconcile(3)
     await world.startPods()
     world.members.leader = 1
-    await world.passes(2)
+    await world.reconcile(2)
     const before = look((await world.get(type, name))!)
     await world.patch(type, name, patch)
     expect(look((await world.get(type, name))!)).not.toEqual(before)
-    await world.passes(1)
+    await world.reconcile(1)
     expect(look((await world.get(type, name))!)).toEqual(before)
     expect(world.reasons.at(-1)).toBe('DriftReverted')
     expect(world.reasons).toHaveLength(4)
@@ -260,13 +260,13 @@ export function reconcileCases(started: () => ApiServer): void {
 
   test('objects that the spec no longer asks for are removed, and do not count as drift', async () => {
     const world = await scene(FULL_SPEC)
-    await world.passes(3)
+    await world.reconcile(3)
     const services = {
       client: { type: 'ClusterIP', annotations: { 'example.org/a': '1', 'example.org/b': null } },
       leader: { enabled: false },
     }
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { services, disruption: { pdb: 'None' } } })
-    await world.passes(2)
+    await world.reconcile(2)
     const service = (await world.get(SERVICES, 'demo-client'))!
     expect(specOf(service)['type']).toBe('ClusterIP')
     expect(Object.keys(service.metadata.annotations ?? {}).toSorted()).toEqual([
@@ -281,26 +281,26 @@ export function reconcileCases(started: () => ApiServer): void {
   test('a spec that yields an invalid pod is refused by the API server, and the status quotes its message', async () => {
     const affinity = { nodeAffinity: { bogus: 1 } }
     const world = await scene({ scheduling: { affinity } })
-    await world.passes(1)
-    expect((await world.passes(1)).kind).toBe('retry')
+    await world.reconcile(1)
+    expect((await world.reconcile(1)).kind).toBe('retry')
     const ready = (await world.status()).conditions!.find(({ type }) => type === 'Ready')
     expect(ready).toMatchObject({ status: 'False', reason: 'Rejected' })
     expect(ready!.message).toMatch(/create StatefulSet demo was refused: .*nodeAffinity\.bogus/)
     const before = await world.versions()
-    await world.passes(2)
+    await world.reconcile(2)
     expect(await world.versions()).toEqual(before)
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { scheduling: { affinity: null } } })
-    await world.passes(2)
+    await world.reconcile(2)
     expect(await world.get(STATEFUL_SETS, 'demo')).toBeDefined()
     expect((await world.status()).phase).toBe('Bootstrapping')
   })
 
   test('a status with every field is stored as it was derived', async () => {
     const world = await scene()
-    await world.passes(3)
+    await world.reconcile(3)
     await world.startPods()
     world.members.leader = 1
-    await world.passes(2)
+    await world.reconcile(2)
     const status = await world.status()
     expect(status).toMatchObject({
       phase: 'Healthy',
@@ -318,7 +318,7 @@ export function reconcileCases(started: () => ApiServer): void {
       ['LeaderElected', 'demo-1'],
     ])
     const before = await world.versions()
-    await world.passes(2)
+    await world.reconcile(2)
     expect(await world.versions()).toEqual(before)
     const roles = await world.labelsOf('raftbase.io/role')
     expect(roles).toEqual(['follower', 'leader', 'follower'])
@@ -333,20 +333,20 @@ export function reconcileCases(started: () => ApiServer): void {
       spec: { ports: [{ port: 1 }] },
     }
     const made = await client.create(SERVICES, foreign)
-    await world.passes(3)
+    await world.reconcile(3)
     expect(await world.get(SERVICES, 'demo-client')).toMatchObject({
       metadata: { resourceVersion: made.metadata.resourceVersion },
     })
     expect(await world.get(STATEFUL_SETS, 'demo')).toBeUndefined()
     expect(world.reasons).toEqual(['NameConflict'])
     await client.delete(SERVICES, { ...world.key, name: 'demo-client' })
-    await world.passes(1)
+    await world.reconcile(1)
     expect(await world.get(STATEFUL_SETS, 'demo')).toBeDefined()
   })
 
   test('a stale decision about a RaftCluster that has been replaced changes nothing', async () => {
     const world = await scene()
-    await world.passes(1)
+    await world.reconcile(1)
     const stale = await world.snapshot()
     await world.patch(RAFT_CLUSTERS, 'demo', { metadata: { finalizers: null } })
     await client.delete(RAFT_CLUSTERS, world.key)
@@ -355,7 +355,7 @@ export function reconcileCases(started: () => ApiServer): void {
       cluster(world.key.namespace, { version: '0.1.0', replicas: 1 }),
     )
     const before = await world.versions()
-    expect((await world.passWith(stale)).kind).toBe('wait')
+    expect((await world.reconcileWith(stale)).kind).toBe('wait')
     const after = await world.versions()
     expect([...after.keys()]).toEqual([...before.keys()])
     const now = readRaftCluster((await world.get(RAFT_CLUSTERS, 'demo'))!)!
@@ -364,21 +364,21 @@ export function reconcileCases(started: () => ApiServer): void {
 
   test('a deletion stops the members, then deletes the volumes if the spec says so, and then completes', async () => {
     const world = await scene({ storage: { size: '1Gi', whenDeleted: 'Delete' } })
-    await world.passes(3)
+    await world.reconcile(3)
     await world.startPods()
     await world.makeClaims()
     await client.delete(RAFT_CLUSTERS, world.key)
-    await world.passes(1)
+    await world.reconcile(1)
     expect(specOf((await world.get(STATEFUL_SETS, 'demo'))!)['replicas']).toBe(0)
     expect((await world.status()).operation?.step).toBe('StopMembers')
     expect(
       (await client.list(VOLUME_CLAIMS, { namespace: world.key.namespace })).items,
     ).toHaveLength(4)
     await world.endPods()
-    await world.passes(2)
+    await world.reconcile(2)
     const left = await client.list(VOLUME_CLAIMS, { namespace: world.key.namespace })
     expect(left.items.map(({ metadata }) => metadata.name)).toEqual(['data-demo-9'])
-    await world.passes(1)
+    await world.reconcile(1)
     expect(await world.get(RAFT_CLUSTERS, 'demo')).toBeUndefined()
   })
 
@@ -404,7 +404,7 @@ export function reconcileCases(started: () => ApiServer): void {
       const { conditions = [] } = await world.status()
       return conditions.find(({ type }) => type === 'MonitoringReady')
     }
-    await world.passes(4)
+    await world.reconcile(4)
     expect(await said()).toMatchObject({
       status: 'False',
       reason: 'Rejected',
@@ -419,7 +419,7 @@ export function reconcileCases(started: () => ApiServer): void {
     // A new spec triggers a retry.
     const prometheusRule = { enabled: true, labels: { team: 'core' } }
     await world.patch(RAFT_CLUSTERS, 'demo', { spec: { monitoring: { prometheusRule } } })
-    await world.passes(2)
+    await world.reconcile(2)
     expect(await said()).toMatchObject({ status: 'True', reason: 'Applied' })
     const { labels } = (await world.get(PROMETHEUS_RULES, 'demo'))!.metadata
     expect(labels).toMatchObject({ team: 'core', 'raftbase.io/cluster': 'demo' })

@@ -34,7 +34,7 @@ const REPORT: ArchiveReport = {
   failures: [],
 }
 
-class Life {
+class ArchiveFixture {
   deployment: KubeObject | undefined
   status: RaftClusterStatus | undefined
   isForbidden = false
@@ -44,10 +44,10 @@ class Life {
   #nowMs = Date.parse(NOW)
   archivers = this.newObserver()
 
-  static async running(): Promise<Life> {
-    const life = new Life()
-    await life.passes(3)
-    return life
+  static async running(): Promise<ArchiveFixture> {
+    const fixture = new ArchiveFixture()
+    await fixture.reconcile(3)
+    return fixture
   }
 
   get pod(): KubeObject {
@@ -64,7 +64,7 @@ class Life {
   }
 
   /** Reconciles `count` times, ten seconds apart. */
-  async passes(count: number, scene: Partial<Scene> = {}) {
+  async reconcile(count: number, scene: Partial<Scene> = {}) {
     const [actions, events]: [string[], string[]] = [[], []]
     const api = {
       get: () =>
@@ -99,27 +99,27 @@ class Life {
 }
 
 test('turning the archive on and off touches nothing but the archiver, which is no member', async () => {
-  const life = new Life()
-  expect(await life.passes(3)).toMatchObject({
+  const fixture = new ArchiveFixture()
+  expect(await fixture.reconcile(3)).toMatchObject({
     status: 'True',
     actions: ['create archiver Deployment demo-archive'],
     events: ['Archiving'],
   })
-  expect(life.status?.archive).toMatchObject({
+  expect(fixture.status?.archive).toMatchObject({
     url: 'pvc://backups/prod/demo/archive',
     window: REPORT.window,
   })
-  expect(life.pod.metadata.labels).not.toHaveProperty([CLUSTER_LABEL])
-  expect(await life.passes(2, { edit: { backup: VOLUME } })).toEqual({
+  expect(fixture.pod.metadata.labels).not.toHaveProperty([CLUSTER_LABEL])
+  expect(await fixture.reconcile(2, { edit: { backup: VOLUME } })).toEqual({
     actions: [DELETE],
     events: [],
   })
-  expect(life.status?.archive).toBeUndefined()
+  expect(fixture.status?.archive).toBeUndefined()
 })
 
 test('old members get a condition and no archiver', async () => {
   const everyMember = { featureLevel: 1, knownFeatureLevel: 1 }
-  expect(await new Life().passes(2, { everyMember })).toMatchObject({
+  expect(await new ArchiveFixture().reconcile(2, { everyMember })).toMatchObject({
     message: expect.stringContaining('upgrade spec.version'),
     actions: [],
     events: ['ArchiveUnsupported'],
@@ -127,20 +127,20 @@ test('old members get a condition and no archiver', async () => {
 })
 
 test("another owner's Deployment is neither changed nor deleted", async () => {
-  const life = await Life.running()
-  life.deployment = { ...life.deployment!, metadata: { name: 'demo-archive' } }
-  expect(await life.passes(1)).toMatchObject({ reason: 'ArchiverDown', actions: [] })
-  expect(await life.passes(1, { edit: {} })).toMatchObject({ actions: [] })
+  const fixture = await ArchiveFixture.running()
+  fixture.deployment = { ...fixture.deployment!, metadata: { name: 'demo-archive' } }
+  expect(await fixture.reconcile(1)).toMatchObject({ reason: 'ArchiverDown', actions: [] })
+  expect(await fixture.reconcile(1, { edit: {} })).toMatchObject({ actions: [] })
 })
 
 test('a moving window changes the status only on every third reconcile', async () => {
-  const life = await Life.running()
-  const before = life.status
-  life.report = { ...REPORT, window: span(10, 30) }
-  await life.passes(2)
-  expect(life.status).toEqual(before)
-  await life.passes(1)
-  expect(life.status?.archive?.window).toEqual(span(10, 30))
+  const fixture = await ArchiveFixture.running()
+  const before = fixture.status
+  fixture.report = { ...REPORT, window: span(10, 30) }
+  await fixture.reconcile(2)
+  expect(fixture.status).toEqual(before)
+  await fixture.reconcile(1)
+  expect(fixture.status?.archive?.window).toEqual(span(10, 30))
 })
 
 test.each<[string, Partial<ArchiveReport>, string]>([
@@ -151,82 +151,84 @@ test.each<[string, Partial<ArchiveReport>, string]>([
 ])(
   '%s is reported once, outlasts a restart of the operator, and ends',
   async (reason, change, text) => {
-    const life = await Life.running()
-    life.report = { ...REPORT, ...change }
-    expect(await life.passes(6)).toMatchObject({
+    const fixture = await ArchiveFixture.running()
+    fixture.report = { ...REPORT, ...change }
+    expect(await fixture.reconcile(6)).toMatchObject({
       status: 'False',
       message: expect.stringContaining(text),
       events: [reason],
     })
-    expect(life.status).toMatchObject({ phase: 'Healthy', problem: reason })
-    life.archivers = life.newObserver()
-    expect(await life.passes(1)).toMatchObject({ reason, events: [] })
-    life.report = REPORT
-    expect(await life.passes(2)).toMatchObject({ status: 'True' })
+    expect(fixture.status).toMatchObject({ phase: 'Healthy', problem: reason })
+    fixture.archivers = fixture.newObserver()
+    expect(await fixture.reconcile(1)).toMatchObject({ reason, events: [] })
+    fixture.report = REPORT
+    expect(await fixture.reconcile(2)).toMatchObject({ status: 'True' })
   },
 )
 
 test('an archive that has lost everything has a gap, and is not starting', async () => {
-  const life = await Life.running()
+  const fixture = await ArchiveFixture.running()
   const { window: _, ...rest } = REPORT
-  life.report = { ...rest, needsBase: true, gapCount: 1, lastGap: span(10, 20) }
-  expect(await life.passes(2)).toMatchObject({ status: 'False', reason: 'ArchiveGap' })
+  fixture.report = { ...rest, needsBase: true, gapCount: 1, lastGap: span(10, 20) }
+  expect(await fixture.reconcile(2)).toMatchObject({ status: 'False', reason: 'ArchiveGap' })
 })
 
 test.each([
   ['this version', { intervalSeconds: 60 }, 120],
   ['0.3.0', {}, 240],
 ])('the interval reaches an archiver of %s, and is no lag', async (_, reported, lateSeconds) => {
-  const life = await Life.running()
-  expect(JSON.stringify(life.pod)).not.toContain('--interval')
+  const fixture = await ArchiveFixture.running()
+  expect(JSON.stringify(fixture.pod)).not.toContain('--interval')
   const edit = { backup: { ...VOLUME, archive: { interval: '1m' } } }
-  life.report = { ...REPORT, ...reported, lagSeconds: lateSeconds - 1 }
-  await life.passes(1, { edit })
-  expect(JSON.stringify(life.pod)).toContain('--interval=1m')
-  expect(await life.passes(2, { edit })).toMatchObject({ reason: 'Archiving' })
-  life.report = { ...life.report, lagSeconds: lateSeconds }
-  expect(await life.passes(2, { edit })).toMatchObject({ reason: 'ArchiveLate' })
+  fixture.report = { ...REPORT, ...reported, lagSeconds: lateSeconds - 1 }
+  await fixture.reconcile(1, { edit })
+  expect(JSON.stringify(fixture.pod)).toContain('--interval=1m')
+  expect(await fixture.reconcile(2, { edit })).toMatchObject({ reason: 'Archiving' })
+  fixture.report = { ...fixture.report, lagSeconds: lateSeconds }
+  expect(await fixture.reconcile(2, { edit })).toMatchObject({ reason: 'ArchiveLate' })
 })
 
 test('a short failure is tolerated, but does not end a late archive after a restart', async () => {
-  const life = await Life.running()
+  const fixture = await ArchiveFixture.running()
   for (const [lagSeconds, status] of [
     [1, 'True'],
     [40, 'False'],
     [1, 'False'],
   ] as const) {
-    life.report = { ...REPORT, lagSeconds, failures: [{ task: 'log', ...FULL }] }
-    expect(await life.passes(2)).toMatchObject({ status })
+    fixture.report = { ...REPORT, lagSeconds, failures: [{ task: 'log', ...FULL }] }
+    expect(await fixture.reconcile(2)).toMatchObject({ status })
   }
 })
 
 test('an archiver that hangs delays no reconcile, and the window stays known', async () => {
-  const life = await Life.running()
-  life.report = undefined
-  expect(await life.passes(7)).toMatchObject({ status: 'False', events: ['ArchiverDown'] })
-  expect(life.status?.archive?.window).toEqual(REPORT.window)
+  const fixture = await ArchiveFixture.running()
+  fixture.report = undefined
+  expect(await fixture.reconcile(7)).toMatchObject({ status: 'False', events: ['ArchiverDown'] })
+  expect(fixture.status?.archive?.window).toEqual(REPORT.window)
 })
 
 test('a crash loop is explained by the termination message', async () => {
-  const life = await Life.running()
+  const fixture = await ArchiveFixture.running()
   const lastState = { terminated: { message: JSON.stringify({ result: 'failed', ...FULL }) } }
   const state = { waiting: { reason: 'CrashLoopBackOff' } }
-  life.podStatus = { containerStatuses: [{ name: 'archiver', state, lastState }] }
-  expect((await life.passes(7)).message).toContain('the volume is full (STORAGE_FULL): enlarge it')
+  fixture.podStatus = { containerStatuses: [{ name: 'archiver', state, lastState }] }
+  expect((await fixture.reconcile(7)).message).toContain(
+    'the volume is full (STORAGE_FULL): enlarge it',
+  )
 })
 
 test('the archiver follows scaling and upgrades, and ignores a lost pod', async () => {
-  const life = await Life.running()
-  expect((await life.passes(1, { pod: { 1: 'absent' } })).actions).not.toContain(UPDATE)
-  life.status = { ...life.status, version: '0.3.0' }
-  await life.passes(1)
-  expect(JSON.stringify(life.pod)).toContain('raftbase/member:0.3.0')
-  await life.passes(1, { roster: ['0', '1', '2', '3', '4'] })
-  expect(JSON.stringify(life.pod)).toContain('http://demo-4.')
+  const fixture = await ArchiveFixture.running()
+  expect((await fixture.reconcile(1, { pod: { 1: 'absent' } })).actions).not.toContain(UPDATE)
+  fixture.status = { ...fixture.status, version: '0.3.0' }
+  await fixture.reconcile(1)
+  expect(JSON.stringify(fixture.pod)).toContain('raftbase/member:0.3.0')
+  await fixture.reconcile(1, { roster: ['0', '1', '2', '3', '4'] })
+  expect(JSON.stringify(fixture.pod)).toContain('http://demo-4.')
 })
 
 test('a renewed certificate and a new cluster id each replace the archiver once', async () => {
-  const life = await Life.running()
+  const fixture = await ArchiveFixture.running()
   const edit = {
     ...ON,
     tls: { client: { source: 'SelfManaged', mode: 'Mutual', duration: '24h' } },
@@ -238,66 +240,72 @@ test('a renewed certificate and a new cluster id each replace the archiver once'
       resourceVersion,
       facts: { trusts: [], hosts: [] },
     }
-    const { actions } = await life.passes(2, { edit, tls: { leaves: { operator } }, pods: 'none' })
+    const { actions } = await fixture.reconcile(2, {
+      edit,
+      tls: { leaves: { operator } },
+      pods: 'none',
+    })
     return actions.filter((action) => action === UPDATE).length
   }
   expect([await updatesWith('1'), await updatesWith('1'), await updatesWith('2')]).toEqual([
     1, 0, 1,
   ])
-  life.status = { ...life.status, clusterId: '0123456789abcdef' }
+  fixture.status = { ...fixture.status, clusterId: '0123456789abcdef' }
   expect(await updatesWith('2')).toBe(1)
 })
 
 test('the archiver ends after the members of a hibernating cluster, and returns with them', async () => {
-  const life = await Life.running()
+  const fixture = await ArchiveFixture.running()
   const edit = { ...ON, replicas: 0 }
-  expect((await life.passes(2, { edit })).actions).not.toContain(DELETE)
-  expect(await life.passes(9, { edit, pods: 'none' })).toMatchObject({ reason: 'Hibernated' })
-  expect([life.deployment, life.status?.archive?.window]).toEqual([undefined, REPORT.window])
-  expect(await life.passes(4)).toMatchObject({ status: 'True' })
+  expect((await fixture.reconcile(2, { edit })).actions).not.toContain(DELETE)
+  expect(await fixture.reconcile(9, { edit, pods: 'none' })).toMatchObject({ reason: 'Hibernated' })
+  expect([fixture.deployment, fixture.status?.archive?.window]).toEqual([undefined, REPORT.window])
+  expect(await fixture.reconcile(4)).toMatchObject({ status: 'True' })
 })
 
 test.each([
   { pvc: { claimName: 'other' } },
   { archive: { encryptionKeySecretRef: { name: 'key' } } },
 ])('the old archiver does not vouch for %j during a pause', async (change) => {
-  const life = await Life.running()
-  expect(await life.passes(3, { edit: { ...ON, paused: true } })).toMatchObject({ status: 'True' })
+  const fixture = await ArchiveFixture.running()
+  expect(await fixture.reconcile(3, { edit: { ...ON, paused: true } })).toMatchObject({
+    status: 'True',
+  })
   const backup = { ...ON.backup, ...change }
-  expect((await life.passes(3, { edit: { backup, paused: true } })).message).toContain(
+  expect((await fixture.reconcile(3, { edit: { backup, paused: true } })).message).toContain(
     'former location and key while spec.paused',
   )
-  expect(life.status?.archive?.window).toEqual('pvc' in change ? undefined : REPORT.window)
-  expect(await life.passes(3, { edit: { backup } })).toMatchObject({ status: 'True' })
+  expect(fixture.status?.archive?.window).toEqual('pvc' in change ? undefined : REPORT.window)
+  expect(await fixture.reconcile(3, { edit: { backup } })).toMatchObject({ status: 'True' })
 })
 
 test.each<Partial<Scene>>([
   { deleted: true, spec: { deletionProtection: true } },
   { child: { StatefulSet: 'foreign' } },
 ])('an archiver that %j prevents is down', async (scene) => {
-  expect(await new Life().passes(1, scene)).toMatchObject({ reason: 'ArchiverDown' })
+  expect(await new ArchiveFixture().reconcile(1, scene)).toMatchObject({ reason: 'ArchiverDown' })
 })
 
 test('a gap is reported once while its end moves, and an older one when it is found', async () => {
-  const life = await Life.running()
+  const fixture = await ArchiveFixture.running()
   for (const [gapCount, end, events] of [
     [1, 8, ['ArchiveGap']],
     [1, 9, []],
     [2, 9, ['ArchiveGap']],
     [1, 9, []],
   ] as const) {
-    life.report = { ...REPORT, gapCount, lastGap: span(5, end) }
-    expect(await life.passes(4)).toMatchObject({ events })
+    fixture.report = { ...REPORT, gapCount, lastGap: span(5, end) }
+    expect(await fixture.reconcile(4)).toMatchObject({ events })
   }
-  expect(Date.parse(life.status!.archive!.gapFoundAt!)).toBeGreaterThan(Date.parse(NOW))
+  expect(Date.parse(fixture.status!.archive!.gapFoundAt!)).toBeGreaterThan(Date.parse(NOW))
 })
 
 test('an archiver that is turned off while unreadable is deleted later', async () => {
-  const life = await Life.running()
-  life.isForbidden = true
-  await life.passes(2, { edit: {} })
-  life.isForbidden = false
-  expect((await life.passes(2, { edit: {} })).actions).toEqual([DELETE])
+  const fixture = await ArchiveFixture.running()
+  fixture.isForbidden = true
+  await fixture.reconcile(2, { edit: {} })
+  fixture.isForbidden = false
+  expect((await fixture.reconcile(2, { edit: {} })).actions).toEqual([DELETE])
 })
 
 test('a restore fills the volume from the timeline that its check found', () => {

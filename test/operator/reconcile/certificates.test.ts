@@ -12,7 +12,7 @@ import {
   appliedBy,
   DAY_MS,
   fingerprint,
-  meets,
+  isTrustedBy,
   Scene,
   SIGNAL,
 } from '../support/certificate-scene.ts'
@@ -23,14 +23,16 @@ describe('a new cluster', () => {
   test('gets its CA first, then every certificate, and then no more writes', async () => {
     const scene = new Scene()
     expect(await scene.condition()).toMatch(/^False Issuing/)
-    expect(await scene.pass()).toEqual(['write newAuthority into Secret demo-ca: there is none'])
-    expect(await scene.pass()).toEqual(
+    expect(await scene.reconcile()).toEqual([
+      'write newAuthority into Secret demo-ca: there is none',
+    ])
+    expect(await scene.reconcile()).toEqual(
       ['peer', 'server', 'client', 'operator'].map(
         (use) => `write leaf into Secret demo-${use}-tls: there is none`,
       ),
     )
     scene.deliver()
-    expect(await scene.pass()).toEqual([])
+    expect(await scene.reconcile()).toEqual([])
     expect(await scene.condition()).toMatch(/^True Issued/)
     expect(scene.events).toEqual([])
   })
@@ -187,7 +189,7 @@ test('when two operators advance a CA rotation, the slower one gets a conflict',
   scene.nowMs += PHASE_MS
   const observed = await scene.observe()
   const promote = plan(observed).actions.find(({ type }) => type === 'writeCertificate')
-  expect(await scene.pass()).toMatchObject([expect.stringMatching(/promoteAuthority/)])
+  expect(await scene.reconcile()).toMatchObject([expect.stringMatching(/promoteAuthority/)])
   scene.secrets.requests.length = 0
   await expect(scene.write(promote!, observed)).rejects.toMatchObject({ code: 'conflict' })
   // A second read could return another version than the one that was checked.
@@ -261,7 +263,7 @@ describe('a CA rotation', () => {
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     scene.nowMs += 60_000
     // The operator stops after writing the CA, and returns when the phase seems to be over.
-    expect(await scene.pass()).toHaveLength(1)
+    expect(await scene.reconcile()).toHaveLength(1)
     scene.nowMs += PHASE_MS
     expect(await scene.settle()).toHaveLength(4)
     scene.deliver()
@@ -307,14 +309,14 @@ describe('a CA rotation', () => {
     let shown = scene.secrets.certificate('demo-peer-tls')
     let trusted = scene.secrets.pem('demo-peer-tls', 'ca.crt')
     for (let i = 0; i < 12; i++) {
-      await scene.pass()
+      await scene.reconcile()
       scene.nowMs += PHASE_MS
       const [certificate, authorities] = [
         scene.secrets.certificate('demo-peer-tls'),
         scene.secrets.pem('demo-peer-tls', 'ca.crt'),
       ]
       // One member has the current files and the other has the previous ones.
-      expect(meets(certificate, trusted) && meets(shown, authorities)).toBe(true)
+      expect(isTrustedBy(certificate, trusted) && isTrustedBy(shown, authorities)).toBe(true)
       ;[shown, trusted] = [certificate, authorities]
       scene.deliver()
     }
@@ -325,15 +327,15 @@ describe('a CA rotation', () => {
 
 test('Secrets are read individually, and not in every reconcile', async () => {
   const scene = await Scene.issued()
-  await scene.pass()
+  await scene.reconcile()
   scene.secrets.requests.length = 0
   for (let i = 0; i < 20; i++) {
     scene.nowMs += 1000
-    await scene.pass()
+    await scene.reconcile()
   }
   expect(scene.secrets.requests).toEqual([])
   scene.nowMs += 15_000
-  await scene.pass()
+  await scene.reconcile()
   expect(scene.secrets.requests).toHaveLength(5)
 })
 

@@ -6,8 +6,8 @@ import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
-import { appliedBy, DAY_MS, fingerprint, meets, Scene } from '../support/certificate-scene.ts'
-import { company, givenData, memberLeaf } from '../support/given-certificates.ts'
+import { appliedBy, DAY_MS, fingerprint, isTrustedBy, Scene } from '../support/certificate-scene.ts'
+import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/given-certificates.ts'
 
 const SOURCE = { source: 'Secret', secretRef: { name: 'company' } }
 const TLS = { peer: SOURCE, client: SOURCE }
@@ -25,7 +25,7 @@ function give(
   name = 'company',
 ): string {
   const metadata = { name, namespace: 'prod', uid: `uid-${name}` }
-  const data = givenData(pair, trusted)
+  const data = tlsSecretData(pair, trusted)
   scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })
   scene.nowMs += 31_000
   return fingerprint(new X509Certificate(pair.certificate))
@@ -35,13 +35,13 @@ function sha(pair: CertificatePair): string {
   return fingerprint(new X509Certificate(pair.certificate))
 }
 
-function shown(scene: Scene): string[] {
+function presented(scene: Scene): string[] {
   return COPIES.map((name) => fingerprint(scene.secrets.certificate(name)))
 }
 
-async function given(authority = company()): Promise<Scene> {
+async function given(ca = createCompanyCa()): Promise<Scene> {
   const scene = new Scene(TLS)
-  give(scene, memberLeaf(authority), [authority])
+  give(scene, memberLeaf(ca), [ca])
   await scene.settle()
   scene.deliver()
   return scene
@@ -57,7 +57,7 @@ async function settleCarefully(scene: Scene): Promise<string[]> {
     const before = COPIES.map(
       (name) => [scene.secrets.certificate(name), scene.secrets.pem(name, 'ca.crt')] as const,
     )
-    const actions = await scene.pass()
+    const actions = await scene.reconcile()
     done.push(...actions)
     const after = COPIES.map(
       (name) => [scene.secrets.certificate(name), scene.secrets.pem(name, 'ca.crt')] as const,
@@ -69,7 +69,7 @@ async function settleCarefully(scene: Scene): Promise<string[]> {
       [operator!, server!],
     ] as const) {
       for (const [certificate] of one) {
-        for (const [, trusted] of other) expect(meets(certificate, trusted)).toBe(true)
+        for (const [, trusted] of other) expect(isTrustedBy(certificate, trusted)).toBe(true)
       }
     }
     scene.deliver()
@@ -85,14 +85,14 @@ describe('a new cluster', () => {
     expect(await scene.condition()).toBe(
       'False CertificateInvalid: Secret company: there is no such Secret',
     )
-    const authority = company()
-    const sha256 = give(scene, memberLeaf(authority), [authority])
+    const ca = createCompanyCa()
+    const sha256 = give(scene, memberLeaf(ca), [ca])
     expect(await scene.settle()).toEqual(
       COPIES.map((name) => `write givenLeaf into Secret ${name}: there is none`),
     )
     scene.deliver()
-    expect(shown(scene)).toEqual([sha256, sha256, sha256])
-    expect(scene.secrets.trusts('demo-server-tls')).toEqual([sha(authority)])
+    expect(presented(scene)).toEqual([sha256, sha256, sha256])
+    expect(scene.secrets.trusts('demo-server-tls')).toEqual([sha(ca)])
     expect(scene.secrets.pem('demo-peer-tls', 'tls.key')).toBe(
       scene.secrets.pem('company', 'tls.key'),
     )
@@ -110,13 +110,13 @@ describe('a new cluster', () => {
   })
 
   test('peers and servers may have one each', async () => {
-    const [inner, outer] = [company('inner'), company('outer')]
+    const [inner, outer] = [createCompanyCa('inner'), createCompanyCa('outer')]
     const scene = new Scene({ peer: SOURCE, client: { ...SOURCE, secretRef: { name: 'outer' } } })
     const peer = give(scene, memberLeaf(inner), [inner])
     const server = give(scene, memberLeaf(outer), [outer], 'outer')
     await scene.settle()
     scene.deliver()
-    expect(shown(scene)).toEqual([peer, server, server])
+    expect(presented(scene)).toEqual([peer, server, server])
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(inner)])
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
@@ -124,24 +124,24 @@ describe('a new cluster', () => {
 
 describe('a Secret that changes', () => {
   test('to another certificate of the same CA is used at once, even if a member is down', async () => {
-    const authority = company()
-    const scene = await given(authority)
+    const ca = createCompanyCa()
+    const scene = await given(ca)
     scene.stuck.add(1)
-    const sha256 = give(scene, memberLeaf(authority), [authority])
+    const sha256 = give(scene, memberLeaf(ca), [ca])
     expect(await scene.settle()).toEqual(
       COPIES.map((name) => `write givenLeaf into Secret ${name}: Secret company has changed`),
     )
-    expect(shown(scene)).toEqual([sha256, sha256, sha256])
+    expect(presented(scene)).toEqual([sha256, sha256, sha256])
     expect(scene.events).toEqual(Array(3).fill('CertificateRenewed'))
     scene.deliver()
     expect(await scene.condition()).toBe('False NotInForce: not loaded yet by demo-1')
   })
 
   test('to another CA is rolled out in phases, each acknowledged by every member', async () => {
-    const first = company('first')
+    const first = createCompanyCa('first')
     const scene = await given(first)
-    const before = shown(scene)
-    const second = company('second')
+    const before = presented(scene)
+    const second = createCompanyCa('second')
     const sha256 = give(scene, memberLeaf(second), [second])
     expect(await scene.settle()).toEqual(
       COPIES.map(
@@ -150,13 +150,13 @@ describe('a Secret that changes', () => {
       ),
     )
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(first), sha(second)])
-    expect(shown(scene)).toEqual(before)
+    expect(presented(scene)).toEqual(before)
     expect(await scene.condition()).toMatch(
       /^False RotationInProgress: the CAs of Secret company are being trusted.*waiting for demo-0, demo-1, demo-2$/,
     )
     scene.deliver()
     expect(await scene.settle()).toHaveLength(3)
-    expect(shown(scene)).toEqual([sha256, sha256, sha256])
+    expect(presented(scene)).toEqual([sha256, sha256, sha256])
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(first), sha(second)])
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(
@@ -175,9 +175,9 @@ describe('a Secret that changes', () => {
   })
 
   test('to another CA waits for a member that is down', async () => {
-    const scene = await given(company('first'))
+    const scene = await given(createCompanyCa('first'))
     scene.stuck.add(2)
-    const second = company('second')
+    const second = createCompanyCa('second')
     give(scene, memberLeaf(second), [second])
     await scene.settle()
     scene.deliver()
@@ -189,7 +189,7 @@ describe('a Secret that changes', () => {
   })
 
   test('in the documented order, with both CAs first, keeps all parties connected', async () => {
-    const [first, second] = [company('first'), company('second')]
+    const [first, second] = [createCompanyCa('first'), createCompanyCa('second')]
     const old = memberLeaf(first)
     const scene = await given(first)
     give(scene, old, [first, second])
@@ -199,29 +199,29 @@ describe('a Secret that changes', () => {
     await settleCarefully(scene)
     give(scene, memberLeaf(second), [second])
     await settleCarefully(scene)
-    expect(shown(scene)).not.toContain(sha256)
+    expect(presented(scene)).not.toContain(sha256)
     expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(second)])
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
   test('repeatedly during a rotation keeps all parties connected', async () => {
-    const scene = await given(company('0'))
+    const scene = await given(createCompanyCa('0'))
     let last = ''
     for (let i = 1; i < 6; i++) {
-      const next = company(String(i))
+      const next = createCompanyCa(String(i))
       last = give(scene, memberLeaf(next), [next])
-      await scene.pass()
+      await scene.reconcile()
       if (i % 2 === 0) scene.deliver()
-      await scene.pass()
+      await scene.reconcile()
     }
     await settleCarefully(scene)
-    expect(shown(scene)).toEqual([last, last, last])
+    expect(presented(scene)).toEqual([last, last, last])
     expect(scene.secrets.trusts('demo-peer-tls')).toHaveLength(1)
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
   test("while the operator's copy is lost gets that copy restored in a form that members accept", async () => {
-    const [first, second] = [company('first'), company('second')]
+    const [first, second] = [createCompanyCa('first'), createCompanyCa('second')]
     const scene = await given(first)
     give(scene, memberLeaf(second), [second])
     await scene.settle()
@@ -239,8 +239,8 @@ describe('a Secret that changes', () => {
   })
 
   test('keeps the old CA trusted until the operator also presents the new certificate', async () => {
-    const scene = await given(company('first'))
-    const second = company('second')
+    const scene = await given(createCompanyCa('first'))
+    const second = createCompanyCa('second')
     give(scene, memberLeaf(second), [second])
     await scene.settle()
     scene.deliver()
@@ -250,7 +250,7 @@ describe('a Secret that changes', () => {
     await scene.write(peer!, observed)
     await scene.write(server!, observed)
     scene.deliver()
-    const done = await scene.pass()
+    const done = await scene.reconcile()
     expect(done).not.toContainEqual(expect.stringMatching(/givenTrust into Secret demo-server-tls/))
     expect(done).toContainEqual(expect.stringMatching(/givenLeaf into Secret demo-operator-tls/))
     await settleCarefully(scene)
@@ -258,12 +258,12 @@ describe('a Secret that changes', () => {
   })
 
   test('between the read and the write causes a conflict', async () => {
-    const authority = company()
-    const scene = await given(authority)
-    give(scene, memberLeaf(authority), [authority])
+    const ca = createCompanyCa()
+    const scene = await given(ca)
+    give(scene, memberLeaf(ca), [ca])
     const observed = await scene.observe()
     const [action] = plan(observed).actions
-    give(scene, memberLeaf(company('other')), [company('stranger')])
+    give(scene, memberLeaf(createCompanyCa('other')), [createCompanyCa('stranger')])
     await expect(scene.write(action!, observed)).rejects.toMatchObject({ code: 'conflict' })
   })
 })
@@ -271,11 +271,11 @@ describe('a Secret that changes', () => {
 describe('an invalid Secret', () => {
   test('is never used, is reported with all its faults, and leaves the current certificates in use', async () => {
     const scene = await given()
-    const before = shown(scene)
-    const other = company('other')
+    const before = presented(scene)
+    const other = createCompanyCa('other')
     give(scene, memberLeaf(other, { usages: ['server'], hosts: ['*.elsewhere'] }), [other])
     expect(await scene.settle()).toEqual([])
-    expect(shown(scene)).toEqual(before)
+    expect(presented(scene)).toEqual(before)
     expect(await scene.condition()).toBe(
       'False CertificateInvalid: Secret company: tls.crt is not usable for clients (extended key ' +
         'usage clientAuth); tls.crt is not valid for *.demo-peer.prod.svc.cluster.local, ' +
@@ -286,15 +286,15 @@ describe('an invalid Secret', () => {
   })
 
   test('is reread soon, and its absence changes nothing', async () => {
-    const authority = company()
-    const scene = await given(authority)
+    const ca = createCompanyCa()
+    const scene = await given(ca)
     scene.secrets.objects.delete('company')
     scene.nowMs += 31_000
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(
       /^False CertificateInvalid: Secret company: there is no/,
     )
-    give(scene, memberLeaf(authority), [authority])
+    give(scene, memberLeaf(ca), [ca])
     scene.nowMs -= 28_000
     expect(await scene.settle()).toHaveLength(3)
   })
@@ -302,8 +302,8 @@ describe('an invalid Secret', () => {
   test('does not keep the operator from renewing its own certificates', async () => {
     const scene = await Scene.issued(OWN)
     scene.spec = { tls: TLS }
-    const authority = company()
-    give(scene, memberLeaf(authority, { hosts: [] }), [authority])
+    const ca = createCompanyCa()
+    give(scene, memberLeaf(ca, { hosts: [] }), [ca])
     expect(await scene.settle()).toEqual([])
     expect(await scene.condition()).toMatch(/^False CertificateInvalid/)
     scene.nowMs += 61 * DAY_MS
@@ -315,10 +315,10 @@ describe('an invalid Secret', () => {
   })
 
   test('that is not replaced is reported when a quarter of the current lifetime is left', async () => {
-    const authority = company()
+    const ca = createCompanyCa()
     const scene = new Scene(TLS)
     const [from, to] = [scene.nowMs - DAY_MS, scene.nowMs + 9 * DAY_MS]
-    give(scene, memberLeaf(authority, { notBeforeMs: from, notAfterMs: to }), [authority])
+    give(scene, memberLeaf(ca, { notBeforeMs: from, notAfterMs: to }), [ca])
     await scene.settle()
     scene.deliver()
     scene.nowMs += 6 * DAY_MS
@@ -357,7 +357,7 @@ describe('client certificates under a change to mutual TLS', () => {
   const MUTUAL = { peer: SOURCE, client: clientOf('Mutual') }
 
   test('are required only once the provided certificate can authenticate the operator', async () => {
-    const [inner, outer] = [company('inner'), company('outer')]
+    const [inner, outer] = [createCompanyCa('inner'), createCompanyCa('outer')]
     const scene = new Scene(SERVER)
     give(scene, memberLeaf(inner), [inner])
     give(scene, memberLeaf(outer, { usages: ['server'] }), [outer], 'outer')
@@ -377,15 +377,15 @@ describe('client certificates under a change to mutual TLS', () => {
     )
     // The new certificate even comes from another CA. Members without client authentication trust
     // no CA.
-    const peer = { certificate: shown(scene)[0]!, trusts: [sha(inner)] }
-    const client = { certificate: shown(scene)[1]!, trusts: [] }
+    const peer = { certificate: presented(scene)[0]!, trusts: [sha(inner)] }
+    const client = { certificate: presented(scene)[1]!, trusts: [] }
     for (const ordinal of [0, 1, 2]) scene.said.set(ordinal, { peer, client })
-    const next = company('next')
+    const next = createCompanyCa('next')
     const sha256 = give(scene, memberLeaf(next), [next], 'outer')
     const steps: (readonly [string, boolean])[] = []
     for (let i = 0; i < 3; i++) {
       const { isApplied } = await asking(scene)
-      const [done = 'nothing'] = await scene.pass()
+      const [done = 'nothing'] = await scene.reconcile()
       steps.push([done, isApplied])
     }
     expect(steps).toEqual([
@@ -393,7 +393,7 @@ describe('client certificates under a change to mutual TLS', () => {
       [expect.stringMatching(/^write givenLeaf into Secret demo-server-tls/), false],
       ['nothing', true],
     ])
-    expect(shown(scene).slice(1)).toEqual([sha256, sha256])
+    expect(presented(scene).slice(1)).toEqual([sha256, sha256])
     expect((await asking(scene)).said).toMatch(/^RolloutInProgress/)
   })
 
@@ -409,13 +409,13 @@ describe('another source', () => {
   test("keeps all parties connected, from the operator's certificates to provided ones and back", async () => {
     const scene = await Scene.issued(OWN)
     const own = sha256Of(scene, 'demo-ca')
-    const authority = company()
-    const sha256 = give(scene, memberLeaf(authority), [authority])
+    const ca = createCompanyCa()
+    const sha256 = give(scene, memberLeaf(ca), [ca])
     scene.spec = { tls: TLS }
     const there = await settleCarefully(scene)
     expect(there).toHaveLength(9)
-    expect(shown(scene)).toEqual([sha256, sha256, sha256])
-    expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(authority)])
+    expect(presented(scene)).toEqual([sha256, sha256, sha256])
+    expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(ca)])
     expect(await scene.condition()).toMatch(/^True Issued/)
     scene.spec = { tls: OWN }
     const back = await settleCarefully(scene)
@@ -432,17 +432,17 @@ describe('another source', () => {
   })
 
   test('can be switched back and forth in the middle of a change', async () => {
-    const authority = company()
-    const scene = await given(authority)
+    const ca = createCompanyCa()
+    const scene = await given(ca)
     for (const tls of [OWN, TLS, OWN, TLS]) {
       scene.spec = { tls }
-      await scene.pass()
-      await scene.pass()
+      await scene.reconcile()
+      await scene.reconcile()
       scene.deliver()
       scene.nowMs += 31_000
     }
     await settleCarefully(scene)
-    expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(authority)])
+    expect(scene.secrets.trusts('demo-peer-tls')).toEqual([sha(ca)])
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 

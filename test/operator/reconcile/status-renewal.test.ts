@@ -16,7 +16,7 @@ class Writer {
   writes = 0
   cluster: RaftCluster = observationOf({ story: '' }).cluster
   readonly #unknown: readonly string[]
-  #told: WrittenStatus | undefined
+  #lastWritten: WrittenStatus | undefined
 
   constructor(unknown: readonly string[] = []) {
     this.#unknown = unknown
@@ -24,14 +24,14 @@ class Writer {
 
   pass(status: RaftClusterStatus): void {
     const clock = { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs - START_MS }
-    const next = statusToWrite(this.cluster, status, { lastStatus: this.#told, clock })
+    const next = statusToWrite(this.cluster, status, { lastStatus: this.#lastWritten, clock })
     if (next === undefined) return
     this.writes += 1
     const kept = Object.entries(next).filter(([field]) => !this.#unknown.includes(field))
     const resourceVersion = `of write ${this.writes}`
     const metadata = { ...this.cluster.metadata, resourceVersion }
     this.cluster = { ...this.cluster, metadata, status: Object.fromEntries(kept) }
-    this.#told = { status, resourceVersion, atMs: this.nowMs - START_MS }
+    this.#lastWritten = { status, resourceVersion, atMs: this.nowMs - START_MS }
   }
 
   /** Reconciles every ten seconds, and returns the number of writes. */

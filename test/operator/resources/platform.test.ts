@@ -9,7 +9,7 @@ import { leanPod, readPod } from '../../../operator/src/reconcile/pod-facts.ts'
 import { RENDERER_REVISION } from '../../../operator/src/resources/render.ts'
 import { buildStatefulSet } from '../../../operator/src/resources/stateful-set.ts'
 import { runnerOf } from '../../../operator/src/resources/tool-pod.ts'
-import { World } from '../backup/world.ts'
+import { BackupSimulation } from '../backup/world.ts'
 import { observationOf, UID } from '../support/observation.ts'
 import { DIGESTS, PLATFORM_SPEC } from '../support/platform-specs.ts'
 
@@ -124,7 +124,7 @@ test('a failing init container is the reason why its member does not run', () =>
 })
 
 test('Jobs take what applies to them, also after the cluster and its account are gone', async () => {
-  const world = new World()
+  const world = new BackupSimulation()
   const spec = JSON.parse(JSON.stringify(PLATFORM_SPEC)) as Record<string, never>
   world.patch(RAFT_CLUSTERS, 'demo', { spec })
   world.patch(RAFT_CLUSTERS, 'demo', { status: { assignedIds: '7:8', version: '0.2.0, 0.2.1' } })
@@ -153,7 +153,7 @@ test('Jobs take what applies to them, also after the cluster and its account are
 })
 
 test('a sidecar that never exits holds up neither a retry, a backup nor a discard', async () => {
-  const world = new World()
+  const world = new BackupSimulation()
   const endBesideSidecar = async (job: string, take: 'full' | 'success'): Promise<void> => {
     await world.settle()
     world.endJobs({ take })

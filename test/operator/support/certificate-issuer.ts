@@ -11,7 +11,7 @@ import {
 } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import type { ApiServer } from '../../support/api-server.ts'
-import { company, givenData } from './given-certificates.ts'
+import { createCompanyCa, tlsSecretData } from './given-certificates.ts'
 
 const READY = { status: { conditions: [{ type: 'Ready', status: 'True' }] } }
 
@@ -24,7 +24,7 @@ export class CertificateIssuer {
   readonly #client: KubeClient
   readonly #server: ApiServer
   readonly #namespace: string
-  readonly #authority: CertificatePair = company()
+  readonly #ca: CertificatePair = createCompanyCa()
   #isAsked = false
 
   constructor(options: {
@@ -66,7 +66,7 @@ export class CertificateIssuer {
   async #secret(name: string): Promise<void> {
     const key = { namespace: this.#namespace, name }
     if ((await this.#client.get(SECRETS, key)) !== undefined) return
-    const data = givenData(this.#authority, [this.#authority])
+    const data = tlsSecretData(this.#ca, [this.#ca])
     const labels = { 'app.kubernetes.io/managed-by': 'cert-manager' }
     const metadata = { name, namespace: this.#namespace, labels }
     await this.#client.create(SECRETS, {

@@ -126,7 +126,7 @@ export function appliedBy(observed: Observed): string {
     .join('---\n')
 }
 
-export function meets(certificate: X509Certificate, authorities: string): boolean {
+export function isTrustedBy(certificate: X509Certificate, authorities: string): boolean {
   const blocks = authorities.match(/-----BEGIN[^-]*-----[^-]*-----END[^-]*-----/g) ?? []
   return blocks.some((pem) => certificate.verify(new X509Certificate(pem).publicKey))
 }
@@ -195,7 +195,7 @@ export class Scene {
   }
 
   /** Reconciles once, and returns the actions on certificates. */
-  async pass(): Promise<string[]> {
+  async reconcile(): Promise<string[]> {
     const observed = await this.observe()
     const done: string[] = []
     for (const action of plan(observed).actions) {
@@ -222,7 +222,7 @@ export class Scene {
   async settle(): Promise<string[]> {
     const done: string[] = []
     for (let i = 0; i < 20; i++) {
-      const actions = await this.pass()
+      const actions = await this.reconcile()
       if (actions.length === 0) return done
       done.push(...actions)
     }

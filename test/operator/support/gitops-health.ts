@@ -52,7 +52,7 @@ export function fluxPolicy(name: string): object {
 }
 
 /** Each row has a scene of testdata/, and what Argo CD and Flux must say of its status. */
-export const HEALTH_VERDICTS = [
+export const EXPECTED_HEALTH = [
   ['healthy', 'Healthy', 'Current'],
   ['storage-nearly-full', 'Healthy', 'Current'],
   ['bootstrap-3-pods-starting', 'Progressing', 'InProgress'],

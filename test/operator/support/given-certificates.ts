@@ -22,7 +22,7 @@ export const SERVER_HOSTS = [
   'demo-client.prod.svc.cluster.local',
 ] as const
 
-export function company(commonName = 'company'): CertificatePair {
+export function createCompanyCa(commonName = 'company'): CertificatePair {
   return createCa({ commonName, ...LONG })
 }
 
@@ -36,7 +36,7 @@ export function memberLeaf(
 }
 
 /** Returns the `data` of a TLS Secret. */
-export function givenData(
+export function tlsSecretData(
   { certificate, key }: CertificatePair,
   trusted: readonly CertificatePair[],
 ): Record<string, string> {

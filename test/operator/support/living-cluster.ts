@@ -23,7 +23,7 @@ const ORDINALS = [0, 1, 2, 3, 4] as const
 const PODS = 'v1/pods'
 
 /** A membership change that a member received. */
-export interface AskedChange {
+export interface RequestedChange {
   readonly request: ChangeRequest
   readonly epoch: number
   readonly answer: ChangeResponse
@@ -43,7 +43,7 @@ interface AskedBody {
 /** True if members can be simulated here. Each needs the same port on its own loopback address. */
 export async function hasMemberPort(what: string): Promise<boolean> {
   const server = createServer()
-  const address = `${aNetwork()}.1`
+  const address = `${randomLoopbackNetwork()}.1`
   const problem = await new Promise<string | undefined>((resolve) => {
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
     server.listen(PORTS.api, address, () => resolve(undefined))
@@ -55,19 +55,19 @@ export async function hasMemberPort(what: string): Promise<boolean> {
   return unavailable(what, `run on Linux, with port ${PORTS.api} free on ${address} (${problem})`)
 }
 
-export class LivingCluster {
+export class SimulatedCluster {
   readonly store: FakeApiStore
   readonly kubernetes: SimKubernetes
   readonly members: SimMembers
-  readonly changes: AskedChange[] = []
+  readonly changes: RequestedChange[] = []
   /** Descriptions of the invariant violations so far. */
-  readonly breaches: string[] = []
-  readonly #network = aNetwork()
+  readonly violations: string[] = []
+  readonly #network = randomLoopbackNetwork()
   readonly #servers: Server[] = []
   readonly #streams = new Set<ServerResponse>()
   readonly #timer: NodeJS.Timeout
   readonly #stopWatching: () => void
-  #told = ''
+  #lastState = ''
   #hold: { readonly type: ChangeRequest['type']; readonly release: Promise<void> } | undefined
   #heldCount = 0
 
@@ -83,8 +83,8 @@ export class LivingCluster {
     this.#timer = setInterval(() => this.#step(), STEP_MS)
   }
 
-  static async start(store: FakeApiStore): Promise<LivingCluster> {
-    const cluster = new LivingCluster(store)
+  static async start(store: FakeApiStore): Promise<SimulatedCluster> {
+    const cluster = new SimulatedCluster(store)
     for (const ordinal of ORDINALS) await cluster.#listen(ordinal)
     return cluster
   }
@@ -141,11 +141,16 @@ export class LivingCluster {
     for (const step of this.kubernetes.steps) step()
     this.members.step()
     const { raft, formedCount } = this.members
-    this.breaches.push(...(raft?.breaches.splice(0) ?? []))
-    if (formedCount > 1) this.breaches.push(`${formedCount} clusters have formed`)
-    const told = JSON.stringify([raft?.leader, raft?.term, raft?.configuration.epoch, this.#pods()])
-    if (told === this.#told) return
-    this.#told = told
+    this.violations.push(...(raft?.violations.splice(0) ?? []))
+    if (formedCount > 1) this.violations.push(`${formedCount} clusters have formed`)
+    const state = JSON.stringify([
+      raft?.leader,
+      raft?.term,
+      raft?.configuration.epoch,
+      this.#pods(),
+    ])
+    if (state === this.#lastState) return
+    this.#lastState = state
     for (const stream of this.#streams) stream.write('event: status\ndata: {}\n\n')
   }
 
@@ -166,7 +171,7 @@ export class LivingCluster {
     ).length
     const voters = members.raft?.voters.length ?? 0
     if (left > voters / 2) return
-    this.breaches.push(`${metadata.name} is taken away with ${left} of ${voters} left`)
+    this.violations.push(`${metadata.name} is taken away with ${left} of ${voters} left`)
   }
 
   async #listen(ordinal: number): Promise<void> {
@@ -230,7 +235,7 @@ export class LivingCluster {
  * Returns the first three octets of a random loopback network, on which no other process is likely
  * to listen.
  */
-export function aNetwork(): string {
+export function randomLoopbackNetwork(): string {
   const [first, second] = [Math.random(), Math.random()].map((share) => 2 + Math.floor(share * 250))
   return `127.${first}.${second}`
 }

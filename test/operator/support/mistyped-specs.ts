@@ -11,7 +11,7 @@ const QUANTITY =
 const IMAGE = /spec\.image\.repository must be the name of an image, such as registry\.example\.org/
 const HOURS = /spec\.tls\.client\.duration.* must be a number of hours, such as 2160h/
 
-const life = (duration: string): Json => ({
+const withDuration = (duration: string): Json => ({
   tls: { client: { source: 'SelfManaged', duration } },
 })
 
@@ -42,6 +42,6 @@ export const MISTYPED: readonly (readonly [string, Json, RegExp])[] = [
   ['a volume in GB', { storage: { size: '10GB' } }, /size must be a quantity of at least 256Mi/],
   ['an image with a digest', { image: { repository: 'a/b@sha256:0123' } }, IMAGE],
   ['an image as a URL', { image: { repository: 'https://a.example.org/b' } }, IMAGE],
-  ['a duration in days', life('90d'), HOURS],
-  ['a duration as cert-manager writes it', life('2160h0m0s'), HOURS],
+  ['a duration in days', withDuration('90d'), HOURS],
+  ['a duration as cert-manager writes it', withDuration('2160h0m0s'), HOURS],
 ]

@@ -158,7 +158,7 @@ export function observationOf(scene: Scene): Observed {
     clusterId,
     membership: {
       epoch: scene.epochTold ?? FIRST_EPOCHS[phase],
-      entries: toldOf(scene, identities),
+      entries: membershipEntriesOf(scene, identities),
     },
     renderer: rendererOf(scene),
     configuration: {
@@ -383,7 +383,7 @@ function isSecure({ spec }: Scene): boolean {
  * Returns the entries of membership.json: the newest incarnation of each name, from `told` or else
  * the roster.
  */
-function toldOf(
+function membershipEntriesOf(
   scene: Scene,
   identities: readonly Identity[],
 ): RenderContext['membership']['entries'] {

@@ -18,7 +18,7 @@ import {
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import type { ApiServer } from '../../support/api-server.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
-import { aNetwork } from './living-cluster.ts'
+import { randomLoopbackNetwork } from './living-cluster.ts'
 import { podSpec } from './real-scene.ts'
 
 const DNS = new URL('cluster-dns.ts', import.meta.url)
@@ -56,7 +56,7 @@ export class RealPods {
   /** The error that stopped the simulation, if any. */
   failure: unknown
   readonly #options: RealPodsOptions
-  readonly #network = aNetwork()
+  readonly #network = randomLoopbackNetwork()
   readonly #files = new Map<string, string>()
   readonly #lostDisks = new Set<number>()
   readonly #running: Promise<unknown>

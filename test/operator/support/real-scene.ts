@@ -66,7 +66,7 @@ export function podSpec(template: object): Record<string, unknown> {
 }
 
 /** Members whose statuses the test controls. */
-export class PlayedMembers implements MemberClient {
+export class ScriptedMembers implements MemberClient {
   leader: number | undefined
   cluster: KubeObject | undefined
   /**
@@ -131,7 +131,7 @@ export class PlayedMembers implements MemberClient {
  * A clock that advances 100 ms with each reconcile, however long that takes. Periodic work, such as
  * renewing the status every minute, therefore does not depend on the machine's speed.
  */
-class PassingTime implements Clock {
+class ReconcileClock implements Clock {
   readonly #startedMs = Date.now()
   #passedMs = 0
 
@@ -148,15 +148,15 @@ class PassingTime implements Clock {
   }
 }
 
-export class RealScene {
+export class RealApiFixture {
   readonly key: ObjectKey
-  readonly members = new PlayedMembers()
+  readonly members = new ScriptedMembers()
   readonly auth = new SimAuth()
   readonly events: RecordedEvent[] = []
   readonly #client: KubeClient
   readonly #server: ApiServer
   readonly #installed: readonly ResourceType[]
-  readonly #clock = new PassingTime()
+  readonly #clock = new ReconcileClock()
   #caches: CacheSet | undefined
   /**
    * True if the caches may be stale, because a reconcile has requested a change or the test has
@@ -205,7 +205,7 @@ export class RealScene {
   }
 
   /** Reconciles `count` times, each with current caches, and returns the last result. */
-  async passes(count: number): Promise<ReconcileResult> {
+  async reconcile(count: number): Promise<ReconcileResult> {
     let result: ReconcileResult = { kind: 'done' }
     this.#isOutdated = true
     for (let pass = 0; pass < count; pass += 1) result = await this.#pass()
@@ -218,7 +218,7 @@ export class RealScene {
       try {
         const caches = this.#isOutdated ? await this.snapshot() : this.#caches!
         this.#isOutdated = false
-        return await this.passWith(caches)
+        return await this.reconcileWith(caches)
       } catch (error) {
         const isPassing = error instanceof KubeError && error.code === 'unavailable'
         if (!isPassing || attempt === ATTEMPTS_MAX) throw error
@@ -227,7 +227,7 @@ export class RealScene {
     }
   }
 
-  passWith(caches: CacheSet): Promise<ReconcileResult> {
+  reconcileWith(caches: CacheSet): Promise<ReconcileResult> {
     this.#caches = caches
     this.#clock.passed()
     return this.#reconciler.reconcile(this.key, {
