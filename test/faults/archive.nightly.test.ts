@@ -50,7 +50,7 @@ interface SceneOptions {
   readonly archiverFlags?: readonly string[]
   readonly bucket?: { readonly sizeBytes: number }
   readonly gapCount?: number
-  /** So many random revisions of each window are restored, besides its last. */
+  /** The number of random revisions to restore from each window, besides its last revision. */
   readonly restores?: number
 }
 
@@ -238,7 +238,7 @@ describe.runIf(hasS3Server('the archive under faults'))('an archive in S3', () =
     })
   })
 
-  test('a bucket that is away leaves a gap only after long, and disturbs no writer', async () => {
+  test('an unreachable bucket leaves a gap only after a long outage, and disturbs no writer', async () => {
     await scenario('away', OUTAGES, (scene) =>
       surviveOutages(scene, (during) =>
         scene.s3.whileDown(async () => {
@@ -248,16 +248,19 @@ describe.runIf(hasS3Server('the archive under faults'))('an archive in S3', () =
     )
   })
 
-  test.runIf(canMountSmallDisks())('a full bucket does the same', async () => {
-    await scenario('full', { ...OUTAGES, bucket: { sizeBytes: BUCKET_BYTES } }, (scene) =>
-      surviveOutages(scene, async (during) => {
-        const filler = join(scene.s3.bucketPath, 'filler')
-        expect(() => writeFileSync(filler, Buffer.alloc(BUCKET_BYTES))).toThrow('ENOSPC')
-        await Promise.all([during(), scene.archiver.failsWith('STORAGE_FULL')])
-        rmSync(filler)
-      }),
-    )
-  })
+  test.runIf(canMountSmallDisks())(
+    'a full bucket leaves a gap only after a long outage, and disturbs no writer',
+    async () => {
+      await scenario('full', { ...OUTAGES, bucket: { sizeBytes: BUCKET_BYTES } }, (scene) =>
+        surviveOutages(scene, async (during) => {
+          const filler = join(scene.s3.bucketPath, 'filler')
+          expect(() => writeFileSync(filler, Buffer.alloc(BUCKET_BYTES))).toThrow('ENOSPC')
+          await Promise.all([during(), scene.archiver.failsWith('STORAGE_FULL')])
+          rmSync(filler)
+        }),
+      )
+    },
+  )
 
   test("the true time is restored within a second while the leader's clock is hours off", async () => {
     await scenario('clock', { archiverFlags: ['--retention=1h'] }, async (scene) => {

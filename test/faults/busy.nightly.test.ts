@@ -1,5 +1,6 @@
-// A cluster that is busy in every turn of its event loop keeps its leader: time passes for the core under load as well
-// (docs/testing.md, F43). Three whole members in one process, on the real disk, with the transport in memory.
+// A cluster that is busy in every turn of its event loop keeps its leader, because the core still
+// ticks under load (docs/testing.md, F43). Three whole members run in one process, on the real
+// disk, with an in-memory transport.
 
 import { expect, test } from 'vitest'
 import { inParallel } from '../support/in-parallel.ts'

@@ -1,6 +1,7 @@
-// Followers that were away for long (docs/testing.md, F39, F40): what the leader keeps for them is bounded, and a snapshot that
-// crawls or breaks half-way disturbs nobody. The second scenario runs three whole members in one process, on the real disk,
-// because a million entries through HTTP would take a machine of its own.
+// Tests followers that were down for long (docs/testing.md, F39, F40). The leader keeps a bounded
+// amount of data for them, and a slow or interrupted snapshot affects no other member or client.
+// The second scenario runs three whole members in one process on the real disk, because a million
+// entries through HTTP would need a dedicated machine.
 
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -67,14 +68,14 @@ const SNAPSHOT_LOG_BYTES = 4 * 1024 * 1024
 async function bytesBelow(directory: string): Promise<number> {
   let bytes = 0
   for (const name of await readdir(directory)) {
-    // What is renamed or removed in between counts next time.
+    // A file that is renamed or removed in the meantime is counted next time.
     const file = await stat(join(directory, name)).catch(() => undefined)
     bytes += file?.size ?? 0
   }
   return bytes
 }
 
-test(`a follower that is away for ${ENTRIES} entries costs bounded memory and disk (F40)`, async () => {
+test(`a follower that is down for ${ENTRIES} entries costs bounded memory and disk (F40)`, async () => {
   const settings = productionSettings({ electionMs: 3000, snapshotLogBytes: SNAPSHOT_LOG_BYTES })
   const cluster = await MemberCluster.onDisk({ count: 3, settings })
   const leader = await cluster.startAll()
@@ -100,10 +101,12 @@ test(`a follower that is away for ${ENTRIES} entries costs bounded memory and di
     `F40: ${ENTRIES} entries in ${seconds.toFixed(0)} s; at most ${keptMax} entries in memory, ${Math.round(logBytesMax / MB)} MB of log; state ${Math.round(stateBytes / MB)} MB, snapshots ${Math.round(snapshotBytes / MB)} MB`,
   )
   expect(lastIndex - fromIndex).toBeGreaterThanOrEqual(ENTRIES)
-  // The tail in memory: at most 64 MiB, an eighth of the state or 8 MiB; an entry costs 200 bytes beside its data.
+  // The log tail in memory is an eighth of the state, at least 8 MiB and at most 64 MiB. An entry
+  // costs 200 bytes besides its data.
   const tailBytes = Math.min(64 * 1024 * 1024, Math.max(8 * 1024 * 1024, stateBytes / 8))
   expect((lastIndex - firstIndex) * (VALUE_BYTES + 200)).toBeLessThan(1.2 * tailBytes)
-  // The log on disk: what two snapshots are apart (half the state), a segment begun, one full and two spare ones.
+  // The log on disk covers the distance between two snapshots (half the state), plus one open, one
+  // full and two spare segments.
   expect(logBytesMax).toBeLessThan(stateBytes + 2 * SNAPSHOT_LOG_BYTES + 4 * 64 * 1024 * 1024)
   expect(snapshotBytes).toBeLessThan(3 * stateBytes)
   const back = await cluster.start(away)

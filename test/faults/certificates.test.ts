@@ -1,5 +1,6 @@
-// F44: certificates that are exchanged, expire, are revoked or of a wrong authority, with real members under a writer that
-// never stops. What is exchanged costs no request and no election; what is wrong is refused, and told in both logs.
+// F44: real members under a continuous writer get certificates that are rotated, expired, revoked
+// or from the wrong CA. A rotation costs no request and no election. An invalid certificate is
+// refused and reported in both members' logs.
 
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
@@ -13,7 +14,10 @@ import type { MemberProcess } from '../support/process-cluster.ts'
 import { allSay, filesOf, SecureCluster, tls } from './support/secure-cluster.ts'
 import { StallProbe } from './support/stalls.ts'
 
-/** Of any write that is not held up by the machine. A member reads new files in between writes. */
+/**
+ * The limit for the gap between writes, excluding machine stalls. A member reads new files between
+ * writes.
+ */
 const GAP_MS = 250
 
 function linesOf(member: MemberProcess, message: string): Record<string, unknown>[] {
@@ -25,7 +29,7 @@ function linesOf(member: MemberProcess, message: string): Record<string, unknown
 
 const isReady = (status: Status) => status.ready
 
-test('F44: authority, certificates and keys are exchanged under load: no request lost, no election', async () => {
+test('F44: the CA, certificates and keys are rotated under load without a lost request or an election', async () => {
   const [first, second] = [authority('first'), authority('second')]
   const old = tls([first, second], leaf(first, { hosts: [], usages: ['client'] }))
   const next = tls([first, second], leaf(second, { hosts: [], usages: ['client'] }))
@@ -41,14 +45,14 @@ test('F44: authority, certificates and keys are exchanged under load: no request
     endpoints: () => members.map((member) => secure.apiUrl(member)),
   })
   writer.useTls(old)
-  // Both authorities are trusted.
+  // Both CAs are trusted.
   const both = first.certificate + second.certificate
   for (const member of members) secure.publish(member, { 'ca.crt': both })
   await allSay(secure, { members, as: old, what: 'trust in both' }, (status) => {
     seen(status)
     return status.tls?.peer?.trusts?.length === 2 && status.tls.client?.trusts?.length === 2
   })
-  // New certificates, of which one comes before its key.
+  // The members get new certificates, and one certificate arrives before its key.
   const [early, ...others] = members as [MemberProcess, MemberProcess, MemberProcess]
   const pair = leaf(second)
   secure.publish(early, { 'tls.crt': pair.certificate })
@@ -66,7 +70,7 @@ test('F44: authority, certificates and keys are exchanged under load: no request
     { members: [early], as: old, what: 'the new certificate' },
     ({ tls: now }) => now?.peer?.certificate?.sha256 === sha256 && now.peer.problem === undefined,
   )
-  // Connections of before are replaced by new ones, under both certificates of clients.
+  // Old connections are replaced by new ones, under both client certificates.
   writer.useTls(next)
   for (const member of members) secure.publish(member, { 'ca.crt': second.certificate })
   await allSay(secure, { members, as: next, what: 'trust in the second only' }, (status) => {
@@ -87,7 +91,7 @@ test('F44: authority, certificates and keys are exchanged under load: no request
   expect(report.writes.filter(({ outcome }) => outcome !== 'done')).toEqual([])
   expectAtMostNightly('longest gap between writes', gapMs, GAP_MS + heldUpMs)
   expectAtMostNightly('terms', terms.size, 1)
-  // A client of the first authority is not let in any more.
+  // A client of the first CA is no longer accepted.
   const client = new MemberClient({
     timeoutMs: 1000,
     tls: { ca: Buffer.from(both), cert: Buffer.from(old.cert), key: Buffer.from(old.key) },
@@ -96,7 +100,7 @@ test('F44: authority, certificates and keys are exchanged under load: no request
     problem: { reason: 'authority' },
   })
   client.close()
-  // Nor does anybody need it after a crash.
+  // A member that restarts after a crash does not need the first CA either.
   await secure.cluster.kill(early)
   secure.startMember(early)
   await allSay(secure, { members, as: next, what: 'back' }, isReady)
@@ -105,7 +109,7 @@ test('F44: authority, certificates and keys are exchanged under load: no request
   )
 })
 
-test('F44: a member with a wrong certificate is refused, says why, and is back with a right one without a restart', async () => {
+test('F44: a member with an invalid certificate is refused, logs why, and recovers with a valid one without a restart', async () => {
   const ca = authority()
   const as = tls([ca], leaf(ca, { hosts: [], usages: ['client'] }))
   const good = leaf(ca)
@@ -149,7 +153,7 @@ test('F44: a member with a wrong certificate is refused, says why, and is back w
       () => linesOf(victim, 'peer connection refused').find((line) => line['reason'] === reason),
       { explain: () => secure.cluster.outputs() },
     )
-    // However often it tries.
+    // The refusal is logged once, however often the member retries.
     await new Promise((resolve) => setTimeout(resolve, 1000))
     expect({ reason, lines: refusals(leader).length }).toEqual({ reason, lines: 1 })
     secure.publish(victim, filesOf(good))
@@ -160,7 +164,7 @@ test('F44: a member with a wrong certificate is refused, says why, and is back w
   expect(report.writes.filter(({ outcome }) => outcome !== 'done')).toEqual([])
 })
 
-/** Resolves when each has said that it took a list that revokes something. */
+/** Resolves when every member has logged that it loaded a CRL with one revoked certificate. */
 async function listRead(members: readonly MemberProcess[]): Promise<void> {
   await eventually('the list read', () =>
     members.every((member) =>
@@ -185,7 +189,7 @@ async function leaderOf(secure: SecureCluster, as: ProbeTls): Promise<MemberProc
   return leader
 }
 
-/** Between two writes that were acknowledged one after the other. */
+/** Returns the longest interval between two consecutive acknowledged writes. */
 function longestGap(writes: readonly ProbeWrite[]): { fromMs: number; toMs: number } {
   const ends = writes.map(({ endedMs }) => endedMs).toSorted((a, b) => a - b)
   let [fromMs, toMs] = [0, 0]

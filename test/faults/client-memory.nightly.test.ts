@@ -1,5 +1,5 @@
 // A member with default settings and a nearly full store, under a real memory limit of 256 MiB,
-// survives clients that never read and answers that are as large as its store.
+// survives clients that never read and responses that are as large as its store.
 
 import { connect, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
@@ -78,7 +78,7 @@ test.each([
   await expectMixWithinBudget(target, { seed, extraCount: 30 })
 })
 
-test('watchers of previous values all hear that the whole store was deleted', async () => {
+test('all watchers of previous values get the deletion of the whole store', async () => {
   const { member, client } = await startFilled()
   const range = { key: 'a', rangeEnd: 'z' }
   const watches = times(4, () => etcdClient({ member }).watch())

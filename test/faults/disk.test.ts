@@ -1,5 +1,5 @@
-// A disk that is full or read-only under real members: each data directory is a file system of its own, small, in memory
-// (docs/testing.md, F27).
+// Tests real members on a full or read-only disk (docs/testing.md, F27). Each data directory is a
+// small in-memory file system of its own.
 
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -40,7 +40,7 @@ function filler(member: MemberProcess): string {
   return join(member.dataDir, 'filler')
 }
 
-/** Leaves nothing of the disk but what the member has already. */
+/** Fills all the free space on the member's disk. */
 function fill(member: MemberProcess): void {
   try {
     writeFileSync(filler(member), new Uint8Array(DISK_MIB * 1024 * 1024))
@@ -73,7 +73,7 @@ async function alarms(member: MemberProcess): Promise<readonly string[]> {
   return ((await response.json()) as { readonly alarms: readonly string[] }).alarms
 }
 
-/** Puts until one does not get through, and returns the keys that did. */
+/** Writes keys until a put fails, and returns the keys that were written. */
 async function putUntilFull(member: MemberProcess): Promise<readonly string[]> {
   const done: string[] = []
   for (let i = 0; i < 40; i++) {
@@ -85,7 +85,7 @@ async function putUntilFull(member: MemberProcess): Promise<readonly string[]> {
 }
 
 test.runIf(CAN_RUN)(
-  'three full disks refuse writes, answer reads, lose nothing over kill -9, and take writes when there is space (F27)',
+  'three full disks refuse writes, serve reads, lose nothing over kill -9, and accept writes when there is space (F27)',
   async () => {
     cluster.startAll()
     const leader = await cluster.agreedLeader()
@@ -125,7 +125,7 @@ test.runIf(CAN_RUN)(
 )
 
 test.runIf(CAN_RUN)(
-  'a full disk of the leader moves the leadership, and no client is refused (F27)',
+  'a full disk on the leader causes a leadership transfer, and no client is refused (F27)',
   async () => {
     cluster.startAll()
     const leader = await cluster.agreedLeader()

@@ -5,7 +5,7 @@ import { eventually } from '../support/eventually.ts'
 import { pollReady } from '../support/poll.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 
-test('a leader with a changed byte in its memory ends, and refuses to start again (F36)', async () => {
+test('a leader with a changed byte in its memory exits, and refuses to start again (F36)', async () => {
   const cluster = await ProcessCluster.create(3)
   onTestFinished(() => cluster.destroy())
   const until = (what: string, look: () => Promise<true | undefined> | true | undefined) =>

@@ -1,6 +1,6 @@
-// The documents' commands, run as they stand: the three-terminal example of the local tutorial, then every curl of the
-// README and of docs/rest.md, whose answers must look as printed there. In a network namespace of its own, so that the ports
-// are free and nobody else is met.
+// Runs the documented commands as written: the three-terminal example of the local tutorial, then
+// every curl of the README and docs/rest.md, whose responses must match the printed ones. A
+// separate network namespace keeps the ports free and isolates the test from other processes.
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -23,14 +23,14 @@ function isStream(command: string): boolean {
   return command.includes('/stream')
 }
 
-/** A stream ends with its client. */
+/** Adds a timeout to streaming commands, because a stream ends only with its client. */
 function ending(command: string): string {
   const isEndless = isStream(command) || command.includes('/watch')
   return isEndless ? command.replace('curl', 'timeout 1 curl') : command
 }
 
 test.runIf(canRunDocument('the commands of the README'))(
-  'the three-terminal example works as it stands, and so does every curl of README and docs/rest.md',
+  'the three-terminal example works as written, and so does every curl of README and docs/rest.md',
   async () => {
     const readme = await readFile(join(ROOT, 'README.md'), 'utf8')
     const rest = await readFile(join(ROOT, 'docs/rest.md'), 'utf8')
@@ -56,7 +56,7 @@ test.runIf(canRunDocument('the commands of the README'))(
       clusterScript(example) + steps.map((step) => `${step}\necho\necho ${MARK}\n`).join('')
     const outputs = await runInNamespace(script, { directory, timeoutMs: 60_000 })
     expect(outputs).toHaveLength(steps.length + 1)
-    // Of a stream only the first event is printed, and its line is broken for the reader's sake.
+    // The docs show only the first event of a stream, and wrap its line for readability.
     const answered = examples.filter(({ answer }) => answer !== undefined)
     expect(
       answered.map(({ command }) => {

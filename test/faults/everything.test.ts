@@ -1,7 +1,7 @@
-// Everything together (F57): faults at random under load, with small snapshots and a small log, while an operator changes the
-// membership, replaces lost disks, moves members to other peer URLs, rewrites configuration files, hands leadership over and
-// finalizes. A few seconds in CI; RAFTBASE_FAULT_SECONDS makes it minutes or a night, SEED
-// chooses other faults.
+// Combines everything (F57): random faults under load, with small snapshots and a small log.
+// Meanwhile an operator changes the membership, replaces lost disks, moves members to other peer
+// URLs, rewrites configuration files, transfers leadership and finalizes. It takes a few seconds in
+// CI. RAFTBASE_FAULT_SECONDS extends it to minutes or a night, and SEED selects other faults.
 
 import { expect, test, vi } from 'vitest'
 import { IS_NIGHTLY, SEED } from '../support/nightly.ts'
@@ -12,7 +12,7 @@ import { Nemesis } from './support/nemesis.ts'
 import { Operations } from './support/operations.ts'
 
 const SECONDS = Number(process.env['RAFTBASE_FAULT_SECONDS'] ?? (IS_NIGHTLY ? 60 : 5))
-/** Fewer are no mixture. */
+/** A run with fewer kinds of faults is not a real mix. */
 const KINDS_MIN = 4
 
 vi.setConfig({ testTimeout: 300_000 + 3000 * SECONDS })
@@ -30,7 +30,7 @@ const configured = (member: MemberProcess) => ({
 })
 
 test.each(IS_NIGHTLY ? [3, 5] : [3])(
-  '%i members under faults at random, while an operator changes everything, keep every promise (F50 to F53, F57)',
+  '%i members keep every guarantee under random faults while an operator changes everything (F50 to F53, F57)',
   async (members) => {
     const seconds = members === 3 ? SECONDS : SECONDS / 2
     const options = { ...BASE, members, spares: 1, environment: configured }
@@ -58,7 +58,7 @@ test.each(IS_NIGHTLY ? [3, 5] : [3])(
   },
 )
 
-test('one member under faults at random keeps every promise (F57)', async () => {
+test('one member keeps every guarantee under random faults (F57)', async () => {
   const options = { ...BASE, members: 1, environment: { RAFTBASE_FAILPOINTS: '' } }
   await FaultRun.scenario('F57/1', options, async (run) => {
     const nemesis = new Nemesis(run, SEED + 1)

@@ -1,5 +1,5 @@
-// A process that ends at every step it takes (docs/testing.md, F5, F10, F11): at each failpoint in turn, as leader and as follower, and
-// at each step of its very first start.
+// Kills a process at each step that it takes (docs/testing.md, F5, F10, F11): at every failpoint in
+// turn, as leader and as follower, and at every step of its very first start.
 
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
@@ -12,14 +12,18 @@ import { BUSY, dies, type Role, ROLES, visit } from './support/failpoint-visits.
 import { FaultRun } from './support/fault-run.ts'
 import { statusOf } from './support/status-watch.ts'
 
-/** At night, how often each place is visited in each role: by a cluster of its own in each round. */
+/**
+ * How often the nightly run visits each failpoint in each role. Every round has its own cluster.
+ */
 const ROUNDS = IS_NIGHTLY ? Number(process.env['RAFTBASE_FAULT_ROUNDS'] ?? 1) : 1
 
 vi.setConfig({ testTimeout: IS_NIGHTLY ? 1_500_000 + 300_000 * ROUNDS : 400_000 })
 
 const READY_MS = 5000
 
-/** What needs requests that do not exist yet, or happens in a first start only. */
+/**
+ * These failpoints need requests that the load does not make yet, or occur only in a first start.
+ */
 const NOT_UNDER_LOAD: readonly FailpointName[] = [
   'afterMembership',
   'beforeMembership',
@@ -32,7 +36,7 @@ const NOT_UNDER_LOAD: readonly FailpointName[] = [
   'identityWritten',
   'logRecovered',
 ]
-/** What a member does only when it has fallen behind. */
+/** A member reaches these failpoints only when it has fallen behind. */
 const BEHIND: readonly FailpointName[] = [
   'snapshotReceiving',
   'snapshotReceived',
@@ -40,7 +44,7 @@ const BEHIND: readonly FailpointName[] = [
   'snapshotRestored',
   'snapshotInstalled',
 ]
-/** What a leader does for such a member. */
+/** A leader reaches these failpoints when it sends such a member a snapshot. */
 const HELPING: readonly FailpointName[] = ['snapshotSending', 'snapshotSent']
 
 const UNDER_LOAD = FAILPOINTS.filter(
@@ -51,7 +55,7 @@ const UNDER_LOAD = FAILPOINTS.filter(
     !HELPING.includes(name),
 )
 
-/** Those in which a member gets to that place. */
+/** Returns the roles in which a member reaches the failpoint. */
 function rolesAt(name: FailpointName): readonly Role[] {
   if (name === 'beforeSendAsLeader') return ['leader']
   if (name === 'beforeSendAsFollower') return ['follower']
@@ -63,10 +67,10 @@ function chosen(places: readonly FailpointName[]): readonly FailpointName[] {
   return IS_NIGHTLY ? places : places.filter((_, i) => i % 8 === 0)
 }
 
-/** Acknowledged operations a second at each visit. */
+/** The rate of acknowledged operations per second during each visit. */
 const VISIT_RATE = 20
 
-test('a leader or a follower that ends at any failpoint comes back (F5)', async () => {
+test('a leader or a follower that exits at any failpoint recovers (F5)', async () => {
   for (let round = 1; round <= ROUNDS; round++) {
     const id = ROUNDS === 1 ? 'F5' : `F5, round ${round}`
     await FaultRun.scenario(id, BUSY, visitAll)
@@ -93,7 +97,10 @@ async function visitAll(run: FaultRun): Promise<void> {
   expect(unreached).toEqual([])
 }
 
-/** Until the leader has forgotten what the member lacks: then only a snapshot helps it. */
+/**
+ * Waits until the leader has discarded the entries that the member lacks, so that it needs a
+ * snapshot.
+ */
 async function fallBehind(run: FaultRun, member: MemberProcess): Promise<void> {
   const leader = await run.leader(run.others(member))
   const { lastIndex } = await run.status(leader)
@@ -104,7 +111,7 @@ async function fallBehind(run: FaultRun, member: MemberProcess): Promise<void> {
   )
 }
 
-test('a member that ends while a snapshot is on its way catches up later (F5, F34, F39)', async () => {
+test('a member that exits during a snapshot transfer catches up later (F5, F34, F39)', async () => {
   const load = { workers: 3, keys: 2, valueBytes: 60_000, timeoutMs: 5000, probeEveryMs: 50 }
   await FaultRun.scenario('F5 snapshot', { ...BUSY, load, rate: 10 }, async (run) => {
     for (const name of chosen([...BEHIND, ...HELPING])) {
@@ -129,7 +136,7 @@ test('a member that ends while a snapshot is on its way catches up later (F5, F3
   })
 })
 
-/** In the order in which a first start reaches them. */
+/** The failpoints of a first start, in the order in which it reaches them. */
 const FIRST_START: readonly FailpointName[] = [
   'directoryMade',
   'directoryLocked',
@@ -177,8 +184,11 @@ test('a member killed at any step of its first start completes it the next time 
   }
 })
 
-/** Promise 6: whatever step one of three was killed at, it comes back as itself, into the one cluster there is. */
-test('one of three killed at any step of its first start is the third of that cluster the next time (F10)', async () => {
+/**
+ * Guarantee 6: at whichever step one of three members is killed, it returns with the same identity
+ * to the same cluster.
+ */
+test('one of three members killed at any step of its first start joins the same cluster the next time (F10)', async () => {
   const steps = chosen(FIRST_START)
   for (const name of steps) {
     const cluster = await ProcessCluster.create(3)

@@ -1,5 +1,6 @@
-// Two versions of a member beside each other, of which the newer one knows a feature level more, while clients write (docs/testing.md,
-// F55): until the level is raised every exchange can be taken back, afterwards the older version refuses to run.
+// Runs two versions side by side while clients write (docs/testing.md, F55). The newer one supports
+// one more feature level. Every upgrade can be rolled back until the level is raised, and
+// afterwards the older version refuses to run.
 
 import { fileURLToPath } from 'node:url'
 import { expect, test, vi } from 'vitest'
@@ -17,12 +18,12 @@ const program = fileURLToPath(new URL('../../member/raftbase.js', import.meta.ur
 const THIS: Readonly<Record<string, string>> = {}
 const NEXT = { NODE_OPTIONS: `--import=${NEXT_VERSION}` }
 
-/** In the short form two of three have been exchanged already. */
+/** In the short run, two of the three members start on the new version. */
 function environment({ name }: MemberProcess): Readonly<Record<string, string>> {
   return IS_NIGHTLY || name === 'n3' ? THIS : NEXT
 }
 
-/** Ends the process and starts the other version with the data it leaves. */
+/** Stops the process and starts the other version on the same data. */
 async function exchange(
   run: FaultRun,
   member: MemberProcess,
@@ -43,7 +44,10 @@ async function levels({ api }: MemberProcess): Promise<{ inForce: number; known:
   }
 }
 
-/** Every member says so of all of them, in the order of their names, and of the level in force. */
+/**
+ * Waits until every member reports this level in force and these supported levels, in the order of
+ * the members' names.
+ */
 async function agreed(run: FaultRun, expected: { inForce: number; known: number[] }) {
   for (const member of run.members) {
     await eventually(
@@ -62,14 +66,15 @@ async function finalize({ api }: MemberProcess, body: object): Promise<object> {
   return { status: response.status, ...((await response.json()) as object) }
 }
 
-test('the feature level is raised once all run the version that knows it; the version before refuses its data then (F55)', async () => {
+test('the feature level is raised once all members support it, and then the older version refuses its data (F55)', async () => {
   await FaultRun.scenario('F55', { members: 3, environment, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
     if (IS_NIGHTLY) {
       await exchange(run, n1, { version: NEXT, signal: 'SIGKILL' })
       await exchange(run, n2, { version: NEXT, signal: 'SIGTERM' })
     }
-    // What all of them understand is in force by itself, unless the newer version was there first.
+    // The level that all members support is in force automatically, unless the newer version
+    // started first.
     await vi.waitFor(
       async () => expect(await finalize(n1, { level: 2 })).toMatchObject({ status: 200 }),
       {
@@ -77,7 +82,8 @@ test('the feature level is raised once all run the version that knows it; the ve
       },
     )
     await agreed(run, { inForce: 2, known: [3, 3, 2] })
-    // Through the older one as well: who does not understand it stands in the way by name.
+    // The refusal names the member that lacks the level, also when the older member serves the
+    // request.
     for (const via of [n1, n3]) {
       const refused = { status: 409, code: 'LEVEL_UNSUPPORTED', members: ['n3'] }
       expect(await finalize(via, { level: 3 })).toMatchObject(refused)

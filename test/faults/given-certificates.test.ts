@@ -1,5 +1,6 @@
-// F44: certificates of another authority that a user gives, taken by the operator's own plan and put under real members: what
-// they say of themselves is what it goes by, and nothing of it costs a request or an election.
+// F44: a user provides certificates from another CA, and the operator's real plan rolls them out to
+// real members. The plan follows what the members report, and the rotation costs no request and no
+// election.
 
 import { expect, test } from 'vitest'
 import type { CertificatePair } from '../../lib/pki/certificate.ts'
@@ -18,7 +19,7 @@ import { type ProbeTls, ProbeWriter } from '../support/probe-writer.ts'
 import { allSay, SecureCluster, tls } from './support/secure-cluster.ts'
 
 const SOURCE = { source: 'Secret', secretRef: { name: 'company' } }
-/** Members are processes of this machine here. */
+/** The members are local processes in this test. */
 const HOSTS = [...SERVER_HOSTS, 'localhost', '127.0.0.1', '::1']
 const COPY = 'demo-peer-tls'
 
@@ -33,7 +34,7 @@ function application(authority: CertificatePair): CertificatePair {
   return memberLeaf(authority, { hosts: [], usages: ['client'] })
 }
 
-test('F44: certificates that a user gives of another authority are taken in phases that cost nothing', async () => {
+test('F44: provided certificates from another CA are adopted in phases without disruption', async () => {
   const [first, second] = [createCompanyCa('first'), createCompanyCa('second')]
   const [old, next] = [first, second].map((one) => tls([first, second], application(one))) as [
     ProbeTls,
@@ -84,7 +85,7 @@ test('F44: certificates that a user gives of another authority are taken in phas
     const done = await scene.settle()
     phases.push(done[0] ?? 'nothing')
     for (const member of members) secure.publish(member, lying())
-    // As the documents have it: applications go over once the other authority is trusted.
+    // As the docs describe, applications switch once the new CA is trusted.
     await learn(as, `${done[0]}, in force`)
     writer.useTls(next)
   }
@@ -101,7 +102,7 @@ test('F44: certificates that a user gives of another authority are taken in phas
   expectAtMostNightly('terms', terms.size, 1)
 })
 
-/** As the operator reads it. */
+/** Returns the certificates in force, as the operator reads them from the status. */
 function inForceOf({ tls: said }: Status) {
   if (said?.peer?.certificate === undefined || said.client?.certificate === undefined) {
     return undefined

@@ -1,4 +1,4 @@
-// Real members end in the middle of a compaction while writes go on (F35).
+// Kills real members in the middle of a compaction while writes continue (F35).
 
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
@@ -8,7 +8,7 @@ import type { MemberProcess } from '../support/process-cluster.ts'
 import { Churner, figuresOf } from './support/churner.ts'
 import { FaultRun } from './support/fault-run.ts'
 
-/** Revisions that make more than a few steps of a compaction. */
+/** Enough revisions for a compaction to take more than a few steps. */
 const REVISIONS = 1600
 
 const ROLES = ['leader', 'follower'] as const
@@ -28,10 +28,10 @@ async function compact(member: MemberProcess, revision: number): Promise<Answer>
   return { ...((await response.json()) as object), status: response.status }
 }
 
-/** Where a member ends: after the first step, and further on. */
+/** The points at which a member exits: after the first step, and after a later one. */
 const PLACES = ['compactionStep=exit', 'compactionStep=exit@4'] as const
 
-test('a member that ends in the middle of a compaction loses no key and brings none back (F35)', async () => {
+test('a member that exits in the middle of a compaction loses no key and resurrects none (F35)', async () => {
   const options = {
     members: 3,
     flags: ['-snapshot-log-bytes=262144'],
@@ -50,7 +50,8 @@ test('a member that ends in the middle of a compaction loses no key and brings n
         const ended = once(dying.child!, 'exit')
         const reached = run.failpoint(dying, place)
         const answer = await compact(asked, revision - 50)
-        // The answer may be lost with the leader; that it has been done is told by asking again.
+        // The response may be lost with the leader. Repeating the request shows whether the
+        // compaction happened.
         expect([200, 410, 503, 504]).toContain(answer.status)
         await Promise.all([reached, ended])
         run.cluster.start(dying)

@@ -1,5 +1,5 @@
-// Real members that join a running cluster by their settings (-initial-cluster-state existing), as they are added by the
-// command line; and those that must not.
+// Tests real members that are added on the command line and join a running cluster through their
+// settings (-initial-cluster-state existing), and members that must not join.
 
 import { rm } from 'node:fs/promises'
 import { afterEach, expect, test } from 'vitest'
@@ -40,7 +40,7 @@ async function status({ api }: MemberProcess): Promise<Status | undefined> {
     const response = await fetch(`${api}/v1/status`, { signal: AbortSignal.timeout(1000) })
     return (await response.json()) as Status
   } catch {
-    return undefined // Not up yet: the caller asks again until its deadline.
+    return undefined // The member is not up yet. The caller retries until its deadline.
   }
 }
 
@@ -62,14 +62,14 @@ function peerUrl(member: MemberProcess): string {
   return `http://127.0.0.1:${member.peerPort}`
 }
 
-test('one member becomes three, of whom each stays itself when it starts again', async () => {
+test('one member grows to three, and each keeps its identity across a restart', async () => {
   const c = (cluster = await ProcessCluster.create(3))
   const [n1, n2, n3] = c.members as [MemberProcess, MemberProcess, MemberProcess]
   const alone = c.flags(n1).filter((flag) => !flag.startsWith('-initial-cluster='))
   c.start(n1, [...alone, `-initial-cluster=n1=${peerUrl(n1)}`])
   await eventually('n1 leads', async () => (await status(n1))?.ready === true || undefined)
 
-  // Whoever was not added ends with one line and code 1.
+  // A member that was not added exits with one line and code 1.
   c.start(n2, joining(c, n2))
   await eventually('the end of n2', () => n2.child === undefined || undefined)
   expect(n2.output).toContain('n2 has not been added: raftbase member add n2')
@@ -87,7 +87,7 @@ test('one member becomes three, of whom each stays itself when it starts again',
     '--timeout=30s',
     '-o=json',
   )
-  // The joint change is over when it is answered: a next one may expect this epoch.
+  // The joint change has ended when the response arrives, so the next change may expect this epoch.
   const { epoch } = JSON.parse(promoted) as { epoch: number }
   const address = ['--peer-urls', peerUrl(n3)]
   await mustDo('member', 'update', 'n3', ...address, '--expected-epoch', String(epoch))
@@ -97,13 +97,13 @@ test('one member becomes three, of whom each stays itself when it starts again',
   for (const member of [n2, n3]) {
     await eventually(`${member.name} ready`, async () => (await status(member))?.ready || undefined)
   }
-  // Its settings still say how it joined: with data it goes by the data.
+  // Its settings still say how it joined, but a member with data goes by its data.
   expect(await c.kill(n2, 'SIGTERM')).toBe(0)
   c.start(n2, joining(c, n2))
   await eventually('n2 again', async () => (await status(n2))?.ready || undefined)
   expect(await mustDo('leader', 'transfer', 'n2')).toBe('n2 leads\n')
 
-  // Its disk lost, it does not join a second time under the id it had.
+  // After losing its disk, the member does not join a second time under its old ID.
   await c.kill(n2)
   await rm(n2.dataDir, { recursive: true })
   c.start(n2, joining(c, n2))
@@ -112,7 +112,7 @@ test('one member becomes three, of whom each stays itself when it starts again',
     'the cluster knows n2 as a member; it has to be replaced under a new id',
   )
 
-  // Its next life takes the place of the one before in one change.
+  // Its next incarnation replaces the previous one in a single change.
   await mustDo('member', 'add', 'n2', '--peer-urls', peerUrl(n2), '--incarnation=2')
   c.start(n2, joining(c, n2))
   await mustDo('member', 'replace', 'n2', '--wait', '--timeout=30s')
@@ -160,7 +160,7 @@ test('a member is found at its new address, under load and without losing a writ
   }
   expect(await peerUrlsOf(moving)).toEqual([url])
 
-  // Moved once more, and nobody told the cluster: it does so itself.
+  // The member moves again without a `member update`, and updates its address itself.
   const [another] = (await freePorts(1)) as [number]
   const last = `http://127.0.0.1:${another}`
   await c.kill(moving)
@@ -170,7 +170,7 @@ test('a member is found at its new address, under load and without losing a writ
     const told = (await status(moving))?.ready === true ? await peerUrlsOf(moving) : []
     return told[0] === last || undefined
   })
-  // With the old leader gone it is one of the two that have to do with each other.
+  // With the old leader gone, the moved member and the remaining one must reach each other.
   await c.kill(leader)
   const next = await c.agreedLeader({ among: c.members.filter((member) => member !== leader) })
   const written = await fetch(`${next.api}/v1/kv/after`, { method: 'PUT', body: 'x' })

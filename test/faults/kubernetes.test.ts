@@ -11,10 +11,10 @@ import { checkUnderFaults, goOn, UNCACHED, urlOf } from './support/kubernetes-ch
 import { CONFIG_MAPS, KubernetesUsers } from './support/kubernetes-users.ts'
 
 const CAN_RUN = hasApiServer('Kubernetes on members')
-/** Each fault comes once at least. */
+/** Each fault occurs at least once. */
 const DURATION_MS = lasting({ quick: 0, long: 300 })
 
-/** Resolves with what undoes it. */
+/** Injects a fault, and resolves with a function that undoes it. */
 type Fault = (run: FaultRun, member: MemberProcess) => Promise<() => unknown>
 
 const FAULTS: readonly Fault[] = [
@@ -49,7 +49,7 @@ async function disturb(run: FaultRun, users: KubernetesUsers): Promise<void> {
 }
 
 test.runIf(CAN_RUN)(
-  'Kubernetes loses no object, misses no event and lists nothing old while leaders fail; then it compacts',
+  'Kubernetes loses no object, misses no event and lists nothing stale while leaders fail, and then compacts',
   async () => {
     await FaultRun.scenario('Kubernetes', { members: 3 }, (run) =>
       run.paused(async () => {

@@ -1,5 +1,6 @@
-// Links between members that are cut, one-way, flapping, lossy, reset or half-open (docs/testing.md, F12 to F23, F37, F38, F47). A
-// cut is made and undone by the proxies, whose counts show that it was one.
+// Tests peer links that are cut, one-way, flapping, lossy, reset or half-open (docs/testing.md, F12
+// to F23, F37, F38, F47). Proxies make and heal each cut, and their counters prove that it took
+// effect.
 
 import { expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -9,7 +10,9 @@ import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 300_000 })
 
-/** Promise 7: what may pass without an acknowledged write when the fault is not a crash. */
+/**
+ * Guarantee 7: the longest time without an acknowledged write after a fault that is not a crash.
+ */
 const UNAVAILABLE_MS = 2 * ELECTION_MS + 200
 const REQUEST_MS = 1500
 
@@ -28,7 +31,7 @@ function heldFor(run: FaultRun, member: MemberProcess): number {
     .reduce((sum, other) => sum + run.links.counts(other.name, member.name).heldBytes, 0)
 }
 
-/** How long the member goes on calling itself the leader. */
+/** Measures how long the member keeps reporting itself as the leader. */
 async function stepsDown(
   run: FaultRun,
   leader: MemberProcess,
@@ -43,7 +46,7 @@ async function stepsDown(
   return { ms: toMs - fromMs, fromMs, toMs }
 }
 
-test('a leader cut off from everyone steps down, and refuses what it cannot know (F12, F47)', async () => {
+test('an isolated leader steps down, and refuses requests that need a majority (F12, F47)', async () => {
   await FaultRun.scenario('F12', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
@@ -73,7 +76,7 @@ test('a leader cut off from everyone steps down, and refuses what it cannot know
       const figure = { ms: endedMs! - startedMs, fromMs: startedMs, toMs: endedMs! }
       run.limitTime('an answer at the deadline', REQUEST_MS + 250, figure)
     }
-    // Never proposed to a leader: certainly not done, and says so.
+    // This put was never proposed to a leader, so it is reported as definitely not applied.
     expect(ended[2]!.outcome.type).toBe('failed')
     const old = await run.load.run({
       ...early,
@@ -86,7 +89,7 @@ test('a leader cut off from everyone steps down, and refuses what it cannot know
   })
 })
 
-test('a follower cut off and back disturbs nobody; reads through it fail instead of being old (F13, F47)', async () => {
+test('a follower that is cut off and returns causes no disruption, and its reads fail instead of being stale (F13, F47)', async () => {
   await FaultRun.scenario('F13', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
@@ -115,7 +118,7 @@ test('a follower cut off and back disturbs nobody; reads through it fail instead
   })
 })
 
-test('a follower that can send but not receive, for good, leaves the cluster working (F14)', async () => {
+test('a follower that permanently can send but not receive leaves the cluster working (F14)', async () => {
   await FaultRun.scenario('F14', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
@@ -132,7 +135,7 @@ test('a follower that can send but not receive, for good, leaves the cluster wor
   })
 })
 
-test('a leader that can send but not receive steps down, and the majority goes on (F15)', async () => {
+test('a leader that can send but not receive steps down, and the majority continues (F15)', async () => {
   await FaultRun.scenario('F15', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
@@ -170,7 +173,7 @@ test('two of three that cannot talk to each other keep a stable leader, in every
   })
 })
 
-test('leadership handed to a frozen or dead member is kept, within an election timeout (F20)', async () => {
+test('a leadership transfer to a frozen or dead member is aborted within an election timeout (F20)', async () => {
   await FaultRun.scenario('F20', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [frozen, dead] = run.others(leader) as [MemberProcess, MemberProcess]
@@ -203,7 +206,7 @@ test('leadership handed to a frozen or dead member is kept, within an election t
   })
 })
 
-test('a link that is up for 300 ms and down for 300 ms is lived with (F21)', async () => {
+test('a link that is up for 300 ms and down for 300 ms is tolerated (F21)', async () => {
   await FaultRun.scenario('F21', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
@@ -250,7 +253,10 @@ test('peer connections reset under a healthy leader start no election storm (F23
   })
 })
 
-/** For round trips of 150 ms: ten of them make a timeout, as etcd's tuning guide has it, and half of the packets more. */
+/**
+ * Timeouts for round trips of 150 ms. etcd's tuning guide recommends an election timeout of ten
+ * round trips, and losing half of the packets requires more.
+ */
 const FAR_APART = ['-heartbeat-interval=400', '-election-timeout=4000']
 
 const FAR: readonly [string, readonly string[], number] = ['timeouts for such links', FAR_APART, 20]
@@ -274,7 +280,8 @@ test.each([FAR, NEAR])(
       run.note(`acknowledged under loss, ${_}`, run.load.acknowledged - before)
       run.note('longest GAP', `${Math.round(run.load.gap(fromMs).ms)} ms`)
       run.note('ELEC', run.watch.changesAfter(term))
-      // Both links of a leader may have nothing but losses for an election timeout; that passes.
+      // Both of a leader's links may lose every packet for an election timeout, but that is
+      // temporary.
       await eventually(
         `${least} acknowledged operations`,
         () => (run.load.acknowledged - before >= least ? true : undefined),
@@ -291,7 +298,7 @@ test.each([FAR, NEAR])(
   },
 )
 
-test('a peer that vanishes without closing is noticed and found again, and no client notices (F38)', async () => {
+test('a peer that vanishes without closing is detected and reconnected, and no client notices (F38)', async () => {
   await FaultRun.scenario('F38', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [follower] = run.others(leader) as [MemberProcess]
@@ -302,7 +309,8 @@ test('a peer that vanishes without closing is noticed and found again, and no cl
     await run.inMostRounds(async () => {
       await run.loaded()
       const fromMs = performance.now()
-      // Its end is closed, the others' stay open and silent; the machine does not answer.
+      // The follower's end is closed, while the other ends stay open and silent, as if its machine
+      // were unresponsive.
       run.links.between([follower.name], names(run.members), { cut: true })
       expect(run.links.halfOpen(follower.name), 'connections left half-open').toBeGreaterThan(0)
       await eventually('the leader notices', async () =>
@@ -319,7 +327,7 @@ test('a peer that vanishes without closing is noticed and found again, and no cl
       const toMs = performance.now()
       const back = { ms: toMs - healedMs, fromMs: healedMs, toMs }
       run.limitTime('connected again', 2 * ELECTION_MS, back)
-      // As of any follower that is gone (F2).
+      // The limit is the same as for any lost follower (F2).
       run.limitTime('GAP', 50, run.load.gap(fromMs))
     })
     run.limitElections(term, 0)

@@ -1,5 +1,6 @@
-// Real members under a membership file: a survivor makes a new cluster, the old majority comes back beside it, and the
-// cluster grows back. And a cluster that begins with a restored directory, and is adopted (promise 6).
+// Tests real members under a membership file. A survivor forms a new cluster, the old majority
+// returns beside it, and the new cluster grows back. Another cluster starts from a restored
+// directory and is adopted (guarantee 6).
 
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -22,7 +23,7 @@ async function operate(count: number): Promise<Operated> {
   return operated
 }
 
-/** The answer to a request, repeated until it succeeds. */
+/** Repeats a request until it succeeds, and returns its response. */
 function succeeds<T>(member: MemberProcess, path: string, init: RequestInit): Promise<T> {
   const ask = async (): Promise<T | undefined> => {
     const response = await fetch(`${member.api}${path}`, init)
@@ -49,7 +50,7 @@ async function keysOf(member: MemberProcess): Promise<readonly string[]> {
 
 const isReady = ({ ready }: Status): boolean => ready
 
-/** n2 is left alone, without the last write of the others. Returns the revision of that write. */
+/** Leaves n2 alone, without the others' last write. Returns the revision of that write. */
 async function loseMajority(operated: Operated): Promise<number> {
   const { cluster } = operated
   const [n1, n2, n3] = cluster.members as Three
@@ -69,7 +70,7 @@ async function loseMajority(operated: Operated): Promise<number> {
   return seen
 }
 
-test('a survivor makes a new cluster, which never mixes with the old one and grows back', async () => {
+test('a survivor forms a new cluster, which never mixes with the old one and grows back', async () => {
   const operated = await operate(3)
   const { cluster } = operated
   const [n1, n2, n3] = cluster.members as Three
@@ -98,7 +99,7 @@ test('a survivor makes a new cluster, which never mixes with the old one and gro
   expect(await put(n2, 'new')).toBeGreaterThan(seen)
   expect((await fetch(`${n2.api}/v1/watch?since=${seen}`)).status).toBe(410)
 
-  // The others come back where the news has not arrived.
+  // The other members return with a stale membership file.
   const staleFile = join(cluster.directory, 'stale.json')
   await writeFile(staleFile, JSON.stringify(stale))
   for (const member of [n1, n3]) {
@@ -130,7 +131,7 @@ test('a survivor makes a new cluster, which never mixes with the old one and gro
   expect(await keysOf(n1)).toEqual(['kept', 'new'])
 })
 
-test('a cluster waits for its restored directory, and tells a new operator who it is', async () => {
+test('a cluster waits for its restored directory, and reports its identity to a new operator', async () => {
   const operated = await operate(1)
   const { cluster } = operated
   const [n1] = cluster.members as Three
@@ -162,7 +163,7 @@ test('a cluster waits for its restored directory, and tells a new operator who i
   operated.start(n1)
   expect((await operated.until(n1, 'ready', isReady)).clusterId).toBe(identity.clusterId)
 
-  // An operator that adopts a volume knows no id yet, and writes no file.
+  // An operator that adopts a volume knows no ID yet, and writes no file.
   await cluster.kill(n1)
   await rm(operated.file)
   operated.start(n1)

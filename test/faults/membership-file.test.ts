@@ -1,5 +1,6 @@
-// What a member does under an operator: real processes with a membership file that changes as a mounted ConfigMap does, blank
-// and foreign and damaged directories, and what probes and status say meanwhile (docs/testing.md, F10, F30; promise 6).
+// Tests members under an operator: real processes with a membership file that changes like a
+// mounted ConfigMap, blank, foreign and damaged directories, and what probes and status report
+// meanwhile (docs/testing.md, F10, F30; guarantee 6).
 
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -35,10 +36,10 @@ async function put(member: MemberProcess, key: string): Promise<number> {
   return (await fetch(`${member.api}/v1/kv/${key}`, { method: 'PUT', body: 'v' })).status
 }
 
-test('members make the cluster of the file, the last one long after the first commit', async () => {
+test('members bootstrap the cluster in the file, and the last one joins long after the first commit', async () => {
   const operated = await operate(3)
   const [n1, n2, n3] = operated.cluster.members as [MemberProcess, MemberProcess, MemberProcess]
-  // Before the file is there, a member is up and waits for it.
+  // Until the file exists, a member is up and waits for it.
   operated.start(n1)
   const waiting = await operated.parked(n1, 'Fresh')
   expect(Value.Errors(StatusSchema, waiting)).toEqual([])
@@ -70,13 +71,13 @@ test('members make the cluster of the file, the last one long after the first co
     'n3 voter',
   ])
   expect(await operated.probes(n3)).toEqual([200, 200, 200])
-  // What changes in the file reaches a running member and does not disturb it.
+  // A change to the file reaches a running member without disturbing it.
   await operated.publish(operated.document({ phase: 'Running' }))
   await operated.until(n3, 'on epoch 2', ({ membershipFile }) => membershipFile?.epoch === 2)
   expect((await operated.status(n3))?.ready).toBe(true)
 })
 
-test('a lost disk waits for its replacement, whichever phase the file is in (promise 6)', async () => {
+test('a member that lost its disk waits for its replacement, whichever phase the file is in (guarantee 6)', async () => {
   const operated = await operate(3)
   const [n1, n2, n3] = operated.cluster.members as [MemberProcess, MemberProcess, MemberProcess]
   await operated.publish(operated.document())
@@ -85,13 +86,13 @@ test('a lost disk waits for its replacement, whichever phase the file is in (pro
   expect(await put(n1, 'k')).toBe(200)
   await operated.cluster.kill(n3)
   await rm(n3.dataDir, { recursive: true })
-  // The file has not reached phase Running: the peers tell.
+  // The file has not reached phase Running, so the member learns it from its peers.
   operated.start(n3)
   const told = await operated.parked(n3, 'AwaitingReplacement')
   expect(told.dataDirectory.code).toBe('AWAITING_REPLACEMENT')
   expect(told.dataDirectory.detail).toMatch(/n[12] knows n3 as a member/)
   expect(await operated.probes(n3)).toEqual([200, 200, 503])
-  // And with phase Running nobody has to be asked.
+  // In phase Running, the member does not need to query its peers.
   await operated.publish(operated.document({ phase: 'Running' }))
   await operated.until(n3, 'told by the file', ({ dataDirectory }) => {
     return dataDirectory.detail?.includes('the cluster knows n3') === true
@@ -106,7 +107,7 @@ test('a lost disk waits for its replacement, whichever phase the file is in (pro
   expect(await put(n1, 'k')).toBe(200)
 })
 
-test('a blank member of a cluster that has formed starts when a majority says that it is not known', async () => {
+test('a blank member of a formed cluster starts only when a majority reports that it is unknown', async () => {
   const operated = await operate(3)
   const [n1, n2, n3] = operated.cluster.members as [MemberProcess, MemberProcess, MemberProcess]
   await operated.publish(operated.document())
@@ -114,7 +115,7 @@ test('a blank member of a cluster that has formed starts when a majority says th
   await operated.until(n1, 'ready', (status) => status.ready)
   await operated.until(n2, 'ready', (status) => status.ready)
   await operated.publish(operated.document({ formed: true }))
-  // One answer of two: n2 might know what it acknowledged.
+  // One response out of two is not enough, because n2 might know what n3 acknowledged.
   await operated.cluster.kill(n2)
   operated.start(n3)
   const waiting = await operated.parked(n3, 'Fresh')
@@ -122,7 +123,7 @@ test('a blank member of a cluster that has formed starts when a majority says th
     '1 of the 2 members that have to be asked answered',
   )
   expect(waiting.memberId).toBe(memberIdOf(TOKEN, 'n3', 1))
-  // And one that lost its disk cannot make anything with it.
+  // Nor can n3 form a cluster with a member that lost its disk.
   await rm(n2.dataDir, { recursive: true })
   operated.start(n2)
   await operated.parked(n2, 'AwaitingReplacement')
@@ -141,7 +142,7 @@ test('the last member of a cluster that has formed joins it by itself', async ()
   await operated.until(n3, 'ready', (status) => status.ready)
 })
 
-test('without a file a lost disk ends the process with one line, and nothing is made of it', async () => {
+test('without a membership file, a member that lost its disk exits with one line and creates nothing', async () => {
   cluster = await ProcessCluster.create(3)
   const c = cluster
   const n3 = c.members[2]!
@@ -163,7 +164,7 @@ test('without a file a lost disk ends the process with one line, and nothing is 
   expect(message['detail']).toContain('the data directory is blank')
 })
 
-test('foreign, given-up and damaged directories park and say which they are (F25, F30)', async () => {
+test('foreign, tombstoned and damaged directories park the member with their state (F25, F30)', async () => {
   const operated = await operate(1)
   const [n1] = operated.cluster.members as [MemberProcess]
   await operated.publish(operated.document())
@@ -190,7 +191,7 @@ test('foreign, given-up and damaged directories park and say which they are (F25
   const fenced = await operated.parked(n1, 'Valid')
   expect(fenced.dataDirectory.detail).toContain('being recovered')
 
-  // And when the file says so it goes on, without a restart.
+  // When the file allows it, the member continues without a restart.
   await operated.publish(operated.document(given))
   await operated.until(n1, 'ready again', (status) => status.ready)
   await operated.cluster.kill(n1, 'SIGTERM')
@@ -198,7 +199,7 @@ test('foreign, given-up and damaged directories park and say which they are (F25
   const wal = join(n1.dataDir, 'wal')
   const [segment] = (await readdir(wal)).toSorted()
   const bytes = await readFile(join(wal, segment!))
-  // In the first put, which was flushed and has others behind it.
+  // Damage the first put, which was fsynced and is followed by other records.
   const at = bytes.indexOf('first-put')
   expect(at).toBeGreaterThan(0)
   bytes[at]! ^= 0xff
@@ -218,11 +219,11 @@ test('foreign, given-up and damaged directories park and say which they are (F25
   expect(unreadable.dataDirectory.file).toContain('member.json')
 })
 
-test('status and probes are answered within 50 ms while the disk hangs', async () => {
+test('status and probes respond within 50 ms while the disk hangs', async () => {
   const operated = await operate(1)
   const [n1] = operated.cluster.members as [MemberProcess]
   await operated.publish(operated.document())
-  // Whoever opens it waits for ever, as on a volume that hangs.
+  // Opening this FIFO blocks forever, as on a hung volume.
   await mkdir(n1.dataDir, { recursive: true })
   execFileSync('mkfifo', [join(n1.dataDir, 'member.json')])
   operated.start(n1)
@@ -275,12 +276,12 @@ test('watchers learn of a failover within 100 ms of the member knowing it', asyn
     const originMs = Date.now() - performance.now()
     const heldUpMs = stalls.between(knownAtMs - originMs, told.atMs - originMs + 20)
     expectAtMostNightly('delay of the event', told.atMs - knownAtMs, 100 + heldUpMs)
-    // It was not ready while there was no leader, and is again.
+    // The member was not ready while there was no leader, and is ready again.
     const since = reader.events.slice(1).map(({ data }) => data.ready)
     expect(since).toContain(false)
     await eventually('ready again', () => reader.newest?.ready || undefined)
   }
-  // A leader that stops tells its watchers, hands over and ends.
+  // A stopping leader notifies its watchers, transfers leadership and exits.
   const reader = new EventReader<StatusEvent>(`${next.api}/v1/status/stream`)
   readers.push(reader)
   await operated.until(next, 'leading', (status) => status.role === 'leader' && status.ready)

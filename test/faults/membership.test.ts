@@ -1,6 +1,7 @@
-// The membership changes over the REST API while clients write and members die (docs/testing.md, F50 to F53, promise 6): what is
-// unsafe is refused with the reason, what is safe disturbs nobody, who was removed stays out. Every run ends with the
-// verdicts of any scenario and with the checker of one cluster over all that members ever said of theirs.
+// Changes the membership over the REST API while clients write and members die (docs/testing.md,
+// F50 to F53, guarantee 6). Unsafe changes are refused with the reason, safe ones cause no
+// disruption, and removed members stay out. Every run ends with the checks that all scenarios
+// share, and with the single-cluster check over every status that the members reported.
 
 import { rm } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
@@ -47,7 +48,7 @@ function spareOf(run: FaultRun): MemberProcess {
   return run.cluster.members.at(-1)!
 }
 
-/** Asks again until the answer has this status; returns it. */
+/** Repeats the request until the response has this status, and returns that response. */
 function answeredWith(
   run: FaultRun,
   status: number,
@@ -82,11 +83,11 @@ test('a learner is added under load, killed while it catches up, and promoted on
     const fromMs = performance.now()
     const added = await call(leader, 'POST', '', addition(learner))
     expect([added.status, added.body.id]).toEqual([200, id])
-    // Too early, with the figures: it has not even started.
+    // The promotion is refused with the learner's progress, because it has not even started.
     const early = await call(leader, 'POST', `/${id}/promote`, {})
     expect([early.status, early.body.code]).toEqual([503, 'NOT_READY'])
     expect(early.body).toMatchObject({ match: 0, lagMax: 1000 })
-    // What it receives crawls, so that it dies in the middle.
+    // Throttle the link, so that the learner dies in the middle of catching up.
     run.links.set(leader.name, learner.name, { bytesPerSecond: 400_000 })
     run.join(learner, [...run.members])
     await eventually(
@@ -108,7 +109,7 @@ test('a learner is added under load, killed while it catches up, and promoted on
   })
 })
 
-test('a leader that is removed steps down when it is committed, and disturbs nobody (F51)', async () => {
+test('a removed leader steps down when its removal is committed, and causes no disruption (F51)', async () => {
   await FaultRun.scenario('F51 leader', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     run.avoided.add(leader)
@@ -132,7 +133,7 @@ test('a leader that is removed steps down when it is committed, and disturbs nob
   })
 })
 
-test('a member that is removed while it is cut off asks for votes in vain, and learns it when it is back (F51)', async () => {
+test('a member that is removed while cut off campaigns in vain, and learns of its removal when it returns (F51)', async () => {
   await FaultRun.scenario('F51 follower', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [gone, kept] = run.others(leader) as [MemberProcess, MemberProcess]
@@ -156,14 +157,15 @@ test('a member that is removed while it is cut off asks for votes in vain, and l
   })
 })
 
-test('a removed member does not come back with its old data; its name does, under a new id (F52)', async () => {
+test('a removed member cannot return with its old data, but its name can under a new ID (F52)', async () => {
   await FaultRun.scenario('F52', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [gone] = run.others(leader) as [MemberProcess]
     run.avoided.add(gone)
     await run.cluster.kill(gone)
     expect((await call(leader, 'DELETE', `/${idOf(run, gone)}`)).status).toBe(200)
-    // The tombstone is not there yet: its peers tell it, and the next time its own disk does.
+    // There is no tombstone yet. The member learns of its removal from its peers, and the next time
+    // from its own disk.
     for (let i = 0; i < 2; i++) {
       run.cluster.start(gone)
       await ended(run, gone)
@@ -175,7 +177,7 @@ test('a removed member does not come back with its old data; its name does, unde
     const added = await call(leader, 'POST', '', addition(gone, 2))
     expect([added.status, added.body.id]).toEqual([200, idOf(run, gone, 2)])
     expect(added.body.id).not.toBe(idOf(run, gone))
-    // Not with the old data.
+    // The new incarnation cannot start with the old data.
     run.join(gone, run.others(gone))
     await ended(run, gone)
     await rm(gone.dataDir, { recursive: true })
@@ -186,37 +188,38 @@ test('a removed member does not come back with its old data; its name does, unde
   })
 })
 
-test('a second change at once and one that would lose the majority are refused, with the safe order (F53)', async () => {
+test('a concurrent change and one that would lose the majority are refused, with the safe order (F53)', async () => {
   await FaultRun.scenario('F53', { members: 3, spares: 1 }, async (run) => {
     const leader = await run.leader(run.members)
     const [a, b] = run.others(leader) as [MemberProcess, MemberProcess]
     const spare = spareOf(run)
-    // The first is under way for as long as its commit takes.
+    // The first change is pending for as long as its commit takes.
     for (const { name } of [a, b]) {
       run.links.set(leader.name, name, { delayMs: 300 })
     }
     const first = call(leader, 'POST', '', addition(spare))
     await sleep(50)
-    // A leader that was held up meanwhile would find both at once. One that answers this has read the first.
+    // A stalled leader would find both requests at once. Once it has responded to this one, it has
+    // read the first.
     await (await fetch(`${leader.api}/v1/status`)).text()
     const second = await call(leader, 'DELETE', `/${idOf(run, b)}`)
     expect([second.status, second.body.code]).toEqual([409, 'MEMBERSHIP_CONFLICT'])
     expect((await first).status).toBe(200)
     run.links.heal()
 
-    // One of three is dead: without another there would be no majority that answers.
+    // One of three members is dead, so removing another would leave no responsive majority.
     await run.cluster.kill(b)
     await sleep(ELECTION_MS)
     const unsafe = await answeredWith(run, 409, () => call(leader, 'DELETE', `/${idOf(run, a)}`))
     expect(unsafe.body.code).toBe('MEMBERSHIP_UNSAFE')
     expect(String(unsafe.body['instead'])).toContain(b.name)
 
-    // The safe order: the learner that was added takes the place of the dead one in one change.
+    // In the safe order, the added learner replaces the dead member in one change.
     run.join(spare, run.members)
     const replaced = await answeredWith(run, 200, () =>
       call(leader, 'POST', `/${idOf(run, b)}/replace`, { by: idOf(run, spare) }),
     )
-    // Whose answer may have been lost.
+    // A client whose response was lost may repeat the request.
     const again = await call(leader, 'POST', `/${idOf(run, b)}/replace`, { by: idOf(run, spare) })
     expect(again.status).toBe(200)
     expect(replaced.body.members.map(({ name }) => name).toSorted()).toContain(spare.name)
@@ -226,7 +229,7 @@ test('a second change at once and one that would lose the majority are refused, 
   })
 })
 
-test('a member that was away while the leader joined follows it when it is back (promise 6)', async () => {
+test('a member that was down while the leader joined follows that leader when it returns (guarantee 6)', async () => {
   await FaultRun.scenario('joined leader', { members: 3, spares: 1 }, async (run) => {
     const leader = await run.leader(run.members)
     const [away, other] = run.others(leader) as [MemberProcess, MemberProcess]
@@ -247,7 +250,7 @@ test('a member that was away while the leader joined follows it when it is back 
     })
     await run.leader([leader, other, joining])
     const { term } = await run.status(joining)
-    // It has never heard of the one that leads now.
+    // The member has never heard of the current leader.
     run.cluster.start(away)
     run.limitTime('ready', 5000, await run.ready(away))
     expect(away.output).toContain('accepted a connection from an unknown member')

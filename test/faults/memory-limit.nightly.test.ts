@@ -1,5 +1,5 @@
-// Members under a real memory limit and with the default quota: a store that fills up answers
-// NOSPACE, and no member is killed while it saves, sends or installs a snapshot, or restarts.
+// Tests members under a real memory limit with the default quota. A full store returns NOSPACE, and
+// no member is killed while it saves, sends or installs a snapshot, or restarts.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -53,7 +53,7 @@ class Client {
     return isGranted
   }
 
-  /** Writes until the store answers NOSPACE. */
+  /** Writes until the store returns NOSPACE. */
   async fill(write: Write): Promise<void> {
     let count = 1
     expect(await write(this, count)).toBe(true)

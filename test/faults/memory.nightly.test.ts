@@ -11,14 +11,20 @@ const CHURN_MS = 60_000 * Number(process.env['MINUTES'] ?? 30)
 
 vi.setConfig({ testTimeout: 180_000 + 2 * CHURN_MS })
 
-/** What a member may still hold of a state that is far smaller, in bytes: slabs that are three quarters full, and open ones. */
+/**
+ * The most bytes that a member may hold for a far smaller state, in slabs that are three quarters
+ * full and in open slabs.
+ */
 const STATE_BYTES_MAX = 2 * 1024 * 1024
 const CHURN_BYTES_MIN = 3 * STATE_BYTES_MAX
-/** Growth of a process, in bytes an hour; and what one collection of garbage more or less makes of a single figure. */
+/**
+ * The allowed growth of a process in bytes per hour, and the noise that one garbage collection adds
+ * to a single sample.
+ */
 const GROWTH_BYTES_MAX = 1024 * 1024
 const NOISE_BYTES = 2 * 1024 * 1024
 
-test('rewriting keys for ever takes no more memory, with compaction and snapshots (F59)', async () => {
+test('rewriting keys forever does not grow memory, with compaction and snapshots (F59)', async () => {
   const options = {
     members: 3,
     flags: ['-snapshot-log-bytes=4194304', '-auto-compaction-retention=1s'],
@@ -32,7 +38,7 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
     churner.start()
     try {
       const lasts = (ms: number): boolean => performance.now() - fromMs < ms
-      // However slow the machine is: enough of it that keeping it would show.
+      // However slow the machine is, write enough that a leak would be visible.
       while (
         lasts(CHURN_MS) ||
         (churner.bytes < CHURN_BYTES_MIN && lasts(CHURN_MS + PATIENCE_MS))
@@ -48,7 +54,7 @@ test('rewriting keys for ever takes no more memory, with compaction and snapshot
       await churner.stop()
     }
     await run.load.stop()
-    // Once nothing happens any more, all but the present goes within the retention and one look.
+    // Once the writes stop, all history is compacted within the retention plus one check interval.
     const rested = await eventually(
       'all history is gone',
       async () => {

@@ -1,5 +1,5 @@
-// Members compare their states beside one of a release that knows nothing of it, and agree with
-// that member once it is upgraded.
+// Members compare their states alongside a member of a release that has no state check, and agree
+// with that member once it is upgraded.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'

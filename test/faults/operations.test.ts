@@ -33,11 +33,16 @@ async function readSection(path: string, heading: string): Promise<string> {
 
 interface Step {
   readonly script: string
-  /** What is typed, and what the document prints below it; undefined where nothing is compared. */
+  /**
+   * The command, and the output that the document shows below it. Undefined if nothing is compared.
+   */
   readonly shown: { readonly command: string; readonly answer: string } | undefined
 }
 
-/** One line of a block that is typed: members run in terminals of their own, and some lines are for the reader's hands. */
+/**
+ * Translates one line of a block to the script. Members run in their own terminals, and some lines
+ * are manual steps for the reader.
+ */
 function typed(line: string): string {
   const started = /^raftbase -name (\w+) /.exec(line) ?? /^raftbase (archive) run /.exec(line)
   if (started !== null) {
@@ -58,7 +63,7 @@ function stepsOf(document: string): readonly Step[] {
       return [{ script: lines.map(typed).join('\n'), shown: undefined }]
     }
     return examplesIn(text).map(({ command, answer = '' }) => {
-      // Only the one that takes leadership back is meant for a leader that is not n1.
+      // Only the command that takes leadership back expects a leader other than n1.
       const isHandBack = command.includes('localhost:8081/cluster/leader')
       return {
         script: isHandBack ? command : `n1_leads\n${command}`,

@@ -1,6 +1,8 @@
-// Ten times the load that a cluster can bear (docs/testing.md, F43): what is too much is refused early, what is not is done as before,
-// nobody is elected, and it is over when the load is. Applying is slowed down, so that ten times the load is something that this
-// machine can offer, and the members refuse, while they do what they can; capacity is measured in the same run, before and after.
+// Applies ten times the load that a cluster can sustain (docs/testing.md, F43). Excess requests are
+// refused early, the rest are served as before, no election occurs, and the cluster recovers when
+// the load ends. Applying entries is slowed down, so that this machine can generate ten times the
+// capacity and the members can refuse it while still working. Capacity is measured in the same run,
+// before and after.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,18 +15,21 @@ import type { FloodCount, FloodOrder } from './support/flood.ts'
 vi.setConfig({ testTimeout: 300_000 })
 
 const SLOW = 'beforeApply=sleep(3)'
-/** Of each member: enough to keep it busy, and enough for ten times that rate. */
+/** Connections per member: enough to keep it busy, and enough for ten times that rate. */
 const BUSY_CONNECTIONS = 64
 const FLOOD_CONNECTIONS = 400
 const READ_PERCENT = 20
 const GOODPUT_MIN = 0.85
 const RECOVERY_MS = 5000
-/** What a request waits for its turn under a standing overload, what was begun before it takes, and what the machine is. */
+/**
+ * The limit covers the queue time under sustained overload, the requests that began earlier, and
+ * the machine's own delays.
+ */
 const REFUSED_MS = 1000
 const GROWTH_MIB_MAX = 256
 
 interface Flooded extends FloodCount {
-  /** Done a second, of the time in which no process had to wait for a processor. */
+  /** Completed requests per second, excluding the time in which a process waited for a CPU. */
   readonly rate: number
   readonly fromMs: number
   readonly toMs: number
@@ -65,7 +70,7 @@ async function residentMiB(run: FaultRun): Promise<number> {
   return Math.max(...all.map(({ residentBytes }) => residentBytes)) / 2 ** 20
 }
 
-/** Figures of one flood at ten times the capacity. */
+/** Floods the cluster at ten times its capacity, and records the figures. */
 async function overload(run: FaultRun, flood: FloodProgram): Promise<void> {
   const seconds = 60
   const busy = { seconds: 3, connections: BUSY_CONNECTIONS }
@@ -79,7 +84,7 @@ async function overload(run: FaultRun, flood: FloodProgram): Promise<void> {
     () => (run.load.rate >= 80 ? true : undefined),
     { everyMs: 20, explain: () => run.explain() },
   )
-  // The rate is that of the last second.
+  // The rate covers the last second.
   const recoveredMs = Math.max(over.toMs, performance.now() - 1000)
   const grownMiB = (await residentMiB(run)) - grownFromMiB
   const changes = run.watch.changesAfter(term)
@@ -102,13 +107,13 @@ async function overload(run: FaultRun, flood: FloodProgram): Promise<void> {
   })
 }
 
-test('ten times the load is refused early, elects nobody and is over at once (F43)', async () => {
+test('ten times the load is refused early, causes no election, and has no aftereffects (F43)', async () => {
   const options = { members: 3, load: { workers: 2 }, environment: { RAFTBASE_FAILPOINTS: '' } }
   await FaultRun.scenario('F43', options, async (run) => {
     const flood = new FloodProgram(run)
     try {
       for (const member of run.members) await run.failpoint(member, SLOW)
-      // Connections are made once.
+      // This first flood only opens the connections.
       await flood.obey({ seconds: 3, connections: FLOOD_CONNECTIONS })
       await run.inMostRounds(() => overload(run, flood))
     } finally {

@@ -1,5 +1,6 @@
-// Probes and status of real members in the three situations that must not get a member restarted: no quorum, a disk that
-// hangs, more load than it can bear. And how a member ends when it is told to, in each of them.
+// Tests the probes and status of real members in the three situations that must not get a member
+// restarted: no quorum, a hung disk, and overload. It also tests how a member stops in each of
+// them.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,13 +12,15 @@ import type { Status } from '../../member/src/rest/contract.ts'
 import type { Answer } from '../support/asker.ts'
 import { Asker, later, summaryOf } from './support/answers.ts'
 
-/** What status and probes may take, beside what asker and asked waited for a processor. */
+/**
+ * The time limit for status and probes, excluding the time that client and server waited for a CPU.
+ */
 const ANSWER_MS = 50
 const ASKED = 25
-/** Of Node.js, by default. */
+/** The default size of the thread pool in Node.js. */
 const FILE_THREADS = 4
 const HUNG_DISK = new URL('../support/hung-disk.ts', import.meta.url)
-/** Of a stop, from the signal to the end of the process. */
+/** The time limit for a stop, from the signal to the end of the process. */
 const STOP_MS = 10_000
 
 let cluster: ProcessCluster | undefined
@@ -43,7 +46,7 @@ function ready(member: MemberProcess): Promise<true> {
   return eventually(
     `${member.name} ready`,
     async () => {
-      // One that has ended refuses the connection: its output tells why, at the deadline.
+      // A member that has exited refuses the connection. Its output shows why at the deadline.
       const answer = await fetch(`${member.api}/readyz`).catch(() => undefined)
       return answer?.ok === true ? true : undefined
     },
@@ -57,7 +60,7 @@ interface Asked {
   readonly count?: number
 }
 
-/** So many answers of a process, one after the other. */
+/** Collects `count` sequential responses from a process. */
 async function asked(what: string, { url, pid, count = ASKED }: Asked): Promise<readonly Answer[]> {
   const asker = new Asker({ url, pid, everyMs: 10 })
   onTestFinished(() => asker.stop())
@@ -75,13 +78,13 @@ async function answers(what: string, member: MemberProcess, url: string): Promis
   expect({ what, late: later(ANSWER_MS, told) }).toEqual({ what, late: [] })
 }
 
-/** How far its log is on its disk. */
+/** Returns the last log index that is on the member's disk. */
 async function written({ api }: MemberProcess): Promise<number> {
   const status = (await (await fetch(`${api}/v1/status`)).json()) as Status
   return status.persistedIndex!
 }
 
-test('an answer that is late is seen, whether the loop was busy or asleep', async () => {
+test('a late response is detected, whether the event loop was busy or blocked', async () => {
   const busy =
     'for (const { user } = process.cpuUsage(); process.cpuUsage().user - user < 150_000;);'
   const asleep = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150);'
@@ -103,7 +106,7 @@ test('an answer that is late is seen, whether the loop was busy or asleep', asyn
   }
 })
 
-test('without a quorum a member is alive and started, not ready, and tells its status', async () => {
+test('without a quorum a member is live and started but not ready, and reports its status', async () => {
   const { c, probePorts } = await start(3)
   const [n1, n2, n3] = c.members as [MemberProcess, MemberProcess, MemberProcess]
   await c.kill(n2)
@@ -127,7 +130,7 @@ test('without a quorum a member is alive and started, not ready, and tells its s
   expect(Date.now() - startMs).toBeLessThan(STOP_MS)
 })
 
-test('while the disk of a member hangs it is alive, and tells its status', async () => {
+test('a member whose disk hangs is live and reports its status', async () => {
   const { c, probePorts } = await start(3)
   const leader = await c.agreedLeader()
   const victim = c.members.find((member) => member !== leader)!
@@ -145,7 +148,7 @@ test('while the disk of a member hangs it is alive, and tells its status', async
   expect(await written(leader)).toBeGreaterThan(before)
 })
 
-test('under more load than it can bear a member is alive, and tells its status', async () => {
+test('an overloaded member is live and reports its status', async () => {
   const { c, probePorts } = await start(3)
   const leader = await c.agreedLeader()
   const probes = `http://127.0.0.1:${probePorts[c.members.indexOf(leader)]}`
@@ -176,7 +179,7 @@ test('under more load than it can bear a member is alive, and tells its status',
   }
 })
 
-test('a leader that is told to stop hands over, finishes what is under way and ends in time', async () => {
+test('a stopping leader transfers leadership, finishes its requests in flight and exits in time', async () => {
   const { c } = await start(3)
   const leader = await c.agreedLeader()
   const outcomes: number[] = []
@@ -188,7 +191,7 @@ test('a leader that is told to stop hands over, finishes what is under way and e
         await response.arrayBuffer()
         outcomes.push(response.status)
       } catch {
-        // Not accepted any more: nothing was under way.
+        // The connection was refused, so no request was in flight.
         return
       }
     }
@@ -201,7 +204,7 @@ test('a leader that is told to stop hands over, finishes what is under way and e
   await writer
   console.log(`the leader ended after ${stopMs} ms, ${outcomes.length} writes`)
   expect(stopMs).toBeLessThan(STOP_MS)
-  // Done, or certainly not done.
+  // Every write was either applied or definitely not applied.
   expect(outcomes.filter((status) => status !== 200 && status !== 503)).toEqual([])
   const others = c.members.filter((member) => member !== leader)
   const next = await c.agreedLeader({ among: others, timeoutMs: 1000 })

@@ -1,5 +1,6 @@
-// Processes that die, freeze and leave under load (docs/testing.md, F1 to F8). The run checks what every scenario promises; here
-// is what each adds: figures and what clients may and may not see.
+// Tests processes that die, freeze and stop under load (docs/testing.md, F1 to F8). FaultRun checks
+// the guarantees that all scenarios share. Each test adds its own time limits, and what clients may
+// and may not see.
 
 import { expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -90,7 +91,7 @@ test('members killed all at once are back within 5 s, in any order (F3)', async 
   })
 })
 
-test('members terminated one after the other hand leadership over and lose no request (F4)', async () => {
+test('members terminated one after the other transfer leadership and lose no request (F4)', async () => {
   await FaultRun.scenario('F4', { members: 3 }, async (run) => {
     await run.inMostRounds(async () => {
       const leader = await run.leader(run.members)
@@ -101,7 +102,8 @@ test('members terminated one after the other hand leadership over and lose no re
       expect(await run.cluster.kill(leader, 'SIGTERM'), 'exit code').toBe(0)
       const toMs = performance.now()
       await run.acknowledges(50)
-      // Starting a process takes both processors of a small machine: that is not the hand-over's.
+      // Starting a process takes both CPUs of a small machine, which must not count against the
+      // leadership transfer.
       run.limitTime('GAP', 100, run.load.gap(fromMs - 50, toMs + 200))
       await eventually('another leader', () => run.watch.changesAfter(term) > 0)
       run.cluster.start(leader)
@@ -112,7 +114,7 @@ test('members terminated one after the other hand leadership over and lose no re
   })
 })
 
-test('a leader frozen for five election timeouts is replaced and notices when it goes on (F6)', async () => {
+test('a leader frozen for five election timeouts is replaced, and notices when it resumes (F6)', async () => {
   await FaultRun.scenario('F6', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
@@ -123,7 +125,7 @@ test('a leader frozen for five election timeouts is replaced and notices when it
     await run.freeze(leader)
     await run.acknowledges(100)
     run.limitTime('GAP', 2 * ELECTION_MS, run.load.gap(fromMs - 100))
-    // Wait in its sockets: it finds them before it finds out that it slept.
+    // These requests wait in its sockets, so it reads them before it notices that it was frozen.
     const early = Array.from({ length: 8 }, (_, i) => [
       run.load.run({ client: 'early', via: leader, request: { type: 'get', key: `key-${i % 5}` } }),
       run.load.run({
@@ -166,7 +168,7 @@ test('a leader whose event loop is blocked for two seconds is replaced once at m
   })
 })
 
-test('requests under way through every member while the leader dies end soon and honestly (F8)', async () => {
+test('requests in flight through every member when the leader dies end soon and with accurate outcomes (F8)', async () => {
   const load = { workers: 24, roundMs: 0 }
   await FaultRun.scenario('F8', { members: 3, load }, async (run) => {
     await run.inMostRounds(async () => {

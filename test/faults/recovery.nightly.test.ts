@@ -1,5 +1,6 @@
-// A member that reads its log tells how it is all the while: the event loop turns often enough for an answer within 50 ms, and
-// what it answers is the truth about a member that has not read its log yet.
+// A member keeps reporting its status while it reads its log. The event loop turns often enough for
+// a response within 50 ms, and the status correctly describes a member that has not read its log
+// yet.
 
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { Status } from '../../member/src/rest/contract.ts'
@@ -12,12 +13,17 @@ import { Asker, later, summaryOf } from './support/answers.ts'
 vi.setConfig({ testTimeout: 600_000 })
 
 const LOOP_GAPS = new URL('../support/loop-gaps.ts', import.meta.url)
-/** Of 1,000 bytes each. */
+/** Each entry has 1,000 bytes. */
 const ENTRIES = 300_000
 const CLIENTS = 64
-/** Of one turn of the event loop, in processor time: the rest of an answer is the network and what others do. */
+/**
+ * The limit for one turn of the event loop, in CPU time. The rest of a response's time is due to
+ * the network and other processes.
+ */
 const TURN_MS = 50
-/** Of each whole answer, beside what asker and asked waited for a processor. */
+/**
+ * The limit for each whole response, excluding the time that client and server waited for a CPU.
+ */
 const ANSWER_MS = 50
 
 let cluster: ProcessCluster | undefined
@@ -26,7 +32,7 @@ afterEach(async () => {
   cluster = undefined
 })
 
-/** As many puts as that, as fast as they go. */
+/** Sends ENTRIES puts as fast as possible. */
 async function fill({ api }: MemberProcess): Promise<void> {
   const http = new PlainHttp()
   const put = { origin: api, method: 'PUT', body: 'x'.repeat(1000), timeoutMs: 60_000 }
@@ -43,7 +49,9 @@ interface Told extends Answer {
   readonly status: Status
 }
 
-/** Starts a member that has something to read and asks for its status all the while; resolves once it is ready. */
+/**
+ * Starts a member that has data to read and polls its status. Resolves once the member is ready.
+ */
 async function watchStart(c: ProcessCluster, member: MemberProcess): Promise<readonly Told[]> {
   member.preload = LOOP_GAPS
   const { pid } = c.start(member)
@@ -54,7 +62,7 @@ async function watchStart(c: ProcessCluster, member: MemberProcess): Promise<rea
     'the end of its start',
     () => {
       for (const answer of asker.answers.splice(0)) {
-        // Until it listens there is nobody to ask.
+        // Requests fail until the member listens.
         if (answer.code === 0 && seen.length === 0) continue
         expect(answer).toMatchObject({ code: 200 })
         seen.push({ ...answer, status: JSON.parse(answer.body) as Status })
@@ -78,7 +86,10 @@ async function largestTurnMs(member: MemberProcess, from: number): Promise<numbe
   return (JSON.parse(line) as { largestMs: number }).largestMs
 }
 
-/** A member that has been filled and stopped in order starts again; its answers meanwhile, and no turn of its loop, take too long. */
+/**
+ * Fills a member, stops it cleanly and starts it again. Neither a response nor a turn of its event
+ * loop may take too long meanwhile.
+ */
 async function startsWatched(
   flags: readonly string[],
   what: string,
@@ -106,8 +117,8 @@ async function startsWatched(
   return { member, seen, reading }
 }
 
-test('a member that reads its log tells its status within 50 ms', async () => {
-  // One file of log and no snapshot: all of it is read again.
+test('a member that reads its log reports its status within 50 ms', async () => {
+  // With one log file and no snapshot, the member reads everything again.
   const { seen, reading } = await startsWatched(
     ['-snapshot-log-bytes=68719476736'],
     `while ${ENTRIES} entries were read`,
@@ -120,7 +131,7 @@ test('a member that reads its log tells its status within 50 ms', async () => {
   expect(seen.at(-1)!.status.applied).toBeGreaterThan(ENTRIES)
 })
 
-test('a member that reads a snapshot tells its status within 50 ms', async () => {
+test('a member that reads a snapshot reports its status within 50 ms', async () => {
   const { member } = await startsWatched(
     [],
     `while a snapshot and a log of ${ENTRIES} entries were read`,

@@ -1,5 +1,6 @@
-// What 0.1.0 has stored, as it left it: directories of one and of three members, and a snapshot file. Every key, every earlier
-// value that was not compacted, and nothing that was deleted is found by real members of this version.
+// Tests data exactly as 0.1.0 left it: the directories of one and of three members, and a snapshot
+// file. Real members of this version find every key and every earlier value that was not compacted,
+// and nothing that was deleted.
 
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -18,7 +19,7 @@ const PARALLEL_READS = 16
 
 interface Expected {
   readonly keys: Readonly<Record<string, string>>
-  /** Revision to key and value: what the key held then. */
+  /** Maps a revision to a key and the value that it had at that revision. */
   readonly historic: Readonly<Record<string, readonly [string, string]>>
   /** The revision that was compacted last. */
   readonly compacted: number
@@ -64,7 +65,7 @@ async function findsEverything(member: MemberProcess, { keys, historic, compacte
   expect(await read(member, key, `?revision=${compacted - 1}`)).toBe('410')
 }
 
-/** Members with flags of their own: the names, tokens and URLs that are recorded in the data. */
+/** Starts members with the names, token and URLs that are recorded in the data. */
 async function started(
   names: readonly string[],
   { token, dataDir }: { token: string; dataDir: (name: string) => string },
@@ -96,7 +97,7 @@ async function leads(cluster: ProcessCluster): Promise<void> {
   )
 }
 
-test('one member, and three, find what they had stored, and go on', async () => {
+test('one member and three members find their stored data, and accept new writes', async () => {
   for (const [token, names] of [
     ['solo', ['solo']],
     ['trio', ['m0', 'm1', 'm2']],

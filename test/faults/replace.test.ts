@@ -1,5 +1,6 @@
-// A member that lost its disk is replaced under its own name and address, by the REST API and the membership file, while
-// clients write; the old one never comes back (docs/architecture.md, promise 6).
+// A member that lost its disk is replaced under the same name and address, through the REST API and
+// the membership file, while clients write. The old member never returns (docs/architecture.md,
+// guarantee 6).
 
 import { rm } from 'node:fs/promises'
 import { afterEach, expect, test } from 'vitest'
@@ -64,17 +65,18 @@ test('a lost disk is replaced in one change under load, and every acknowledged w
   operated.start(lost)
   await operated.parked(lost, 'AwaitingReplacement')
 
-  // Its new life is added beside the old one, at the same address.
+  // The new incarnation is added beside the old one, at the same address.
   const peerUrls = [`http://127.0.0.1:${lost.peerPort}`]
   const addition = { name: lost.name, incarnation: 2, peerUrls }
   const added = await call(leader, 'POST', '?expectedEpoch=0', addition)
   expect([added.status, added.body.id]).toEqual([200, newId])
-  // The answer may have been lost: asked again it is the same.
+  // The response may have been lost, so repeating the request gives the same result.
   expect((await call(leader, 'POST', '', addition)).body.epoch).toBe(added.body.epoch)
-  // And whoever means the membership before is told.
+  // A request that expects the previous epoch is refused.
   const stale = await call(leader, 'DELETE', `/${oldId}?expectedEpoch=0`)
   expect([stale.status, stale.body.code]).toEqual([409, 'MEMBERSHIP_CONFLICT'])
-  // It has not even started: a vote for it now would cost the quorum its safety margin.
+  // The learner has not even started, so giving it a vote now would cost the quorum its safety
+  // margin.
   const early = await call(leader, 'POST', `/${oldId}/replace`, { by: newId })
   expect([early.status, early.body.code]).toEqual([503, 'NOT_READY'])
 
@@ -108,12 +110,12 @@ test('a lost disk is replaced in one change under load, and every acknowledged w
     expect(await read.text()).toBe(`${i}`)
   }
 
-  // The id is used up, and so is a disk that remembers it.
+  // The old ID cannot be reused, and neither can a disk that remembers it.
   const reused = await call(leader, 'POST', '', { ...addition, name: lost.name, incarnation: 1 })
   expect([reused.status, reused.body.code]).toEqual([409, 'MEMBERSHIP_CONFLICT'])
 })
 
-test('a member that is removed parks behind a tombstone, and the others go on (F52)', async () => {
+test('a removed member parks behind a tombstone, and the others continue (F52)', async () => {
   const operated = await Operated.create(3)
   cluster = operated.cluster
   const c = operated.cluster
@@ -125,7 +127,7 @@ test('a member that is removed parks behind a tombstone, and the others go on (F
     MemberProcess,
     MemberProcess,
   ]
-  // It is away while it is removed: its peers tell it when it comes back.
+  // The member is down while it is removed, and learns of it from its peers when it returns.
   await c.kill(gone)
   const removed = await call(leader, 'DELETE', `/${memberIdOf(TOKEN, gone.name, 1)}`)
   expect(removed.status).toBe(200)
@@ -136,7 +138,7 @@ test('a member that is removed parks behind a tombstone, and the others go on (F
   await c.kill(gone)
   operated.start(gone)
   await operated.parked(gone, 'Tombstoned')
-  // A change that would leave no majority that answers is refused.
+  // A change that would leave no responsive majority is refused.
   await c.kill(kept)
   const unsafe = await eventually('the refusal', async () => {
     const answer = await call(leader, 'DELETE', `/${memberIdOf(TOKEN, leader.name, 1)}?timeout=2s`)

@@ -1,5 +1,5 @@
-// Requests at their limits through real members that listen on every address and are known by name, as they do in
-// containers: what is accepted to the byte, by leader and follower alike.
+// Tests requests at their size limits on real members that listen on every address and are known by
+// name, as in containers. Leader and follower enforce the limit to the byte.
 
 import { isDeepStrictEqual } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -54,7 +54,7 @@ async function put(member: MemberProcess, key: string, bytes: number) {
 }
 
 describe('members that listen on every address', () => {
-  test('find each other by name and tell the names they are known by', async () => {
+  test('find each other by name and report their advertised names', async () => {
     const expected = cluster.members.map(({ name, clientPort, peerPort }) => ({
       name,
       status: name === leader.name ? 'leader' : 'follower',
@@ -71,7 +71,7 @@ describe('members that listen on every address', () => {
 
 describe('a value', () => {
   test.each(['leader', 'follower'])(
-    'of exactly 1.5 MiB with its key is written by the %s and comes back from everybody',
+    'of exactly 1.5 MiB with its key is written through the %s and can be read from every member',
     async (role) => {
       const key = `limit-${role}`
       const member = role === 'leader' ? leader : follower
@@ -85,7 +85,7 @@ describe('a value', () => {
   )
 
   test.each(['leader', 'follower'])(
-    'of one byte more is refused by the %s as certainly not done',
+    'of one byte more is refused by the %s as definitely not applied',
     async (role) => {
       const key = `above-${role}`
       const member = role === 'leader' ? leader : follower
@@ -112,7 +112,7 @@ describe('a value', () => {
   })
 })
 
-describe('members that allow the largest request there is', { timeout: 240_000 }, () => {
+describe('members that allow the largest possible request', { timeout: 240_000 }, () => {
   const LARGEST_BYTES = 16 * 1024 * 1024
   let large: ProcessCluster
 
@@ -128,7 +128,7 @@ describe('members that allow the largest request there is', { timeout: 240_000 }
   })
   afterAll(() => large.destroy())
 
-  test('take one from every member, refuse one byte more, and go on', async () => {
+  test('accept one through every member, refuse one byte more, and keep working', async () => {
     for (const member of large.members) {
       const key = `largest-${member.name}`
       const { status, body } = await put(member, key, LARGEST_BYTES - key.length)
@@ -142,7 +142,7 @@ describe('members that allow the largest request there is', { timeout: 240_000 }
     }
   })
 
-  test('take it from clients of etcd’s API too, and refuse one that its encoding makes too large', async () => {
+  test('accept it from clients of etcd’s API too, and refuse one whose encoding is too large', async () => {
     const leader = await large.agreedLeader()
     const follower = large.members.find((member) => member !== leader)!
     using client = connect({ endpoints: `127.0.0.1:${follower.clientPort}` })
@@ -155,7 +155,7 @@ describe('members that allow the largest request there is', { timeout: 240_000 }
     await client.kv.put('small', 'x')
   })
 
-  test('send it by snapshot to one that was away, which finds it again after a restart', async () => {
+  test('send it in a snapshot to a member that was down, which still has it after a restart', async () => {
     const [away, other] = large.members as [MemberProcess, MemberProcess]
     await large.kill(away)
     await large.agreedLeader()

@@ -1,5 +1,6 @@
-// A snapshot is taken from a cluster under load and restored beside it, while all of its members live: real processes and
-// the real command line (docs/testing.md, F54, promise 6). Kills in the middle of a save and of a restore, and disks that are full.
+// Takes a snapshot from a cluster under load and restores it beside that cluster while all of its
+// members run, with real processes and the real command line (docs/testing.md, F54, guarantee 6).
+// It also tests kills in the middle of a save and of a restore, and full disks.
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +17,7 @@ import { canMount } from '../support/tools.ts'
 
 vi.setConfig({ testTimeout: IS_NIGHTLY ? 600_000 : 120_000 })
 
-/** Of kills in the middle. */
+/** The number of kills in the middle of a command. */
 const ROUNDS = IS_NIGHTLY ? 20 : 2
 
 const clusters: ProcessCluster[] = []
@@ -67,7 +68,7 @@ function restoreFlags(file: string, member: MemberProcess, of: string, token: st
   )
 }
 
-/** Flags of a member of `cluster`, told another token and initial cluster. */
+/** Returns a member's flags with another token and initial cluster. */
 function flagsWith(c: ProcessCluster, member: MemberProcess, token: string, of = c.initialCluster) {
   return c.flags(member).map((flag) => {
     if (flag.startsWith('-initial-cluster-token=')) return `-initial-cluster-token=${token}`
@@ -75,7 +76,7 @@ function flagsWith(c: ProcessCluster, member: MemberProcess, token: string, of =
   })
 }
 
-test('a cluster restored beside the living old one, under its token and names, is another cluster (F54)', async () => {
+test('a cluster restored beside the running old one, with its token and names, is a different cluster (F54)', async () => {
   const old = await made(3)
   old.startAll()
   const leader = await old.agreedLeader()
@@ -94,14 +95,15 @@ test('a cluster restored beside the living old one, under its token and names, i
     const flags = restoreFlags(file, member, fresh.initialCluster, old.token)
     expect((await raftbase(...flags)).code).toBe(0)
   }
-  // The last one comes when the others have formed the cluster, and is not taken for one that has forgotten something.
+  // The last member starts after the others have formed the cluster, and is not mistaken for one
+  // that lost data.
   const early = fresh.members.slice(0, 2)
   for (const member of early) fresh.start(member, flagsWith(fresh, member, old.token))
   await fresh.agreedLeader({ among: early })
   const last = fresh.members[2]!
   fresh.start(last, flagsWith(fresh, last, old.token))
   const newLeader = await fresh.agreedLeader({ among: fresh.members })
-  // Everything acknowledged before the save began.
+  // The new cluster has every write that was acknowledged before the save began.
   expect(await missingWrites(newLeader.api, before)).toEqual([])
   const ids = await Promise.all(fresh.members.map(clusterIdOf))
   expect(new Set(ids).size).toBe(1)
@@ -111,13 +113,13 @@ test('a cluster restored beside the living old one, under its token and names, i
     expect(again).toMatchObject({ hash: facts.hash, revision: facts.revision, clusterId: ids[0] })
   }
 
-  // Each goes its own way.
+  // The two clusters are independent.
   expect(await put(newLeader, 'whose', 'new')).toBe(200)
   expect(await put(leader, 'whose', 'old')).toBe(200)
   expect(await valueOf(newLeader, 'whose')).toBe('new')
   expect(await valueOf(leader, 'whose')).toBe('old')
 
-  // A member that is restored once more has forgotten what it did, and says so.
+  // A member that is restored a second time has lost its state, and reports that.
   const victim = fresh.members.find((member) => member !== newLeader)!
   await fresh.kill(victim)
   await rm(victim.dataDir, { recursive: true })
@@ -161,7 +163,7 @@ test('a restored member that is pointed at the old members is refused by them, a
   expect(status['leader']).toBe(undefined)
 })
 
-test('blank members beside a restored one end and say why, before they serve an empty store (F54)', async () => {
+test('blank members beside a restored one exit with the reason instead of serving an empty store (F54)', async () => {
   const source = await made(1)
   source.startAll()
   const member = await source.agreedLeader()
@@ -185,7 +187,9 @@ test('blank members beside a restored one end and say why, before they serve an 
   }
 })
 
-/** A snapshot of some megabytes: long enough to be killed in the middle of. */
+/**
+ * Creates a snapshot of several megabytes, which is large enough for a kill to interrupt a command.
+ */
 async function largeSnapshot(directory: string): Promise<{ file: string; member: MemberProcess }> {
   const source = await made(1)
   source.startAll()
@@ -212,7 +216,7 @@ test('kill -9 in the middle of a save leaves a whole file under its name or none
     seen.push(await copyLeft(directory, copy))
   }
   console.log(`a save that was killed left: ${seen.join(', ')}`)
-  // Few rounds may all miss the moment.
+  // With few rounds, every kill may miss the window.
   expectAtMostNightly(
     'kills that missed the moment',
     seen.filter((left) => left !== 'a part').length,
@@ -221,7 +225,7 @@ test('kill -9 in the middle of a save leaves a whole file under its name or none
   await rm(directory, { recursive: true })
 })
 
-/** What a save left, removed again; a file of the right name must be whole. */
+/** Reports and removes what a save left behind. A file with the final name must be complete. */
 async function copyLeft(directory: string, copy: string): Promise<string> {
   const names = (await namesIn(directory)).filter((name) => name.startsWith('copy.snap'))
   const isNamed = names.includes('copy.snap')
@@ -270,7 +274,10 @@ test('kill -9 in the middle of a restore leaves nothing, all, or what the same c
   await rm(directory, { recursive: true })
 })
 
-/** Runs the restore again unless it was whole; one that is unfinished must start no member before. */
+/**
+ * Repeats the restore unless it was complete. Before that, an unfinished restore must not start a
+ * member.
+ */
 async function completed(
   dataDir: string,
   commands: { readonly restore: readonly string[]; readonly start: readonly string[] },
@@ -285,7 +292,7 @@ async function completed(
   return isUnfinished ? 'unfinished' : 'nothing'
 }
 
-/** Kills the command so long after its first trace is to be seen, or lets it end if that is sooner. */
+/** Kills the command `afterMs` after its first file appears, unless it exits sooner. */
 async function killed(
   argv: readonly string[],
   options: {
@@ -310,7 +317,7 @@ async function namesIn(directory: string): Promise<readonly string[]> {
 }
 
 test.runIf(canMount('a restore to a full disk'))(
-  'a disk without room refuses a save and a restore and keeps what it had (F54)',
+  'a full disk fails a save and a restore, and keeps its existing files (F54)',
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 'raftbase-full-'))
     const disk = join(directory, 'disk')

@@ -1,4 +1,5 @@
-// A member ends at each failpoint of the log's segments, which takes hundreds of megabytes of writes (F5, F31).
+// Kills a member at each failpoint of the log's segments, which takes hundreds of megabytes of
+// writes (F5, F31).
 
 import { expect, test, vi } from 'vitest'
 import type { MemberProcess } from '../support/process-cluster.ts'
@@ -15,11 +16,12 @@ const SEGMENTS = [
   'segmentReleased',
 ] as const
 
-test('a member that ends while a segment is made, named or freed comes back (F5, F31)', async () => {
+test('a member that exits while a segment is created, named or freed recovers (F5, F31)', async () => {
   const load = { workers: 4, keys: 1, valueBytes: 500_000, probeEveryMs: 0, timeoutMs: 5000 }
   for (const role of ROLES) {
     await FaultRun.scenario(`F5 segments, ${role}`, { ...BUSY, load, rate: 10 }, async (run) => {
-      // Writes of this size without a pause keep a member that comes back behind for minutes, where processors are few.
+      // On a machine with few CPUs, continuous writes of this size keep a restarted member behind
+      // for minutes.
       const restart = async (member: MemberProcess): Promise<Figure> => {
         run.load.valueBytes = 0
         const back = await startAgain(run, member)

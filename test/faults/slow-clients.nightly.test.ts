@@ -1,5 +1,6 @@
-// Thousands of connections that say nothing, or one byte a second, on every listener of a leader (X3): each is closed in its time,
-// nobody else waits for them, and peers come in.
+// Opens thousands of connections that send nothing, or one byte a second, on every listener of a
+// leader (X3). Each is closed at its timeout, no other client waits for them, and peers can still
+// connect.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,21 +19,21 @@ vi.setConfig({ testTimeout: 300_000 })
 const MIB = 1024 * 1024
 const QUIET_MS = 3000
 const ATTACK_MS = 8000
-/** What a p99 is compared with at least: below, the machine is all that there is to see. */
+/** The minimum baseline for a p99. Anything below it measures only the machine's noise. */
 const P99_MS_MIN = 5
-/** Nearly all of them, if bodies that are not there yet kept places from others. */
+/** Nearly all requests would be refused if incomplete bodies held admission slots. */
 const REFUSED_SHARE_MAX = 0.5
-/** Of fewer answers a machine that is as busy as that cannot tell a percentile. */
+/** On a machine this busy, fewer responses give no meaningful percentile. */
 const P99_COUNT_MIN = 50
 const PEERS_MS = 2000
-/** Of timeouts, between two looks at them. */
+/** The interval between two checks for timeouts. */
 const CHECK_MS = 1000
 const WAIT = { timeoutMs: 60_000 }
 
 class SlowClients {
   readonly #child: ChildProcess
 
-  /** Resolves once all that were asked for have been tried. */
+  /** Resolves once all requested connections have been attempted. */
   static async start(order: SlowOrder): Promise<SlowClients> {
     const child = fork(fileURLToPath(new URL('support/slow-clients.ts', import.meta.url)))
     onTestFinished(() => void child.kill())
@@ -51,7 +52,7 @@ class SlowClients {
     return counts
   }
 
-  /** Resolves once none of these is open any more; returns the longest life of each. */
+  /** Resolves once these groups have no open connection, with the longest lifetime in each. */
   async closed(names: readonly string[], timeoutMs: number): Promise<SlowCounts> {
     return eventually(
       `the end of ${names.join(', ')}`,
@@ -85,7 +86,7 @@ function p99Of(operations: readonly Operation[], fromMs: number, toMs: number): 
   )
 }
 
-test('thousands of connections that dribble keep nobody waiting and no peer out (X3)', async () => {
+test('thousands of trickling connections delay no client and lock out no peer (X3)', async () => {
   await FaultRun.scenario('X3', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const { term, residentBytes } = await run.status(leader)
@@ -108,7 +109,8 @@ test('thousands of connections that dribble keep nobody waiting and no peer out 
     await sleep(ATTACK_MS)
     const counts = await slow.counts()
     run.note('connections', JSON.stringify(counts))
-    // More than are carried out at a time, and the time of each is not over. A machine that is slow may have refused others.
+    // More bodies are open than requests may run at once, and none has timed out yet. A slow
+    // machine may have refused the others.
     expect(counts[`body ${apiPort}`]!.connected).toBe(700)
     expect(counts[`body ${apiPort}`]!.open).toBeGreaterThan(100)
     const opened = Object.values(counts).reduce((sum, { connected }) => sum + connected, 0)
@@ -130,16 +132,19 @@ test('thousands of connections that dribble keep nobody waiting and no peer out 
     const grownMiB = ((await run.status(leader)).residentBytes - residentBytes) / MIB
     run.note('memory grew', `${Math.round(grownMiB)} MiB`)
     expect(grownMiB).toBeLessThan(200)
-    // Peers: the handshake has 1.5 s.
+    // The handshake on the peer port times out after 1.5 s.
     await slow.closed([`idle ${peerPort}`, `head ${peerPort}`], 60_000)
     await allClosed(run, slow, leader)
     slow.stop()
-    // As for links that are reset while the leader is well (F23).
+    // The limit is the same as for links that are reset under a healthy leader (F23).
     expect(run.watch.changesAfter(term), 'ELEC').toBeLessThanOrEqual(1)
   })
 })
 
-/** Each within its time: the head of a request 10 s, its body 60 s. */
+/**
+ * Checks that each connection closes at its timeout: 10 s for the head of a request, and 60 s for
+ * its body.
+ */
 async function allClosed(
   run: FaultRun,
   slow: SlowClients,
@@ -178,7 +183,7 @@ async function connectedAgain(run: FaultRun, leader: string) {
   return { ms: toMs - fromMs, fromMs, toMs }
 }
 
-test('thousands of handshakes that do not go on keep nobody out (X3)', async () => {
+test('thousands of stalled handshakes lock out no client (X3)', async () => {
   // Half of this limit gives each of the three ports 256 handshakes.
   const { member, api, health, cluster } = await startMember((made) => [
     ...certificateFlags(made),
@@ -187,7 +192,7 @@ test('thousands of handshakes that do not go on keep nobody out (X3)', async () 
   const stalls = new StallProbe(() => cluster.running.map(({ child }) => child!.pid!))
   onTestFinished(() => stalls.stop())
   const as = { ca: ca.certificate, cert: client.certificate, key: client.key }
-  /** A connection and a handshake for each request. */
+  /** Sends requests for `forMs`, each with a new connection and handshake. */
   const ask = async (forMs: number) => {
     const [fromMs, durations] = [performance.now(), [] as number[]]
     while (performance.now() - fromMs < forMs) {
@@ -218,7 +223,7 @@ test('thousands of handshakes that do not go on keep nobody out (X3)', async () 
   const counts = await slow.counts()
   console.log(`X3 TLS: ${JSON.stringify({ before, during, counts })}`)
   expect(counts[`hello ${apiPort}`]!.connected).toBe(700)
-  // The table of handshakes has an end; the oldest went first.
+  // The number of pending handshakes is bounded, and the oldest are dropped first.
   expect(counts[`hello ${apiPort}`]!.open).toBeLessThanOrEqual(256)
   expect(counts[`shaken ${apiPort}`]).toMatchObject({ connected: 100, open: 100 })
   const limitMs = 2 * Math.max(before.p99Ms, P99_MS_MIN)

@@ -1,4 +1,5 @@
-// Disks that fail, crawl or jitter under real members (docs/testing.md, F26, F32, F33), by failpoints before the write to the log.
+// Tests real members whose disks fail, are slow or jitter (docs/testing.md, F26, F32, F33), using
+// failpoints before the log write.
 
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
@@ -11,7 +12,7 @@ vi.setConfig({ testTimeout: 300_000 })
 const CONTROLLED = { members: 3, environment: { RAFTBASE_FAILPOINTS: '' } } as const
 const EXIT_MS = 100
 
-test('a flush that fails ends the process at once, and nothing of its batch was acknowledged (F26)', async () => {
+test('a failed fsync ends the process immediately, and nothing in its batch is acknowledged (F26)', async () => {
   await FaultRun.scenario('F26', CONTROLLED, async (run) => {
     for (const role of ['follower', 'leader'] as const) {
       await run.inMostRounds(async () => {
@@ -34,7 +35,7 @@ test('a flush that fails ends the process at once, and nothing of its batch was 
   })
 })
 
-/** Acknowledged operations a second during `forMs`. */
+/** Returns the rate of acknowledged operations per second during `forMs`. */
 async function rateDuring(run: FaultRun, forMs: number): Promise<number> {
   const before = run.load.acknowledged
   const fromMs = performance.now()
@@ -46,7 +47,7 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1]!
 }
 
-test('a follower that flushes a hundred times slower slows nobody down (F32)', async () => {
+test('a follower whose fsyncs are a hundred times slower does not slow the cluster down (F32)', async () => {
   const load = { workers: 8, roundMs: 0 }
   await FaultRun.scenario('F32', { ...CONTROLLED, load }, async (run) => {
     const leader = await run.leader(run.members)
@@ -56,7 +57,7 @@ test('a follower that flushes a hundred times slower slows nobody down (F32)', a
     const { residentBytes } = await run.status(slow)
     await run.loaded()
     await run.inMostRounds(async () => {
-      // In turn, because what else the machine does changes all the time.
+      // The measurements alternate, because the machine's other load keeps changing.
       const normal: number[] = []
       const slowed: number[] = []
       for (let i = 0; i < 3; i++) {
@@ -78,7 +79,7 @@ test('a follower that flushes a hundred times slower slows nobody down (F32)', a
   })
 })
 
-/** The time that 99 of 100 probes acknowledged since then took at most. */
+/** Returns the p99 latency of the acknowledged probes that started after `fromMs`. */
 function p99(run: FaultRun, fromMs: number): number {
   const times = run.load.probes
     .filter(({ startedMs, outcome }) => startedMs >= fromMs && outcome.type === 'done')
@@ -87,7 +88,7 @@ function p99(run: FaultRun, fromMs: number): number {
   return times[Math.floor(times.length * 0.99)] ?? Number.POSITIVE_INFINITY
 }
 
-test('a leader whose flushes take up to two seconds loses the lead, and writes go on (F33)', async () => {
+test('a leader whose fsyncs take up to two seconds loses leadership, and writes continue (F33)', async () => {
   await FaultRun.scenario('F33 leader', CONTROLLED, async (run) => {
     const leader = await run.leader(run.members)
     run.avoided.add(leader)
@@ -114,7 +115,7 @@ test('a leader whose flushes take up to two seconds loses the lead, and writes g
   })
 })
 
-test('flushes that jitter up to 200 ms everywhere elect nobody (F33)', async () => {
+test('fsyncs that jitter up to 200 ms on every member cause no election (F33)', async () => {
   await FaultRun.scenario('F33 jitter', CONTROLLED, async (run) => {
     const { term } = await run.status(await run.leader(run.members))
     await run.loaded()
@@ -122,7 +123,7 @@ test('flushes that jitter up to 200 ms everywhere elect nobody (F33)', async () 
     const fromMs = performance.now()
     await sleep(30_000)
     const toMs = performance.now()
-    // A write waits for the flush that is under way and for its own, at most.
+    // A write waits at most for the fsync in progress and for its own.
     const figure = { ms: p99(run, fromMs), fromMs, toMs }
     run.limitTime('p99 within three times the jitter', 600, figure)
     run.limitElections(term, 0)

@@ -1,5 +1,6 @@
-// A member whose log was compacted away catches up by a snapshot while writes go on (docs/testing.md, F39):
-// real processes, a small snapshot threshold, values large enough to push the entries out of memory.
+// A member that lacks compacted log entries catches up from a snapshot while writes continue
+// (docs/testing.md, F39). The test uses real processes, a small snapshot threshold, and values
+// large enough to push the entries out of memory.
 
 import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
@@ -18,13 +19,13 @@ afterEach(async () => {
 })
 
 const VALUE = 'x'.repeat(512 * 1024)
-/** Together more than the tail of the log that is kept in memory. */
+/** Together, these values exceed the log tail that is kept in memory. */
 const VALUES = 40
 const SAVES = 3
-/** Of writes that nothing holds up. */
+/** The limit for the gap between writes that nothing delays. */
 const GAP_MS = 50
 
-test('a follower that was away longer than the log lasts catches up by snapshot, and restarts from it', async () => {
+test('a follower that was down longer than the log lasts catches up from a snapshot, and restarts from it', async () => {
   cluster = await ProcessCluster.create(3, ['-snapshot-log-bytes=1048576'])
   const c = cluster
   c.startAll()
@@ -63,7 +64,7 @@ test('a follower that was away longer than the log lasts catches up by snapshot,
   await savesUnnoticed(c, follower)
 })
 
-/** That state is saved from the follower, again and again, and writes go on as without it. */
+/** Saves snapshots from the follower repeatedly, and checks that writes are not affected. */
 async function savesUnnoticed(c: ProcessCluster, follower: MemberProcess): Promise<void> {
   const leader = await c.agreedLeader()
   const stalls = new StallProbe(() => c.running.map(({ child }) => child!.pid!))

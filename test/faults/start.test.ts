@@ -1,5 +1,6 @@
-// What a member refuses at its start, and whom it refuses as a peer: real processes, their exit codes and the line that
-// says what differs or is damaged (docs/testing.md, F9, F25, F30, promises 5 and 6).
+// Tests what a member refuses at startup and which peers it refuses. It checks the exit codes of
+// real processes, and the line that says what differs or is damaged (docs/testing.md, F9, F25, F30,
+// guarantees 5 and 6).
 
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -16,7 +17,7 @@ afterEach(async () => {
   cluster = undefined
 })
 
-/** Starts the member with other flags and returns what its process said, once it has ended. */
+/** Starts the member with other flags, and returns its exit code and output once it has exited. */
 async function refusal(
   c: ProcessCluster,
   member: MemberProcess,
@@ -94,7 +95,7 @@ test('a data directory of another member or cluster is refused with what differs
   expect(await (await fetch(`${member.api}/v1/kv/k`)).text()).toBe('v')
 })
 
-test('a directory beside the data of its member is refused with the right one, and no empty store is made', async () => {
+test("a directory near the member's data is refused with the right path, and no empty store is created", async () => {
   cluster = await ProcessCluster.create(1)
   const c = cluster
   const member = c.members[0]!
@@ -113,7 +114,7 @@ test('a directory beside the data of its member is refused with the right one, a
   expect(await (await fetch(`${member.api}/v1/kv/k`)).text()).toBe('v')
 })
 
-/** Every file below the directory, by name, with what is in it. */
+/** Returns the SHA-256 of every file below the directory, by path. */
 async function contentsOf(directory: string): Promise<Record<string, string>> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true })
   const files = entries.filter((entry) => entry.isFile())
@@ -134,23 +135,23 @@ async function newestIn(directory: string, ending: string): Promise<string> {
   return join(directory, names.toSorted().at(-1)!)
 }
 
-/** The error that the process ended with, as it said itself. */
+/** Returns the error from the process's last fatal log line. */
 function lastWord(output: string): { readonly code?: string; readonly details?: object } {
   const line = output.split('\n').findLast((text) => text.includes('"level":"fatal"'))
   const { err = {} } = JSON.parse(line ?? '{}') as { err?: object }
   return err
 }
 
-test('a leader whose disk was put back to an earlier copy is told by those it has led, and ends (F29)', async () => {
+test('a leader whose disk was rolled back learns of it from its former followers, and exits (F29)', async () => {
   cluster = await ProcessCluster.create(3)
   const c = cluster
   c.startAll()
   const old = await c.agreedLeader()
   expect(await putAndGet(old)).toBe('v')
   const copy = `${old.dataDir}.copy`
-  // It runs, and may give such a file its name meanwhile.
+  // The member is running, and may rename a temporary file during the copy.
   await cp(old.dataDir, copy, { recursive: true, filter: (path) => !path.endsWith('.tmp') })
-  // The others hear with each heartbeat how much it has stored.
+  // Each heartbeat tells the followers how much the leader has stored.
   for (let i = 0; i < 15; i++) {
     expect(await putAndGet(old)).toBe('v')
     await setTimeout(100)
@@ -158,7 +159,7 @@ test('a leader whose disk was put back to an earlier copy is told by those it ha
   await c.kill(old)
   await rm(old.dataDir, { recursive: true })
   await rename(copy, old.dataDir)
-  // Whoever leads now was never told by it what it has.
+  // The old leader never acknowledged its log to the current one.
   await c.agreedLeader()
   const signal = AbortSignal.timeout(30_000)
   const [code] = (await once(c.start(old), 'exit', { signal })) as [number | null]
@@ -166,7 +167,7 @@ test('a leader whose disk was put back to an earlier copy is told by those it ha
   expect(old.output).toContain('holds less than this member has acknowledged')
 })
 
-test('damage ends a member without a membership file with the place, and it changes nothing (F25)', async () => {
+test('without a membership file, a damaged member exits with the location of the damage and changes nothing (F25)', async () => {
   cluster = await ProcessCluster.create(1, ['-snapshot-log-bytes=65536'])
   const c = cluster
   const member = c.members[0]!
@@ -186,7 +187,7 @@ test('damage ends a member without a membership file with the place, and it chan
   const snapshot = await newestIn(snapshots, '.snap')
   const offset = expect.any(Number) as number
   for (const { file, code, at, told } of [
-    // One line of JSON, which is damaged as a whole.
+    // This file is one line of JSON, so its damage has no offset.
     { file: join(member.dataDir, 'member.json'), code: 'METADATA_CORRUPT', at: 30, told: {} },
     { file: log, code: 'WAL_CORRUPT', at: 12_300, told: { offset } },
     { file: snapshot, code: 'SNAPSHOT_CORRUPT', at: 10_000, told: { offset } },
@@ -202,7 +203,7 @@ test('damage ends a member without a membership file with the place, and it chan
     expect(await contentsOf(member.dataDir), `after ${code}`).toEqual(before)
     await writeFile(file, whole)
   }
-  // What was not touched is still what it was.
+  // With the files repaired, the data is intact.
   c.start(member)
   await c.agreedLeader()
   expect(await (await fetch(`${member.api}/v1/kv/k`)).text()).toBe('v')
@@ -227,7 +228,7 @@ test('a mistyped initial cluster is refused before anything starts, all problems
   expect(host.output).toContain('expected IP in URL for binding (http://example.test:2379)')
 })
 
-test('members of two clusters refuse each other and say which entry differs (promise 6)', async () => {
+test('members of two clusters refuse each other and say which entry differs (guarantee 6)', async () => {
   cluster = await ProcessCluster.create(3)
   const c = cluster
   const [n1, n2, n3] = c.members as [MemberProcess, MemberProcess, MemberProcess]
@@ -250,7 +251,8 @@ test('members of two clusters refuse each other and say which entry differs (pro
     },
     { explain: () => c.outputs() },
   )
-  // Whether it answers within its second is not the question here: on a busy machine it is asked again.
+  // This test is not about responding within a second, so on a busy machine the request is
+  // repeated.
   const status = await eventually(
     'what the others say of it',
     async () => (await c.nodes(n1))?.find((node) => node.name === 'n3')?.status,
