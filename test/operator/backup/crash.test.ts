@@ -18,8 +18,8 @@ test.each(STORIES)('$title', { timeout: 600_000 }, async ({ play }) => {
       const prng = new SeededPrng(at)
       const world = new BackupSimulation({ fault: { at, kind }, lag: () => prng.next(3) })
       await play(world)
-      const outcome = { at, kind, table: world.table(), breaches: world.violations }
-      expect(outcome).toEqual({ at, kind, table: calm.table(), breaches: [] })
+      const outcome = { at, kind, table: world.table(), violations: world.violations }
+      expect(outcome).toEqual({ at, kind, table: calm.table(), violations: [] })
     }
   }
 })

@@ -23,7 +23,7 @@ export class Messages {
   #status: RaftClusterStatus | undefined
   #messages: readonly string[] = []
   #eventCount = 0
-  #passedAtMs = 0
+  #reconciledAtMs = 0
   #stalePasses = 0
 
   /** Returns the first message that is wrong, and why. */
@@ -37,8 +37,8 @@ export class Messages {
     }
     const incomplete = fresh.find((message) => MISSING_VALUE.test(message))
     if (incomplete !== undefined) return `a value is missing in "${incomplete}"`
-    if (reconciledAtMs === this.#passedAtMs) return undefined
-    this.#passedAtMs = reconciledAtMs
+    if (reconciledAtMs === this.#reconciledAtMs) return undefined
+    this.#reconciledAtMs = reconciledAtMs
     const stale = this.#messages.find(
       (message) =>
         NAMED.some(([collection, pattern]) =>

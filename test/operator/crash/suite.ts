@@ -26,7 +26,7 @@ export type NamedScenario = readonly [
 ]
 
 interface FaultCase {
-  readonly accident: Omit<InjectedFault, 'effect'>
+  readonly fault: Omit<InjectedFault, 'effect'>
   readonly operators?: 1 | 2
   readonly turnPercent?: number
   /** When points are sampled, this fault is tried this many times less often than a plain crash. */
@@ -34,27 +34,21 @@ interface FaultCase {
 }
 
 const FAULT_CASES: readonly (readonly [name: string, trouble: FaultCase])[] = [
-  [
-    'the operator is killed before each change',
-    { accident: { operator: 'diesBefore' }, rarity: 1 },
-  ],
-  ['the operator is killed after each change', { accident: { operator: 'diesAfter' }, rarity: 1 }],
-  ['the response to each change is lost', { accident: { operator: 'hearsNothing' }, rarity: 9 }],
+  ['the operator is killed before each change', { fault: { operator: 'diesBefore' }, rarity: 1 }],
+  ['the operator is killed after each change', { fault: { operator: 'diesAfter' }, rarity: 1 }],
+  ['the response to each change is lost', { fault: { operator: 'hearsNothing' }, rarity: 9 }],
   [
     'one of two is killed after each change while the other acts',
-    { accident: { operator: 'diesAfter' }, operators: 2, rarity: 9 },
+    { fault: { operator: 'diesAfter' }, operators: 2, rarity: 9 },
   ],
   [
     'the operator is killed after each change, and its caches lag',
-    { accident: { operator: 'diesAfter' }, turnPercent: 25, rarity: 9 },
+    { fault: { operator: 'diesAfter' }, turnPercent: 25, rarity: 9 },
   ],
-  [
-    'a pod is lost after each change',
-    { accident: { operator: 'goesOn', losesPod: true }, rarity: 9 },
-  ],
+  ['a pod is lost after each change', { fault: { operator: 'goesOn', losesPod: true }, rarity: 9 }],
   [
     'a pod is lost and the operator is killed after each change',
-    { accident: { operator: 'diesAfter', losesPod: true }, rarity: 9 },
+    { fault: { operator: 'diesAfter', losesPod: true }, rarity: 9 },
   ],
 ]
 
@@ -136,11 +130,11 @@ class ScenarioRuns {
   }
 
   /** Injects the fault at each selected point, and returns the number of injected faults. */
-  async tryPoints(seed: number, { accident, rarity, ...others }: FaultCase): Promise<number> {
+  async tryPoints(seed: number, { fault, rarity, ...others }: FaultCase): Promise<number> {
     const baseline = await this.baseline({ seed, ...others })
     if (baseline.effectCount > POINTS_MAX)
       throw new Error(`a run of more than ${POINTS_MAX} changes`)
-    const isBefore = accident.operator === 'diesBefore'
+    const isBefore = fault.operator === 'diesBefore'
     const points = isBefore ? baseline.points.before : baseline.points.after
     const every = IS_NIGHTLY ? 1 : Math.min(this.#stride * rarity, EVERY_MAX)
     // When points are sampled, the two plain crashes use different ones.
@@ -148,7 +142,7 @@ class ScenarioRuns {
     let count = 0
     for (let effect = first; effect <= baseline.effectCount; ) {
       if (points.has(effect)) {
-        const world = await this.#run({ seed, ...others, fault: { ...accident, effect } })
+        const world = await this.#run({ seed, ...others, fault: { ...fault, effect } })
         if (world.faultCount === 0)
           throw new Error(world.explain('the run differs from the baseline'))
         count += world.faultCount
@@ -220,7 +214,7 @@ export function describeSparseScenarios(scenarios: readonly NamedScenario[]): vo
   }
   const all = runsOf(scenarios)
   describeBaselineRuns(all)
-  const faultCase = { accident: { operator: 'diesAfter' }, rarity: 1 } as const
+  const faultCase = { fault: { operator: 'diesAfter' }, rarity: 1 } as const
   test.each(all)('%s, killed after some changes', { timeout: TIMEOUT_MS }, async (_name, runs) => {
     expect(await runs.tryPoints(1, faultCase)).toBeGreaterThan(0)
   })

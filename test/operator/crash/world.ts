@@ -305,7 +305,7 @@ export class ClusterSimulation implements Gate, Scene {
 
   explain(what: string): string {
     const { seed, fault, operators = 1 } = this.#options
-    const crash = fault === undefined ? 'no accident' : JSON.stringify(fault)
+    const crash = fault === undefined ? 'no fault' : JSON.stringify(fault)
     const status = JSON.stringify(this.status, undefined, 1).slice(0, 6000)
     const done = this.trace.slice(-60).join('\n  ')
     return `${what} (seed ${seed}, ${crash}, ${operators} operators)\n  ${done}\nstatus: ${status}`
