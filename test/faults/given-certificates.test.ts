@@ -11,7 +11,7 @@ import {
   tlsSecretData,
   memberLeaf,
   SERVER_HOSTS,
-} from '../operator/support/given-certificates.ts'
+} from '../operator/support/provided-certificates.ts'
 import { revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'

@@ -20,7 +20,7 @@ import { get } from '../support/secure-member.ts'
 import { adminClientOf } from './support.ts'
 import { following } from './support/followed-object.ts'
 import { installKinds } from './support/installed-kinds.ts'
-import { hasMemberPort } from './support/living-cluster.ts'
+import { hasMemberPort } from './support/simulated-cluster.ts'
 import { OperatorProcess } from './support/operator-process.ts'
 import { RealPods } from './support/real-pods.ts'
 

@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { FakeApiServer } from '../support/fake-api-server.ts'
 import type { ParsedRequest } from '../support/fake-api-request.ts'
 import { IS_NIGHTLY } from '../support/nightly.ts'
-import { SimulatedCluster, hasMemberPort } from './support/living-cluster.ts'
+import { SimulatedCluster, hasMemberPort } from './support/simulated-cluster.ts'
 import { OperatorProcess, plainKubeconfig } from './support/operator-process.ts'
 import { tagsOf } from './crash/sim-kubernetes.ts'
 

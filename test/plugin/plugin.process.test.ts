@@ -3,7 +3,7 @@
 // start.
 
 import { afterAll, beforeAll, describe } from 'vitest'
-import { hasMemberPort } from '../operator/support/living-cluster.ts'
+import { hasMemberPort } from '../operator/support/simulated-cluster.ts'
 import { hasApiServer } from '../support/api-server.ts'
 import { backupCases } from './cases/backups.ts'
 import { consoleCases } from './cases/console.ts'

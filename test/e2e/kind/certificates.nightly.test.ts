@@ -7,7 +7,7 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { tlsSecretData } from '../../operator/support/given-certificates.ts'
+import { tlsSecretData } from '../../operator/support/provided-certificates.ts'
 import { authority, leaf, VALID } from '../../support/certificates.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'

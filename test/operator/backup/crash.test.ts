@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { STORIES } from './stories.ts'
-import { BackupSimulation } from './world.ts'
+import { BackupSimulation } from './backup-simulation.ts'
 
 const KINDS = ['dies after', 'loses the answer'] as const
 

@@ -11,7 +11,7 @@ import { registerBackupMetrics } from '../../../operator/src/backup/metrics.ts'
 import { BACKUP_EVENT_REASONS } from '../../../operator/src/backup/model.ts'
 import { SimCaches } from '../crash/sim-caches.ts'
 import { STORIES } from './stories.ts'
-import { BackupSimulation } from './world.ts'
+import { BackupSimulation } from './backup-simulation.ts'
 
 function golden(name: string, text: string): string {
   const path = new URL(`testdata/${name}`, import.meta.url)

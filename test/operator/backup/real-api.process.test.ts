@@ -11,7 +11,7 @@ import { ApiServer, apiServerMinorVersion, hasApiServer } from '../../support/ap
 import { CHART, helm, SERVER_VALIDATES } from '../../support/helm.ts'
 import { hasPrograms } from '../../support/tools.ts'
 import { OperatorProcess } from '../support/operator-process.ts'
-import { BUCKET, servingStatus } from './world.ts'
+import { BUCKET, servingStatus } from './backup-simulation.ts'
 
 const WHAT = 'backups on a real API server'
 const CAN_RUN = hasApiServer(WHAT) && hasPrograms(WHAT, 'helm')

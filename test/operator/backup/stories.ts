@@ -6,7 +6,12 @@ import {
   RAFT_BACKUPS,
   RAFT_CLUSTERS,
 } from '../../../operator/src/api/resource-types.ts'
-import { BUCKET, type JobOutcome, servingStatus, type BackupSimulation } from './world.ts'
+import {
+  BUCKET,
+  type JobOutcome,
+  servingStatus,
+  type BackupSimulation,
+} from './backup-simulation.ts'
 
 export interface Story {
   /** The name of the story's golden file. */

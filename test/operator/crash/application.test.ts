@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { isRunning, tagOf, tagsOf } from './sim-kubernetes.ts'
 import { bootstrap, describeSparseScenarios, isAt, type NamedScenario } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const DEADLINE_SECONDS = 60
 const UPDATE = { minHealthySeconds: 2, progressDeadlineSeconds: DEADLINE_SECONDS }

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { bootstrap } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 test('a refused write of the archiver leaves the cluster ready, and is repeated later', async () => {
   const world = new ClusterSimulation({ seed: 1, spec: { replicas: 1 } })

@@ -14,7 +14,7 @@ import {
   isOfSize,
   isSettled,
 } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const TLS = { client: { source: 'SelfManaged', mode: 'Server', duration: '2160h' } }
 const AUTH = { enabled: true, rootCredentialsSecretRef: { name: 'demo-root' } }

@@ -3,10 +3,10 @@
 
 import { expect } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/given-certificates.ts'
+import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/provided-certificates.ts'
 import { CLUSTER, KEY } from './scene.ts'
 import { bootstrap, describeScenarios, isSettled, type NamedScenario } from './suite.ts'
-import type { ClusterSimulation } from './world.ts'
+import type { ClusterSimulation } from './cluster-simulation.ts'
 
 const TLS = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
 /** The minimum duration of each phase of a CA rotation. */

@@ -6,7 +6,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import { messagesOf } from './messages.ts'
 import { bootstrap, isSettled } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const MEBIBYTE = 1024 ** 2
 const SPEC = { resources: { limits: { memory: '256Mi' } }, update: { minHealthySeconds: 1 } }

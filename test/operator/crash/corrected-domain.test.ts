@@ -7,7 +7,7 @@ import { readRaftCluster } from '../../../operator/src/api/validate.ts'
 import { MEMBERSHIP } from './scene.ts'
 import { WRONG_DOMAIN } from './sim-kubernetes.ts'
 import { describeSparseScenarios, isOfSize } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const WRONG = { clusterDomain: WRONG_DOMAIN }
 const OWN = { source: 'SelfManaged', duration: '2160h' }

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { STATEFUL_SET } from './scene.ts'
 import { bootstrap, isOfSize } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const RETIRED = { storage: { size: '8Gi', storageClassName: 'retired' } }
 const QUICK = { update: { minHealthySeconds: 1 } }

@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest'
 import { CLUSTER, KEY, MEMBERSHIP, replicasOf, STATEFUL_SET } from './scene.ts'
 import { bootstrap, describeScenarios, destroy, isSettled, type NamedScenario } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const SCENARIOS: readonly NamedScenario[] = [
   ['a cluster of one is made', { replicas: 1 }, bootstrap, 1],

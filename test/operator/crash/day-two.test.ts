@@ -17,7 +17,7 @@ import {
   isSettled,
   type NamedScenario,
 } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 const RESTORE = { bootstrap: { restore: { url: 'https://example.org/demo.snap' } } }
 const BACKUP = { backup: { pvc: { claimName: 'backups' } } }

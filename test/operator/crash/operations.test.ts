@@ -13,7 +13,7 @@ import {
   isOfSize,
   type NamedScenario,
 } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 /** This outlasts the restart of an operator with slow caches, so that the user acts within the window. */
 const ROLLBACK_WINDOW_SECONDS = 60

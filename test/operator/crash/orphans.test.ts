@@ -6,7 +6,7 @@ import { expect } from 'vitest'
 import { ownersOf } from '../../support/fake-api-store.ts'
 import { KEY } from './scene.ts'
 import { bootstrap, describeScenarios, destroy, isSettled, type NamedScenario } from './suite.ts'
-import type { ClusterSimulation } from './world.ts'
+import type { ClusterSimulation } from './cluster-simulation.ts'
 
 const SOURCE = { source: 'SelfManaged' } as const
 const OWNED = [

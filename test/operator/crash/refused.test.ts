@@ -8,7 +8,7 @@ import type { Json } from '../../support/fake-api-json.ts'
 import { KEY } from './scene.ts'
 import type { SideEffect } from './sim-api.ts'
 import { bootstrap } from './suite.ts'
-import { ClusterSimulation } from './world.ts'
+import { ClusterSimulation } from './cluster-simulation.ts'
 
 type Spec = Readonly<Record<string, Json>>
 

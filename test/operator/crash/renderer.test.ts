@@ -15,7 +15,7 @@ import {
   isSettled,
   type NamedScenario,
 } from './suite.ts'
-import type { ClusterSimulation } from './world.ts'
+import type { ClusterSimulation } from './cluster-simulation.ts'
 
 const CONFIGURATION = {
   collection: 'v1/configmaps',

@@ -6,7 +6,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import { targetOf } from './sim-data.ts'
 import { bootstrap, isAt, isOfSize, isSettled } from './suite.ts'
-import { ClusterSimulation, type SimulationOptions } from './world.ts'
+import { ClusterSimulation, type SimulationOptions } from './cluster-simulation.ts'
 import { seeds } from '../../support/seeds.ts'
 
 const NAMES = ['demo-0', 'demo-1', 'demo-2']

@@ -7,7 +7,11 @@ import { defined } from '../../../lib/defined.ts'
 import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { membershipPhase, replicasOf, STATEFUL_SET } from './scene.ts'
 import { tagsOf } from './sim-kubernetes.ts'
-import { type InjectedFault, ClusterSimulation, type SimulationOptions } from './world.ts'
+import {
+  type InjectedFault,
+  ClusterSimulation,
+  type SimulationOptions,
+} from './cluster-simulation.ts'
 import { seeds } from '../../support/seeds.ts'
 
 const POINTS_MAX = 600

@@ -11,7 +11,7 @@ import { eventually } from '../../support/eventually.ts'
 import { FakeApiServer } from '../../support/fake-api-server.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import { clientOf, configMap, plainAccess } from '../support.ts'
-import { iterate, KUBE_API_CONTRACT } from './kube-api-promises.ts'
+import { iterate, KUBE_API_CONTRACT } from './kube-api-contract.ts'
 
 const KEY = { namespace: 'default', name: 'a' }
 

@@ -16,7 +16,7 @@ import { openKubeconfigAccess } from '../../../operator/src/kube/cluster-access.
 import { ApiServer, hasApiServer } from '../../support/api-server.ts'
 import { eventually } from '../../support/eventually.ts'
 import { clientOf, configMap, silentLog } from '../support.ts'
-import { KUBE_API_CONTRACT } from './kube-api-promises.ts'
+import { KUBE_API_CONTRACT } from './kube-api-contract.ts'
 
 const CAN_RUN = hasApiServer('the client of the operator on a real API server')
 const START_MS = 120_000

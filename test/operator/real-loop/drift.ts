@@ -22,7 +22,7 @@ import { AdmissionPolicies, type Mutation } from '../support/admission-policies.
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
 import { PLATFORM_SPEC } from '../support/platform-specs.ts'
-import { RealApiFixture } from '../support/real-scene.ts'
+import { RealApiFixture } from '../support/real-api-fixture.ts'
 
 type Json = Readonly<Record<string, unknown>>
 

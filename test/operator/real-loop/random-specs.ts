@@ -25,7 +25,7 @@ import { adminClientOf } from '../support.ts'
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { DEFINITION, installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
 import { acceptedSpec, type Schema } from '../support/random-specs.ts'
-import { RealApiFixture } from '../support/real-scene.ts'
+import { RealApiFixture } from '../support/real-api-fixture.ts'
 import { seeds } from '../../support/seeds.ts'
 
 type Json = Readonly<Record<string, unknown>>

@@ -22,7 +22,7 @@ import type { ApiServer } from '../../support/api-server.ts'
 import { eventually } from '../../support/eventually.ts'
 import { adminClientOf } from '../support.ts'
 import { DEFINITION, PROMETHEUS } from '../support/installed-kinds.ts'
-import { podSpec, RealApiFixture } from '../support/real-scene.ts'
+import { podSpec, RealApiFixture } from '../support/real-api-fixture.ts'
 
 /**
  * Sets every optional field, so that everything the operator can render is stored and read back.

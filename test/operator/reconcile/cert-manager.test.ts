@@ -5,7 +5,7 @@ import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { authority } from '../../support/certificates.ts'
 import { fingerprint, Scene } from '../support/certificate-scene.ts'
-import { encode } from '../support/given-certificates.ts'
+import { encode } from '../support/provided-certificates.ts'
 
 function isReady(status: string, message = ''): object {
   return { status: { conditions: [{ type: 'Ready', status, message }] } }

@@ -16,7 +16,7 @@ import {
   Scene,
   SIGNAL,
 } from '../support/certificate-scene.ts'
-import { encode } from '../support/given-certificates.ts'
+import { encode } from '../support/provided-certificates.ts'
 import { UID } from '../support/observation.ts'
 
 describe('a new cluster', () => {

@@ -9,7 +9,7 @@ import { leanPod, readPod } from '../../../operator/src/reconcile/pod-facts.ts'
 import { RENDERER_REVISION } from '../../../operator/src/resources/render.ts'
 import { buildStatefulSet } from '../../../operator/src/resources/stateful-set.ts'
 import { runnerOf } from '../../../operator/src/resources/tool-pod.ts'
-import { BackupSimulation } from '../backup/world.ts'
+import { BackupSimulation } from '../backup/backup-simulation.ts'
 import { observationOf, UID } from '../support/observation.ts'
 import { DIGESTS, PLATFORM_SPEC } from '../support/platform-specs.ts'
 

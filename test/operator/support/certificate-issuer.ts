@@ -11,7 +11,7 @@ import {
 } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import type { ApiServer } from '../../support/api-server.ts'
-import { createCompanyCa, tlsSecretData } from './given-certificates.ts'
+import { createCompanyCa, tlsSecretData } from './provided-certificates.ts'
 
 const READY = { status: { conditions: [{ type: 'Ready', status: 'True' }] } }
 

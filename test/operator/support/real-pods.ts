@@ -18,8 +18,8 @@ import {
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import type { ApiServer } from '../../support/api-server.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
-import { randomLoopbackNetwork } from './living-cluster.ts'
-import { podSpec } from './real-scene.ts'
+import { randomLoopbackNetwork } from './simulated-cluster.ts'
+import { podSpec } from './real-api-fixture.ts'
 
 const DNS = new URL('cluster-dns.ts', import.meta.url)
 const QUICK_LOGINS = '-bcrypt-cost=4'

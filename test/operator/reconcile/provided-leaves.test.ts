@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
 import { appliedBy, DAY_MS, fingerprint, isTrustedBy, Scene } from '../support/certificate-scene.ts'
-import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/given-certificates.ts'
+import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/provided-certificates.ts'
 
 const SOURCE = { source: 'Secret', secretRef: { name: 'company' } }
 const TLS = { peer: SOURCE, client: SOURCE }

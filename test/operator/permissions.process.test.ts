@@ -9,7 +9,7 @@ import { type ApiAnswer, ApiServer, hasApiServer } from '../support/api-server.t
 import { eventually } from '../support/eventually.ts'
 import { CHART, helm, SERVER_VALIDATES } from '../support/helm.ts'
 import { hasPrograms } from '../support/tools.ts'
-import { createCompanyCa, tlsSecretData, memberLeaf } from './support/given-certificates.ts'
+import { createCompanyCa, tlsSecretData, memberLeaf } from './support/provided-certificates.ts'
 import { CERT_MANAGER, PROMETHEUS } from './support/installed-kinds.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'

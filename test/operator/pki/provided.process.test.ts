@@ -20,7 +20,7 @@ import {
   MEMBER_HOSTS,
   memberLeaf,
   SERVER_HOSTS,
-} from '../support/given-certificates.ts'
+} from '../support/provided-certificates.ts'
 import { observationOf } from '../support/observation.ts'
 
 const HAS_OPENSSL = hasPrograms('intermediates and short keys in Secrets of users', 'openssl')
