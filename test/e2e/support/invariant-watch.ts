@@ -41,7 +41,7 @@ export class InvariantWatch {
  * earlier ID.
  */
 function identityViolations(lines: readonly string[]): readonly string[] {
-  const breaches: string[] = []
+  const violations: string[] = []
   const owners = new Map<string, string>()
   const idsByName = new Map<string, string[]>()
   for (const [name = '', id = ''] of lines.flatMap((line) =>
@@ -49,13 +49,13 @@ function identityViolations(lines: readonly string[]): readonly string[] {
   )) {
     if (id === '') continue
     const owner = owners.get(id) ?? name
-    if (owner !== name) breaches.push(`${id} was ${owner} and is ${name} (4)`)
+    if (owner !== name) violations.push(`${id} was ${owner} and is ${name} (4)`)
     owners.set(id, name)
     const ids = idsByName.get(name) ?? []
     idsByName.set(name, ids)
     if (ids.at(-1) === id) continue
-    if (ids.includes(id)) breaches.push(`${name} is ${id} again (4)`)
+    if (ids.includes(id)) violations.push(`${name} is ${id} again (4)`)
     ids.push(id)
   }
-  return breaches
+  return violations
 }

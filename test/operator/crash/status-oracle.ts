@@ -1,6 +1,6 @@
 // The manual's definition of each phase and condition (docs/operator.md), as an assertion against
 // the true state of the simulated cluster. The status may describe the recent past, so a definition
-// asks whether a fact has held at some moment since the horizon, which World computes.
+// asks whether a fact has held at some moment since the horizon, which the simulation computes.
 
 import { readFileSync } from 'node:fs'
 import type { Condition, ConditionType } from '../../../operator/src/api/conditions.ts'
