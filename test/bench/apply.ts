@@ -1,5 +1,5 @@
-// What applying one committed put costs, decoding and store included: `node test/bench/apply.ts`. Nanoseconds of this
-// thread's CPU per put.
+// Measures the cost of applying one committed put, including decoding and the store, in nanoseconds
+// of this thread's CPU time. Run it with `node test/bench/apply.ts`.
 
 import { StateMachine } from '../../member/src/apply/state-machine.ts'
 import { encodeRequest } from '../../member/src/apply/request.ts'

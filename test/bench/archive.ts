@@ -125,7 +125,7 @@ async function lag(): Promise<void> {
     acknowledged.push({ revision: revisionOf(fields.open(bytes, start, end)), atMs: Date.now() })
   }
   const load = await write(cluster, { ...randomPuts(), check }, { seconds, perSecond: 5000 })
-  // A file's ctime is when it got its name.
+  // A file's ctime is the time at which it was renamed into place.
   const files = (await archived(cluster)).files.map(({ name, revision }) => {
     return { revision, atMs: statSync(join(locationOf(cluster), name)).ctimeMs }
   })
@@ -143,7 +143,7 @@ function cpuUsOf(pids: readonly number[]): number {
   return sum(pids.map((pid) => processCounters(pid).ticksCpuUs))
 }
 
-/** Returns puts a second. Each run has a new cluster, so that no side keeps a lucky one. */
+/** Returns puts per second. Each run has a new cluster, so that no side keeps a lucky one. */
 async function peak(side: 'with' | 'without'): Promise<number> {
   const cluster = await startCluster(3)
   const archiver = side === 'with' ? await startArchiver(cluster) : undefined

@@ -1,6 +1,7 @@
-// Three whole members in one process, on the real disk, with the transport in memory: committed puts per second with many
-// in flight, what one costs, and the latency of one. The keys exist before the clock starts: making them is no member's work.
-// `node test/bench/cluster.ts [runs]`
+// Measures three whole members in one process, on the real disk, with an in-memory transport:
+// committed puts per second with many in flight, the CPU cost of a put, and the latency of a single
+// one. The keys are built before the clock starts, because that is not a member's work. Run it with
+// `node test/bench/cluster.ts [runs]`.
 
 import type { Member } from '../../member/src/node/member.ts'
 import { MemberCluster } from '../support/member-cluster.ts'
@@ -19,7 +20,10 @@ const keys = Array.from({ length: KEYS }, (_, n) =>
 
 interface Throughput {
   readonly perSecond: number
-  /** Microseconds of CPU per put: of the event loop, and of the whole process with its helpers (disk, garbage collection). */
+  /**
+   * CPU microseconds per put, for the event loop and for the whole process with its helper threads
+   * (disk, garbage collection).
+   */
   readonly loopMicros: number
   readonly processMicros: number
 }

@@ -1,5 +1,5 @@
-// What comes from outside the cluster: garbage on every port, more connections than there are descriptors, a wall clock that
-// jumps (docs/testing.md, F41, F45, F48).
+// Tests disturbances from outside the cluster: garbage on every port, more connections than file
+// descriptors, and a wall clock that jumps (docs/testing.md, F41, F45, F48).
 
 import { connect, type Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
@@ -12,14 +12,14 @@ import { FaultRun } from './support/fault-run.ts'
 vi.setConfig({ testTimeout: 240_000 })
 
 const MIB = 1024 * 1024
-/** Few, so that a test runs out of them. */
+/** The limit is low so that a test can exhaust it. */
 const DESCRIPTORS = 176
 
 function randomBytes(prng: SeededPrng, size: number): Buffer {
   return Buffer.from(Array.from({ length: size }, () => prng.next(256)))
 }
 
-/** What a program that is no client of ours, or one that means harm, may send. */
+/** Returns byte sequences that an unrelated or malicious program might send. */
 function hostileBytes(prng: SeededPrng): { readonly what: string; readonly bytes: Buffer }[] {
   const upgrade =
     'GET /raftbase/peer HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: raftbase-peer/1\r\n'
@@ -55,7 +55,7 @@ function hostileBytes(prng: SeededPrng): { readonly what: string; readonly bytes
   ]
 }
 
-/** Sends the bytes and half-closes; resolves with whether the other side has closed too. */
+/** Sends the bytes and half-closes. Resolves to true if the other side closes too. */
 function isClosed(port: number, bytes: Buffer): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ port, host: '127.0.0.1' })
@@ -121,7 +121,7 @@ test.runIf(hasPrograms('F45', 'prlimit'))(
       }
       await sleep(4000)
       run.note('connections', `400 asked for, ${refused} closed by the member`)
-      // Peers must be able to come back just now, one after the other.
+      // Peers must be able to reconnect at this point, one after the other.
       for (const other of run.others(leader)) {
         expect(run.links.reset(leader.name, other.name)).toBeGreaterThan(0)
         await sleep(1500)

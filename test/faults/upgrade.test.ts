@@ -1,5 +1,6 @@
-// From the released version to this one, member by member, while clients write: either version can follow and lead the other,
-// a member can be taken back, and the released command line works with the new members (docs/testing.md, F55).
+// Upgrades from a released version to this one, member by member, while clients write. Either
+// version can follow and lead the other, a member can be rolled back, and the released command line
+// works with the new members (docs/testing.md, F55).
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -29,7 +30,7 @@ async function exchange(
   await run.acknowledges(50)
 }
 
-/** Runs a command of the released version and returns what it printed; anything but success fails. */
+/** Runs a command of the released version, and returns its output. The command must succeed. */
 async function command(program: string, run: FaultRun, args: readonly string[]): Promise<string> {
   const endpoints = run.members.map(({ api }) => api).join(',')
   const { code, stdout, stderr } = await runCommand(
@@ -79,7 +80,7 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     await command(program, run, ['member', 'remove', 'n4'])
     const client = new EtcdClient(`http://127.0.0.1:${n2.clientPort}`)
     onTestFinished(() => client.close())
-    // Asked again where a busy machine costs the cluster its leader.
+    // The grant is retried, because a busy machine can cost the cluster its leader.
     const granting = () => expect.poll(() => refusalOf(client.grant({ TTL: 600n })))
     if (version === '0.1.0') {
       await granting().toMatch(/^9 etcdserver: not capable: .*`raftbase finalize`/)
@@ -97,7 +98,8 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     const restored = (await archive.restore(1, [`--to=${recent.revision}`])).member('n1')
     // The hash covers the whole history, including what the released members wrote.
     expect(await hashOf(restored)).toEqual(recent)
-    // A member of 0.1.0 says nothing of disks, and nobody makes anything of that.
+    // A member of 0.1.0 reports no data directory IDs, and no member may mistake that for a lost
+    // disk.
     for (const { output } of run.members) {
       expect(output).not.toMatch(
         /AWAITING_REPLACEMENT|WAL_CORRUPT|another disk|different data directory/,

@@ -1,4 +1,5 @@
-// Answers of one member, one question after the other, asked and measured by a process of its own (support/asker.ts).
+// Collects a member's responses to sequential requests, which a separate process sends and times
+// (support/asker.ts).
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,7 +18,7 @@ export class Asker {
     this.#child.on('message', (answer) => this.answers.push(answer as Answer))
   }
 
-  /** Resolves once the process is gone; the answers stay. */
+  /** Resolves once the process has exited. The collected responses remain available. */
   async stop(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return
     const exited = once(this.#child, 'exit')
@@ -26,14 +27,17 @@ export class Asker {
   }
 }
 
-/** Those that took longer, beside what asker and asked waited for a processor. */
+/**
+ * Describes the responses that exceeded the limit, excluding the time that client and server waited
+ * for a CPU.
+ */
 export function later(limitMs: number, answers: readonly Answer[]): readonly string[] {
   return answers
     .filter(({ ms, waitedMs }) => ms - waitedMs > limitMs)
     .map(({ ms, waitedMs }) => `${ms.toFixed(1)} ms, of which held up ${waitedMs.toFixed(1)} ms`)
 }
 
-/** As it is printed. */
+/** Returns a printable summary of the response times. */
 export function summaryOf(answers: readonly Answer[]): string {
   const part = (of: (answer: Answer) => number, share: number): string => {
     const sorted = answers.map(of).toSorted((a, b) => a - b)

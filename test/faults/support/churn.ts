@@ -1,6 +1,6 @@
-// A member that joins, gets a vote and is removed, again and again, each time under its next incarnation and with a blank
-// disk, while everything else happens as well; and each time it is removed it comes back with the disk it had, in vain (docs/testing.md,
-// F50 to F53).
+// Repeatedly adds, promotes and removes one member while the other faults run, each time with its
+// next incarnation and a blank disk. After each removal, the member restarts with its old disk and
+// must be refused (docs/testing.md, F50 to F53).
 
 import { rm } from 'node:fs/promises'
 import { memberIdOf } from '../../../lib/contracts/identity.ts'
@@ -16,9 +16,9 @@ export class Churn {
   readonly #nemesis: Nemesis
   readonly #calls: OperatorCalls
   readonly #member: MemberProcess
-  /** Times that the member had a vote. */
+  /** How often the member was promoted. */
   promoted = 0
-  /** Times that it was started with the disk of a removed member. */
+  /** How often the member was started with the disk of a removed member. */
   returned = 0
   #incarnation = 0
 
@@ -29,7 +29,7 @@ export class Churn {
     this.#member = run.cluster.members.at(-1)!
   }
 
-  /** Resolves once `isOver` holds and the member is out of the cluster. */
+  /** Runs until `isOver` holds and the member is out of the cluster. */
   async goOn(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       this.#incarnation++
@@ -54,7 +54,8 @@ export class Churn {
     const promotion = { method: 'POST', path: `${path}/${id}/promote`, body: {} } as const
     await calls.until(`${name} promoted`, promotion, {
       holds: (members) => members.includes(`${id} voter`),
-      // One that ended before it had been told of its cluster is started again, as a supervisor would.
+      // A member that exited before it learned of its cluster is restarted, as a supervisor would
+      // do.
       meanwhile: () => {
         if (member.child !== undefined || this.#nemesis.isTaken(member)) return
         run.join(member, calls.listed)
@@ -72,7 +73,10 @@ export class Churn {
     await this.#comeBack()
   }
 
-  /** With the disk that it had: whoever of the others it reaches, or its own disk, tells it that it was removed. */
+  /**
+   * Restarts the member with its old disk. It must learn of its removal from a peer or from that
+   * disk.
+   */
   async #comeBack(): Promise<void> {
     const { cluster } = this.#run
     const member = this.#member

@@ -1,5 +1,5 @@
-// Writers that rewrite and delete a few keys as fast as they can and remember nothing, for scenarios that need history rather than
-// answers. Their keys are none of the load's.
+// Writers that rewrite and delete a few keys as fast as possible and record nothing, for scenarios
+// that need history rather than responses. Their keys are separate from those of the load.
 
 import { PlainHttp } from '../../support/plain-http.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
@@ -17,11 +17,11 @@ export class Churner {
   readonly #http = new PlainHttp()
   #workers: Promise<void>[] = []
   #isStopped = false
-  /** Acknowledged writes, and the bytes of their values. */
+  /** The number of acknowledged writes, and the bytes of their values. */
   count = 0
   bytes = 0
 
-  /** Resolves after so many more revisions. */
+  /** Writes until `count` more writes are acknowledged. */
   static async revisions(options: {
     readonly run: FaultRun
     readonly via: MemberProcess
@@ -74,7 +74,7 @@ export class Churner {
         body: isDelete ? undefined : String(number % 9).repeat(length),
         timeoutMs: TIMEOUT_MS,
       })
-      .catch(() => undefined) // Only what was acknowledged counts.
+      .catch(() => undefined) // Only acknowledged writes count.
     if (answer?.status === 200) {
       this.count++
       this.bytes += length

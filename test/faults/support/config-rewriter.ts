@@ -1,5 +1,6 @@
-// Configuration files that are rewritten while everything else happens, some of them with mistakes: each content is taken over
-// and acknowledged by its epoch, or refused whole with the reason while the one before stays in force.
+// Rewrites configuration files while the other faults run, sometimes with mistakes. A member either
+// applies a file and acknowledges its epoch, or refuses all of it with the reason and keeps the
+// previous settings.
 
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import type { SeededPrng } from '../../../lib/prng.ts'
@@ -8,7 +9,7 @@ import { sleep } from './duration.ts'
 import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
 import { type ConfigFileSeen, statusOf } from './status-watch.ts'
 
-/** Far above what a run fills, so that no write is refused for them. */
+/** The limits are far above what a run uses, so they cause no refused writes. */
 const SETTINGS: Readonly<Record<string, readonly unknown[]>> = {
   'log-level': ['debug', 'info', 'warn'],
   'quota-backend-bytes': [2_000_000_000, 4_000_000_000],
@@ -22,7 +23,7 @@ const MISTAKES: readonly ((epoch: number) => string | undefined)[] = [
   (epoch) => JSON.stringify({ epoch, 'quota-backend-bytes': 0.5 }),
   (epoch) => JSON.stringify({ epoch, 'no-such-setting': 1 }),
   (epoch) => JSON.stringify({ epoch: epoch - 2 }),
-  // No file at all.
+  // This mistake deletes the file.
   () => undefined,
 ]
 
@@ -33,7 +34,7 @@ export function configFileOf(member: MemberProcess): string {
 export class ConfigRewriter {
   readonly #run: FaultRun
   readonly #prng: SeededPrng
-  /** The newest that a member was given without a mistake. */
+  /** The epoch of the latest valid file of each member. */
   readonly #epochs = new Map<MemberProcess, number>()
   acknowledged = 0
   refused = 0
@@ -43,7 +44,10 @@ export class ConfigRewriter {
     this.#prng = prng
   }
 
-  /** One content without a mistake, after one with a mistake half of the time. Nothing else is done to the process meanwhile. */
+  /**
+   * Writes a valid file, preceded half of the time by an invalid one. No other fault may hit the
+   * process meanwhile.
+   */
   async rewrite(member: MemberProcess): Promise<void> {
     const before = this.#epochs.get(member) ?? 0
     if (before > 0 && this.#prng.next(2) === 0) {
@@ -66,7 +70,7 @@ export class ConfigRewriter {
     this.acknowledged++
   }
 
-  /** Rejects unless a member, started anew or not, still has the newest content. */
+  /** Rejects unless the member has the latest file in force, whether or not it was restarted. */
   async settled(member: MemberProcess): Promise<void> {
     const newest = this.#epochs.get(member)
     if (newest === undefined) return
@@ -82,7 +86,7 @@ export class ConfigRewriter {
   ): Promise<void> {
     const untilMs = performance.now() + PATIENCE_MS
     while (performance.now() < untilMs) {
-      // One that was removed from the cluster meanwhile has ended.
+      // A member that was removed from the cluster in the meantime has exited.
       if (member.child === undefined) return
       const configFile = (await statusOf(member))?.configFile
       if (configFile !== undefined && holds(configFile)) return
@@ -92,7 +96,7 @@ export class ConfigRewriter {
   }
 }
 
-/** Whole, and renamed into its place, as an editor does; undefined: it is gone. */
+/** Replaces the file atomically as an editor does, or deletes it if `text` is undefined. */
 function write(member: MemberProcess, text: string | undefined): void {
   const path = configFileOf(member)
   if (text === undefined) return rmSync(path)
@@ -100,7 +104,7 @@ function write(member: MemberProcess, text: string | undefined): void {
   renameSync(`${path}.new`, path)
 }
 
-/** What a member has to be started with: the file is there before it. */
+/** Writes the initial file, and returns the environment with which the member must be started. */
 export function withConfigFile(member: MemberProcess): Readonly<Record<string, string>> {
   write(member, JSON.stringify({ epoch: 0 }))
   return { RAFTBASE_CONFIG: configFileOf(member) }

@@ -1,4 +1,4 @@
-// Ends a member at a failpoint, in a chosen role and under load, and starts it again.
+// Kills a member at a failpoint, in a chosen role and under load, and starts it again.
 
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,18 +7,18 @@ import type { FailpointName } from '../../../member/failpoints.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import { type Figure, type FaultRun, PATIENCE_MS } from './fault-run.ts'
 
-/** To find a member in the role that a visit wants. */
+/** The number of attempts to catch a member in the desired role. */
 const ATTEMPTS = 3
 export const ROLES = ['leader', 'follower'] as const
 
 export type Role = (typeof ROLES)[number]
 
-/** What a log does that has become idle: beside steady writes seldom, or never. */
+/** Only an idle log reaches these failpoints. Under steady writes it rarely or never does. */
 const WHEN_IDLE: readonly FailpointName[] = ['walMarked']
 
 /**
- * Every place is reached within a second or two, and a member that starts again has little to read: snapshots are due all the
- * time because the state stays small, which it does because history goes.
+ * With these options every failpoint is reached within a second or two, and a restarted member has
+ * little to read. Compaction keeps the state small, so snapshots are due all the time.
  */
 export const BUSY = {
   members: 3,
@@ -35,8 +35,8 @@ export const BUSY = {
 } as const
 
 /**
- * Sets the failpoint and resolves once the process has died of it, with all that this process said; undefined: it did not get
- * there.
+ * Sets the failpoint, and resolves with the process's output once it has died there. Resolves with
+ * undefined if the process did not reach the failpoint.
  */
 export async function dies(
   member: MemberProcess,
@@ -44,7 +44,7 @@ export async function dies(
 ): Promise<string | undefined> {
   const { child } = member
   const said = member.output.length
-  // Closed, not only gone: then nothing that it said is still on its way.
+  // Wait for `close` rather than `exit`, so that all of the output has arrived.
   const closed = once(child!, 'close') as Promise<[number | null, NodeJS.Signals | null]>
   child!.send({ failpoints: `${name}=exit` })
   const patience = new AbortController()
@@ -57,12 +57,14 @@ export async function dies(
   return lifeIn(member.output)
 }
 
-/** What the last process said of all that a member's processes said: the first is always how it is configured. */
+/** Returns the output of a member's last process. Every process first logs its configuration. */
 function lifeIn(output: string): string {
   return output.slice(Math.max(0, output.lastIndexOf('"msg":"configuration"')))
 }
 
-/** The role that a process had at its end: it says each change before anything follows from it. */
+/**
+ * Returns the role that a process had when it exited. It logs each role change before acting on it.
+ */
 function lastRole(life: string): string {
   const line = life.split('\n').findLast((text) => text.includes('"role changed"'))
   return line === undefined ? 'follower' : (JSON.parse(line) as { to: string }).to
@@ -71,11 +73,14 @@ function lastRole(life: string): string {
 interface Visit {
   readonly name: FailpointName
   readonly role: Role
-  /** Acknowledged operations a second before it. */
+  /** The rate of acknowledged operations per second to reach before the visit. */
   readonly rate: number
 }
 
-/** How long a member took to be ready again after it had ended there; undefined: it did not get there in that role. */
+/**
+ * Kills a member at the failpoint, and returns how long it took to become ready again. Returns
+ * undefined if no member reached the failpoint in that role.
+ */
 export async function visit(
   run: FaultRun,
   { name, role, rate }: Visit,
@@ -95,7 +100,8 @@ export async function visit(
     const back = await restart(member)
     const died = lastRole(life)
     if (died === role) return back
-    // The leadership had moved meanwhile, as it may where processors are few: this was a visit, and not the one wanted.
+    // Leadership had moved in the meantime, which can happen with few CPUs, so this visit was in
+    // the wrong role.
     run.note('visited in another role', `${name} as ${died} instead of ${role}`)
   }
   return undefined

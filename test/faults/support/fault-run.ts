@@ -1,6 +1,7 @@
-// One scenario with real members (docs/testing.md, verdicts on real processes): a cluster whose peer links run through proxies, clients that
-// record what they saw, and at the end the verdicts that hold for every scenario: LIN, ACK, HASH and MONO. Limits that load can
-// break are asserted at night only. When a scenario fails, its data directories and logs are kept.
+// Runs one scenario with real members (docs/testing.md, checks on real processes). Peer links run
+// through proxies, and clients record what they see. At the end come the checks that apply to every
+// scenario: LIN, ACK, HASH and MONO. Limits that machine load can break are asserted only in the
+// nightly run. A failed scenario keeps its data directories and logs.
 
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -21,9 +22,12 @@ import { differences, readStored } from './stored-state.ts'
 /** The default election timeout, which a scenario uses unless its flags say otherwise. */
 export const ELECTION_MS = 1000
 
-/** Acknowledged operations a second below which a fault would prove nothing. */
+/** Below this rate of acknowledged operations per second, a fault would prove nothing. */
 const RATE_MIN = 50
-/** How long what must happen is waited for; no figure, only the end of a run that hangs. */
+/**
+ * How long to wait for something that must happen. This is not a performance limit, and only ends a
+ * run that hangs.
+ */
 export const PATIENCE_MS = 60_000
 const PARALLEL_READS = 16
 const ATTEMPTS = 3
@@ -32,21 +36,29 @@ type Environment = Readonly<Record<string, string>>
 
 export interface FaultRunOptions {
   readonly members: number
-  /** More that are not part of the cluster until the scenario lets them join. */
+  /**
+   * The number of extra members, which stay outside the cluster until the scenario lets them join.
+   */
   readonly spares?: number
   readonly flags?: readonly string[]
-  /** Variables of each member's processes. */
+  /** The environment variables of each member's processes. */
   readonly environment?: Environment | ((member: MemberProcess) => Environment)
   /** A module that each member's processes load first. */
   readonly preload?: URL
-  /** What the members run at first, instead of this version. */
+  /** The program that the members run at first, instead of this version. */
   readonly program?: string
   /** A program and its arguments that start each member's processes. */
   readonly launcher?: readonly string[]
-  /** Acknowledged operations a second that the scenario begins with. */
+  /**
+   * The rate of acknowledged operations per second that the load must reach before the scenario
+   * begins.
+   */
   readonly rate?: number
   readonly load?: Partial<Omit<LoadOptions, 'endpoints'>>
-  /** Where the clients connect: by default to every member that runs and is not avoided. */
+  /**
+   * The members that clients connect to. By default, these are all running members that are not
+   * avoided.
+   */
   readonly endpoints?: (run: FaultRun) => readonly MemberProcess[]
 }
 
@@ -63,7 +75,7 @@ export class FaultRun {
   readonly watch: StatusWatch
   readonly stalls: StallProbe
   readonly id: string
-  /** Members that clients leave alone, because of what the scenario does to them. */
+  /** Members that clients do not use, because the scenario injects faults into them. */
   readonly avoided = new Set<MemberProcess>()
   readonly #rate: number
   readonly #missed: string[] = []
@@ -71,8 +83,9 @@ export class FaultRun {
   #closing: Promise<void> | undefined
 
   /**
-   * Starts the members, waits for a leader and for a load that is worth disturbing, runs the scenario and then checks what
-   * holds for every one. A scenario may except members whose disks it has spoilt.
+   * Starts the members, waits for a leader and for enough load, runs the scenario, and then runs
+   * the checks that apply to every scenario. A scenario may exclude members whose disks it has
+   * damaged.
    */
   static async scenario(
     id: string,
@@ -93,7 +106,7 @@ export class FaultRun {
 
   static async #create(id: string, options: FaultRunOptions): Promise<FaultRun> {
     const { members, spares = 0 } = options
-    // The first fetch loads its code. Later that would hold up the proxies, and with them every link.
+    // The first fetch loads its code. Later, that would stall the proxies and with them every link.
     await fetch('data:,')
     const cluster = await ProcessCluster.create(members + spares, options.flags ?? [])
     cluster.founders = cluster.members.slice(0, members)
@@ -109,7 +122,7 @@ export class FaultRun {
       member.preload = options.preload
     }
     const run = new FaultRun({ id, cluster, links, options })
-    // A test that runs out of time never gets to its own end.
+    // A test that times out never reaches its own cleanup.
     onTestFinished(() => run.#close())
     cluster.startAll()
     return run
@@ -132,13 +145,13 @@ export class FaultRun {
     this.stalls = new StallProbe(() => cluster.running.map((member) => member.child!.pid!))
   }
 
-  /** Those the cluster is made of, and those that joined. */
+  /** The initial members and those that have joined. */
   get members(): readonly MemberProcess[] {
     const { members, founders, joining } = this.cluster
     return members.filter((member) => founders.includes(member) || joining.has(member))
   }
 
-  /** Starts one that was added, with everybody of `beside` and itself as its initial cluster. */
+  /** Starts a member that was added, with `beside` and itself as its initial cluster. */
   join(member: MemberProcess, beside: readonly MemberProcess[]): void {
     const others = beside.filter((other) => other !== member)
     this.cluster.joining.set(member, this.cluster.describe([...others, member]))
@@ -158,7 +171,7 @@ export class FaultRun {
     return this.cluster.agreedLeader(among === undefined ? { timeoutMs } : { among, timeoutMs })
   }
 
-  /** While `during` goes on clients send nothing new. */
+  /** Runs `during` while clients send no new requests. */
   async paused<T>(during: () => Promise<T>): Promise<T> {
     const added = this.members.filter((member) => !this.avoided.has(member))
     for (const member of added) this.avoided.add(member)
@@ -169,7 +182,10 @@ export class FaultRun {
     }
   }
 
-  /** Resolves once the clients get enough answers for a fault to mean something: within one second at night. */
+  /**
+   * Resolves once the clients get enough responses for a fault to be meaningful. In the nightly
+   * run, they must get them within one second.
+   */
   async loaded(rate = this.#rate): Promise<void> {
     if (!IS_NIGHTLY) return this.acknowledges(rate)
     await eventually(
@@ -179,7 +195,7 @@ export class FaultRun {
     )
   }
 
-  /** Resolves after so many more acknowledged operations. */
+  /** Resolves after `count` more acknowledged operations. */
   async acknowledges(count: number, timeoutMs = PATIENCE_MS): Promise<void> {
     const target = this.load.acknowledged + count
     await eventually(
@@ -219,7 +235,7 @@ export class FaultRun {
     if (metCount === 2) this.#missed.length = before
   }
 
-  /** Resolves once the member can serve linearizable requests; returns how long that took. */
+  /** Waits until the member can serve linearizable requests, and returns how long that took. */
   async ready(member: MemberProcess): Promise<Figure> {
     const fromMs = performance.now()
     await eventually(`${member.name} is ready`, () => pollReady(member.api), {
@@ -230,7 +246,7 @@ export class FaultRun {
     return { ms: toMs - fromMs, fromMs, toMs }
   }
 
-  /** Sets failpoints of a running process and resolves when the first of them has acted. */
+  /** Sets failpoints in a running process, and resolves when the first of them has fired. */
   async failpoint(member: MemberProcess, points: string): Promise<void> {
     const from = member.output.length
     member.child!.send({ failpoints: points })
@@ -242,7 +258,10 @@ export class FaultRun {
     )
   }
 
-  /** A limit that load can break. At night a miss fails the scenario, after its safety verdicts. */
+  /**
+   * Records a limit that machine load can break. In the nightly run, a miss fails the scenario
+   * after its safety checks.
+   */
   limit(
     what: string,
     figure: number,
@@ -256,13 +275,16 @@ export class FaultRun {
     if (!isMet) this.#missed.push(`${what}: ${told}`)
   }
 
-  /** The limit grows by the time that the processes waited for a processor meanwhile. */
+  /** Records a time limit, which grows by the time that the processes waited for a CPU. */
   limitTime(what: string, limitMs: number, { ms, fromMs, toMs }: Figure): void {
     const stallMs = this.stalls.between(fromMs, toMs)
     this.limit(`${what} in ms, stalled for ${Math.round(stallMs)}`, ms, { max: limitMs + stallMs })
   }
 
-  /** Limits the changes of leader after `term`: a stall of the machine causes one too. */
+  /**
+   * Limits the leader changes after `term`. This is a soft limit, because a machine stall can cause
+   * one too.
+   */
   limitElections(term: number, max: number): void {
     this.limit('ELEC', this.watch.changesAfter(term), { max })
   }
@@ -272,7 +294,10 @@ export class FaultRun {
     console.log(`${this.id} ${what}: ${value}`)
   }
 
-  /** The end of every scenario: links heal, whoever is down starts, all agree; then the verdicts. */
+  /**
+   * Ends every scenario. It heals the links, starts the members that are down, waits for agreement,
+   * and runs the checks.
+   */
   async #finish({ except }: { readonly except: readonly MemberProcess[] }): Promise<void> {
     this.links.heal()
     const kept = this.members.filter((member) => !except.includes(member))
@@ -299,7 +324,10 @@ export class FaultRun {
     return this.cluster.outputs()
   }
 
-  /** ACK: every key that was ever acknowledged, from every member, as one more linearizable read of the history. */
+  /**
+   * ACK: reads every key that was ever acknowledged from every member, and adds these linearizable
+   * reads to the history.
+   */
   async #readEverything(members: readonly MemberProcess[]): Promise<void> {
     const newest = new Map<string, number>()
     for (const operation of this.load.history.operations) {
@@ -323,7 +351,10 @@ export class FaultRun {
     expect(missing, `${this.id} ACK`).toEqual([])
   }
 
-  /** The revision at which a linearizable read through the member saw the key; undefined when none was answered. */
+  /**
+   * Returns the revision of a linearizable read of the key through the member, or undefined if no
+   * attempt succeeded.
+   */
   async #revisionSeen(via: MemberProcess, key: string): Promise<number | undefined> {
     for (let i = 0; i < ATTEMPTS; i++) {
       const request = { type: 'get', key } as const
@@ -334,11 +365,12 @@ export class FaultRun {
     return undefined
   }
 
-  /** HASH and log matching, from what is on the disks. */
+  /** Checks HASH and log matching on the contents of the disks. */
   async #compareDisks(members: readonly MemberProcess[]): Promise<void> {
     const dead = members.filter(({ child }) => child === undefined).map(({ name }) => name)
     expect(dead, `${this.id}: members that died by themselves\n${this.explain()}`).toEqual([])
-    // Members that compact by themselves would go on, each until it stops: then what it still holds is not comparable.
+    // With auto-compaction, each member would keep compacting until it stops, and their remaining
+    // histories could not be compared.
     const compacts = this.cluster.extraFlags.some((flag) => flag.startsWith('-auto-compaction-'))
     await eventually(
       `${this.id}: equal applied index`,
@@ -393,7 +425,10 @@ export class FaultRun {
   }
 }
 
-/** Values are known by how they begin; whole ones would make a history longer than a string may be. */
+/**
+ * Truncates values, which their beginning identifies. Whole values would make the history exceed
+ * the maximum string length.
+ */
 function shortened(_: string, value: unknown): unknown {
   return typeof value === 'string' && value.length > 200 ? `${value.slice(0, 200)}…` : value
 }

@@ -1,19 +1,23 @@
-// A program of its own that offers members more than they can take, one request at a time on each of many connections, as
-// HTTP/1.1 clients do. Closed loop: every connection asks again when it was answered. Open loop: requests are due at a rate,
-// whatever comes back; one for which no connection is free waits on this side, as in any client's pool, and is given up after
-// a second. Connections stay open from one order to the next. Cheap, because it competes with the members for the machine.
-// Told by a message what to do, it answers with counts.
+// A separate program that overloads the members. Like an HTTP/1.1 client, it sends one request at a
+// time on each of many connections, which stay open from one order to the next. It gets its orders
+// as messages and replies with counts. It must be cheap, because it competes with the members for
+// the machine.
+//
+// - In a closed loop, each connection sends its next request when it gets a response.
+// - In an open loop, requests are due at a fixed rate regardless of the responses. A request
+//   without a free connection waits on this side, as in any client's pool, and is dropped after a
+//   second.
 
 import { connect, type Socket } from 'node:net'
 
 export interface FloodOrder {
   readonly ports: readonly number[]
   readonly seconds: number
-  /** Connections to each port. */
+  /** The number of connections to each port. */
   readonly connections: number
-  /** Requests due a second, of all connections together; undefined: closed loop. */
+  /** The requests due per second over all connections, or undefined for a closed loop. */
   readonly perSecond?: number
-  /** So many of a hundred requests are linearizable reads, the others puts. */
+  /** The percentage of requests that are linearizable reads. The others are puts. */
   readonly readPercent: number
 }
 
@@ -27,18 +31,24 @@ export interface Delays {
 export interface FloodCount {
   readonly due: number
   readonly sent: number
-  /** Answered 200 within the time of the order. */
+  /** Requests that got a 200 within the order's duration. */
   readonly done: Delays
-  /** Answered 503 with a Retry-After: certainly not done. */
+  /** Requests that got a 503 with Retry-After, and were definitely not applied. */
   readonly refused: Delays
-  /** Any other answer, by status, and connections that broke (0). */
+  /** All other responses by status. Broken connections count as status 0. */
   readonly other: Readonly<Record<string, number>>
-  /** Due, and given up on this side because all connections waited for answers. */
+  /**
+   * Due requests that were dropped on this side because every connection was waiting for a
+   * response.
+   */
   readonly unsent: number
-  /** Not answered when the order ended: how many, and for how long the oldest had waited. */
+  /**
+   * The number of requests without a response when the order ended, and how long the oldest had
+   * waited.
+   */
   readonly waiting: number
   readonly oldestWaitMs: number
-  /** Of this process, as a share of one processor. */
+  /** This process's CPU usage, as a share of one CPU. */
   readonly cpu: number
 }
 
@@ -76,7 +86,8 @@ class Connection {
     this.#buffered = ''
     socket.setEncoding('latin1')
     socket.on('data', (text: string) => this.#read(text))
-    // What was under way on it ends below; why it broke does not matter here.
+    // The close handler below ends the request in flight. The cause of the error does not matter
+    // here.
     socket.on('error', () => undefined)
     socket.on('close', () => {
       if (this.#socket !== socket) return
@@ -109,7 +120,7 @@ class Connection {
 class Flood {
   readonly #order: FloodOrder
   readonly #connections: readonly Connection[]
-  /** Free ones, the one that was used longest ago first. */
+  /** The free connections, least recently used first. */
   #free: Connection[]
   #freeAt = 0
   #dueAtMs: number[] = []
@@ -161,7 +172,10 @@ class Flood {
     }
   }
 
-  /** Makes due what is due by now, in time, and sends what there are connections for. */
+  /**
+   * Queues the requests that are due by now with their due times, and sends as many as there are
+   * free connections.
+   */
   #offer(startMs: number, dueByNow: number): void {
     const { perSecond } = this.#order
     for (; this.#due < dueByNow; this.#due++) {
@@ -194,7 +208,7 @@ class Flood {
 
   #answered(connection: Connection, { status, isRetryable, delayMs }: Answered): void {
     if (this.#isOver) return
-    // A read of a key that was not written yet is as good as any.
+    // A 404 for a key that has not been written yet counts as a successful read.
     if (status === 200 || status === 404) this.#doneMs.push(delayMs)
     else if (status === 503 && isRetryable) this.#refusedMs.push(delayMs)
     else this.#other[status] = (this.#other[status] ?? 0) + 1
@@ -211,7 +225,10 @@ function delaysOf(delaysMs: readonly number[]): Delays {
 
 const pools = new Map<number, Connection[]>()
 
-/** So many of each port, the ports in turns; those of earlier orders first, once nothing is under way on any. */
+/**
+ * Returns the requested number of connections for each port, with the ports interleaved. It reuses
+ * the connections of earlier orders, and waits until none has a request in flight.
+ */
 async function connectionsFor({ ports, connections }: FloodOrder): Promise<Connection[]> {
   const chosen: Connection[] = []
   for (let i = 0; i < connections; i++) {

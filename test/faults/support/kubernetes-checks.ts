@@ -1,4 +1,5 @@
-// Checks that what the users of a kube-apiserver wrote, listed and watched under faults is what the members hold.
+// Checks that the members hold exactly what the users of a kube-apiserver wrote, listed and watched
+// under faults.
 
 import { expect, vi } from 'vitest'
 import { EtcdClient, text } from '../../etcd-api/support/etcd-client.ts'
@@ -23,7 +24,7 @@ export async function goOn(users: KubernetesUsers): Promise<void> {
   await eventually('more objects and another list', hasMore)
 }
 
-/** Asks again where leadership moves meanwhile. */
+/** Sends a request to the leader, and retries if leadership moves in the meantime. */
 export function askLeader<T>(run: FaultRun, ask: (client: EtcdClient) => Promise<T>): Promise<T> {
   const attempt = async (): Promise<T> => {
     const client = new EtcdClient(urlOf(await run.leader()))
@@ -32,7 +33,7 @@ export function askLeader<T>(run: FaultRun, ask: (client: EtcdClient) => Promise
   return vi.waitFor(attempt, { timeout: PATIENCE_MS })
 }
 
-/** Name and resource version of each object in the store, oldest first. */
+/** Returns the name and resource version of each object in the store, oldest first. */
 async function stored(run: FaultRun): Promise<(readonly [string, string])[]> {
   const { kvs } = await askLeader(run, (client) => client.range({ ...OBJECTS, keysOnly: true }))
   return kvs
@@ -51,7 +52,7 @@ export async function checkUnderFaults(
     const objects = await stored(run)
     const versions = new Map(objects)
     expect([...users.made].filter(([name, at]) => versions.get(name) !== at)).toEqual([])
-    // A write whose outcome was unknown may follow them.
+    // A write with an unknown outcome may add an event after these.
     const events = () => users.watched.slice(0, objects.length)
     await expect.poll(() => events().length).toBe(objects.length)
     expect(events().map(({ name, resourceVersion }) => [name, resourceVersion])).toEqual(objects)

@@ -1,5 +1,6 @@
-// Users of a Kubernetes API server, who note what they see: one makes ConfigMaps at a steady rate, one lists them, and one
-// watches them and goes on where it was whenever its watch ends, as an informer does.
+// Simulates three users of a Kubernetes API server, which record what they see. One creates
+// ConfigMaps at a steady rate, one lists them, and one watches them and resumes whenever its watch
+// ends, as an informer does.
 
 import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
 import { sleep } from './duration.ts'
@@ -9,7 +10,7 @@ export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps'
 const MAKE_EVERY_MS = 50
 const LIST_EVERY_MS = 250
 const MAKING_MAX = 100
-/** What an API server answers while its store does not. */
+/** The statuses that an API server returns while its store is unavailable. */
 const NOT_NOW: ReadonlySet<number> = new Set([429, 500, 503, 504])
 
 interface Metadata {
@@ -21,7 +22,7 @@ export class KubernetesUsers {
   readonly #api: ApiServer
   /** The resource version of each object that was acknowledged, by its name. */
   readonly made = new Map<string, string>()
-  /** In the order of their events. */
+  /** The watched objects, in the order of their events. */
   readonly watched: Metadata[] = []
   readonly violations: string[] = []
   listCount = 0
@@ -32,14 +33,14 @@ export class KubernetesUsers {
   readonly #asking: Promise<unknown>
   readonly #watching: Promise<unknown>
 
-  /** @param from the resource version behind which the watch begins */
+  /** @param from the resource version after which the watch begins */
   constructor(api: ApiServer, from: string) {
     this.#api = api
     this.#asking = Promise.all([this.#noting(this.#makeAll(from)), this.#noting(this.#listAll())])
     this.#watching = this.#noting(this.#watch(from))
   }
 
-  /** The watch goes on. */
+  /** Stops creating and listing objects. The watch continues. */
   async stopAsking(): Promise<void> {
     this.#stopAsking.abort()
     await this.#asking
@@ -55,13 +56,13 @@ export class KubernetesUsers {
     return work.catch((error: unknown) => void this.violations.push(String(error)))
   }
 
-  /** Undefined where the store did not answer in time. */
+  /** Sends a request, and returns undefined if the store did not respond in time. */
   async #ask(method: string, body?: object): Promise<ApiAnswer | undefined> {
     try {
       const answer = await this.#api.request(method, `${CONFIG_MAPS}?timeout=3s`, { body })
       return NOT_NOW.has(answer.status) ? undefined : answer
     } catch (error) {
-      // The API server cuts the connection when time is up for an answer that it has begun.
+      // The API server resets the connection when a response that it has begun times out.
       if ((error as NodeJS.ErrnoException).code === 'ECONNRESET') return undefined
       throw error
     }

@@ -1,40 +1,47 @@
-// A proxy on each peer link. Members advertise the proxy's address; who dials is read from the handshake, so that every
-// ordered pair of members has rules of its own, for the bytes that travel from the one to the other on whichever
-// connection. What TCP would do is done: bytes that are held back arrive in order once the link heals, a lost packet
-// costs its retransmission, a new connection over a cut link is never answered.
+// Puts a proxy on each peer link, and members advertise the proxy's address. The proxy identifies
+// the dialling member from the handshake, so every ordered pair of members has its own rule, which
+// applies to all bytes from one to the other on any connection. The proxy behaves like TCP: held
+// bytes arrive in order once the link heals, a lost packet costs a retransmission, and a new
+// connection over a cut link gets no response.
 
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { SeededPrng } from '../../../lib/prng.ts'
 
-/** What happens to bytes on their way. Absent: nothing. */
+/** Describes what happens to the bytes on a link. Without a rule they pass unchanged. */
 export interface LinkRule {
-  /** Nothing arrives until the rule is gone; then all of it does, in order. */
+  /** Holds all bytes until the rule is removed, and then delivers them in order. */
   readonly cut?: boolean
-  /** Bytes vanish. Such a connection cannot go on afterwards: it is reset when the rule is gone. */
+  /**
+   * Discards the bytes. Such a connection cannot continue, so it is reset when the rule is removed.
+   */
   readonly drop?: boolean
   readonly delayMs?: number
-  /** The delay varies by up to so much in both directions. */
+  /** The delay varies by up to this much in either direction. */
   readonly jitterMs?: number
   /**
-   * Share of the packets that are lost. Like TCP with a window that losses have shrunk to one packet: what waits goes as the
-   * next packet once the one before has arrived; a lost one is sent again after 200 ms, then after twice as long each.
+   * The share of packets that are lost. This models TCP with a window that losses have shrunk to
+   * one packet: the waiting bytes form the next packet once the previous one has arrived. A lost
+   * packet is retransmitted after 200 ms, and the wait doubles with each further loss.
    */
   readonly lossShare?: number
   readonly bytesPerSecond?: number
-  /** One in so many chunks has a bit turned over. */
+  /** Flips a bit in one out of this many chunks. */
   readonly corruptOneIn?: number
-  /** Connections over it are closed after so many bytes. */
+  /** Closes each connection on the link after this many bytes. */
   readonly closeAfterBytes?: number
 }
 
 export interface LinkTarget {
   readonly name: string
-  /** Where the member listens. */
+  /** The port on which the member listens. */
   readonly port: number
 }
 
-/** What the proxy did to the bytes from one member to another: the evidence that a fault happened. */
+/**
+ * Counts what the proxy did to the bytes from one member to another, as evidence that a fault
+ * happened.
+ */
 export interface LinkCounts {
   forwardedBytes: number
   heldBytes: number
@@ -46,15 +53,15 @@ export interface LinkCounts {
 
 const RETRANSMIT_MS = 200
 const RETRANSMIT_MAX_MS = 1600
-/** Of bytes that leave with the next packet. */
+/** The due time of bytes that leave with the next packet. */
 const WAITS = Number.POSITIVE_INFINITY
 const HELLO_BYTES_MAX = 16 * 1024
-/** Beyond, the source is not read any more: a socket's buffers. */
+/** Above this many queued bytes, the source is paused. The limit models a socket's buffers. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024
 
 export class LinkProxies {
   readonly #targets = new Map<string, LinkTarget>()
-  /** Of each member, where it is reached now. */
+  /** The server at each member's current address. */
   readonly #servers = new Map<string, Server>()
   readonly #rules = new Map<string, LinkRule>()
   readonly #counts = new Map<string, LinkCounts>()
@@ -71,8 +78,8 @@ export class LinkProxies {
   }
 
   /**
-   * Another address for a member. At the one before nobody answers any more once `leave` was called; connections that were
-   * made there stay until they break.
+   * Gives a member a new address. After `leave` is called, the old address accepts no connections,
+   * but existing ones stay open until they break.
    */
   async move(name: string): Promise<{ readonly port: number; readonly leave: () => void }> {
     const before = this.#servers.get(name)
@@ -91,7 +98,7 @@ export class LinkProxies {
     return server
   }
 
-  /** The address to advertise for a member. */
+  /** Returns the port that a member must advertise. */
   port(name: string): number {
     const server = this.#servers.get(name)
     if (server === undefined) throw new Error(`no proxy for ${name}`)
@@ -115,7 +122,7 @@ export class LinkProxies {
     return counts
   }
 
-  /** From now on, for connections that exist and that will. Undefined heals. */
+  /** Sets the rule for existing and future connections. `undefined` heals the link. */
   set(from: string, to: string, rule: LinkRule | undefined): void {
     const key = `${from}>${to}`
     const before = this.#rules.get(key)
@@ -128,7 +135,7 @@ export class LinkProxies {
     }
   }
 
-  /** Both directions between each pair. */
+  /** Sets the rule in both directions between every member of `a` and every member of `b`. */
   between(a: readonly string[], b: readonly string[], rule: LinkRule | undefined): void {
     for (const from of a) {
       for (const to of b) {
@@ -153,7 +160,10 @@ export class LinkProxies {
     return between.length
   }
 
-  /** Closes what leads to `member` and leaves the other end open and silent; returns how many connections. */
+  /**
+   * Closes the member's end of its connections, and leaves the other end open and silent. Returns
+   * the number of connections.
+   */
   halfOpen(member: string): number {
     const those = [...this.#connections].filter((c) => c.touches(member))
     for (const connection of those) connection.forget(member)
@@ -191,7 +201,7 @@ interface ConnectionOptions {
   readonly onClosed: () => void
 }
 
-/** One connection from a dialling member to the one it means. */
+/** One connection from a dialling member to its target. */
 class ProxiedConnection {
   readonly #options: ConnectionOptions
   readonly #dialler: Socket
@@ -234,7 +244,7 @@ class ProxiedConnection {
     this.#close()
   }
 
-  /** The member's end is closed; the other's stays as if nothing had happened. */
+  /** Closes the member's end, and leaves the other end as if nothing had happened. */
   forget(member: string): void {
     this.#isForgotten = true
     if (this.#from === member) this.#dialler.destroy()
@@ -246,7 +256,7 @@ class ProxiedConnection {
     const text = Buffer.concat(this.#hello).toString('latin1')
     const name = /^raftbase-member-name: *([^\r\n]+)\r?$/im.exec(text)?.[1]
     if (!text.includes('\r\n\r\n') && text.length < HELLO_BYTES_MAX) return
-    // Whoever is no member is let through under a name that no rule knows.
+    // A client that is not a member passes under a name that no rule matches.
     this.#from = name === undefined ? 'stranger' : decodeURIComponent(name)
     this.#dialler.off('data', this.#onHello)
     this.#dialler.pause()
@@ -256,7 +266,8 @@ class ProxiedConnection {
   #maybeConnect(): void {
     const { rule, target } = this.#options
     const from = this.#from!
-    // Neither the question nor its answer gets through: as with a real cut, the dialler waits.
+    // Neither the connection request nor its response gets through, so the dialler waits as it
+    // would on a real cut.
     if (rule(from, target.name)?.cut === true || rule(target.name, from)?.cut === true) return
     const acceptor = connect({ host: '127.0.0.1', port: target.port, noDelay: true })
     this.#acceptor = acceptor
@@ -301,7 +312,7 @@ interface LaneOptions {
   readonly onClose: () => void
 }
 
-/** Bytes in one direction, in order. */
+/** Forwards the bytes of one direction in order. */
 class Lane {
   readonly #options: LaneOptions
   readonly #queue: { readonly chunk: Buffer; dueMs: number }[] = []
@@ -361,7 +372,7 @@ class Lane {
     this.#queue.length = 0
   }
 
-  /** What waits leaves together. */
+  /** Sends all waiting bytes as one packet. */
   #sendPacket(rule: LinkRule | undefined, nowMs: number): void {
     const dueMs = nowMs + this.#delayMs(rule, this.#queuedBytes, nowMs)
     for (const item of this.#queue) item.dueMs = Math.min(item.dueMs, dueMs)
@@ -381,7 +392,7 @@ class Lane {
       }
     }
     if (rule.bytesPerSecond !== undefined) {
-      // One after the other: what is under way takes its time first.
+      // Chunks are sent in sequence, so this one first waits for those in flight.
       delayMs += Math.max(0, this.#lastDueMs - nowMs) + (bytes / rule.bytesPerSecond) * 1000
     }
     return delayMs

@@ -1,5 +1,6 @@
-// Clients of a run: a probe write every 10 ms, sent on schedule whether or not earlier ones returned, and workers that put,
-// delete and read a few keys, in rounds. Everything is recorded in one history.
+// The clients of a run. A probe write goes out every 10 ms, whether or not earlier ones have
+// returned. Workers put, delete and read a few keys in rounds. All operations are recorded in one
+// history.
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import {
@@ -10,17 +11,20 @@ import {
 import { RestClient } from './rest-client.ts'
 
 export interface LoadOptions {
-  /** The APIs to ask, in turn; looked up again for each operation. */
+  /** Returns the APIs to use in rotation. It is called again for each operation. */
   readonly endpoints: () => readonly { readonly name: string; readonly api: string }[]
-  /** 0: no probes. */
+  /** The interval between probes, or 0 for none. */
   readonly probeEveryMs: number
   readonly workers: number
   readonly keys: number
   readonly valueBytes: number
   readonly timeoutMs: number
-  /** One in so many reads of the workers is serializable; 0: none. */
+  /** One out of this many reads by the workers is serializable. 0 means none. */
   readonly serializableOneIn: number
-  /** Workers that are free begin an operation together, every so often; 0: each as soon as it is free. */
+  /**
+   * Free workers begin their operations together at this interval. With 0, each begins as soon as
+   * it is free.
+   */
   readonly roundMs: number
 }
 
@@ -35,7 +39,7 @@ export const DEFAULT_LOAD: Omit<LoadOptions, 'endpoints'> = {
 }
 
 const PROBE_PREFIX = 'probe-'
-/** After an operation that was not done. */
+/** The pause after an operation that did not succeed. */
 const BACK_OFF_MS = 20
 
 export interface Gap {
@@ -47,11 +51,11 @@ export interface Gap {
 export class Load {
   readonly history = new History()
   readonly client = new RestClient()
-  /** Of values put from now on. */
+  /** The size of the values that are written from now on. */
   valueBytes: number
   readonly #options: LoadOptions
   readonly #prng = new SeededPrng(7)
-  /** When each answered operation ended, in order. */
+  /** The end time of each acknowledged operation, in order. */
   readonly #acknowledgedMs: number[] = []
   #timer: NodeJS.Timeout | undefined
   #workers: Promise<void>[] = []
@@ -70,12 +74,12 @@ export class Load {
     this.#workers = Array.from({ length: workers }, (_, i) => this.#work(`worker${i}`))
   }
 
-  /** Operations that were answered, definitely. */
+  /** The number of operations that definitely succeeded. */
   get acknowledged(): number {
     return this.#acknowledgedMs.length
   }
 
-  /** Acknowledged operations a second over the last second. */
+  /** The number of operations that were acknowledged in the last second. */
   get rate(): number {
     const sinceMs = performance.now() - 1000
     return this.acknowledged - 1 - this.#acknowledgedMs.findLastIndex((atMs) => atMs < sinceMs)
@@ -86,8 +90,9 @@ export class Load {
   }
 
   /**
-   * The longest time between two consecutive acknowledged probes, the first of which ended after `sinceMs`. Where fewer than two
-   * were acknowledged, all of the time up to now: what nobody measured must not pass for none.
+   * Returns the longest time between two consecutive acknowledged probes, the first of which ended
+   * after `sinceMs`. If fewer than two were acknowledged, it returns the whole period, so that a
+   * lack of measurements does not look like a gap of zero.
    */
   gap(sinceMs: number, untilMs = Number.POSITIVE_INFINITY): Gap {
     const ends = this.probes
@@ -119,7 +124,7 @@ export class Load {
     return { ms: toMs - fromMs, fromMs, toMs, operation: slowest }
   }
 
-  /** Operations of this outcome that ended after `sinceMs`. */
+  /** Returns the operations with this outcome that ended after `sinceMs`. */
   withOutcome(type: 'done' | 'failed' | 'unknown', sinceMs = 0): Operation[] {
     return this.history.operations.filter(
       ({ outcome, endedMs }) =>
@@ -127,7 +132,7 @@ export class Load {
     )
   }
 
-  /** One operation, recorded. */
+  /** Runs one operation and records it in the history. */
   async run(options: {
     client: string
     via: { readonly name: string; readonly api: string }
@@ -147,8 +152,9 @@ export class Load {
   }
 
   /**
-   * Reads the keys of the probes through one member, a thousand in one request, and records a read of each. Returns the revision
-   * at which each was seen, as far as the member answered. Only after `stop`: the reads are recorded when they are over.
+   * Reads the probes' keys through one member, a thousand per request, and records a read of each.
+   * Returns the revision at which each key was seen, as far as the member responded. Call it only
+   * after `stop`, because the reads are recorded after they have ended.
    */
   async readProbes(via: {
     readonly name: string
@@ -171,7 +177,7 @@ export class Load {
     return seen
   }
 
-  /** Sends nothing more by itself and resolves when everything has ended. */
+  /** Stops the probes and workers, and resolves when all operations have ended. */
   async stop(): Promise<void> {
     clearInterval(this.#timer)
     this.#stopped = true

@@ -1,5 +1,6 @@
-// Founders that lose their disks, one after the other: each comes back blank under its old name, is refused, and takes its own
-// place as its next incarnation in one change of membership (docs/testing.md, F10, F52; promise 6).
+// Makes initial members lose their disks, one after the other. Each returns blank under its old
+// name, is refused, and replaces itself with its next incarnation in one membership change
+// (docs/testing.md, F10, F52; guarantee 6).
 
 import { rm } from 'node:fs/promises'
 import { memberIdOf } from '../../../lib/contracts/identity.ts'
@@ -8,7 +9,7 @@ import type { MemberProcess } from '../../support/process-cluster.ts'
 import type { FaultRun } from './fault-run.ts'
 import type { OperatorCalls } from './operator-calls.ts'
 
-/** Which the names of the founders are by now. */
+/** The incarnation with which the initial members start. */
 const FIRST = 1
 
 export class LostDisks {
@@ -22,12 +23,12 @@ export class LostDisks {
     this.#calls = calls
   }
 
-  /** Of the founders, as acknowledged. */
+  /** The current IDs of the initial members, as acknowledged. */
   get ids(): readonly string[] {
     return this.#run.cluster.founders.map((member) => this.idOf(member))
   }
 
-  /** Resolves once the member takes part again, under its new id. */
+  /** Deletes the member's disk, and resolves once it is a voter again under its new ID. */
   async lose(member: MemberProcess): Promise<void> {
     const run = this.#run
     await run.cluster.kill(member)
@@ -63,7 +64,10 @@ export class LostDisks {
     this.replaced++
   }
 
-  /** A blank disk under the name of a voter: it ends by itself until somebody has told it why. */
+  /**
+   * Waits until the member is refused for having a blank disk under a voter's name. It may exit
+   * before a peer has told it why, and is then restarted.
+   */
   async #isRefused(member: MemberProcess): Promise<void> {
     const from = member.output.length
     await eventually(
@@ -82,7 +86,7 @@ export class LostDisks {
     )
   }
 
-  /** By which the cluster knows this founder now. */
+  /** Returns the ID by which the cluster currently knows this initial member. */
   idOf(member: MemberProcess): string {
     const incarnation = this.#incarnations.get(member) ?? FIRST
     return memberIdOf(this.#run.cluster.token, member.name, incarnation)

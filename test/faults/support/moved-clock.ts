@@ -1,5 +1,6 @@
-// Loaded into a member's process before everything else: moves its wall clock when the process that
-// started it says so. Monotonic time and timers stay as they are, as they do when a person or NTP sets the clock.
+// Loaded into a member's process before everything else. It moves the wall clock when the parent
+// process sends a message. Monotonic time and timers are unaffected, as they are when a person or
+// NTP sets the clock.
 
 const real = Date.now.bind(Date)
 let offsetMs = 0

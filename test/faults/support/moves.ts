@@ -1,6 +1,7 @@
-// Founders that move to another peer URL, one after the other: the cluster is told before, while they still run where they
-// were, or while they are down, or they tell it themselves when they are started there . Each time everybody comes to
-// know where they are. An update names the epoch it means: one that a frozen process holds for seconds must not undo a later one.
+// Moves initial members to another peer URL, one after the other. The cluster is updated while the
+// member still runs at its old address, or while it is down, or the member updates its URL itself
+// when it starts at the new one. In every case, all members learn the new address. An update names
+// its expected epoch, so that one which a frozen process holds for seconds cannot undo a later one.
 
 import { eventually } from '../../support/eventually.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
@@ -16,9 +17,9 @@ export class Moves {
   readonly #nemesis: Nemesis
   readonly #calls: OperatorCalls
   readonly #idOf: (member: MemberProcess) => string
-  /** So many came to be known. */
+  /** The number of moves that all members have learned of. */
   moved = 0
-  /** Those of them that the cluster was told of by a call. */
+  /** The number of moves that were announced by an API call. */
   updated = 0
 
   constructor(options: {
@@ -33,10 +34,14 @@ export class Moves {
     this.#idOf = options.idOf
   }
 
-  /** Resolves once everybody knows where it is: several that move without having heard of each other may lose each other. */
+  /**
+   * Moves the member, and resolves once all members know its address. Members that move without
+   * having heard of each other's moves may lose contact.
+   */
   async move(member: MemberProcess): Promise<void> {
     const { cluster, links } = this.#run
-    // The first is always told: that is what a run of a few seconds is to show.
+    // The first move is always announced by a call, because even a run of a few seconds must cover
+    // that.
     const choice = this.moved === 0 ? 2 : ORDERS.length
     const order = ORDERS[this.#nemesis.prng.next(choice)]!
     const { port, leave } = await links.move(member.name)
@@ -50,7 +55,7 @@ export class Moves {
     this.moved++
   }
 
-  /** Resolves once every founder knows where this one is reached. */
+  /** Resolves once every initial member knows this member's address. */
   async known(member: MemberProcess): Promise<void> {
     const id = this.#idOf(member)
     const url = urlAt(member.advertisedPeerPort)

@@ -1,11 +1,11 @@
-// Faults at random, one or two at a time, for a while: which ones follows from a seed, what becomes of them does not, because
-// these are real processes. Everything it does is undone before it returns.
+// Injects random faults for a while, one or two at a time. A seed determines the faults but not
+// their effects, because the processes are real. Every fault is undone before the nemesis returns.
 
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import type { FaultRun } from './fault-run.ts'
 
-/** Where an exit is worth having again and again. */
+/** The failpoints at which repeated exits are most useful. */
 const EXITS = [
   'walBeforeWrite',
   'walAfterWrite',
@@ -40,8 +40,8 @@ export class Nemesis {
   }
 
   /**
-   * Resolves after `forMs`, with everything undone; later, by 30 s at most, when fewer than `kindsMin` kinds of faults have
-   * happened: a few seconds may be over after two long ones.
+   * Injects faults for `forMs`, and resolves once all are undone. It continues for up to 30 s more
+   * while fewer than `kindsMin` kinds have occurred, because two long faults can fill a short run.
    */
   async rage(forMs: number, kindsMin = 0): Promise<void> {
     const untilMs = performance.now() + forMs
@@ -71,7 +71,7 @@ export class Nemesis {
     return members[this.prng.next(members.length)]!
   }
 
-  /** A member that runs and that nothing else is done to; it is taken until `free`. */
+  /** Reserves a running member that has no other fault, until `free` is called. */
   take(among: readonly MemberProcess[] = this.run.cluster.running): MemberProcess | undefined {
     const candidates = among.filter(
       (member) => member.child !== undefined && !this.#taken.has(member),
@@ -85,14 +85,17 @@ export class Nemesis {
     return this.#taken.has(member)
   }
 
-  /** Starts members again that were to end and did so only when nobody waited for it any more. */
+  /**
+   * Restarts members that exited at a failpoint only after the nemesis had stopped waiting for
+   * them.
+   */
   supervise(): void {
     for (const member of this.run.cluster.founders) {
       if (member.child === undefined && !this.#taken.has(member)) this.run.cluster.start(member)
     }
   }
 
-  /** Takes this one as soon as nothing else is done to it. */
+  /** Reserves this member as soon as it has no other fault. */
   async hold(member: MemberProcess): Promise<void> {
     while (this.#taken.has(member)) await this.wait(5, 20)
     this.#taken.add(member)
@@ -107,13 +110,13 @@ export class Nemesis {
     return new Promise((resolve) => setTimeout(resolve, ms))
   }
 
-  /** Waits until a process that was told to end has done so, and starts it again. */
+  /** Waits until a process with an exit failpoint has exited, and starts it again. */
   async restart(member: MemberProcess, child: MemberProcess['child']): Promise<void> {
     const untilMs = performance.now() + 5000
     const lives = (): boolean =>
       child !== undefined && child.exitCode === null && child.signalCode === null
     while (lives() && performance.now() < untilMs) await this.wait(5, 20)
-    // It did not get to where it should have ended: then it lives on without the failpoint.
+    // A process that did not reach the failpoint keeps running without it.
     if (lives()) child!.send({ failpoints: '' })
     else this.run.cluster.start(member)
   }

@@ -1,7 +1,8 @@
-// Everything that an operator does to a running cluster, beside the faults: members that come and go, disks that are lost and
-// replaced, founders that move to other peer URLs, configuration files, leadership that is handed to somebody by name, and the
-// feature level. Answers get lost, and calls are made again. At the end the membership is what the last acknowledged calls made
-// of it, on every member.
+// Performs everything that an operator does to a running cluster, alongside the faults. It adds and
+// removes members, replaces lost disks, moves initial members to other peer URLs, rewrites
+// configuration files, transfers leadership to named members, and finalizes the feature level.
+// Responses get lost, and calls are repeated. At the end, every member must have the membership of
+// the last acknowledged calls.
 
 import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -18,7 +19,7 @@ import { statusOf } from './status-watch.ts'
 type Kind = 'configured' | 'finalized' | 'handed over'
 const KINDS: readonly Kind[] = ['configured', 'finalized', 'handed over']
 
-/** What every program of this version knows, and what none does. */
+/** A level that every member of this version supports, and one that none does. */
 const KNOWN_LEVEL = FEATURE_LEVEL
 const UNKNOWN_LEVEL = FEATURE_LEVEL + 1
 
@@ -61,12 +62,15 @@ export class Operations {
     return `${told.join(', ')}; ${this.#calls.summary}`
   }
 
-  /** Resolves when `isOver` holds and everything that was begun has come to its end. */
+  /** Runs until `isOver` holds and every operation that was begun has ended. */
   async goOn(isOver: () => boolean): Promise<void> {
     await Promise.all([this.#churn.goOn(isOver), this.#takeOut(isOver), this.#doTheRest(isOver)])
   }
 
-  /** What an operator takes a founder out for is done to one at a time; and all of it once at least. */
+  /**
+   * Takes initial members down one at a time to replace a disk or to move, and does each at least
+   * once.
+   */
   async #takeOut(isOver: () => boolean): Promise<void> {
     const { founders } = this.#run.cluster
     while (this.#disks.replaced === 0 || this.#moves.moved === 0 || !isOver()) {
@@ -132,7 +136,9 @@ export class Operations {
     return true
   }
 
-  /** To somebody by name: whoever says that it is done names no other. */
+  /**
+   * Transfers leadership to a named member. A member that reports success must name that target.
+   */
   async #handOver(): Promise<boolean> {
     const { founders } = this.#run.cluster
     const target = founders[this.#nemesis.prng.next(founders.length)]!.name
@@ -149,7 +155,10 @@ export class Operations {
     return isDone
   }
 
-  /** To what all know it is, or becomes so; to what nobody knows it never does. */
+  /**
+   * Finalizes to a random level. A success must report the supported level, and the unsupported
+   * level must never succeed.
+   */
   async #finalize(): Promise<boolean> {
     let isDone = false
     for (const via of this.#run.usable) {

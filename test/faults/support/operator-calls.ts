@@ -1,6 +1,7 @@
-// What an operator asks of the members while everything else happens: of each in turn, until one says that it is so, and then
-// once more, because every call has to be safe to repeat. The first attempt and one in so many after it are cut off once they
-// were sent: the answer is lost, whatever has become of it.
+// Sends an operator's requests while the faults run. A request goes to random members until one
+// reports success, and is then repeated once more, because every call must be idempotent. The first
+// attempt and a fraction of the later ones are cut off after sending, so their response is lost
+// whatever the outcome.
 
 import { request } from 'node:http'
 import type { MemberProcess } from '../../support/process-cluster.ts'
@@ -8,12 +9,15 @@ import { sleep } from './duration.ts'
 import { type FaultRun, PATIENCE_MS } from './fault-run.ts'
 import type { Nemesis } from './nemesis.ts'
 
-/** Shorter than an election: many answers do not come in time. */
+/** This is shorter than an election, so many responses do not arrive in time. */
 const ANSWER_MS = 700
 const CUT_ONE_IN = 3
-/** After the last byte was sent. */
+/** The maximum delay between sending the last byte and cutting the connection. */
 const CUT_MS_MAX = 10
-/** Nothing that is asked is malformed, and nothing of it is about what does not exist. */
+/**
+ * These statuses must never occur, because no request is malformed or refers to something that does
+ * not exist.
+ */
 const NEVER = new Set([400, 404, 405, 413, 415, 500])
 
 export interface Question {
@@ -28,9 +32,9 @@ export interface Answered {
 }
 
 export interface Expectation {
-  /** What the membership is, as `ID role` of each member, at the epoch that was answered. */
+  /** Checks the membership at the returned epoch, given as `ID role` for each member. */
   readonly holds: (members: readonly string[]) => boolean
-  /** Before each attempt. */
+  /** Called before each attempt. */
   readonly meanwhile?: () => void
 }
 
@@ -45,10 +49,10 @@ export class OperatorCalls {
   sent = 0
   /** Connections that were cut after the request had been sent. */
   cut = 0
-  /** Calls that nobody answered in time. */
+  /** Calls that got no response in time. */
   unanswered = 0
   #newest: Listed | undefined
-  /** The highest that anybody has told. */
+  /** The highest epoch that any member has reported. */
   #epoch: number | undefined
 
   constructor(run: FaultRun, nemesis: Nemesis) {
@@ -60,7 +64,7 @@ export class OperatorCalls {
     return `${this.sent} calls, ${this.cut} of them cut off and ${this.unanswered} not answered in time`
   }
 
-  /** Whom the newest acknowledged membership names: what a member that joins is started with. */
+  /** The members in the newest acknowledged membership, which a joining member is started with. */
   get listed(): readonly MemberProcess[] {
     const { members, founders } = this.run.cluster
     const names = new Set(this.#newest?.members.map(({ name }) => name))
@@ -68,8 +72,8 @@ export class OperatorCalls {
   }
 
   /**
-   * Asks for a change of membership, as it is asked for at the newest epoch that anybody has told, until the answer is 200, and then until it is so again. Rejects when that takes too long, or
-   * at an answer that must never be.
+   * Requests a membership change, at the newest epoch that any member has reported, until it has
+   * succeeded twice. Rejects if that takes too long, or on a status that must never occur.
    */
   async until(
     what: string,
@@ -102,7 +106,10 @@ export class OperatorCalls {
     throw new Error(`${what}: ${told}\n${this.run.explain()}`)
   }
 
-  /** Undefined: not answered, or cut off, which happens as soon as everything was sent if it is `lost` beforehand. */
+  /**
+   * Sends one request. Resolves with undefined if there is no response or the call is cut off. With
+   * `lost`, the call is cut off as soon as it has been sent.
+   */
   once(
     via: MemberProcess,
     { method, path, body }: Question,
@@ -157,6 +164,6 @@ function parse(status: number | undefined, text: string): Answered {
   try {
     return { status: status ?? 0, body: JSON.parse(text) as Answered['body'] }
   } catch {
-    return { status: status ?? 0, body: { text } } // Shown as it is where it matters.
+    return { status: status ?? 0, body: { text } } // The raw text appears in any error message.
   }
 }

@@ -1,12 +1,13 @@
-// One operation through the REST API, with its outcome as honest as the API is: done, certainly not done, or unknown.
+// Runs one operation through the REST API, and reports its outcome as precisely as the API does:
+// done, definitely not applied, or unknown.
 
 import type { Outcome, ReadValue, Request } from '../../../member/src/simulator/checkers/history.ts'
 import { headerOf, type PlainAnswer, PlainHttp } from '../../support/plain-http.ts'
 
-/** Longer than any deadline that the member keeps. */
+/** This is longer than any deadline in the member. */
 const CLIENT_TIMEOUT_MS = 15_000
 
-/** One answer of `/v1/kv`. */
+/** One response of `/v1/kv`. */
 export interface Page {
   readonly revision: number
   readonly keys: readonly (ReadValue & { readonly key: string })[]
@@ -16,7 +17,7 @@ export interface Page {
 export class RestClient {
   readonly #http = new PlainHttp()
 
-  /** Never rejects. */
+  /** Runs the operation. It never rejects. */
   async run(api: string, request: Request, timeoutMs: number): Promise<Outcome> {
     const { method, query } = lineOf(request)
     const path = `/v1/kv/${encodeURIComponent(request.key)}?timeout=${timeoutMs}ms${query}`
@@ -31,7 +32,8 @@ export class RestClient {
         timeoutMs: CLIENT_TIMEOUT_MS,
       })
     } catch (error) {
-      // Refused: it was certainly not sent. Anything else may have reached the member.
+      // A refused connection means that the request was never sent. After any other error, it may
+      // have reached the member.
       const { code } = error as NodeJS.ErrnoException
       if (code === 'ECONNREFUSED') return { type: 'failed', detail: code }
       return { type: 'unknown', detail: String(error) }
@@ -39,7 +41,7 @@ export class RestClient {
     return outcomeOf(request, answer)
   }
 
-  /** A linearizable list of the keys behind `after`; undefined when none was answered. */
+  /** Lists the keys after `after` linearizably, or returns undefined if the request fails. */
   async list(api: string, range: { prefix: string; after?: string }): Promise<Page | undefined> {
     const query = new URLSearchParams({ ...range, limit: '1000' })
     const path = `/v1/kv?${query.toString()}`
@@ -105,7 +107,7 @@ function parseProblem(body: string): Problem {
   try {
     return JSON.parse(body) as Problem
   } catch {
-    return {} // Not a problem document: its text is kept as the detail.
+    return {} // The body is not a problem document, so its text is kept as the detail.
   }
 }
 

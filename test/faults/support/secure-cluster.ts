@@ -1,4 +1,5 @@
-// Real members with certificates, whose files are exchanged as Kubernetes exchanges those of a mounted Secret.
+// Runs real members with certificates, whose files are replaced the way Kubernetes updates a
+// mounted Secret.
 
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,7 +15,7 @@ const NAMES = ['ca.crt', 'tls.crt', 'tls.key', 'crl.pem'] as const
 
 export type Files = Partial<Record<(typeof NAMES)[number], string>>
 
-/** Three members, each with a directory of certificates as Kubernetes mounts a Secret. */
+/** Three members, each with a certificate directory that is laid out like a mounted Secret. */
 export class SecureCluster {
   readonly cluster: ProcessCluster
   readonly #files = new Map<MemberProcess, Files>()
@@ -37,7 +38,7 @@ export class SecureCluster {
     this.cluster = cluster
   }
 
-  /** All of them at once, by an exchange of the link to the directory. */
+  /** Replaces all files atomically by swapping the link to their directory. */
   publish(member: MemberProcess, changed: Files): void {
     const files = { ...this.#files.get(member), ...changed }
     this.#files.set(member, files)
@@ -79,7 +80,7 @@ export function filesOf(pair: CertificatePair): Files {
   return { 'tls.crt': pair.certificate, 'tls.key': pair.key }
 }
 
-/** Asks members how they are until all of them answer what is waited for. */
+/** Polls the members until every status satisfies the condition. */
 export async function allSay(
   secure: SecureCluster,
   options: { members: readonly MemberProcess[]; as: ProbeTls; what: string },
@@ -99,7 +100,7 @@ export async function allSay(
           try {
             if (!isSo(await client.status(secure.apiUrl(member)))) return undefined
           } catch {
-            return undefined // It starts, or does not let us in yet: asked again until the deadline.
+            return undefined // The member is starting or does not accept this client yet, so retry until the deadline.
           }
         }
         return true

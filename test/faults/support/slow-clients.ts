@@ -1,6 +1,7 @@
-// A program of its own that opens thousands of connections and hardly says anything on them: nothing at all, a request header
-// or body byte by byte, the beginning of a TLS handshake, or nothing once that is through. It answers each message but the first with
-// what has become of them.
+// A separate program that opens thousands of connections and sends almost nothing on them. A
+// connection is idle, trickles a request header or body, begins a TLS handshake, or is idle after
+// the handshake. The program replies to every message after the first with the state of its
+// connections.
 
 import { connect } from 'node:net'
 import { connect as connectSecurely } from 'node:tls'
@@ -13,22 +14,25 @@ export interface SlowOrder {
     readonly kind: SlowKind
     readonly count: number
   }[]
-  /** Of clients, for `shaken`. */
+  /** The client certificate for connections of kind `shaken`. */
   readonly certificate?: { readonly ca: string; readonly cert: string; readonly key: string }
 }
 
-/** By `KIND PORT`. */
+/** The counts, keyed by `KIND PORT`. */
 export type SlowCounts = Readonly<Record<string, SlowCount>>
 
 export interface SlowCount {
   readonly connected: number
   readonly open: number
-  /** Of those that are closed, the longest life. */
+  /** The longest lifetime among the closed connections. */
   readonly longestMs: number
 }
 
 const BYTE_EVERY_MS = 1000
-/** Opened at a time, and the pause behind them: a queue of connections has an end. */
+/**
+ * The number of connections opened at once, and the pause after each batch. The accept queue is
+ * bounded.
+ */
 const AT_ONCE = 50
 const PAUSE_MS = 10
 
@@ -36,7 +40,7 @@ const BEGINNINGS: Readonly<Record<SlowKind, string>> = {
   idle: '',
   head: 'GET /v1/status HTTP/1.1\r\nHost: x\r\nX-Slow: a',
   body: 'PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\na',
-  // A record of 512 bytes with the greeting of a client, of which one byte comes.
+  // This announces a ClientHello record of 512 bytes, of which only one byte is sent.
   hello: '\u0016\u0003\u0001\u0002\u0000\u0001',
   shaken: '',
 }
@@ -63,7 +67,7 @@ function open(order: SlowOrder, port: number, kind: SlowKind): void {
     })
     if (BEGINNINGS[kind] !== '') socket.write(BEGINNINGS[kind], 'latin1')
   })
-  // That it closed says it all.
+  // Only the close matters.
   socket.on('error', () => undefined)
   socket.resume()
   if (BEGINNINGS[kind] === '') return

@@ -1,7 +1,7 @@
-// How long this machine kept the processes of a run waiting for a processor, so that a time limit is judged against the
-// members and not against the neighbours: a figure counts as limit plus the stall measured in the same stretch of time, and
-// both are printed. From the kernel's own account (/proc/PID/schedstat); where there is none, from how late timers of this
-// process fire.
+// Measures how long this machine kept a run's processes waiting for a CPU, so that a time limit
+// judges the members and not the machine's other load. A measurement may exceed its limit by the
+// stall in the same period, and both are printed. The data comes from the kernel
+// (/proc/PID/schedstat) or, where that is missing, from how late this process's timers fire.
 
 import { closeSync, openSync, readSync } from 'node:fs'
 
@@ -9,7 +9,7 @@ const SAMPLE_MS = 10
 
 interface Sample {
   readonly atMs: number
-  /** Of each process, since the probe began. */
+  /** The cumulative wait of each process. */
   readonly waitedMs: ReadonlyMap<number, number>
   readonly lateMs: number
 }
@@ -17,13 +17,13 @@ interface Sample {
 export class StallProbe {
   readonly #pids: () => readonly number[]
   readonly #samples: Sample[] = []
-  /** Descriptors by process: to open a file costs more than to read it. */
+  /** Open descriptors by process, because opening a file costs more than reading it. */
   readonly #accounts = new Map<number, number>()
   readonly #bytes = Buffer.alloc(128)
   readonly #timer: NodeJS.Timeout
   #dueMs = performance.now() + SAMPLE_MS
 
-  /** @param pids the processes beside this one, asked again for each sample */
+  /** @param pids returns the other processes, and is called for each sample */
   constructor(pids: () => readonly number[]) {
     this.#pids = pids
     this.#timer = setInterval(() => this.#sample(), SAMPLE_MS)
@@ -36,8 +36,9 @@ export class StallProbe {
   }
 
   /**
-   * Milliseconds that the process which waited longest was kept from a processor between two moments (performance.now()):
-   * less than what all of them together lost, because they may have waited at the same time.
+   * Returns the longest time in milliseconds that any one process waited for a CPU between two
+   * moments (performance.now()). This is less than the sum over all processes, which may have
+   * waited at the same time.
    */
   between(fromMs: number, toMs: number): number {
     const inside = this.#samples.filter(({ atMs }) => atMs >= fromMs && atMs <= toMs + SAMPLE_MS)
@@ -70,14 +71,17 @@ export class StallProbe {
     this.#samples.push({ atMs, waitedMs, lateMs })
   }
 
-  /** How long the main thread of a process was ready to run and did not; undefined if the system does not say. */
+  /**
+   * Returns how long a process's main thread has been runnable without running, or undefined if the
+   * system does not report it.
+   */
   #waitedMsOf(pid: number): number | undefined {
     try {
       if (!this.#accounts.has(pid)) this.#accounts.set(pid, openSync(`/proc/${pid}/schedstat`, 'r'))
       const length = readSync(this.#accounts.get(pid)!, this.#bytes, 0, this.#bytes.length, 0)
       return Number(this.#bytes.toString('latin1', 0, length).split(' ')[1]) / 1e6
     } catch {
-      return undefined // No such account here, or the process has ended.
+      return undefined // The system has no such file, or the process has exited.
     }
   }
 }

@@ -1,7 +1,11 @@
-// Asks every member for its status all the time. MONO: term, commit index and revision never go down while a process lives;
-// over a restart the term never falls below that of its flushed log (a status may tell a term that is still on its way to the
-// disk), and the others not once the member says it is ready (a commit index is made durable lazily). The epoch of its
-// configuration file never goes down in one life. ELEC: how many leaders there were.
+// Polls the status of every member continuously.
+//
+// - MONO: the term, commit index and revision never decrease while a process lives, and neither
+//   does the epoch of its configuration file. Across a restart, the term never falls below that of
+//   the fsynced log, because a status may report a term that has not reached the disk yet. The
+//   other two do not fall once the member reports ready, because the commit index is persisted
+//   lazily.
+// - ELEC: the number of leaders.
 
 import {
   type AcknowledgedChange,
@@ -18,7 +22,10 @@ export interface ConfigFileSeen {
   readonly problem?: string
 }
 
-/** Of a member that has read its log; before that there are no positions, and before it knows itself no id. */
+/**
+ * The status of a member that has read its log. Before that it has no positions, and before it
+ * knows its identity it has no ID.
+ */
 export interface MemberStatus {
   readonly clusterId?: string
   readonly memberId: string
@@ -32,7 +39,7 @@ export interface MemberStatus {
   }[]
   readonly name: string
   readonly role: string
-  /** Absent as long as the log is being read, as the positions are. */
+  /** Like the positions, the term is absent while the log is being read. */
   readonly term: number
   readonly leader?: string
   readonly committed: number
@@ -60,18 +67,23 @@ interface Seen {
   revision: number
 }
 
-/** What was seen to go down, and what members said of the cluster that does not fit. */
+/** Records values that decreased, and reports about the cluster that contradict each other. */
 export class StatusRecord {
   readonly violations: string[] = []
-  /** By name and id: a disk that replaces a lost one begins at nothing, under an id of its own. */
+  /**
+   * Keyed by name and ID, because a disk that replaces a lost one starts from zero under a new ID.
+   */
   readonly #seen = new Map<string, Seen>()
-  /** The term that a process has told, and the one that was on the disk of a member. */
+  /**
+   * The highest term that each process has reported, and the highest that was on each member's
+   * disk.
+   */
   readonly #terms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
   readonly #leaders = new Map<number, string>()
   readonly #oneCluster = new OneClusterRecord()
 
-  /** The leader of each term that anybody named, by term. */
+  /** The leader that any member has named for each term. */
   get leaders(): ReadonlyMap<number, string> {
     return this.#leaders
   }
@@ -84,7 +96,7 @@ export class StatusRecord {
     this.#oneCluster.acknowledge(change)
   }
 
-  /** What was acknowledged is in the one history of the membership. */
+  /** Checks that every acknowledged change is in the single history of the membership. */
   finish(): void {
     this.#judge(() => this.#oneCluster.finish())
   }
@@ -92,7 +104,7 @@ export class StatusRecord {
   add(name: string, pid: number | undefined, status: MemberStatus): void {
     this.#addConfigFile(`${name} ${pid}`, status)
     const { term, committed, revision, leader, ready, memberId } = status
-    // It has not read its log yet: it says nothing of where it is.
+    // The member has not read its log yet, so it reports no position.
     if (term === undefined) return
     if (leader !== undefined) this.#addLeader(term, leader)
     this.#addMembership(name, status)
@@ -134,7 +146,10 @@ export class StatusRecord {
     this.#epochs.set(life, Math.max(known, epoch))
   }
 
-  /** Promise 6: what it says of its cluster agrees with what everybody ever said. */
+  /**
+   * Guarantee 6: the member's view of its cluster agrees with everything that any member has
+   * reported.
+   */
   #addMembership(name: string, status: MemberStatus): void {
     const { clusterId, memberId, incarnation, membershipEpoch: epoch } = status
     if (clusterId === undefined || incarnation === undefined || status.members.length === 0) return
@@ -178,7 +193,7 @@ export class StatusWatch {
     return this.#record.leaders
   }
 
-  /** Leaders of terms after this one. */
+  /** Returns the number of later terms that had a leader. */
   changesAfter(term: number): number {
     return [...this.leaders.keys()].filter((other) => other > term).length
   }
@@ -187,7 +202,7 @@ export class StatusWatch {
     return this.#record.term
   }
 
-  /** A change of membership was answered as done. */
+  /** Records that a membership change was acknowledged. */
   acknowledge(change: AcknowledgedChange): void {
     this.#record.acknowledge(change)
   }

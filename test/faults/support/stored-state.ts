@@ -1,5 +1,6 @@
-// What a stopped member has on its disk: read as the member itself would, into a state with a hash. For HASH (equal state
-// at an equal index) and log matching (equal entries at equal indexes), of real processes without an API for either.
+// Reads a stopped member's disk as the member itself would, into a state with a hash. This checks
+// HASH (equal states at an equal index) and log matching (equal entries at equal indexes) for real
+// processes, without an API for either.
 
 import { createHash } from 'node:crypto'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
@@ -16,19 +17,19 @@ export interface StoredState {
   readonly applied: number
   readonly revision: number
   readonly compactRevision: number
-  /** Of the state at `revision` or at an earlier one. */
+  /** Returns the hash of the state at `revision` or at an earlier revision. */
   readonly hashAt: (revision: number) => number
-  /** Of entries still in the log: index to term and a digest of the data. */
+  /** Maps the index of each entry still in the log to its term and a digest of its data. */
   readonly entries: ReadonlyMap<number, string>
 }
 
-/** Reads the data directory of a member that does not run. */
+/** Reads the data directory of a stopped member. */
 export async function readStored(options: {
   name: string
   dataDir: string
   token: string
   members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[]
-  /** It was not there when the cluster was made. */
+  /** True if the member joined after the cluster was bootstrapped. */
   hasJoined?: boolean
 }): Promise<StoredState> {
   const { name, dataDir, token, members } = options
@@ -52,7 +53,7 @@ export async function readStored(options: {
           snapshotLogBytes: 64 * 1024 * 1024,
           quotaBytes: Number.POSITIVE_INFINITY,
         }),
-        // Whichever version wrote it.
+        // Accept the data of any version.
         knownLevel: Number.MAX_SAFE_INTEGER,
       },
       fs,
@@ -90,7 +91,7 @@ export async function readStored(options: {
   }
 }
 
-/** What differs between the members' disks; empty when nothing does. */
+/** Returns the differences between the members' disks, if there are any. */
 export function differences(states: readonly StoredState[]): string[] {
   const found: string[] = []
   const revision = Math.min(...states.map((state) => state.revision))

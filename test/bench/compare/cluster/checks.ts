@@ -1,10 +1,10 @@
-// What has to be true of a cluster after a load for its figures to count.
+// The checks that a cluster must pass after a load for its figures to count.
 
 import { SpoiledRun, WrongResult } from '../errors.ts'
 import type { Status, Witness } from '../generator/client.ts'
 import type { LoadResult } from '../generator/load.ts'
 
-/** With the statuses of all members, in the same order. */
+/** Both arguments hold the statuses of all members, in the same order. */
 export function checkNoElection(before: readonly Status[], after: readonly Status[]): void {
   const isSame = before.every(
     ({ term, isLeader }, i) => after[i]?.term === term && after[i].isLeader === isLeader,
@@ -18,7 +18,10 @@ export function checkNoFailure(load: LoadResult): void {
     throw new SpoiledRun(`${failed} calls failed, the first with ${load.firstFailure}`)
 }
 
-/** Each acknowledged write is one revision. One of unknown outcome may be one; a refused one is none. */
+/**
+ * Each acknowledged write adds one revision. A write with an unknown outcome may add one, and a
+ * refused write adds none.
+ */
 export function checkRevision(
   grownBy: number,
   writes: { readonly acknowledged: number; readonly unknown: number },
@@ -30,7 +33,7 @@ export function checkRevision(
   )
 }
 
-/** The status of each member once it has applied all that was committed. */
+/** Returns the status of each member once it has applied everything that was committed. */
 export function currentStatuses(
   members: readonly { readonly client: Witness }[],
 ): Promise<readonly Status[]> {

@@ -1,4 +1,5 @@
-// Members of one system as processes on the loopback address: started, asked who leads, killed, started again, removed.
+// Runs the members of one system as processes on loopback. It starts, kills, restarts and removes
+// them, and finds the leader.
 
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,7 +21,7 @@ const WAIT_MS_MAX = 300_000
 const PORTS_PER_MEMBER = 4
 const RETRY_MS = 5
 const STOP_MS_MAX = 60_000
-/** Members are quiet when together they take less than this part of a core for so long. */
+/** The members count as quiet when together they use less than QUIET_CORES for QUIET_MS. */
 const QUIET_CORES = 0.2
 const QUIET_MS = 200
 const QUIET_WAIT_MS_MAX = 30_000
@@ -29,7 +30,7 @@ export interface ClusterOptions {
   readonly size?: number
   /** Requires mutual TLS of clients and peers. */
   readonly hasTls?: boolean
-  /** For each member, of whichever system. */
+  /** Extra flags for each member, whichever system it runs. */
   readonly flags?: readonly string[]
 }
 
@@ -107,7 +108,8 @@ export class Cluster {
       ...this.#flags,
     ]
     const log = openSync(this.#logPath(member), 'a')
-    // No variable of the caller tunes one side: not ETCD_…, RAFTBASE_…, GOGC or NODE_OPTIONS.
+    // The caller's environment is not passed on, so ETCD_…, RAFTBASE_…, GOGC or NODE_OPTIONS cannot
+    // tune one side.
     const env = this.system.environment
     const child = this.#workspace.spawn(command, { env, stdio: ['ignore', log, log] })
     closeSync(log)
@@ -144,7 +146,7 @@ export class Cluster {
     return log.split(`"${this.system.snapshotMessage}"`).length - 1
   }
 
-  /** The one member that says it leads, once all are in its term. */
+  /** Returns the member that reports itself as the leader, once all members are in its term. */
   leader(): Promise<Member> {
     return this.retry(async () => {
       const statuses = await Promise.all(this.members.map(({ client }) => client.status()))
@@ -161,7 +163,10 @@ export class Cluster {
     return this.members.find((member) => member !== leader) ?? leader
   }
 
-  /** Waits for what a load left to do, such as a snapshot: it belongs to that load, and must not slow the other side. */
+  /**
+   * Waits for the work that a load left behind, such as a snapshot. That work belongs to the load,
+   * and must not slow the other side.
+   */
   async quiet(): Promise<void> {
     const cpuUs = () =>
       sum(this.members.map((member) => processCounters(this.pid(member)).threadsCpuUs))
@@ -172,7 +177,7 @@ export class Cluster {
     }
   }
 
-  /** Tries until it succeeds, a member ends, or five minutes are over. */
+  /** Retries until the attempt succeeds, a member exits, or five minutes have passed. */
   async retry<T>(attempt: () => Promise<T>): Promise<T> {
     const deadlineMs = performance.now() + WAIT_MS_MAX
     for (;;) {

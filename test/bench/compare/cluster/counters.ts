@@ -1,4 +1,5 @@
-// What Linux counts about a process, a disk and the whole machine. Both systems are read in the same way, from outside.
+// Reads Linux's counters for a process, a disk and the whole machine. Both systems are measured in
+// the same way, from outside.
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { sum } from '../statistics.ts'
@@ -8,11 +9,11 @@ const TICK_US = 10_000
 const SECTOR_BYTES = 512
 
 export interface ProcessCounters {
-  /** Exact, but without threads that have ended. */
+  /** This is exact, but omits threads that have exited. */
   readonly threadsCpuUs: number
-  /** With all threads, in whole ticks. */
+  /** This includes all threads, but is counted in whole ticks. */
   readonly ticksCpuUs: number
-  /** What the process made dirty in the page cache. */
+  /** The bytes that the process dirtied in the page cache. */
   readonly dirtiedBytes: number
 }
 
@@ -32,7 +33,10 @@ export function cpuUsBetween(before: ProcessCounters, after: ProcessCounters): n
 
 export interface Memory {
   readonly residentMb: number
-  /** Without pages of files, which the kernel can take back: the program, and etcd's database. */
+  /**
+   * This excludes file-backed pages, which the kernel can reclaim, such as the program and etcd's
+   * database.
+   */
   readonly anonymousMb: number
 }
 
@@ -46,7 +50,10 @@ export interface DiskCounters {
   readonly flushes: number
 }
 
-/** Of the whole device under a directory. Undefined where the file system names none, as overlays and btrfs do. */
+/**
+ * Returns the counters of the whole device under a directory, or undefined if the file system names
+ * no device, as with overlays and btrfs.
+ */
 export function diskCounters(directory: string): DiskCounters | undefined {
   const { dev } = statSync(directory)
   const path = `/sys/dev/block/${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}/stat`
@@ -64,7 +71,7 @@ export function otherCpuUs(): number {
   return (busy - sum(ours)) * TICK_US
 }
 
-/** From the third field on; the second is a name that may hold spaces. */
+/** Returns the fields from the third on, because the second is a name that may contain spaces. */
 function statFields(pid: number): readonly number[] {
   const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
   return text

@@ -17,19 +17,19 @@ export interface MemberCost extends Memory {
   readonly cpuUs: number
   readonly dirtiedBytes: number
   readonly snapshots: number
-  /** As the member counts them. */
+  /** The number of log fsyncs, as the member counts them. */
   readonly logFlushes: number
-  /** The longest; raftbase only. */
+  /** The longest event loop delay. Only raftbase reports it. */
   readonly eventLoopDelayMs: number | undefined
 }
 
 export interface Run extends LoadResult {
   readonly perSecond: number
   readonly compactions: number
-  /** Of all members together, for each acknowledged call. */
+  /** The CPU time of all members together, per acknowledged call. */
   readonly cpuUsPerCall: number
   readonly members: readonly MemberCost[]
-  /** Of the whole device, whoever wrote. */
+  /** The bytes written to the whole device by any process. */
   readonly diskBytes: number | undefined
   readonly diskFlushes: number | undefined
 }

@@ -1,4 +1,5 @@
-// The programs that are compared, and how a member of each is started: with addresses and otherwise its defaults.
+// Defines the systems that are compared, and how a member of each is started: with its addresses,
+// and otherwise with its defaults.
 
 import { execFileSync } from 'node:child_process'
 import { accessSync, constants, existsSync, statSync } from 'node:fs'
@@ -19,10 +20,10 @@ export interface Ports {
 
 export interface System {
   readonly name: string
-  /** Name, version, and how it is started. */
+  /** The name, version and start options. */
   readonly description: string
   readonly environment: Readonly<Record<string, string>>
-  /** The program and the flags that only this system has. */
+  /** Returns the program and the flags that only this system has. */
   command(ports: Ports): readonly string[]
   /** The message that a member logs when it has saved a snapshot. */
   readonly snapshotMessage: string
@@ -31,12 +32,12 @@ export interface System {
 export interface RaftbaseOptions {
   readonly name?: string
   readonly program?: string
-  /** These follow the image's flags. */
+  /** Extra Node.js flags, which follow the image's flags. */
   readonly nodeFlags?: readonly string[]
   readonly flags?: readonly string[]
 }
 
-/** The bundle of this working copy, with the flags for Node.js that the image has. */
+/** Returns the bundle of this working copy, with the image's Node.js flags. */
 export function raftbase(options: RaftbaseOptions = {}): System {
   const { name = 'raftbase', flags = [] } = options
   const nodeFlags = [...NODE_FLAGS, ...(options.nodeFlags ?? [])]
@@ -59,7 +60,10 @@ export function raftbase(options: RaftbaseOptions = {}): System {
   }
 }
 
-/** The program that ETCD names, or else the first on the PATH. Undefined without either. */
+/**
+ * Returns the program that ETCD names, or else the first etcd on the PATH, or undefined if there is
+ * neither.
+ */
 export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
   const named = environment['ETCD'] ?? ''
   const onPath = (name: string) =>
@@ -71,7 +75,7 @@ export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
   }
   const output = execFileSync(program, ['--version'], { encoding: 'utf8', timeout: 30_000 })
   const version = /^etcd Version: (\S+)/m.exec(output)?.[1]
-  // raftbase answers to the name etcd too.
+  // raftbase can also run under the name etcd.
   if (version === undefined || /raftbase/i.test(output)) {
     throw new Error(`${program} is not etcd: set ETCD to the binary of etcd`)
   }
@@ -90,7 +94,7 @@ function isProgram(path: string): boolean {
     accessSync(path, constants.X_OK)
     return statSync(path).isFile()
   } catch {
-    // Missing, or not for us to run.
+    // The file is missing or not executable.
     return false
   }
 }
