@@ -68,7 +68,7 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
       test.each([
         ['no user', undefined, 'UNAUTHENTICATED', /give user and password/],
         ['a wrong password', { user: 'shop', password: 'x' }, 'UNAUTHENTICATED', /is wrong/],
-        ['no right', 'shop', 'PERMISSION_DENIED', /no role of the user/],
+        ['no permission', 'shop', 'PERMISSION_DENIED', /no role of the user/],
       ] as const)('with %s every kind of call is refused', async (_, who, code, message) => {
         const cluster = connected(who === 'shop' ? shop : who)
         const calls = [

@@ -52,8 +52,8 @@ describe('a write', () => {
   )
 
   test.each([
-    ['whose answer was lost', undefined],
-    ['that lost its leader in the midst', problem(504, 'OUTCOME_UNKNOWN', 'unknown')],
+    ['whose response was lost', undefined],
+    ['that lost its leader midway', problem(504, 'OUTCOME_UNKNOWN', 'unknown')],
     ['that met a failure of the member', problem(500, 'INTERNAL', 'unknown')],
   ])(
     '%s is not sent to another member, and its outcome is reported as unknown',
@@ -122,8 +122,8 @@ describe('a read', () => {
 const GONE = { code: 'REVISION_COMPACTED', detail: 'compacted', status: 410 }
 
 test.each([
-  ['as it asks', 410, JSON.stringify(GONE)],
-  ['in the midst', 200, 'event: compacted\ndata: {"compactRevision":9}\n\n'],
+  ['when it connects', 410, JSON.stringify(GONE)],
+  ['from the stream', 200, 'event: compacted\ndata: {"compactRevision":9}\n\n'],
 ])(
   'a watch resumes after its last event on the next member, until it learns %s that the revision is compacted',
   async (_, status, end) => {

@@ -278,7 +278,7 @@ describe('a change', () => {
   })
 
   test.each([
-    ['asks again', ['member', 'remove', 'n2'], { reason: 'silent', member: B }],
+    ['retries', ['member', 'remove', 'n2'], { reason: 'silent', member: B }],
     [
       'waits for a learner',
       ['member', 'promote', 'n3', '--wait'],
@@ -295,8 +295,8 @@ describe('a change', () => {
   })
 
   test.each([
-    ['an answer', undefined],
-    ['anybody who knows what became of it', problem(504, 'OUTCOME_UNKNOWN')],
+    ['a response', undefined],
+    ['a member that knows its outcome', problem(504, 'OUTCOME_UNKNOWN')],
   ])('without %s in time reports an unknown outcome', async (_, reply) => {
     let answers = 0
     // The outcome stays unknown, whatever later responses say.

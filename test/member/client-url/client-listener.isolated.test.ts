@@ -228,8 +228,8 @@ test('an HTTP/2 connection is passed on with its preface still unread', async ()
 })
 
 test.each([
-  ['/v3/kv/range', 'an answer in one piece that nobody reads is given up', 60_000],
-  ['/v3/watch', 'a watch may be silent for as long as it likes', 0],
+  ['/v3/kv/range', 'an unread unary response times out', 60_000],
+  ['/v3/watch', 'a watch has no idle timeout', 0],
 ])('%s: %s', async (path, _, timeoutMs) => {
   const handler = { needsMessage: false, halfClosed() {}, ready() {}, closed() {} }
   // This is larger than all the buffers between the server and the client.

@@ -148,9 +148,9 @@ test('a read whose client has disconnected keeps no old versions', () => {
 })
 
 test.each([
-  ['is answered at once', { physical: false, isSwept: false }, [[0], [0]]],
+  ['returns immediately', { physical: false, isSwept: false }, [[0], [0]]],
   [
-    'that is physical is answered once the old versions are removed',
+    'that is physical returns once the old versions are removed',
     { physical: true, isSwept: true },
     [[], [0]],
   ],

@@ -209,8 +209,8 @@ describe('a client that', () => {
   test.each([
     ['speaks something else', [Buffer.from('PRI * HTTP/3.0\r\n\r\nSM\r\n\r\n')], 1],
     ['sends a frame that is too large', [PREFACE, frame(0, 0, 1, Buffer.alloc(16_385))], 6],
-    ['sends data before it has asked', [PREFACE, frame(0, 0, 1, Buffer.alloc(1))], 1],
-    ['promises something', [PREFACE, frame(5, 4, 1, Buffer.alloc(4))], 1],
+    ['sends data before its headers', [PREFACE, frame(0, 0, 1, Buffer.alloc(1))], 1],
+    ['sends PUSH_PROMISE', [PREFACE, frame(5, 4, 1, Buffer.alloc(4))], 1],
     [
       'interrupts its headers',
       [PREFACE, frame(1, 0, 1, REQUEST), frame(6, 0, 0, Buffer.alloc(8))],
@@ -229,7 +229,7 @@ describe('a client that', () => {
       11,
     ],
     [
-      'sends frames that say nothing',
+      'floods it with no-op frames',
       [PREFACE, ...Array.from({ length: 2000 }, () => frame(2, 0, 1, Buffer.alloc(5)))],
       11,
     ],

@@ -31,9 +31,9 @@ function many(count: number, one: (index: number) => readonly Buffer[]): Buffer 
 
 test.each<[string, (stream: number) => readonly Buffer[]]>([
   ['window updates', () => [frame(WINDOW_UPDATE, 0, 0, uint32(1))]],
-  ['answers to no ping', () => [frame(PING, ACK, 0, Buffer.alloc(8))]],
-  ['answers to no settings', () => [frame(SETTINGS, ACK, 0)]],
-  ['farewells', () => [frame(GOAWAY, 0, 0, Buffer.alloc(8))]],
+  ['unsolicited PING acks', () => [frame(PING, ACK, 0, Buffer.alloc(8))]],
+  ['unsolicited SETTINGS acks', () => [frame(SETTINGS, ACK, 0)]],
+  ['GOAWAY frames', () => [frame(GOAWAY, 0, 0, Buffer.alloc(8))]],
   ['resets of a closed stream', () => [frame(RESET, 0, 1, uint32(8))]],
   ['empty ends of a closed stream', () => [frame(DATA, END_STREAM, 1)]],
   ['settings between data', () => [setting(STREAM_WINDOW, 1), frame(DATA, 0, 3, Buffer.of(1))]],

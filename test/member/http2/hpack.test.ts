@@ -29,7 +29,7 @@ describe('the header reader', () => {
       ],
     ],
     [
-      'in the code of Huffman (C.4)',
+      'Huffman-encoded (C.4)',
       [
         '8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff',
         '8286 84be 5886 a8eb 1064 9cbf',

@@ -223,7 +223,7 @@ describe('a malformed request reaches no handler', () => {
   test.each<[string, readonly Field[]]>([
     ['without a path', HEAD.slice(0, 2)],
     ['with two paths', [...HEAD, [':path', '/other']]],
-    ['with the status of an answer', [...HEAD, [':status', '200']]],
+    ['with a response status', [...HEAD, [':status', '200']]],
     ['with a pseudo-header behind others', [...HEAD, ['x', 'y'], [':authority', 'a']]],
     ['with a capital in a name', [...HEAD, ['Token', 'y']]],
     ['with a line break in a value', [...HEAD, ['x', 'y\r\nz: 1']]],
@@ -347,7 +347,7 @@ describe('at the end', () => {
         return []
       },
     ],
-    ['its client says goodbye', () => [frame(GOAWAY, 0, 0, Buffer.alloc(8))]],
+    ['its client sends GOAWAY', () => [frame(GOAWAY, 0, 0, Buffer.alloc(8))]],
   ])(
     '%s: open streams finish, new ones are refused, and then the connection closes',
     async (_, closing) => {

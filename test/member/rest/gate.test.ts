@@ -246,7 +246,7 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
     '',
   ],
   [
-    'once more, for it came slowly,',
+    'again after a slow body',
     async (port, admission) => {
       const client = new RawClient(port).send(beginOfPut('a'))
       await eventually(() => admission.running === 1)

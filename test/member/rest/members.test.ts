@@ -132,7 +132,7 @@ describe('membership changes', () => {
     ['incarnation 0', 'POST', '/cluster/members', { ...added, incarnation: 0 }, 'incarnation'],
     ['a property too many', 'POST', '/cluster/members', { ...added, voter: true }, 'voter'],
     ['a name in place of an id', 'DELETE', '/cluster/members/n2', undefined, 'id'],
-    ['nobody to take the place', 'POST', `/cluster/members/${B}/replace`, undefined, 'by'],
+    ['no replacement', 'POST', `/cluster/members/${B}/replace`, undefined, 'by'],
     ['names to promote', 'POST', `/cluster/members/${B}/promote`, { together: ['n3'] }, 'together'],
     [
       'an epoch in words',

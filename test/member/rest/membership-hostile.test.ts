@@ -20,8 +20,8 @@ describe('adding a member is refused', () => {
   test.each<[string, unknown]>([
     ['nine addresses (X5)', { name: 'n4', peerUrls: Array.from({ length: 9 }, () => peerUrls[0]) }],
     ['a name of 254 characters (X5)', { name: 'n'.repeat(254), peerUrls }],
-    ['a name that climbs (X8)', { name: '..', peerUrls }],
-    ['a name that climbs further (X8)', { name: '../../etc/passwd', peerUrls }],
+    ['the name of the parent directory (X8)', { name: '..', peerUrls }],
+    ['a path traversal as its name (X8)', { name: '../../etc/passwd', peerUrls }],
     ['an absolute name (X8)', { name: '/n4', peerUrls }],
     ['a name with a backslash (X8)', { name: 'a\\b', peerUrls }],
     ['a name with an end of line (X8)', { name: 'n4\n', peerUrls }],
@@ -30,13 +30,13 @@ describe('adding a member is refused', () => {
     ['a file (X9)', { name: 'n4', peerUrls: ['file:///etc/passwd'] }],
     ['another protocol (X9)', { name: 'n4', peerUrls: ['ftp://n4:21'] }],
     ['a script (X9)', { name: 'n4', peerUrls: ['javascript:alert(1)'] }],
-    ['somebody to log in as (X9)', { name: 'n4', peerUrls: ['http://u:p@n4:2380'] }],
+    ['credentials in a URL (X9)', { name: 'n4', peerUrls: ['http://u:p@n4:2380'] }],
     ['a path (X9)', { name: 'n4', peerUrls: ['http://n4:2380/latest/meta-data'] }],
     ['a query (X9)', { name: 'n4', peerUrls: ['http://n4:2380?x=1'] }],
     ['a fragment (X9)', { name: 'n4', peerUrls: ['http://n4:2380#x'] }],
     ['a header of its own (X9)', { name: 'n4', peerUrls: ['http://n4:2380\r\nHost: x'] }],
     ['no port (X9)', { name: 'n4', peerUrls: ['http://n4'] }],
-    ['a port that is none (X9)', { name: 'n4', peerUrls: ['http://n4:65536'] }],
+    ['an invalid port (X9)', { name: 'n4', peerUrls: ['http://n4:65536'] }],
     ['incarnation 2^53 (X20)', { name: 'n4', peerUrls, incarnation: 2 ** 53 }],
     ['incarnation -1 (X20)', { name: 'n4', peerUrls, incarnation: -1 }],
     ['incarnation 1.5 (X20)', { name: 'n4', peerUrls, incarnation: 1.5 }],
@@ -100,7 +100,7 @@ test.each([
 })
 
 test.each([
-  ['an id that climbs (X8)', '..%2f..%2fetc'],
+  ['a path traversal (X8)', '..%2f..%2fetc'],
   ['an id of 17 digits (X5)', '0'.repeat(17)],
   ['an id in capitals', 'ABCDEF0123456789'],
   ['an id with a NUL (X8)', '%00'],
