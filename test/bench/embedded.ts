@@ -1,5 +1,6 @@
-// What a program gets out of the member inside it: puts and linearizable reads of 256 B, one at a time and many, with one member
-// and with three in one process. `node test/bench/embedded.ts [seconds]`
+// Measures an embedded member as its program sees it: puts and linearizable reads of 256 B, one at
+// a time and concurrently, with one member and with three in one process. Run it with `node
+// test/bench/embedded.ts [seconds]`.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -39,7 +40,7 @@ async function startAll(directory: string, count: number): Promise<readonly Embe
   )
 }
 
-/** Milliseconds of each call, in order. */
+/** Returns the duration of each call in milliseconds, sorted. */
 async function measure(member: EmbeddedMember, call: Call, inFlight: number): Promise<number[]> {
   const times: number[] = []
   const endMs = performance.now() + 1000 * SECONDS

@@ -1,6 +1,7 @@
-// What a member of a real cluster occupies: three processes as `make run` starts them, or bundled ones with `make bundle`
-// before. Resident memory when idle, and what 100,000 keys add: just written, held after a restart, written once more.
-// `node test/bench/memory.ts`
+// Measures the memory of the members of a real cluster: three processes as `make run` starts them,
+// and bundled ones if `make bundle` has run. It reports resident memory when idle, and what 100,000
+// keys add when just written, after a restart, and when written again. Run it with `node
+// test/bench/memory.ts`.
 
 import { existsSync, readFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
@@ -10,16 +11,19 @@ import { type MemberProcess, ProcessCluster } from '../support/process-cluster.t
 const KEYS = 100_000
 const IN_FLIGHT = 64
 const VALUE = Buffer.alloc(256, 120)
-/** Garbage of the writes is collected after this long without one (member/src/boot/quiet-collection.ts), and what a start needed. */
+/**
+ * After this long without writes, the garbage from the writes and from startup has been collected
+ * (member/src/boot/quiet-collection.ts).
+ */
 const SETTLE_MS = 70_000
 
-/** Generous: this is not about how long a start takes. */
+/** The timeout is generous, because this benchmark does not measure startup time. */
 const START_MS = 120_000
 
 const agent = new Agent({ keepAlive: true, maxSockets: IN_FLIGHT })
 const wait = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** The status of the answer. */
+/** Writes a key and returns the status of the response. */
 function put(api: string, key: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const options = { method: 'PUT', agent, headers: { 'content-length': VALUE.length } }
@@ -38,7 +42,7 @@ async function writeAll(api: string): Promise<void> {
   const writer = async (): Promise<void> => {
     while (next < KEYS) {
       const key = `key-${String(next++).padStart(28, '0')}`
-      // On a machine that does much else a put may be late. What counts is that all keys are there.
+      // On a busy machine a put may time out. All that matters is that every key is written.
       while ((await put(api, key)) !== 200) retries++
     }
   }
@@ -47,12 +51,12 @@ async function writeAll(api: string): Promise<void> {
 }
 
 interface Memory {
-  /** All of it, and the part that is neither program text nor another file. */
+  /** The resident memory, and the part of it that is not backed by the program or another file. */
   readonly resident: number
   readonly anonymous: number
 }
 
-/** In MB, from the kernel. */
+/** Returns the member's memory in MB, as the kernel reports it. */
 function memoryOf({ child }: MemberProcess): Memory {
   const status = readFileSync(`/proc/${child!.pid}/status`, 'utf8')
   const megabytes = (field: string): number =>

@@ -1,8 +1,9 @@
-// Cost of the key space alone: time per put and get, memory per key, steps of compaction and snapshots.
+// Measures the key space alone: time per put and get, memory per key, and the steps of compaction
+// and snapshots.
 //
-//   node --expose-gc test/bench/mvcc.ts [keys ...]      default: 1000 100000 1000000
+//    node --expose-gc test/bench/mvcc.ts [keys ...]      default: 1000 100000 1000000
 //
-// Times are the best of several rounds: what the code costs, not what else the machine did.
+// Times are the best of several rounds, which excludes the machine's other load.
 
 import { SeededPrng } from '../../lib/prng.ts'
 import { StoreRestorer } from '../../member/src/mvcc/restore.ts'
@@ -42,7 +43,9 @@ function bestMicros(
   return best * 1000
 }
 
-/** Runs `step` until it returns false; total and longest step in milliseconds. */
+/**
+ * Runs `step` until it returns false. Returns the total time and the longest step in milliseconds.
+ */
 function timeSteps(step: () => boolean): { total: number; longest: number; count: number } {
   let longest = 0
   let total = 0

@@ -1,12 +1,12 @@
-// What writes and the event loop meet while something large goes on beside them.
+// Measures how writes and the event loop are affected while a large operation runs.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
-/** Of the rows that observations make, behind the first column. */
+/** The headings of an observation's row, after the first column. */
 export const ROW_HEADINGS = `| s | writes/s | longest gaps, ms | event-loop delay p50 / p99 / p99.9 / max, ms | longest turn, ms of CPU |
 | --- | --- | --- | --- | --- | --- |`
 
-/** What was seen while one thing was going on. */
+/** The measurements from one phase of a benchmark. */
 export class Observation {
   readonly delay = monitorEventLoopDelay({ resolution: 1 })
   readonly #startMs = performance.now()
@@ -42,7 +42,7 @@ export class Observation {
     return this.#gapsMs.reduce((longest, gap) => Math.max(longest, gap), 0)
   }
 
-  /** CPU time of the event loop between two of its turns. */
+  /** The most CPU time that one turn of the event loop took. */
   get longestTurnMs(): number {
     return this.#longestTurnMs
   }
@@ -63,7 +63,7 @@ function threadCpuMs(): number {
   return (user + system) / 1000
 }
 
-/** The five largest, largest first. */
+/** Keeps the five largest values, in descending order. */
 function keepLargest(top: number[], value: number): number[] {
   if (top.length === 5 && value <= top[4]!) return top
   return [...top, value].toSorted((a, b) => b - a).slice(0, 5)

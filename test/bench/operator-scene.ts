@@ -1,5 +1,6 @@
-// The world around the operator for its benchmark: clusters on a real API server whose pods and members are played, cheaply,
-// by this process. Members answer on loopback addresses of their own, all on the port the operator asks.
+// The operator's environment for its benchmark: clusters on a real API server, whose pods and
+// members this process simulates cheaply. Each member responds on its own loopback address, on the
+// port that the operator queries.
 
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import { memberIdOf } from '../../lib/contracts/identity.ts'
@@ -20,7 +21,7 @@ const NAMESPACE_COUNT = 10
 const PLAYER = { fieldManager: 'kubelet', force: true }
 const AT_ONCE = 16
 
-/** One cluster as its members tell it. */
+/** One simulated cluster, as its members report it. */
 interface Played {
   readonly name: string
   readonly namespace: string
@@ -60,12 +61,15 @@ export class OperatorScene {
     this.#server.keepAliveTimeout = 72_000
   }
 
-  /** Streams that the operator holds open. */
+  /** The number of streams that the operator holds open. */
   get streamCount(): number {
     return this.#clusters.reduce((sum, { streams }) => sum + streams.size, 0)
   }
 
-  /** False when something else has the port that the operator asks members on. */
+  /**
+   * Starts listening. Returns false if another process has the port on which the operator queries
+   * members.
+   */
   async listen(): Promise<boolean> {
     return new Promise((resolve) => {
       this.#server.once('error', () => resolve(false))
@@ -88,7 +92,10 @@ export class OperatorScene {
     )
   }
 
-  /** Waits for each StatefulSet and plays its controller and kubelets until every member answers. */
+  /**
+   * Waits for each StatefulSet, and simulates its controller and kubelets until every member
+   * responds.
+   */
   async playPods(): Promise<void> {
     await eachOf(this.#clusters, async (cluster) => {
       const { name, namespace } = cluster
@@ -113,7 +120,7 @@ export class OperatorScene {
     return pages.items
   }
 
-  /** Its next member leads; everybody who follows is told. */
+  /** Makes the cluster's next member the leader, and notifies its status streams. */
   changeLeader(index: number): {
     readonly namespace: string
     readonly name: string
@@ -208,7 +215,7 @@ function openStream({ streams }: Played, response: ServerResponse): void {
   })
 }
 
-/** A healthy member that has been running for a while. */
+/** Returns the status of a healthy member that has been running for a while. */
 function statusOf({ name, token, clusterId, leader, term }: Played, ordinal: number): object {
   const idOf = (member: number) => memberIdOf(token, `${name}-${member}`, 1)
   const members = Array.from({ length: REPLICAS }, (_, member) => ({

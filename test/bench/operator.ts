@@ -1,8 +1,11 @@
-// What the operator costs: 200 RaftClusters of three members each on one API server. Memory, CPU when nothing changes, and
-// how long a change takes to show. It is started as its image starts it, from a bundle.
-// Needs KUBEBUILDER_ASSETS (etcd and kube-apiserver); pods and members are played by this
-// process, on loopback addresses, on port 8080. Where that is taken: `unshare --net`, then `ip link set lo up` and, because the
-// API server wants an address of its own, `ip addr add 192.0.2.1/24 dev lo` and `ip route add default dev lo`.
+// Measures the operator with 200 RaftClusters of three members each on one API server: its memory,
+// its idle CPU, and how long a change takes to appear. The operator is started from a bundle, as in
+// its image.
+//
+// The benchmark needs KUBEBUILDER_ASSETS (etcd and kube-apiserver). This process simulates the pods
+// and members on loopback addresses, on port 8080. If that port is taken, run `unshare --net`, then
+// `ip link set lo up` and, because the API server needs an address of its own, `ip addr add
+// 192.0.2.1/24 dev lo` and `ip route add default dev lo`.
 
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -19,7 +22,7 @@ const SETTLE_MS = 20_000
 const IDLE_MS = Number(process.env['RAFTBASE_BENCH_IDLE_MS'] ?? 60_000)
 const CHANGES = 20
 const GOAL = '<= 300 MB'
-/** Changes in quick succession afterwards, to see whether memory grows with them. */
+/** The number of rapid changes at the end, which show whether memory grows with them. */
 const CHURN = Number(process.env['RAFTBASE_BENCH_CHURN'] ?? 2000)
 
 if (!hasApiServer('the benchmark of the operator')) process.exit(0)
@@ -28,12 +31,12 @@ const OPERATOR = new URL('../../operator/', import.meta.url)
 const BUNDLE = fileURLToPath(new URL('../../dist/operator-bundle', import.meta.url))
 await bundleOperator(BUNDLE)
 
-/** What the image starts, with what it sets for Node.js. */
+/** Returns the image's command, with its Node.js flags and environment. */
 function asInItsImage() {
   const dockerfile = readFileSync(new URL('Dockerfile', OPERATOR), 'utf8')
   const [, entry] = /^ENTRYPOINT (.*)$/m.exec(dockerfile)!
   const flags = (JSON.parse(entry!) as string[]).slice(1, -1)
-  // To try others, with nothing else that the image sets.
+  // This variable tries other flags, without the image's other settings.
   const tried = process.env['RAFTBASE_BENCH_NODE_FLAGS']?.split(' ').filter((flag) => flag !== '')
   const arenas = /MALLOC_ARENA_MAX=(\d+)/.exec(dockerfile)?.[1]
   const program = `${BUNDLE}/entry.js`
@@ -105,7 +108,10 @@ async function measure(): Promise<void> {
   print('… at the most', `${peakMb().toFixed(0)} MB`, '')
 }
 
-/** From the event of a new leader to the status of the RaftCluster, as a watcher would see it. */
+/**
+ * Measures the time from a new leader's event until a watcher would see it in the RaftCluster's
+ * status.
+ */
 async function measureChanges(): Promise<void> {
   const delaysMs: number[] = []
   const [apiBefore, [, cpuBefore]] = [await apiRequests(), await use()]
@@ -136,13 +142,13 @@ async function churn(): Promise<void> {
   await sleep(SETTLE_MS)
 }
 
-/** The most that was resident at once, from the kernel. */
+/** Returns the peak resident memory, as the kernel reports it. */
 function peakMb(): number {
   const status = readFileSync(`/proc/${operator!.pid}/status`, 'utf8')
   return (Number(/VmHWM:\s+(\d+) kB/.exec(status)![1]) * 1024) / 1e6
 }
 
-/** Resident MB, and seconds of CPU so far. */
+/** Returns the resident memory in MB, and the CPU seconds used so far. */
 async function use(): Promise<[number, number]> {
   const memory = await operator!.metric('process_resident_memory_bytes')
   const cpu = await operator!.metric('process_cpu_seconds_total')

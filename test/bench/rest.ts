@@ -1,6 +1,7 @@
-// What one put costs in time, as a client sees it: three real member processes on loopback and the real disk, REST, one
-// request in flight on one connection. Beside it, in turns with the puts, what the disk alone takes to flush as many bytes.
-// `node test/bench/rest.ts [puts]`
+// Measures the latency of one put as a client sees it: three real member processes on loopback and
+// the real disk, with one REST request in flight on one connection. Alternating with the puts, it
+// measures how long the disk alone takes to fsync as many bytes. Run it with `node
+// test/bench/rest.ts [puts]`.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { Agent, request } from 'node:http'
@@ -21,7 +22,10 @@ const GOAL_MS = 2
 
 const agent = new Agent({ keepAlive: true, maxSockets: 1 })
 
-/** Milliseconds from the first byte sent to the last one received. Rejects unless the answer is 200. */
+/**
+ * Returns the milliseconds from the first byte sent to the last one received. Rejects unless the
+ * status is 200.
+ */
 function put(api: string, key: string): Promise<number> {
   return new Promise((resolve, reject) => {
     const startMs = performance.now()

@@ -1,7 +1,7 @@
-// The state taken along and brought back, as a user does it: a member that takes writes without a pause hands out 1 GB over
-// HTTP to `raftbase snapshot save`; then `snapshot verify`, `snapshot restore`, and a member started from that.
-// `node test/bench/round-trip.ts [megabytes]`. Prints how long each takes, and what the writes and the event loop of the
-// member met while the snapshot was read.
+// Measures a backup and restore as a user does them. A member under continuous writes serves 1 GB
+// over HTTP to `raftbase snapshot save`, followed by `snapshot verify`, `snapshot restore` and the
+// start of the restored member. It prints how long each step takes, and how the save affected the
+// member's writes and event loop. Run it with `node test/bench/round-trip.ts [megabytes]`.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,7 +23,9 @@ import { report } from './support.ts'
 const VALUE_BYTES = 1000
 const GOAL_MEGABYTES = Number(process.argv[2] ?? 1000)
 const IN_FLIGHT = 64
-/** Of writers that leave the machine room for the rest: what is compared are gaps. */
+/**
+ * Few writers leave the machine capacity for the save. Only the gaps between writes are compared.
+ */
 const PACED_IN_FLIGHT = 4
 const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
 const value = new Uint8Array(VALUE_BYTES).fill(120)
@@ -70,7 +72,7 @@ async function writing<T>(inFlight: number, done: (signal: AbortSignal) => Promi
   return result
 }
 
-/** Milliseconds until the command has succeeded. */
+/** Runs a command that must succeed, and returns its duration in milliseconds. */
 async function timed(...argv: string[]): Promise<number> {
   const startMs = performance.now()
   const child = spawn(process.execPath, [LAUNCHER, ...argv], {

@@ -1,5 +1,6 @@
-// `make bench-parts`: runs the benchmarks of this folder one after the other, each in a process of its own, and prints what they
-// print. Names as arguments choose some. Figures are for reading: nothing fails by them. compare/ is `make bench`.
+// `make bench-parts` runs the benchmarks of this folder in sequence, each in its own process, and
+// passes their output on. Arguments select benchmarks by name. The figures are informational and
+// fail nothing. `make bench` runs compare/.
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

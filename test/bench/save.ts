@@ -1,6 +1,8 @@
-// What clients meet while `raftbase snapshot save` reads a large state from a follower: three real members, a probe write every
-// 10 ms and writers beside them, stretches with a save and without one in turns. `node test/bench/save.ts [megabytes] [rounds]`.
-// Members, clients and the saving program share one machine; how long the members waited for a processor is printed as well.
+// Measures what clients see while `raftbase snapshot save` reads a large state from a follower.
+// Three real members get a probe write every 10 ms plus background writers, and periods with and
+// without a save alternate. Members, clients and the saving program share one machine, so the time
+// that the members waited for a CPU is printed too. Run it with `node test/bench/save.ts
+// [megabytes] [rounds]`.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +18,10 @@ const ROUNDS = Number(process.argv[3] ?? 3)
 const FILL_BYTES = 8000
 const FILL_IN_FLIGHT = 64
 const PROBE_MS = 10
-/** Beside the probes, each with one write of 1,000 B in flight and a pause behind it. */
+/**
+ * The number of writers besides the probes. Each has one write of 1,000 B in flight, followed by a
+ * pause.
+ */
 const WRITERS = 4
 const PAUSE_MS = 5
 const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
@@ -47,7 +52,10 @@ interface Stretch {
   readonly heldUpMs: number
 }
 
-/** Writes at a steady pace while `during` goes on; probes are sent on schedule, whether or not earlier ones were answered. */
+/**
+ * Writes at a steady pace while `during` runs. Probes are sent on schedule, whether or not earlier
+ * ones have returned.
+ */
 async function writing(leader: MemberProcess, during: () => Promise<void>): Promise<Stretch> {
   const durations: number[] = []
   const ends: number[] = []
@@ -121,7 +129,7 @@ try {
   const leader = await cluster.agreedLeader()
   const follower = cluster.members.find((member) => member !== leader)!
   await fill(leader)
-  // Snapshots of their own that the filling has caused are over by then.
+  // Wait until the members have finished the snapshots that the fill caused.
   await wait(15_000)
   console.log(
     '| | s | probes | p50 ms | p99 ms | slowest ms | longest gap ms | waited for a processor, ms |',
@@ -131,7 +139,8 @@ try {
   for (let round = 0; round < ROUNDS; round++) {
     const quiet = await writing(leader, () => wait(1000 * seconds))
     console.log(row('no save', quiet))
-    // A new one each time: to free a file of this size holds up every flush of the same file system.
+    // Use a new file each time, because freeing a file of this size stalls every fsync on the same
+    // file system.
     const file = join(cluster.directory, `state-${round}.snap`)
     const saving = await writing(leader, () => save(file, follower))
     console.log(row(`save from ${follower.name}`, saving))

@@ -1,7 +1,8 @@
-// Whether a snapshot stops writes: a member with its state on the real disk takes writes without a pause while it grows to
-// 1 GB and stores a snapshot of that. Prints the longest gap between two acknowledged writes and the delay of the event
-// loop, with and without a snapshot under way: `node test/bench/snapshot.ts [megabytes]`. On a busy machine other programs
-// hold the event loop as well; the CPU time of its longest turn is what this one does.
+// Measures whether a snapshot stalls writes. A member on the real disk takes continuous writes
+// while its state grows to 1 GB, and saves a snapshot of that. It prints the longest gap between
+// two acknowledged writes and the event loop delay, with and without a snapshot in progress. On a
+// busy machine other programs delay the event loop too, so the CPU time of its longest turn shows
+// this program's share. Run it with `node test/bench/snapshot.ts [megabytes]`.
 
 import { MemberCluster } from '../support/member-cluster.ts'
 import { Observation, ROW_HEADINGS } from './observation.ts'
@@ -35,7 +36,7 @@ let longestGapMs = 0
 let longestDelayMs = 0
 let longestTurnMs = 0
 for (let done = false; !done; ) {
-  // The member decides when a snapshot is due; from the outside it is seen to have begun and to be there.
+  // The member decides when a snapshot is due. The benchmark only observes when it begins and ends.
   observation.end()
   observation = new Observation()
   while (!member.isSavingSnapshot) await wait(1)

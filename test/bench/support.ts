@@ -1,6 +1,6 @@
-// What the benchmarks share: figures printed beside their goals.
+// Shared helpers of the benchmarks, which print figures beside their goals.
 
-/** A figure beside its goal, and whether this run reached it. Nothing fails by it. */
+/** Prints a figure beside its goal, and whether this run reached it. A miss fails nothing. */
 export function report(options: {
   readonly what: string
   readonly value: number

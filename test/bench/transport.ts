@@ -1,5 +1,6 @@
-// Peer links over loopback, two members in two processes: `node test/bench/transport.ts`. Prints throughput of small
-// messages and of appends, and the round trip of a heartbeat.
+// Measures peer links over loopback, with two members in two processes. It prints the throughput of
+// small messages and of appends, and the round trip of a heartbeat. Run it with `node
+// test/bench/transport.ts`.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -54,7 +55,7 @@ async function start(id: MemberId, onMessage: (message: PeerMessage) => void): P
   return { transport, url: `http://127.0.0.1:${transport.addresses()[0]!.port}`, up }
 }
 
-/** Answers a heartbeat with its response, and every append with the index of its last entry. */
+/** Responds to every heartbeat, and to every append with the index of its last entry. */
 async function echo(): Promise<void> {
   const { transport, url } = await start(B, (message) => {
     if (message.type === 'MsgHeartbeat') {
@@ -93,7 +94,7 @@ class Bench {
     if (this.#received === this.#target) this.#done()
   }
 
-  /** Sends `count` messages, `window` of them unanswered at most, in turns of `batch`. */
+  /** Sends `count` messages in batches of `batch`, with at most `window` awaiting a response. */
   async run(options: {
     name: string
     count: number

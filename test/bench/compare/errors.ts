@@ -1,9 +1,14 @@
-// The two ways in which a run does not count.
+// Defines the two ways in which a run can be invalid.
 
-/** The run was disturbed, by an election for example. It is thrown away and repeated, and the page says so. */
+/**
+ * The run was disturbed, for example by an election. It is discarded and repeated, and the page
+ * reports that.
+ */
 export class SpoiledRun extends Error {}
 
-/** A system answered or stored something else than it should have. Nothing is repeated, and no figure is written. */
+/**
+ * A system returned or stored a wrong result. The run is not repeated, and no figure is written.
+ */
 export class WrongResult extends Error {}
 
 export function messageOf(error: unknown): string {

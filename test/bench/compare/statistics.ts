@@ -1,4 +1,5 @@
-// The arithmetic of the comparison: medians and ranges of a few runs, percentiles of many latencies, the order of turns.
+// Computes the comparison's statistics: medians and ranges of a few runs, percentiles of many
+// latencies, and the order of the runs.
 
 export interface Spread {
   readonly median: number
@@ -22,12 +23,14 @@ export function mean(values: readonly number[]): number {
   return sum(values) / values.length
 }
 
-/** A B, B A, A B, …: a machine that gets slower or faster meets both sides alike. */
+/**
+ * Orders the sides as A B, B A, A B, …, so that a drift in the machine's speed affects both alike.
+ */
 export function inTurn<T>(sides: readonly T[], pair: number): readonly T[] {
   return pair % 2 === 0 ? sides : sides.toReversed()
 }
 
-/** In milliseconds. */
+/** All values are in milliseconds. */
 export interface Percentiles {
   readonly p50: number
   readonly p90: number
@@ -37,11 +40,11 @@ export interface Percentiles {
 }
 
 const SHORTEST_MS = 0.001
-/** A bucket is half a percent wide; the last one begins after hours. */
+/** A bucket is half a percent wide, and the last one begins at several hours. */
 const BUCKETS_PER_E = 200
 const BUCKETS = 5000
 
-/** Any number of durations in fixed memory. */
+/** Records any number of durations in fixed memory. */
 export class Histogram {
   readonly #counts = new Float64Array(BUCKETS)
   #count = 0
@@ -54,7 +57,7 @@ export class Histogram {
     if (ms > this.#maxMs) this.#maxMs = ms
   }
 
-  /** All zero while nothing was added. */
+  /** Returns the percentiles, which are all zero if the histogram is empty. */
   percentiles(): Percentiles {
     const at = (part: number) => this.#quantile(part)
     return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max: this.#maxMs }

@@ -1,4 +1,5 @@
-// The folder on a real disk where members keep their data, and every process that a run has started. Neither outlives the run.
+// Owns the folder on a real disk where members keep their data, and every process that a run
+// starts. Neither outlives the run.
 
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
@@ -29,7 +30,7 @@ export class Workspace {
     return child
   }
 
-  /** For a program: also Ctrl-C and a crash leave nothing behind. */
+  /** Removes the workspace when the program exits, including after Ctrl-C or a crash. */
   removeAtExit(): this {
     process.once('exit', () => this.remove())
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])

@@ -1,22 +1,24 @@
 // The interface between a load and its connections.
 
-/** Statuses of gRPC. */
+/** gRPC status codes. */
 export const OK = 0
-/** Both systems refuse with this what they have no room for. The request had no effect. */
+/**
+ * Both systems use this status when they lack capacity for a request. The request had no effect.
+ */
 export const RESOURCE_EXHAUSTED = 8
 export const UNAVAILABLE = 14
 
-/** Hears of many calls, and tells them apart by their tags. */
+/** Receives the results of many calls, which it distinguishes by their tags. */
 export interface Receiver {
-  /** The bytes are lent: they are overwritten after the return. A throw ends the connection. */
+  /** The bytes are overwritten after this returns. An exception closes the connection. */
   onMessage(tag: number, bytes: Buffer, start: number, end: number): void
-  /** Comes once for each call, and never before `call` has returned. */
+  /** Called once for each call, and never before `call` has returned. */
   onEnd(tag: number, status: number, message: string): void
 }
 
 export interface Channel {
-  /** The request may be overwritten after the return. */
+  /** The caller may overwrite the request after this returns. */
   call(path: string, request: Uint8Array, receiver: Receiver, tag: number): void
-  /** Calls under way end as UNAVAILABLE. */
+  /** Closes the channel. Calls in flight end as UNAVAILABLE. */
   close(): void
 }

@@ -1,4 +1,5 @@
-// The calls around a load, one at a time and each with a deadline: a member's status, its hash, single reads and writes.
+// Makes the calls before and after a load, one at a time and each with a deadline: a member's
+// status, its hash, and single reads and writes.
 
 import { OK, type Receiver } from './channel.ts'
 import { type Endpoint, GrpcConnection } from './grpc-connection.ts'
@@ -29,12 +30,12 @@ export interface Stored {
   readonly modRevision: number
 }
 
-/** What the checks ask a member. */
+/** The calls that the checks make to a member. */
 export interface Witness {
   status(): Promise<Status>
-  /** Linearizable. */
+  /** Reads a key linearizably. */
   get(key: Buffer): Promise<Stored | undefined>
-  /** Of keys and history up to a revision that the member has applied. */
+  /** Returns the hash of the keys and history up to a revision that the member has applied. */
   hash(revision: number): Promise<string>
   close(): void
 }
@@ -43,7 +44,10 @@ export class Client implements Witness {
   readonly #endpoint: Endpoint
   #connection: GrpcConnection | undefined
 
-  /** Connects with the first call, and again with the first after a loss. */
+  /**
+   * The client connects on its first call, and reconnects on the first call after a connection
+   * loss.
+   */
   constructor(endpoint: Endpoint) {
     this.#endpoint = endpoint
   }
@@ -52,7 +56,7 @@ export class Client implements Witness {
     const answer = await this.#ask('/etcdserverpb.Maintenance/Status', NO_REQUEST)
     const read = () => new Fields().open(answer)
     const header = read()
-    // Identifiers lose their last bits as numbers, both in the same way.
+    // As numbers, both IDs lose their low bits in the same way, so they can still be compared.
     const id = header.find(1) ? header.enter().number(2) : 0
     const isLeader = id !== 0 && read().number(4) === id
     return { isLeader, term: read().number(6), revision: revisionOf(read()) }

@@ -1,13 +1,16 @@
-// The frames of HTTP/2 (RFC 9113), and a buffer that collects those of one turn for one write to a socket.
+// Defines HTTP/2 frames (RFC 9113), and a buffer that collects the frames of one event loop turn
+// into one socket write.
 
 import type { Socket } from 'node:net'
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 export const FRAME_HEADER_BYTES = 9
-/** What every peer takes, and what we let ours send. */
+/** The frame size that every peer accepts, and the largest that this client accepts. */
 export const FRAME_BYTES_MAX = 16_384
 export const WINDOW_BYTES_DEFAULT = 65_535
-/** What we let peers send. It is filled up when half is used, so a peer never waits for us. */
+/**
+ * The receive window. It is replenished when half is used, so a peer never waits for this client.
+ */
 export const WINDOW_BYTES = 2 ** 30
 
 export const DATA = 0
@@ -61,7 +64,7 @@ export class FrameOutput {
     this.#slab.writeUInt32BE(bytes, at)
   }
 
-  /** The first frames of a connection. */
+  /** Writes the first frames of a connection, which enlarge the receive windows. */
   openWindows(): void {
     const at = this.#begin(SETTINGS, 0, 0, 6)
     this.#slab.writeUInt16BE(INITIAL_WINDOW_SIZE, at)
@@ -76,7 +79,7 @@ export class FrameOutput {
     if (this.#socket.writableLength === 0) this.#written = this.#filled = 0
   }
 
-  /** Returns where the payload belongs. */
+  /** Writes a frame header, and returns the offset of its payload. */
   #begin(type: number, flags: number, stream: number, length: number): number {
     if (this.#filled + FRAME_HEADER_BYTES + length > SLAB_BYTES) {
       this.flush()
@@ -100,7 +103,9 @@ export type FrameHandler = (
   end: number,
 ) => void
 
-/** Hands over each whole frame of `[start, end)`, and returns where the rest begins. */
+/**
+ * Passes each complete frame in `[start, end)` to `handle`, and returns where the remainder begins.
+ */
 export function eachFrame(bytes: Buffer, start: number, end: number, handle: FrameHandler): number {
   let at = start
   while (end - at >= FRAME_HEADER_BYTES) {

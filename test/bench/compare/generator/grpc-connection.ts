@@ -1,5 +1,6 @@
-// A gRPC client on a TCP or TLS socket, made to cost little: no promise or timer for a call, one write for all calls of a turn. It
-// keeps to the server's flow control. Its users bound the calls under way and the time they may take.
+// A cheap gRPC client on a TCP or TLS socket. It uses no promise or timer per call, and one write
+// for all calls of an event loop turn. It respects the server's flow control. Its users must bound
+// the calls in flight and their duration.
 
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
@@ -26,7 +27,7 @@ interface Call {
   readonly tag: number
   readonly isUnary: boolean
   sendWindow: number
-  /** What waits for the server's windows. */
+  /** The bytes that wait for the server's flow control windows. */
   unsent: Uint8Array
   receivedBytes: number
   /** Holds the first `partialBytes` of a message that spans frames. */
@@ -42,14 +43,14 @@ export class GrpcConnection implements Channel {
   readonly #input = Buffer.allocUnsafeSlow(INPUT_BYTES)
   readonly #calls = new Map<number, Call>()
   readonly #blocked = new Set<Call>()
-  /** The input begins with so many bytes of a frame that is not whole yet. */
+  /** The number of bytes of an incomplete frame at the start of the input. */
   #keptBytes = 0
   #nextId = 1
   #sendWindow = h2.WINDOW_BYTES_DEFAULT
   #callWindow = h2.WINDOW_BYTES_DEFAULT
   #receivedBytes = 0
   #openHeaders: { readonly block: Buffer; readonly flags: number } | undefined
-  /** The buffer of the last long answer, for the next. */
+  /** The buffer of the last large response, kept for reuse. */
   #spare: Buffer = h2.NOTHING
   #willFlush = false
   #failure: string | undefined
@@ -83,7 +84,10 @@ export class GrpcConnection implements Channel {
     this.#send(this.#open(path, receiver, tag, true), request)
   }
 
-  /** A call with any number of requests, which the returned function sends. It lasts as long as the connection. */
+  /**
+   * Opens a streaming call, and returns a function that sends its requests. The call lasts as long
+   * as the connection.
+   */
   stream(path: string, receiver: Receiver, tag: number): (request: Uint8Array) => void {
     const call = this.#open(path, receiver, tag, false)
     return (request) => this.#send(call, request)
@@ -278,12 +282,15 @@ export class GrpcConnection implements Channel {
   #fail(reason: string): void {
     this.#failure ??= reason
     this.#socket.destroy()
-    // A copy, since a receiver may begin another call when it hears of the end.
+    // Iterate over a copy, because a receiver may begin another call when one ends.
     for (const id of Array.from(this.#calls.keys())) this.#end(id, UNAVAILABLE, this.#failure)
   }
 }
 
-/** Hands over each whole message of `[start, end)`, and returns where the rest begins. */
+/**
+ * Passes each complete message in `[start, end)` to the receiver, and returns where the remainder
+ * begins.
+ */
 function deliver(call: Call, bytes: Buffer, start: number, end: number): number {
   let at = start
   while (end - at >= PREFIX_BYTES) {

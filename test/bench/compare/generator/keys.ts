@@ -1,5 +1,6 @@
-// The keys and values of a load, and what was acknowledged about each key. A key is 32 bytes that end in its index. A value is
-// random bytes behind a stamp, the number of the write, so that a read tells which write it sees.
+// Generates the keys and values of a load, and tracks the acknowledged write of each key. A key is
+// 32 bytes that end in its index. A value is a stamp, which is the number of the write, followed by
+// random bytes. A read therefore shows which write it sees.
 
 import { randomBytes } from 'node:crypto'
 import { WrongResult } from '../errors.ts'
@@ -7,14 +8,14 @@ import type { Witness } from './client.ts'
 
 export const KEY_BYTES = 32
 const INDEX_DIGITS = 8
-/** A prime above any number of keys: its multiples reach each key once before one comes again. */
+/** A prime above any number of keys, so its multiples reach every key once before any repeats. */
 const STRIDE = 2_750_159
 const SAMPLE_COUNT = 16
 
 export class Keys {
   readonly count: number
   readonly valueBytes: number
-  /** Of the newest acknowledged write of each key; 0 without one. */
+  /** The revision of each key's newest acknowledged write, or 0 if it has none. */
   readonly revisions: Float64Array
   readonly #stamps: Uint32Array
   readonly #prefix: string
@@ -22,7 +23,7 @@ export class Keys {
   /** The stamp of the next write. */
   nextStamp = 0
   acknowledgedWrites = 0
-  /** After writes of unknown outcome a key may be newer than we know, but never older. */
+  /** After writes with an unknown outcome, a key may be newer than recorded, but never older. */
   mayBeNewer = false
 
   constructor(options: { name: string; count: number; valueBytes?: number }) {
@@ -44,7 +45,10 @@ export class Keys {
     return value
   }
 
-  /** The key that the write or read with this number goes to. Neighbours in time lie far apart. */
+  /**
+   * Returns the index of the key for the write or read with this number. Consecutive numbers map to
+   * distant keys.
+   */
   indexOf(stamp: number): number {
     return ((stamp % this.count) * STRIDE) % this.count
   }
@@ -58,7 +62,7 @@ export class Keys {
     }
   }
 
-  /** The index of the key that ends at `end` of `answer`. */
+  /** Returns the index of the key that ends at offset `end` of the response. */
   readIndex(answer: Buffer, end: number): number {
     let index = 0
     for (let at = end - INDEX_DIGITS; at < end; at++) index = index * 10 + answer[at]! - 48

@@ -1,14 +1,20 @@
-// The two loops of the generator. A closed loop sends a call whenever one ends, and finds what a system can do at most. An open
-// loop sends at planned times and counts each latency from the plan, so a system that stalls cannot hide the calls it held up.
+// Runs a load as a closed or an open loop. A closed loop sends a call whenever one ends, and finds
+// a system's peak throughput. An open loop sends at planned times and measures each latency from
+// the planned time, so a system that stalls cannot hide the calls that it delayed.
 
 import { WrongResult } from '../errors.ts'
 import { Histogram, type Percentiles } from '../statistics.ts'
 import { type Channel, OK, type Receiver, RESOURCE_EXHAUSTED } from './channel.ts'
 import type { Workload } from './workloads.ts'
 
-/** After so long without the end of any call, the connections are closed and the calls count as unknown. */
+/**
+ * If no call ends for this long, the connections are closed and the open calls count as unknown.
+ */
 const SILENCE_MS_MAX = 30_000
-/** Timers are good to a millisecond, a sleeping thread to about this; the rest of a wait is spent looking at the clock. */
+/**
+ * Timers are accurate to a millisecond, and a sleeping thread to about this. The rest of a wait is
+ * spent spinning.
+ */
 const SPIN_MS = 0.25
 /** Both systems shed load with this message. Such a call is retried, and its latency keeps running. */
 const OVERLOADED = 'etcdserver: too many requests'
@@ -18,37 +24,42 @@ const RETRYING_MS_MAX = 30_000
 export interface LoadOptions {
   readonly channels: readonly Channel[]
   readonly workload: Workload
-  /** Over all channels. */
+  /** The number of calls in flight over all channels. */
   readonly inFlight: number
-  /** Sending ends with the first of these three. */
+  /** Sending ends when the first of these three conditions is met. */
   readonly seconds?: number
   readonly calls?: number
   readonly until?: () => boolean
-  /** With times of `performance.now()`. */
+  /** Both times are values of `performance.now()`. */
   readonly onAcknowledged?: (plannedMs: number, nowMs: number) => void
   /** Makes the loop open. A call that is due while `inFlight` calls are outstanding waits. */
   readonly perSecond?: number
 }
 
 export interface LoadResult {
-  /** From the first call to the end of the last. */
+  /** The time from the first call to the end of the last. */
   readonly seconds: number
   readonly acknowledged: number
   /** How often a call was sent again after the server had shed it. */
   readonly retries: number
-  /** Certainly without effect. */
+  /** Calls that definitely had no effect. */
   readonly refused: number
-  /** Failed in another way. */
+  /** Calls that failed in any other way. */
   readonly unknown: number
   readonly firstFailure?: string | undefined
-  /** Of all calls that were sent, whatever their end. */
+  /** The latencies of all calls that were sent, whatever their outcome. */
   readonly latencyMs: Percentiles
-  /** How long after its planned time a call left, p99. Latencies include this. */
+  /**
+   * The p99 of how long after its planned time a call was sent. The latencies include this delay.
+   */
   readonly sentLateMs?: number
   readonly generatorCpuUsPerCall: number
 }
 
-/** Rejects with WrongResult after an answer that the workload does not accept. Calls that fail are only counted. */
+/**
+ * Runs the load. Rejects with WrongResult if the workload rejects a response. Failed calls are only
+ * counted.
+ */
 export function runLoad(options: LoadOptions): Promise<LoadResult> {
   return new Load(options).run()
 }
@@ -63,7 +74,7 @@ interface Slot {
 class Load implements Receiver {
   readonly #options: LoadOptions
   readonly #slots: readonly Slot[]
-  /** A ring of the slots without a call, so that calls go to all channels in turn. */
+  /** A ring of the free slots, so that calls go to all channels in turn. */
   readonly #free: Uint32Array
   readonly #latency = new Histogram()
   readonly #lateness = new Histogram()
@@ -165,7 +176,7 @@ class Load implements Receiver {
     this.#isOver = true
   }
 
-  /** Sends what is due. */
+  /** Sends the calls that are due. */
   #advance(nowMs: number): void {
     const options = this.#options
     while (!this.#isOver) {
@@ -205,7 +216,10 @@ class Load implements Receiver {
     slot.channel.call(workload.path, workload.request, this, index)
   }
 
-  /** A late timer would be most of a short latency. With one call at a time no answer can come meanwhile, so the thread sleeps. */
+  /**
+   * Wakes the loop at the planned time. A late timer would dominate a short latency. With one call
+   * at a time no response can arrive meanwhile, so the thread can sleep instead.
+   */
   #wake(plannedMs: number, nowMs: number): void {
     const isExact = this.#options.inFlight === 1
     if (this.#hasTimer || (isExact && this.#sent > this.#ended)) return

@@ -1,5 +1,6 @@
-// As much of protobuf as the generator needs, apart from the codecs that it measures. Requests are built once and patched in
-// place; answers are read without making objects. The numbers of fields are those of member/proto/.
+// The minimal protobuf support that the generator needs, independent of the codecs that it
+// measures. Requests are built once and patched in place, and responses are read without allocating
+// objects. The field numbers are those of member/proto/.
 
 export function varint(value: number): Buffer {
   const bytes: number[] = []
@@ -12,7 +13,7 @@ export function numberField(field: number, value: number): Buffer {
   return Buffer.concat([varint(field * 8), varint(value)])
 }
 
-/** Bytes, or a message that consists of `parts`. */
+/** Encodes a bytes field, or a message field that consists of `parts`. */
 export function bytesField(field: number, ...parts: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(parts)
   return Buffer.concat([varint(field * 8 + 2), varint(content.length), content])
@@ -20,7 +21,7 @@ export function bytesField(field: number, ...parts: readonly Uint8Array[]): Buff
 
 /** A cursor over the fields of one message. */
 export class Fields {
-  /** Of the current field: its value if it is a number, else where its bytes lie. */
+  /** The current field's value if it is a number, and otherwise the position of its bytes. */
   value = 0
   start = 0
   end = 0
@@ -35,12 +36,12 @@ export class Fields {
     return this
   }
 
-  /** Goes on inside the current field; the rest of the message around it is given up. */
+  /** Continues inside the current field, and abandons the rest of the enclosing message. */
   enter(): this {
     return this.open(this.#bytes, this.start, this.end)
   }
 
-  /** The number of the next field, or 0 after the last. */
+  /** Moves to the next field and returns its number, or 0 after the last. */
   next(): number {
     if (this.#at >= this.#limit) return 0
     const tag = this.#varint()
@@ -55,13 +56,13 @@ export class Fields {
     return tag >>> 3
   }
 
-  /** Moves to the next field of this number, and says whether there is one. */
+  /** Moves to the next field with this number, and returns true if there is one. */
   find(field: number): boolean {
     for (let found = this.next(); found !== 0; found = this.next()) if (found === field) return true
     return false
   }
 
-  /** The next field of this number; protobuf leaves out a zero. */
+  /** Returns the value of the next field with this number, or 0, which protobuf omits. */
   number(field: number): number {
     return this.find(field) ? this.value : 0
   }
@@ -77,7 +78,7 @@ export class Fields {
   }
 }
 
-/** The revision in the header of any answer, or 0. */
+/** Returns the revision in the header of any response, or 0. */
 export function revisionOf(answer: Fields): number {
   return answer.find(1) ? answer.enter().number(3) : 0
 }

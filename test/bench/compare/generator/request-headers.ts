@@ -1,5 +1,6 @@
-// The headers of a call, packed as gRPC's own clients pack them: spelled out once, and then as indexes into the table of the
-// connection (RFC 7541). A connection calls few methods, so nothing ever leaves the table.
+// Encodes a call's headers as gRPC's own clients do: literally at first, and then as indexes into
+// the connection's dynamic table (RFC 7541). A connection calls few methods, so nothing is ever
+// evicted.
 
 const POST = 0x83
 const HTTP = 0x86
@@ -7,14 +8,17 @@ const HTTPS = 0x87
 const INDEXED = 0x80
 const LITERAL_TO_REMEMBER = 0x40
 const STATIC_FIELDS = 61
-/** With names and values this short, so many fields fit into the table of 4,096 bytes. */
+/**
+ * With names and values of at most TEXT_BYTES_MAX, this many fields fit into the table of 4,096
+ * bytes.
+ */
 const FIELDS_MAX = 24
 const TEXT_BYTES_MAX = 64
 
 export class RequestHeaders {
   readonly #authority: string
   readonly #scheme: number
-  /** Newest first. */
+  /** The dynamic table, newest field first. */
   readonly #table: string[] = []
   readonly #blocks = new Map<string, Buffer>()
 
@@ -23,7 +27,10 @@ export class RequestHeaders {
     this.#authority = authority
   }
 
-  /** Blocks have to be sent in the order in which they were asked for. */
+  /**
+   * Returns the header block for a path. Blocks must be sent in the order in which they were
+   * requested.
+   */
   block(path: string): Buffer {
     const known = this.#blocks.get(path)
     if (known !== undefined) return known

@@ -16,7 +16,7 @@ const WITH_PREVIOUS_VALUE = numberField(6, 1)
 
 export class Watchers implements Receiver {
   readonly #connections: readonly GrpcConnection[]
-  /** Of the last event of each stream. */
+  /** The revision of each stream's last event. */
   readonly #revisions: number[] = []
   readonly #answer = new Fields()
   readonly #event = new Fields()

@@ -1,4 +1,5 @@
-// What a load sends, and how each answer is checked. A workload has one request, which it patches for each call.
+// Defines what a load sends and how each response is checked. A workload has one request, which it
+// patches for each call.
 
 import { SpoiledRun, WrongResult } from '../errors.ts'
 import { PUT, RANGE, TXN } from './client.ts'
@@ -12,7 +13,7 @@ export interface Workload {
   /** Sets `path` and `request` for a new call, or for the `retried` one, and returns its unique tag. */
   next(retried?: number): number
   readonly request: Buffer
-  /** Throws WrongResult. */
+  /** Checks a response, and throws WrongResult if it is wrong. */
   check(tag: number, bytes: Buffer, start: number, end: number): void
 }
 
@@ -63,11 +64,16 @@ export function batches(keys: Keys, size: number): Workload {
   }
 }
 
-/** Seven groups of seven bits: a number of this fixed width can be patched. */
+/**
+ * The revision is encoded as a varint with a fixed width of seven bytes, so that it can be patched.
+ */
 const REVISION_BYTES = 7
 const COMPARE_MOD_REVISION = 2
 
-/** As Kubernetes updates an object: if the key is as last seen, put it, else read it. Every comparison has to hold. */
+/**
+ * Updates keys as Kubernetes updates an object: it puts the key if it is unchanged, and reads it
+ * otherwise. Every comparison must hold.
+ */
 export function updates(keys: Keys): Workload {
   const key = keys.key(0)
   const modRevision = numberField(6, 128 ** (REVISION_BYTES - 1))
@@ -121,7 +127,10 @@ export function updates(keys: Keys): Workload {
   }
 }
 
-/** Linearizable reads of single keys. Each answer has the key that was asked for, no older than it was acknowledged before the load. */
+/**
+ * Reads single keys linearizably. Each response must have the requested key, at least as new as was
+ * acknowledged before the load.
+ */
 export function reads(keys: Keys): Workload {
   const request = bytesField(1, keys.key(0))
   const revisions = keys.revisions.slice()

@@ -1,5 +1,5 @@
-// The elements and colours of the charts. A chart follows the reader's light or dark scheme, and brings its own background so
-// that it stays legible on a page of the other kind.
+// Defines the elements and colours of the charts. A chart follows the reader's light or dark
+// scheme, and has its own background so that it stays legible on a page with the other scheme.
 
 const LIGHT = `--paper:#fff;--ink:#1f2328;--faint:#59636e;--grid:#d8dee4;--good:#0969da;--bad:#cf222e`
 const DARK = `--paper:#0d1117;--ink:#e6edf3;--faint:#9198a1;--grid:#30363d;--good:#4493f8;--bad:#ff7b72`
