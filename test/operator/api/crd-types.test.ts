@@ -37,10 +37,11 @@ type KindDiff<C extends Parts, T extends Parts, Kind extends string> =
   | Diff<NonNullable<C['spec']>, T['spec'], `${Kind}.spec`>
   | Diff<NonNullable<C['status']>, T['status'], `${Kind}.status`>
 
-type Found =
-  | KindDiff<Crd.RaftCluster, RaftCluster, 'cluster'>
-  | KindDiff<Crd.RaftBackup, RaftBackup, 'backup'>
-  | KindDiff<Crd.RaftBackupSchedule, RaftBackupSchedule, 'schedule'>
+type Found = [
+  KindDiff<Crd.RaftCluster, RaftCluster, 'cluster'>,
+  KindDiff<Crd.RaftBackup, RaftBackup, 'backup'>,
+  KindDiff<Crd.RaftBackupSchedule, RaftBackupSchedule, 'schedule'>,
+][number]
 
 /** `withDefaults` fills in these fields. */
 type Defaulted =
