@@ -1,4 +1,5 @@
-// The load generator against Node.js' own HTTP/2 server with a small store behind it, which can be told to lie.
+// Tests the load generator against Node.js' own HTTP/2 server, backed by a small store that can be
+// made to misbehave.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http2'
@@ -35,9 +36,9 @@ const textOf = (key: Uint8Array) => Buffer.from(key).toString()
 class Store {
   readonly entries = new Map<string, KeyValue>()
   revision = 1
-  /** Acknowledges puts, and keeps none. */
+  /** If true, puts are acknowledged but not stored. */
   losesWrites = false
-  /** Of every answer. */
+  /** The gRPC status of every response. */
   status = OK
   /** Every nth request is rejected as overload. */
   shedsEvery = Infinity
@@ -120,20 +121,23 @@ async function serve() {
 
 describe('a load', () => {
   // The larger values span frames and exceed the server's windows.
-  test.each([256, 100_000])('with values of %d bytes writes what it says', async (valueBytes) => {
-    const { store, client, run } = await serve()
-    const keys = new Keys({ name: 'a', count: 20, valueBytes })
-    const loads = [
-      await run(batches(keys, 4), 5),
-      await run(puts(keys), 30),
-      await run(updates(keys), 30),
-      await run(reads(keys), 20),
-      await run(pages(keys, 15), 2),
-    ]
-    expect(loads.map(({ acknowledged }) => acknowledged)).toEqual([5, 30, 30, 20, 2])
-    expect([store.revision, store.entries.size]).toEqual([66, 20])
-    await keys.readBack(client)
-  })
+  test.each([256, 100_000])(
+    'with values of %d bytes writes what it reports',
+    async (valueBytes) => {
+      const { store, client, run } = await serve()
+      const keys = new Keys({ name: 'a', count: 20, valueBytes })
+      const loads = [
+        await run(batches(keys, 4), 5),
+        await run(puts(keys), 30),
+        await run(updates(keys), 30),
+        await run(reads(keys), 20),
+        await run(pages(keys, 15), 2),
+      ]
+      expect(loads.map(({ acknowledged }) => acknowledged)).toEqual([5, 30, 30, 20, 2])
+      expect([store.revision, store.entries.size]).toEqual([66, 20])
+      await keys.readBack(client)
+    },
+  )
 
   test('mixes workloads by weight, and retries the calls that the server sheds', async () => {
     const { store, client, run } = await serve()
@@ -153,7 +157,7 @@ describe('a load', () => {
     for (const keys of [small, large]) await keys.readBack(client)
   })
 
-  test('finds out a store that acknowledges writes and loses them', async () => {
+  test('detects a store that acknowledges writes and loses them', async () => {
     const { store, client, run } = await serve()
     const keys = new Keys({ name: 'a', count: 20 })
     await run(puts(keys), 20)
@@ -166,7 +170,7 @@ describe('a load', () => {
     await expect(run(pages(keys, 20), 1)).rejects.toThrow('a page has 19 of 20 entries')
   })
 
-  test('credits neither refusals nor calls of unknown outcome', async () => {
+  test('counts neither rejected calls nor calls of unknown outcome as acknowledged', async () => {
     const { store, channels, run } = await serve()
     const workload = puts(new Keys({ name: 'a', count: 20 }))
     store.status = 8
@@ -179,7 +183,7 @@ describe('a load', () => {
   })
 })
 
-/** Answers the first call after a stall, and all others at once. */
+/** Returns a channel that responds to the first call after a stall, and to all others at once. */
 function stalling(ms: number): Channel {
   const answer = bytesField(1, numberField(3, 2))
   let waitMs = ms
@@ -202,7 +206,7 @@ const somePuts = () => puts(new Keys({ name: 'a', count: 20 }))
 describe('an open loop', () => {
   const plan = { inFlight: 1, perSecond: 1000, calls: 20 }
 
-  test('charges a stall to every call that it held up', async () => {
+  test('adds a stall to the latency of every call that it delayed', async () => {
     const load = await runLoad({ ...plan, channels: [stalling(100)], workload: somePuts() })
     expect(load.acknowledged).toBe(20)
     expect(load.latencyMs.p50).toBeGreaterThan(75)
@@ -219,13 +223,13 @@ const memberWith = (hash: string): { client: Witness } => ({
 })
 
 describe('the checks of a run', () => {
-  test('want one revision for each acknowledged write, and allow one for an unknown one', () => {
+  test('require one revision for each acknowledged write, and allow one for a write of unknown outcome', () => {
     const writes = { acknowledged: 10, unknown: 2 }
     for (const grownBy of [10, 12]) checkRevision(grownBy, writes)
     for (const grownBy of [9, 13]) expect(() => checkRevision(grownBy, writes)).toThrow(WrongResult)
   })
 
-  test('throw away a run in which the term changed, even if the leader did not', () => {
+  test('discard a run in which the term changed, even if the leader did not', () => {
     const before = [{ isLeader: true, term: 2, revision: 1 }]
     checkNoElection(before, [{ isLeader: true, term: 2, revision: 9 }])
     expect(() => checkNoElection(before, [{ isLeader: true, term: 3, revision: 9 }])).toThrow(
@@ -233,14 +237,14 @@ describe('the checks of a run', () => {
     )
   })
 
-  test('want the same hash of every member', async () => {
+  test('require the same hash on every member', async () => {
     await checkHashes(['1', '1', '1'].map(memberWith))
     await expect(checkHashes(['1', '1', '2'].map(memberWith))).rejects.toThrow(
       'differ at revision 7',
     )
   })
 
-  test('want the expected number of watch events, in order', async () => {
+  test('require the expected number of watch events, in order', async () => {
     const watchers = new Watchers([await serve()])
     onTestFinished(() => watchers.close())
     const bring = (revision: number) => {

@@ -1,4 +1,4 @@
-// What `make bench` writes, and what it makes of its command line.
+// Tests the report that `make bench` writes, and the parsing of its command line.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -71,7 +71,7 @@ describe('the report', () => {
     },
   )
 
-  test('in docs/ follows from its results (node test/bench/compare/main.ts --page writes it)', () => {
+  test('in docs/ matches its results (node test/bench/compare/main.ts --page writes it)', () => {
     for (const [name, content] of Object.entries(renderReport(readResults(DOCS)))) {
       expect(readFileSync(join(DOCS, name), 'utf8')).toBe(content)
     }
@@ -91,7 +91,7 @@ describe('a run', () => {
   })
 
   test.each(['--against=etcd', '--node-flags=--cpu-prof', '--scale=0.1'])(
-    'with %s leaves docs/ alone',
+    'with %s does not write to docs/',
     (flag) => {
       expect(readPlan([flag]).out).toBeUndefined()
       expect(() => readPlan([flag, `--out=${DOCS}`])).toThrow('do not belong in docs/')
@@ -102,11 +102,11 @@ describe('a run', () => {
     ['--pairs=2.5', "pairs is '2.5': give a whole number from 1 to 100"],
     ['--seconds=2s', "seconds is '2s': give a number from"],
     ['--only=put', "unknown measure 'put': choose from puts, txns"],
-  ])('refuses %s', (flag, message) => {
+  ])('rejects %s', (flag, message) => {
     expect(() => readPlan([flag])).toThrow(message)
   })
 
-  test('goes without an etcd, but not without the one that was named', () => {
+  test('works without etcd, but fails if the named etcd is missing', () => {
     const { folder } = newFolder()
     expect(findEtcd({ PATH: folder })).toBeUndefined()
     expect(() => findEtcd({ ETCD: join(folder, 'etcd') })).toThrow('is not a program')

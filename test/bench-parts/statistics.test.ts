@@ -1,4 +1,4 @@
-// The arithmetic of the comparison with etcd: medians, percentiles, and the order of runs.
+// Tests the arithmetic of the comparison with etcd: medians, percentiles, and the order of runs.
 
 import { describe, expect, test } from 'vitest'
 import { SpoiledRun, WrongResult } from '../bench/compare/errors.ts'
@@ -12,7 +12,7 @@ test('the median is the middle value, or lies between the two in the middle', ()
   expect(spread([4, 1, 2, 30]).median).toBe(3)
 })
 
-test('percentiles are right to half a percent, from microseconds to minutes', () => {
+test('percentiles are accurate to half a percent, from microseconds to minutes', () => {
   const histogram = new Histogram()
   const values = Array.from({ length: 10_000 }, (_, i) => 0.005 * 1.0017 ** i)
   for (const value of values.toReversed()) histogram.add(value)
@@ -23,8 +23,8 @@ test('percentiles are right to half a percent, from microseconds to minutes', ()
   expect(max).toBe(values.at(-1))
 })
 
-describe('turns', () => {
-  test('go A B B A, and a spoiled run is repeated and recorded', async () => {
+describe('alternating runs', () => {
+  test('go in the order A B B A, and an invalid run is repeated and recorded', async () => {
     const order: string[] = []
     const turns = new Turns()
     const results = await turns.alternate(SIDES, 3, async ({ system }) => {
@@ -42,7 +42,7 @@ describe('turns', () => {
   test.each([
     [new SpoiledRun('an election'), 4, 'too many runs were spoiled'],
     [new WrongResult('a write is lost'), 1, 'a write is lost'],
-  ])('end without a figure at %s', async (error, runs, message) => {
+  ])('end without a result on %s', async (error, runs, message) => {
     let count = 0
     const turns = new Turns().alternate(SIDES, 5, () => {
       count++

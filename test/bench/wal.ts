@@ -1,6 +1,7 @@
-// What the log costs on a disk: `node test/bench/wal.ts [directory]` (default: the system's temporary one; name a real disk,
-// not memory). First the ways to make one write durable, then the log itself, its replay, and snapshots. Milliseconds are
-// p50 / p90 / p99 of single operations, one in flight.
+// Measures the cost of the WAL on a disk: `node test/bench/wal.ts [directory]`. The default is the
+// system's temporary directory, so name one on a real disk if that is in memory. It measures the
+// ways to make one write durable, then the WAL itself, its replay, and snapshots. Times are p50 /
+// p90 / p99 in milliseconds of single operations, with one in flight.
 
 import * as fs from 'node:fs'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -64,7 +65,7 @@ async function benchFlush(way: Way, size: number): Promise<number[]> {
 async function benchFlushes(): Promise<void> {
   for (const size of [512, 4096, 65_536]) {
     const samples = WAYS.map((): number[] => [])
-    // Interleaved, so that a slow moment of the disk meets all ways alike.
+    // The methods are interleaved, so that a slow moment of the disk affects them equally.
     for (let round = 0; round < 3; round++) {
       for (const [i, way] of WAYS.entries()) samples[i]!.push(...(await benchFlush(way, size)))
     }

@@ -1,5 +1,6 @@
-// What encoding and decoding cost, beside @bufbuild/protobuf on the same messages: `node test/bench/wire.ts`. Each figure
-// is the median of several runs: nanoseconds of this thread's CPU per message, so that a busy machine matters less.
+// Measures encoding and decoding against @bufbuild/protobuf on the same messages: `node
+// test/bench/wire.ts`. Each figure is the median of several runs, in nanoseconds of this thread's
+// CPU time per message, so that a busy machine matters less.
 
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
 import {

@@ -1,5 +1,6 @@
-// A real etcd and kube-apiserver of this test's own, from KUBEBUILDER_ASSETS or the PATH: for what only they
-// can say about the CRD, its rules, rights and admission policies. No controller runs, so that nothing happens by itself.
+// Runs a real etcd and kube-apiserver for one test, from KUBEBUILDER_ASSETS or the PATH. Only they
+// can check the CRD, its validation rules, RBAC and admission policies. No controller runs, so
+// objects change only when the test changes them.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
@@ -22,7 +23,10 @@ const DEFAULT_NAMESPACE = '/api/v1/namespaces/default'
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const YAML = 'application/yaml'
 
-/** What no test of the operator asks for. On a store under test, kube-apiserver keeps all of it, as it does for users. */
+/**
+ * Returns flags that turn off features that no operator test needs. They are not used against a
+ * store under test, where kube-apiserver runs as it does for users.
+ */
 async function leanFlags(): Promise<readonly string[]> {
   const groups = [
     'autoscaling/v1',
@@ -41,10 +45,13 @@ async function leanFlags(): Promise<readonly string[]> {
   ]
 }
 
-/** For tests that run no informer. Their reads have the same answers without the cache, which is a quarter of the work. */
+/**
+ * For tests that run no informer. Their reads get the same responses without the watch cache, which
+ * accounts for a quarter of the server's work.
+ */
 export const NO_WATCH_CACHE = ['--watch-cache=false'] as const
 
-/** 36 for Kubernetes 1.36. */
+/** Returns the minor version, such as 36 for Kubernetes 1.36. */
 export async function apiServerMinorVersion(): Promise<number> {
   const options = { timeoutMs: COMMAND_TIMEOUT_MS, env: QUICK_GO }
   const { stdout } = await runCommand(findProgram('kube-apiserver')!, ['--version'], options)
@@ -61,9 +68,9 @@ export interface ApiAnswer {
 }
 
 export interface ApiRequest {
-  /** Text is sent as it is. */
+  /** A string is sent unchanged. */
   readonly body?: unknown
-  /** Of the body; JSON unless given. */
+  /** The content type of the body. The default is JSON. */
   readonly contentType?: string
   readonly accept?: string
 }
@@ -92,7 +99,7 @@ export class ApiServer {
   /** A bearer token of the same user. */
   readonly token = randomBytes(16).toString('hex')
   readonly #directory: string
-  /** On a store under test, kube-apiserver runs as it does for users. */
+  /** False against a store under test, where kube-apiserver runs as it does for users. */
   readonly #hasOwnEtcd: boolean
   readonly #startApiServer: (flags: readonly string[]) => ChildProcess
   readonly #definedFiles = new Set<string>()
@@ -113,8 +120,8 @@ export class ApiServer {
   }
 
   /**
-   * Resolves once it answers and its own namespaces exist. `flags`: more of kube-apiserver's. `clientUrls`: of a store that
-   * takes the place of its own etcd.
+   * Resolves once the server is ready and its own namespaces exist. `flags` are extra flags for
+   * kube-apiserver. `clientUrls` name a store to use instead of its own etcd.
    */
   static async start(
     flags: readonly string[] = [],
@@ -141,12 +148,12 @@ export class ApiServer {
     }
   }
 
-  /** The PEM file that vouches for it. */
+  /** The path of the CA certificate (PEM) that signed the server's certificate. */
   get certificateAuthority(): string {
     return join(this.#directory, 'authority.crt')
   }
 
-  /** Whatever it ends with. */
+  /** Runs kubectl, and resolves with any exit code. */
   kubectl(args: readonly string[], input = ''): Promise<CommandResult> {
     const all = ['--kubeconfig', this.kubeconfig, ...args]
     return runCommand(findProgram('kubectl')!, all, {
@@ -156,14 +163,17 @@ export class ApiServer {
     })
   }
 
-  /** What it prints; fails when the command does. */
+  /** Runs kubectl and returns its output. Rejects if the command fails. */
   async mustKubectl(args: readonly string[], input = ''): Promise<string> {
     const { code, stdout, stderr } = await this.kubectl(args, input)
     if (code !== 0) throw new Error(`kubectl ${args.join(' ')} ended with ${code}\n${stderr}`)
     return stdout
   }
 
-  /** Makes the CustomResourceDefinitions of these YAML files, those of each file once. Resolves once they are served. */
+  /**
+   * Creates the CustomResourceDefinitions in these YAML files, once per file. Resolves once they
+   * are served.
+   */
   async define(...files: readonly string[]): Promise<void> {
     const names: string[] = []
     for (const file of files.filter((one) => !this.#definedFiles.has(one))) {
@@ -198,7 +208,7 @@ export class ApiServer {
     return path
   }
 
-  /** One request as the user who may do everything; whatever it is answered with. */
+  /** Sends one request as the admin user, and resolves with any status. */
   request(method: string, path: string, options: ApiRequest = {}): Promise<ApiAnswer> {
     const { body, contentType = 'application/json', accept = 'application/json' } = options
     const headers = {
@@ -229,14 +239,14 @@ export class ApiServer {
     })
   }
 
-  /** The body of the answer; fails when the request does. */
+  /** Returns the response body. Rejects if the request fails. */
   async must(method: string, path: string, options: ApiRequest = {}): Promise<ApiAnswer['body']> {
     const { status, body } = await this.request(method, path, options)
     if (status >= 300) throw new Error(`${method} ${path}: ${status} ${JSON.stringify(body)}`)
     return body
   }
 
-  /** The answer to a watch, line by line, until the server ends it or `signal` aborts. */
+  /** Yields the response to a watch line by line, until the server ends it or `signal` aborts. */
   async *lines(path: string, signal: AbortSignal): AsyncGenerator<string, void> {
     const headers = { authorization: `Bearer ${this.token}` }
     const ca = readFileSync(this.certificateAuthority)
@@ -255,13 +265,13 @@ export class ApiServer {
     }
   }
 
-  /** Starts kube-apiserver again after {@link stopApi}: at the same address, with everything it had stored. */
+  /** Restarts kube-apiserver after {@link stopApi}, at the same address and with the same data. */
   async startApi(flags: readonly string[] = []): Promise<void> {
     this.#api = this.#startApiServer(flags)
     await this.#answers()
   }
 
-  /** Kills kube-apiserver; etcd goes on. */
+  /** Kills kube-apiserver. etcd keeps running. */
   async stopApi(): Promise<void> {
     await end(this.#api)
   }
@@ -286,7 +296,7 @@ export class ApiServer {
     })
     const write = (name: string, content: string): void =>
       writeFileSync(join(this.#directory, name), content, { mode: 0o600 })
-    // Left to itself, kube-apiserver makes RSA keys, which takes much longer.
+    // By default kube-apiserver generates RSA keys, which takes much longer.
     const signer = authority()
     const { certificate, key } = leaf(signer, { usages: ['server'] })
     write('authority.crt', signer.certificate)
@@ -302,7 +312,7 @@ export class ApiServer {
     for (;;) {
       const dead = [this.#etcd, this.#api].find((child) => (child?.exitCode ?? null) !== null)
       if (dead !== undefined) throw new Error(`${dead.spawnfile} ended with ${dead.exitCode}`)
-      // `default` is made by the API server itself, once everything it needs is there.
+      // The API server creates the namespace `default` itself, once it is fully initialized.
       const refusal = (await this.#refusal('/readyz')) ?? (await this.#refusal(DEFAULT_NAMESPACE))
       if (refusal === undefined) return
       if (performance.now() > deadlineMs) throw new Error(`no answer: ${refusal}`)
@@ -310,7 +320,10 @@ export class ApiServer {
     }
   }
 
-  /** Discovery lists a kind only when it is established, and the handler of requests learns of it on its own. */
+  /**
+   * Waits until a CRD is served. Discovery lists a kind only when it is established, and the
+   * request handler learns of it separately.
+   */
   async #serves(name: string): Promise<void> {
     const deadlineMs = performance.now() + COMMAND_TIMEOUT_MS
     for (;;) {
@@ -325,7 +338,7 @@ export class ApiServer {
     }
   }
 
-  /** Why `path` cannot be read; undefined when it can. */
+  /** Returns the reason why `path` cannot be read, or undefined if it can. */
   #refusal(path: string): Promise<string | undefined> {
     return this.request('GET', path).then(
       ({ status, body }) => (status === 200 ? undefined : `${status} ${JSON.stringify(body)}`),
@@ -374,7 +387,7 @@ function apiServerArguments(
     '--service-account-issuer=https://kubernetes.default.svc',
     `--service-account-key-file=${join(directory, 'accounts.pub')}`,
     `--service-account-signing-key-file=${join(directory, 'accounts.key')}`,
-    // It would wait for accounts that only a controller makes.
+    // This plugin would wait for service accounts that only a controller creates.
     '--disable-admission-plugins=ServiceAccount',
   ]
 }

@@ -33,7 +33,7 @@ export class TestArchive {
   readonly location: string
   readonly #flags: readonly string[]
 
-  /** Every command gets `flags`. */
+  /** `flags` are passed to every command. */
   constructor(location: string, flags: readonly string[] = []) {
     this.location = location
     this.#flags = flags
@@ -92,7 +92,7 @@ export class TestArchive {
 
 export class ArchiverProcess {
   readonly address: string
-  /** This holds what all its processes have printed. */
+  /** The combined output of all the processes started so far. */
   output = ''
   readonly #args: readonly string[]
   #child: ChildProcess
@@ -153,7 +153,7 @@ export function endpointsOf({ members }: ProcessCluster): string {
   return `--endpoints=${members.map(({ api }) => api).join(',')}`
 }
 
-/** Calls etcd's JSON gateway, again while the cluster has no leader. */
+/** Calls etcd's JSON gateway, and retries while the cluster has no leader. */
 export function askGateway<Answer>(
   { clientPort }: MemberProcess,
   path: string,
@@ -176,7 +176,7 @@ export async function revisionOf(member: MemberProcess): Promise<number> {
   return Number(answer.header.revision)
 }
 
-/** Asks for HashKV, by default at the cluster's present revision. */
+/** Calls HashKV, by default at the cluster's current revision. */
 export async function hashOf(
   member: MemberProcess,
   wanted?: number,

@@ -1,9 +1,13 @@
-// A program of its own that asks a member one question after the other and measures each answer: in the process of a test its
-// time would be that of the test's own loop. Beside each answer stands how long asker and asked were kept from a processor
-// meanwhile (/proc/PID/task/*/schedstat), one after the other, for an answer is made by both in turn: their main threads, and
-// the one of the asked's helpers that was kept longest, for which a collection of garbage in the main thread waits. Not the
-// threads for files: no answer may wait for those. Where the system does not say so, nothing is told. Started by
-// faults/support/answers.ts without helpers of its own.
+// A separate program that sends a member one request after another and times each response. Inside
+// a test's process, it would measure the test's own event loop.
+//
+// With each response it reports how long the client and the server waited for a CPU during the
+// request (/proc/PID/task/*/schedstat). The waits are added up, because the two work in turn. They
+// cover both main threads, and the server's V8 helper thread that waited longest, because a garbage
+// collection on the main thread waits for that helper. The file I/O threads are left out, because
+// no response may wait for them. On a system without these statistics, no wait is reported.
+//
+// faults/support/answers.ts starts this program without V8 helper threads.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { Agent, get } from 'node:http'
@@ -12,20 +16,23 @@ import { constants, setPriority } from 'node:os'
 
 export interface Order {
   readonly url: string
-  /** Of the process that is asked. */
+  /** The ID of the server process. */
   readonly pid: number
   readonly everyMs: number
 }
 
 export interface Answer {
-  /** 0: not connected, or no whole answer in five seconds; the body says why. */
+  /**
+   * The HTTP status, or 0 if the connection failed or no complete response came in five seconds.
+   * The body then gives the reason.
+   */
   readonly code: number
   readonly body: string
   readonly ms: number
   readonly waitedMs: number
 }
 
-/** What Node.js names the threads that V8 gives parts of its work to. */
+/** The name that Node.js gives to V8's helper threads. */
 const HELPER = 'V8Worker'
 
 const agent = new Agent({ keepAlive: true, maxSockets: 1 })
@@ -44,7 +51,10 @@ function ask(url: string): Promise<{ readonly code: number; readonly body: strin
   })
 }
 
-/** What the system says of one thread; undefined once it is gone, and where there is no such account. */
+/**
+ * Reads a thread's file in /proc. Returns undefined if the thread has ended or the system has no
+ * such file.
+ */
 function told(thread: string, what: 'schedstat' | 'comm'): string | undefined {
   try {
     return readFileSync(`${thread}/${what}`, 'utf8')
@@ -57,11 +67,11 @@ function waitedMs(thread: string): number {
   return Number(told(thread, 'schedstat')?.split(' ')[1] ?? 0) / 1e6
 }
 
-/** Of the process that is asked, as they are now. */
+/** The current threads of the server process. */
 class Threads {
   readonly #tasks: string
   readonly #main: string
-  /** By number. A thread keeps its name. */
+  /** Cached by thread ID, because a thread keeps its name. */
   readonly #isHelper = new Map<string, boolean>()
 
   constructor(pid: number) {
@@ -69,7 +79,7 @@ class Threads {
     this.#main = `${this.#tasks}/${pid}`
   }
 
-  /** How long each has waited by now. */
+  /** Returns how long each thread has waited for a CPU so far, in milliseconds. */
   waits(): { readonly main: number; readonly helpers: ReadonlyMap<string, number> } {
     const helpers = new Map<string, number>()
     for (const number of this.#numbers()) {
@@ -88,7 +98,7 @@ class Threads {
     try {
       return readdirSync(this.#tasks)
     } catch {
-      return [] // No such account here, or the process has ended.
+      return [] // The system has no /proc, or the process has ended.
     }
   }
 }
@@ -97,7 +107,7 @@ async function main({ url, pid, everyMs }: Order): Promise<void> {
   try {
     setPriority(constants.priority.PRIORITY_HIGHEST)
   } catch {
-    // Not allowed to: then it waits like everybody, which is counted.
+    // Without permission, the process waits for a CPU like any other, and that wait is counted.
   }
   const asked = new Threads(pid)
   const own = '/proc/self'
@@ -117,7 +127,7 @@ async function main({ url, pid, everyMs }: Order): Promise<void> {
   }
 }
 
-// Node.js keeps what it has compiled at an exit, and this process is killed.
+// Node.js saves its compile cache on exit, but this process gets killed.
 flushCompileCache()
 process.on('disconnect', () => process.exit())
 void main(JSON.parse(process.argv[2]!) as Order)

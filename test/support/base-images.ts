@@ -1,11 +1,12 @@
-// The base images of what we build, and how long each is maintained. Nobody says so when builds of an image stop: it stays where it
-// is, and its holes are no longer mended. So the dates stand here, and test/images.nightly.test.ts looks at them.
+// The base images of our container images, and how long each is maintained. There is no notice when
+// builds of an image stop: it stays available, but its vulnerabilities are no longer fixed. So the
+// dates are listed here, and test/images.nightly.test.ts checks them.
 
 export interface BaseImage {
   readonly name: string
-  /** The first day of which no more builds are promised, as YYYY-MM-DD. */
+  /** The first day on which builds are no longer promised, as YYYY-MM-DD. */
   readonly endsOn: string
-  /** How the date follows from its source; a person looks there again when it comes near. */
+  /** How the date follows from `source`. Check the source again when the date approaches. */
   readonly because: string
   readonly source: string
 }
@@ -26,7 +27,7 @@ export const BASE_IMAGES: readonly BaseImage[] = [
   },
 ]
 
-/** A successor has to be built, tried and released before the day. */
+/** The time needed to build, test and release with a new base image. */
 const NOTICE_DAYS = 90
 const DAY_MS = 86_400_000
 
@@ -36,7 +37,10 @@ export function judgeBase({ endsOn }: BaseImage, nowMs: number): 'maintained' | 
   return leftMs <= NOTICE_DAYS * DAY_MS ? 'ending' : 'maintained'
 }
 
-/** What a Dockerfile builds on, each once, without digests and its own earlier stages. */
+/**
+ * Returns the distinct base images of a Dockerfile, without digests and without its own earlier
+ * stages.
+ */
 export function basesOf(dockerfile: string): readonly string[] {
   const lines = [...dockerfile.matchAll(/^FROM\s+(?:--\S+\s+)*(\S+)(?:\s+AS\s+(\S+))?/gim)]
   const stages = new Set(lines.map(([, , stage]) => stage))

@@ -1,5 +1,6 @@
-// The `raftbase` command from the bundle that the package and the image have, which starts much
-// faster than the sources. The first test that finds no bundle of the present sources makes it.
+// The `raftbase` command, run from the bundle that the package and the image contain, which starts
+// much faster than the sources. The first test that finds no bundle of the current sources builds
+// it.
 
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +12,10 @@ import { sourcesDigest } from './sources-digest.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const FOLDERS = ['lib', 'member'].map((folder) => join(ROOT, folder))
 
-/** It loads the module TEST_PRELOAD first, and takes a second bundle if failpoints are asked for. */
+/**
+ * The launcher. It loads the module TEST_PRELOAD first, and uses a second bundle if failpoints are
+ * requested.
+ */
 const PROGRAM = `
 import { createRequire, enableCompileCache } from 'node:module'
 enableCompileCache(${JSON.stringify(COMPILE_CACHE)})
@@ -40,7 +44,7 @@ async function build(directory: string): Promise<void> {
     renameSync(staged, directory)
   } catch (error) {
     if (!existsSync(directory)) throw error
-    // Another test has built the same meanwhile.
+    // Another test built the same bundle concurrently.
     rmSync(staged, { recursive: true })
   }
 }

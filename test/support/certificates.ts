@@ -1,4 +1,4 @@
-// Certificates for tests, made when they are needed so that none ever expires in the repository.
+// Certificates for tests. They are generated on demand, so that none can expire in the repository.
 
 import { sign, createPrivateKey, X509Certificate } from 'node:crypto'
 import {
@@ -32,7 +32,10 @@ export function authority(commonName = 'test authority'): CertificatePair {
   return createCa({ commonName, ...VALID })
 }
 
-/** For both uses and for loopback unless said otherwise. */
+/**
+ * Issues a certificate that by default is valid for servers and clients, and for loopback
+ * addresses.
+ */
 export function leaf(
   signer: CertificatePair,
   changed: Partial<CertificateRequest> = {},
@@ -42,7 +45,7 @@ export function leaf(
   return issueCertificate({ ...request, ...changed }, signer)
 }
 
-/** PEM of a list, signed by `signer`, of the serial numbers of these certificates. */
+/** Returns a CRL in PEM, signed by `signer`, that revokes these certificates. */
 export function revocationList(
   signer: CertificatePair,
   revoked: readonly CertificatePair[],

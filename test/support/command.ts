@@ -1,4 +1,4 @@
-// One external command, run to its end with a deadline and a bound on what is kept of its output.
+// Runs an external command to completion, with a deadline and a limit on the output that is kept.
 
 import { spawn } from 'node:child_process'
 
@@ -13,16 +13,13 @@ export interface CommandOptions {
   readonly timeoutMs: number
   readonly cwd?: string
   readonly env?: Readonly<Record<string, string>>
-  /** Given on standard input, which is empty otherwise. */
+  /** The standard input. The default is empty. */
   readonly input?: string
 }
 
 const OUTPUT_CHARS_MAX = 2_000_000
 
-/**
- * Resolves with whatever code the command ended with; rejects when it cannot start or does not end
- * in time.
- */
+/** Resolves with any exit code. Rejects if the command cannot start or does not exit in time. */
 export function runCommand(
   command: string,
   args: readonly string[],
@@ -35,7 +32,8 @@ export function runCommand(
     timeout: timeoutMs,
     killSignal: 'SIGKILL',
   })
-  // A command that ends without reading its input closes the pipe; its exit code tells what happened.
+  // A command that exits without reading its input closes the pipe. Its exit code shows what
+  // happened.
   child.stdin.on('error', () => undefined)
   child.stdin.end(input ?? '')
   let stdout = ''

@@ -1,10 +1,11 @@
-// Scripts that read like a story: paragraphs of commands, `----`, and everything they visibly do. One test a file.
-// UPDATE_GOLDEN=1 writes what happened instead of comparing; the difference is then reviewed like code.
+// Data-driven tests, one per file. Each paragraph of a script has commands, `----`, and their
+// output. UPDATE_GOLDEN=1 writes the actual output instead of comparing it. Review the difference
+// like code.
 //
-//   # A comment belongs to what follows.
-//   command argument argument key=value
-//   ----
-//   expected output
+//    # A comment belongs to what follows.
+//    command argument argument key=value
+//    ----
+//    expected output
 
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,9 +13,9 @@ import { expect, test } from 'vitest'
 
 export interface Command {
   readonly name: string
-  /** Words without a `=`. */
+  /** The words without a `=`. */
   readonly arguments: readonly string[]
-  /** Words with one. */
+  /** The words of the form `key=value`. */
   readonly options: ReadonlyMap<string, string>
   /** File and line, for errors. */
   readonly position: string
@@ -27,7 +28,10 @@ interface Paragraph {
   readonly expected: string
 }
 
-/** Runs every `*.txt` of a directory, each against a runner of its own. The runner returns what a command shows. */
+/**
+ * Runs every `*.txt` of a directory, each with a new runner. The runner returns the output of a
+ * command.
+ */
 export function testScripts(
   directory: string,
   createRunner: () => (command: Command) => string,

@@ -1,5 +1,5 @@
-// The documents' commands, run as they stand in a network namespace of their own, so that their ports are free and nobody else
-// is met.
+// Runs the commands of the documentation unchanged, in their own network namespace, so that their
+// ports are free and they reach no other process.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { hasPrograms, unavailable } from './tools.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-/** Stands on a line of its own behind what each step printed. */
+/** A line that follows the output of each step. */
 export const MARK = '@@@@'
 
 /** The fenced blocks below a heading of a document. */
@@ -22,7 +22,7 @@ export function blocksOf(text: string, heading: string): readonly string[] {
 
 export interface Example {
   readonly command: string
-  /** As printed in the document; undefined when nothing is. */
+  /** The output that the document shows, or undefined if it shows none. */
   readonly answer: string | undefined
 }
 
@@ -53,7 +53,10 @@ export function examplesOf(text: string): readonly Example[] {
     .flatMap((block) => examplesIn(block.text))
 }
 
-/** Starts the members of the example in the background and waits until one leads and all are there. */
+/**
+ * Returns a script that starts the example's members in the background, and waits until there is a
+ * leader and all members are reachable.
+ */
 export function clusterScript(example: string): string {
   const commands = example.replaceAll('\\\n', ' ').trim().split('\n')
   const started = commands.map((command) =>
@@ -108,7 +111,9 @@ export async function runInNamespace(
   return output.split(`${MARK}\n`)
 }
 
-/** Ids are another cluster's: what is 16 hex digits is only said to be that. */
+/**
+ * Replaces IDs of 16 hex digits with a placeholder, because they differ from cluster to cluster.
+ */
 export function withoutIds(text: string): string {
   return text.replaceAll(/"[0-9a-f]{16}"/g, '"ID"').trim()
 }

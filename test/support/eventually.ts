@@ -4,7 +4,9 @@
 import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** A busy machine is slow, not wrong, so this is no limit on latency (see nightly.ts for those). */
+/**
+ * A busy machine may be slow, so this deadline is not a latency limit (see nightly.ts for those).
+ */
 export const DEADLINE_MS = 60_000
 /** The pause between two probes is a tenth of the time so far, within these bounds. */
 const PAUSE_MS = { min: 1, max: 40 } as const
@@ -16,7 +18,7 @@ export interface WaitOptions {
   readonly timeoutMs?: number
   /** A fixed pause, for a probe that is costly or a wait that is measured. */
   readonly everyMs?: number
-  /** Adds to the error what helps to find its cause, such as the members' logs. */
+  /** Returns diagnostics to add to the error, such as the members' logs. */
   readonly explain?: () => string
 }
 

@@ -1,6 +1,6 @@
-// Server-side apply as the API server does it, for the kinds of fields the operator uses: who owns which field, what is
-// dropped when its last owner leaves it out, which fields two managers disagree about. Lists are atomic but for those
-// whose items have a key in KEYED_LISTS and for sets of strings in SET_LISTS.
+// Implements server-side apply as the API server does, for the kinds of fields that the operator
+// uses: field ownership, removal of a field when its last owner omits it, and conflicts between
+// managers. Lists are atomic, except for those in KEYED_LISTS and the sets of strings in SET_LISTS.
 
 import { cloneJson, equalJson, isRecord, type Json } from './fake-api-json.ts'
 
@@ -17,7 +17,7 @@ const KEYED_LISTS: Readonly<Record<string, string>> = {
 }
 const SET_LISTS: readonly string[] = ['metadata.finalizers']
 
-/** The server's own, or what identifies the object: nobody owns these. */
+/** Fields that identify the object or that the server sets. They have no owner. */
 const UNOWNED = new Set([
   'apiVersion',
   'kind',
@@ -71,20 +71,25 @@ function isOwnedByOthers(managers: ReadonlySet<string> | undefined, manager: str
   return managers !== undefined && managers.size > (managers.has(manager) ? 1 : 0)
 }
 
-/** A value that belongs to its managers as a whole, and the way to it. */
+/** An atomic value and its path. */
 interface Leaf {
   readonly parts: readonly Part[]
   readonly value: Json | undefined
 }
 
-/** The name of a field; or the key of an item of a keyed list; or an item of a set. */
+/** A field name, the key of an item in a keyed list, or an item of a set. */
 type Part = string | { readonly key: string } | { readonly item: string }
 
-/** Where a value may be. Every object of a kind has the same places, so each is spelled out once. */
+/**
+ * A field path. All objects of a kind have the same paths, so each one is built once and cached.
+ */
 class Place {
-  /** Shows a key as `[key]` and an item as `{item}`; dots in the name of a field are another character there. */
+  /**
+   * The path with keys as `[key]` and items as `{item}`. A dot in a field name is replaced by
+   * SEPARATOR.
+   */
   readonly path: string
-  /** Without keys and items, as the lists above are named. */
+  /** The path without keys and items, as used in KEYED_LISTS and SET_LISTS. */
   readonly plain: string
   readonly parts: readonly Part[]
   readonly #fields = new Map<string, Place>()
@@ -108,7 +113,7 @@ class Place {
     return place
   }
 
-  /** Of a keyed list by its key, of a set by itself. */
+  /** Returns the path of an item: by its key in a keyed list, and by its value in a set. */
   entry(kind: 'key' | 'item', value: Json | undefined): Place {
     let place = this.#entries.get(value)
     if (place === undefined) {
@@ -124,7 +129,7 @@ class Place {
 
 const ROOT = new Place({ path: '', plain: '', parts: [] })
 
-/** By the path of each. */
+/** Returns the leaves by path. */
 function flatten(fields: Fields): Map<string, Leaf> {
   const leaves = new Map<string, Leaf>()
   addLeaves(leaves, ROOT, fields)
@@ -151,7 +156,7 @@ function addLeaves(leaves: Map<string, Leaf>, place: Place, value: Json | undefi
   }
 }
 
-/** In the place of a dot in the name of a field. */
+/** Replaces a dot in a field name. */
 const SEPARATOR = '\u0001'
 
 function unflatten(leaves: Iterable<Leaf>): Fields {
@@ -168,7 +173,7 @@ function unflatten(leaves: Iterable<Leaf>): Fields {
         else at = itemOf(items, at, part.key)
       } else if (isRecord(at)) {
         if (next !== undefined) at = at[part] ??= typeof next === 'string' ? {} : []
-        // An empty object is nothing new where there is one already.
+        // An empty object does not replace an existing object.
         else if (!isRecord(value) || !isRecord(at[part])) at[part] = cloneJson(value)
       }
     }

@@ -1,4 +1,4 @@
-// JSON as a type, for the API server of the tests.
+// A JSON type and helpers for the fake API server.
 
 export type Json = null | boolean | number | string | Json[] | { [field: string]: Json | undefined }
 
@@ -6,12 +6,15 @@ export function isRecord(value: unknown): value is Record<string, Json | undefin
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** The text, or the empty one for whatever is no text. */
+/** Returns the value if it is a string, and the empty string otherwise. */
 export function textOf(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** A copy that shares nothing with it. Many times cheaper than structuredClone, and these objects are copied all the time. */
+/**
+ * Returns a deep copy. It is many times cheaper than structuredClone, which matters because these
+ * objects are copied constantly.
+ */
 export function cloneJson<Value>(value: Value): Value {
   if (Array.isArray(value)) return value.map((item: unknown) => cloneJson(item)) as Value
   if (!isRecord(value)) return value
@@ -20,7 +23,7 @@ export function cloneJson<Value>(value: Value): Value {
   return copy as Value
 }
 
-/** Equal whatever the order of the fields; one that is undefined is as good as none. */
+/** Compares deeply, ignoring the order of fields. An undefined field equals a missing one. */
 export function equalJson(left: Json | undefined, right: Json | undefined): boolean {
   if (left === right) return true
   if (Array.isArray(left) || Array.isArray(right)) {

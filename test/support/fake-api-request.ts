@@ -1,4 +1,4 @@
-// Takes a request to the API server of the tests apart.
+// Parses a request to the fake API server.
 
 import type { IncomingMessage } from 'node:http'
 import { isRecord, type Json } from './fake-api-json.ts'
@@ -9,7 +9,7 @@ export interface ParsedRequest {
   /** Path and query. */
   readonly url: string
   readonly apiVersion: string
-  /** As lists and bookmarks name it. */
+  /** The kind, as lists and bookmarks name it. */
   readonly kind: string
   /** An empty name means the collection. */
   readonly target: Target
@@ -55,7 +55,7 @@ export async function parseRequest(incoming: IncomingMessage): Promise<ParsedReq
   }
 }
 
-/** Of a deletion; what is not said is done in the background. */
+/** Returns the propagation policy of a deletion. The default is Background. */
 export function propagationOf(body: ParsedRequest['body']): Propagation {
   const { propagationPolicy: asked } = body
   return asked === 'Foreground' || asked === 'Orphan' ? asked : 'Background'

@@ -1,9 +1,9 @@
-// Label selectors, the two forms the operator uses: a label exists, a label has a value.
+// Label selectors in the two forms that the operator uses: a label exists, or it has a given value.
 
 import type { StoredObject } from './fake-api-store.ts'
 import { isRecord } from './fake-api-json.ts'
 
-/** `a=b,c`: every part holds. */
+/** True if the object matches every part of a selector such as `a=b,c`. */
 export function matchesSelector(object: StoredObject, selector: string): boolean {
   if (selector === '') return true
   const labels = isRecord(object.metadata['labels']) ? object.metadata['labels'] : {}

@@ -1,5 +1,6 @@
-// A Kubernetes API server for tests: real HTTP over a FakeApiStore. Lists in pages, watches with bookmarks, 410, apply, merge
-// patches, preconditions, and faults on demand: refusals, lost answers, silence, slowness, cut and held-back watches.
+// A fake Kubernetes API server: real HTTP over a FakeApiStore. It supports paginated lists, watches
+// with bookmarks, 410, apply, merge patches and preconditions. It injects faults on demand:
+// rejections, lost responses, hangs, delays, and broken or delayed watches.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
@@ -9,24 +10,24 @@ import { parseRequest, type ParsedRequest, propagationOf } from './fake-api-requ
 import { matchesSelector } from './fake-api-selector.ts'
 import { freePorts } from './free-ports.ts'
 
-/** What happens to a request instead of, or after, being carried out. */
+/** A fault that happens instead of, or after, the execution of a request. */
 export type Fault =
-  /** Refused with a Status of this HTTP code. */
+  /** The request is rejected with a Status of this HTTP code. */
   | {
       readonly kind: 'refuse'
       readonly status: number
       readonly reason?: string
       readonly retryAfter?: number
     }
-  /** The connection is reset before anything is done. */
+  /** The connection is reset before the request is executed. */
   | { readonly kind: 'reset' }
-  /** Carried out; the answer is lost. */
+  /** The request is executed, but the response is lost. */
   | { readonly kind: 'loseAnswer' }
-  /** Carried out after so long. */
+  /** The request is executed after a delay. */
   | { readonly kind: 'delay'; readonly delayMs: number }
-  /** Neither carried out nor answered. */
+  /** The request is not executed and gets no response. */
   | { readonly kind: 'hang' }
-  /** Answered with something else. */
+  /** The response has this body instead. */
   | { readonly kind: 'garbage'; readonly body: string }
 
 interface PlannedFault {
@@ -39,7 +40,7 @@ interface OpenWatch {
   readonly request: ParsedRequest
   readonly response: ServerResponse
   readonly selector: string
-  /** Lines that wait while watches are held back. */
+  /** The lines that are buffered while watches are held back. */
   readonly held: string[]
 }
 
@@ -54,9 +55,12 @@ export class FakeApiServer {
   readonly #timers = new Set<NodeJS.Timeout>()
   #holdsWatches = false
   #hungCount = 0
-  /** The token a request must carry; undefined lets everybody in. */
+  /** The token that a request must carry. If undefined, no token is required. */
   token: string | undefined
-  /** Called before each request is answered; a test that counts side effects throws here, and the answer is lost. */
+  /**
+   * Called before each response. A test that counts side effects throws here, which loses the
+   * response.
+   */
   beforeAnswer: ((request: ParsedRequest) => void) | undefined
 
   private constructor(store: FakeApiStore) {
@@ -73,7 +77,7 @@ export class FakeApiServer {
     store.onChange((change) => this.#tell(change))
   }
 
-  /** Its port is none that the system gives out, so that it is still free for a restart. */
+  /** The port is outside the ephemeral range, so that it is still free for a restart. */
   static async start(store = new FakeApiStore(), portBefore?: number): Promise<FakeApiServer> {
     const port = portBefore ?? (await freePorts(1))[0]
     const server = new FakeApiServer(store)
@@ -96,12 +100,15 @@ export class FakeApiServer {
     return this.#watches.size
   }
 
-  /** Requests whose clients wait in vain. */
+  /** The number of hung requests whose clients are still waiting. */
   get hungCount(): number {
     return this.#hungCount
   }
 
-  /** Does this to the next `count` requests that match (`GET /apis/…`, or a test of the parsed request). */
+  /**
+   * Injects the fault into the next `count` matching requests. `match` is a pattern such as `GET
+   * /apis/…`, or a predicate.
+   */
   fail(
     match: RegExp | ((request: ParsedRequest) => boolean),
     fault: Fault,
@@ -127,7 +134,7 @@ export class FakeApiServer {
     this.#watches.clear()
   }
 
-  /** Tells no watch anything until they are released: what a slow watch cache looks like. */
+  /** Buffers all watch events until `releaseWatches`, like a slow watch cache. */
   holdWatches(): void {
     this.#holdsWatches = true
   }
@@ -139,7 +146,7 @@ export class FakeApiServer {
     }
   }
 
-  /** Tells every watch how far it is. */
+  /** Sends every watch a bookmark with the current revision. */
   sendBookmarks(): void {
     for (const watch of this.#watches) {
       const { apiVersion, kind } = watch.request

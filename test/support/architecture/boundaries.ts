@@ -1,31 +1,30 @@
-// The boundary table as data: which module may import what, and through which files.
-// Whoever changes a line here changes the architecture;
-// docs/architecture.md tells the same story in prose.
+// The module boundaries as data: which module may import what, and through which files. A change
+// here is a change of the architecture, which docs/architecture.md describes in prose.
 
 /** A file that may be imported, and how. A trailing slash in `path` means everything below it. */
 export interface AllowedImport {
   readonly path: string
-  /** Only its types: nothing of it runs. */
+  /** If true, only its types may be imported. */
   readonly typesOnly?: boolean
-  /** Only these exports. */
+  /** If set, only these exports may be imported. */
   readonly names?: readonly string[]
 }
 
 export interface ModuleBoundary {
-  /** Files that belong to it; the longest matching prefix wins. */
+  /** The path prefix of the module's files. The longest matching prefix wins. */
   readonly root: string
-  /** What other modules may import of it; undefined: each of its files. */
+  /** The files that other modules may import. If undefined, they may import any file. */
   readonly facade?: readonly string[]
   /**
-   * Of the repository, beside itself. Undefined: anything, through façades (composition roots and
-   * tests).
+   * The repository files that the module may import besides its own. If undefined, it may import
+   * anything through façades (composition roots and tests).
    */
   readonly imports?: readonly AllowedImport[]
-  /** `node:` modules and packages. Undefined: any. */
+  /** The `node:` modules and packages that it may import. If undefined, it may import any. */
   readonly externals?: readonly string[]
 }
 
-/** What lies in member/src, from the top. Nothing imports from a row above its own. */
+/** The layers of member/src, from the top. No module imports from a row above its own. */
 export const LAYERS: readonly (readonly string[])[] = [
   ['entry.ts', 'main.ts'],
   ['cli', 'etcd-command', 'simulator'],
@@ -49,9 +48,12 @@ const LIB: AllowedImport = { path: 'lib/' }
 const ASSERT: AllowedImport = { path: 'lib/assert.ts' }
 const DEFINED: AllowedImport = { path: 'lib/defined.ts' }
 const BYTES: AllowedImport = { path: 'lib/bytes.ts' }
-/** Snapshots come from disks and networks: damage in one is a failure with a code, not a violation. */
+/**
+ * Snapshots come from disks and networks, so corruption in one is an error with a code, not an
+ * invariant violation.
+ */
 const ERRORS: AllowedImport = { path: 'lib/errors.ts' }
-/** What operator and member agree on beforehand: both compute it. */
+/** The contracts that the operator and the member must agree on, because both compute them. */
 const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   DEFINED,
   { path: 'lib/contracts/application.ts' },
@@ -77,7 +79,7 @@ const RAFT_TYPES: readonly AllowedImport[] = [
   types('member/src/raft/message.ts'),
 ]
 
-/** What makes a plan of the facts of a pass, without doing anything. */
+/** The pure code that turns the facts of a reconcile into a plan. */
 const PLANNING = ['facts', 'operations', 'steps', 'tls', 'status'].map(
   (name) => `operator/src/reconcile/${name}/`,
 )
@@ -204,7 +206,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     ],
   },
   {
-    // What the console shows, and its files.
+    // The console's state and its static files.
     root: 'member/src/console/',
     imports: [LIB, types('member/src/node/'), types('member/src/raft/types.ts')],
   },
@@ -227,14 +229,14 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   { root: 'lib/health.ts', imports: [], externals: [] },
   {
-    // Frames and streams of HTTP/2: it knows sockets, and nothing of what they carry.
+    // HTTP/2 frames and streams. The module knows sockets, but nothing about the payload.
     root: 'member/src/http2/',
     facade: ['connection.ts', 'stream.ts', 'plain-stream.ts', 'hpack.ts', 'flood-guard.ts'],
     imports: [SERIAL_TABLE],
     externals: ['node:buffer', 'node:stream'],
   },
   {
-    // Calls and messages of gRPC. It knows no service.
+    // gRPC calls and messages. The module knows no service.
     root: 'member/src/grpc/',
     imports: [
       LIB,
@@ -246,7 +248,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     ],
   },
   {
-    // Requests go as they came, results as they are kept: nothing is built in between.
+    // Requests and results pass through in their stored form, with no conversion in between.
     root: 'member/src/etcd-api/',
     facade: ['server.ts', 'methods.ts', 'service-context.ts'],
     imports: [
@@ -282,7 +284,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     ],
   },
   {
-    // What programs speak to a cluster with: it knows the messages of etcd's services, and no member.
+    // The client for a cluster. It knows the messages of etcd's services, but no member internals.
     root: 'member/src/client/',
     imports: [
       LIB,
@@ -356,7 +358,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: [],
   },
   {
-    // What acts on a plan: it knows the runtime by its interfaces only, so that tests can put others in their place.
+    // The code that executes a plan. It knows the runtime only by its interfaces, so that tests can
+    // substitute fakes.
     root: 'operator/src/reconcile/',
     imports: [
       LIB,
@@ -373,7 +376,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: [],
   },
   {
-    // A second controller: like the first, it knows the runtime by its interfaces only.
+    // The second controller. Like the first, it knows the runtime only by its interfaces.
     root: 'operator/src/backup/',
     imports: [
       LIB,
@@ -387,7 +390,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: [],
   },
   {
-    // Makes keys and signs with them: the only place in the operator that sees any.
+    // Generates keys and signs with them. No other code in the operator sees a key.
     root: 'operator/src/pki/',
     imports: [LIB, { path: 'operator/src/api/' }],
     externals: ['node:buffer', 'node:crypto', 'node:tls'],
@@ -445,7 +448,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
 ]
 
-/** What users of the package import: the one file that passes on what others declare. */
+/** The entry point of the npm package, and the only file that may be a barrel. */
 export const PACKAGE_ENTRY = 'member/src/sdk/index.ts'
 
 /** A package and the only places that import it, so that replacing it touches one place. */

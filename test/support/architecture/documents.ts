@@ -1,5 +1,4 @@
-// Rules about files that are not sources: what no tracked file may mention, and documents that list
-// what exists.
+// Rules about documents: what no tracked file may mention, and which references must resolve.
 
 import { dirname, join } from 'node:path/posix'
 
@@ -9,7 +8,10 @@ export interface Document {
   readonly text: string
 }
 
-/** Paths of somebody's machine, hosts that packages were fetched from, and documents that a reader does not have. */
+/**
+ * Patterns for paths on a developer's machine, package registry hosts, and documents that are not
+ * in the repository.
+ */
 const FOREIGN: readonly { readonly what: string; readonly pattern: RegExp }[] = [
   {
     what: 'a path of one machine',
@@ -27,7 +29,7 @@ const FOREIGN: readonly { readonly what: string; readonly pattern: RegExp }[] = 
   },
 ]
 
-/** Machine paths and registry hosts in any of `documents`. */
+/** Finds machine paths and registry hosts in `documents`. */
 export function findForeignMentions(documents: readonly Document[]): string[] {
   const violations: string[] = []
   for (const { path, text } of documents) {
@@ -42,8 +44,8 @@ export function findForeignMentions(documents: readonly Document[]): string[] {
 }
 
 /**
- * What is wrong with the decisions in `docs/decisions/`: one without a number, a number used twice, and a citation anywhere that
- * leads to no decision.
+ * Finds problems with the decisions in `docs/decisions/`: a decision without a number, a number
+ * used twice, and a citation in any file of a decision that does not exist.
  */
 export function findDecisionProblems(documents: readonly Document[]): string[] {
   const pages = documents.filter(({ path }) => /^docs\/decisions\/[a-z]+\.md$/.test(path))
@@ -72,7 +74,10 @@ export function findDecisionProblems(documents: readonly Document[]): string[] {
   ]
 }
 
-/** Relative links in Markdown that lead to no file, given every path of the repository. */
+/**
+ * Finds relative links in Markdown that lead to no file. `files` lists every path of the
+ * repository.
+ */
 export function findDeadLinks(documents: readonly Document[], files: readonly string[]): string[] {
   const known = new Set(files)
   for (const file of files) {

@@ -1,14 +1,14 @@
-// One small example for each rule that shows it fail, and where a rule could be too eager, one that
-// shows it keep quiet.
+// Small examples for each rule: one that violates it and, where the rule could give false
+// positives, one that must pass.
 
 const HEADER = '// What this file owns, promises and leaves to others.\n'
 
 export interface Fixture {
-  /** Start of the rule's name. */
+  /** A prefix of the rule's name. */
   readonly rule: string
   readonly shows: string
   readonly files: Readonly<Record<string, string>>
-  /** Parts of the one violation; none: nothing is wrong. */
+  /** Substrings of the one expected violation. Empty if the example must pass. */
   readonly violation: readonly string[]
 }
 

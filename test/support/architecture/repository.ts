@@ -25,14 +25,14 @@ export function listFiles(): readonly string[] {
   return [...new Set(files)].toSorted()
 }
 
-/** Every TypeScript source that is ours: product, tests and configuration. */
+/** Reads every TypeScript source of the repository: product, tests and configuration. */
 export function readSources(files: readonly string[]): readonly SourceFile[] {
   return files
     .filter((path) => path.endsWith('.ts'))
     .map((path) => scanSource(path, readText(path)))
 }
 
-/** Every text file up to 2 MiB; a NUL byte tells a binary one. */
+/** Reads every text file of up to 2 MiB. A file with a NUL byte counts as binary. */
 export function readDocuments(files: readonly string[]): readonly Document[] {
   return files
     .filter((path) => statSync(join(ROOT, path)).size <= TEXT_BYTES_MAX)

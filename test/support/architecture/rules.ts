@@ -1,5 +1,5 @@
-// The architecture's rules, each a pure function from sources to violations. Nothing here reads a
-// file: the test hands in the repository, or a small fixture that shows the rule can fail.
+// The architecture rules, each a pure function from sources to violations. Nothing here reads a
+// file: the test passes in the repository, or a small fixture that shows that the rule can fail.
 
 import {
   type AllowedImport,
@@ -17,7 +17,7 @@ export interface Rule {
   readonly check: (sources: readonly SourceFile[]) => readonly string[]
 }
 
-/** Configuration that a tool insists on reading from a default export. */
+/** Configuration files that a tool can only read from a default export. */
 const DEFAULT_EXPORTED = /^vitest(?:\.\w+)?\.config\.ts$/
 
 export const RULES: readonly Rule[] = [
@@ -57,7 +57,8 @@ function isWithin(path: string, roots: readonly string[]): boolean {
 }
 
 /**
- * The repository path a relative specifier means, or undefined for a package or a `node:` module.
+ * Returns the repository path of a relative specifier, or undefined for a package or a `node:`
+ * module.
  */
 export function resolveImport(from: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined
@@ -278,8 +279,8 @@ function checkDefaultExports(sources: readonly SourceFile[]): string[] {
 }
 
 /**
- * A façade may pass on parts of its own; a file that does nothing else hides where things are
- * declared.
+ * A façade may re-export parts of its own module. A file that only re-exports hides where things
+ * are declared.
  */
 function checkBarrels(sources: readonly SourceFile[]): string[] {
   const declaration =

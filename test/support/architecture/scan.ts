@@ -7,12 +7,12 @@ export interface ImportReference {
   readonly specifier: string
   /** 1-based. */
   readonly line: number
-  /** Whether it disappears when types are erased. */
+  /** True if the import disappears when types are erased. */
   readonly typeOnly: boolean
   readonly kind: 'import' | 'export' | 'dynamic'
   /**
-   * Names taken from the module as it exports them; `*` for a namespace or everything, none for a
-   * side effect.
+   * The imported names, as the module exports them. `*` stands for a namespace or for all exports.
+   * The list is empty for a side-effect import.
    */
   readonly names: readonly string[]
 }
@@ -22,8 +22,8 @@ export interface SourceFile {
   readonly path: string
   readonly text: string
   /**
-   * `text` with comments and the contents of string, template and regular expression literals as
-   * spaces.
+   * `text` with comments and the contents of string, template and regular expression literals
+   * replaced by spaces.
    */
   readonly code: string
   readonly imports: readonly ImportReference[]
@@ -41,7 +41,7 @@ export function lineAt(text: string, offset: number): number {
   return line
 }
 
-/** What stands before a slash that starts a regular expression rather than divides. */
+/** Matches the text before a slash that starts a regular expression rather than a division. */
 const BEFORE_REGEX =
   /(?:^|[([{,;:=!&|?+\-*%~^<>]|\b(?:return|typeof|case|in|of|do|else|await|yield))\s*$/
 
@@ -163,7 +163,7 @@ function findImports(text: string, code: string): ImportReference[] {
   return found.map(({ offset: _offset, ...reference }) => reference)
 }
 
-/** `type { A }`, `{ type A, B as C }`, `* as all`, `Default, { A }`. */
+/** Parses a clause such as `type { A }`, `{ type A, B as C }`, `* as all` or `Default, { A }`. */
 function readClause(clause: string): { typeOnly: boolean; names: string[] } {
   const wholly = /^type\b\s*[{*\w]/.test(clause)
   const rest = wholly ? clause.replace(/^type\s*/, '') : clause

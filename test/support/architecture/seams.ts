@@ -1,19 +1,22 @@
-// Which files may reach time, randomness, disk, network and the process.
+// Lists the files that may access time, randomness, the disk, the network and the process.
 
-/** Something of the outside world, how code reaches it, and the only files that do. */
+/** An external resource, the ways in which code can access it, and the only files that may. */
 export interface Seam {
   readonly name: string
   /** Identifiers, as a regular expression over code without comments and strings. */
   readonly code: RegExp
-  /** `node:` modules that give the same. */
+  /** The `node:` modules that give access to the resource. */
   readonly modules: readonly string[]
-  /** Where it is forbidden: prefixes. */
+  /** The path prefixes in which access is forbidden. */
   readonly within: readonly string[]
   /** Files and folders inside `within` that are the seam itself. */
   readonly homes: readonly string[]
 }
 
-/** The simulator owns time, randomness, disk and network: a real one in it would make runs differ. */
+/**
+ * The simulator controls time, randomness, disk and network. Using the real ones would make runs
+ * nondeterministic.
+ */
 const SIMULATOR = ['member/src/simulator/', 'test/sim/']
 const SIMULATOR_HOMES = [
   'test/sim/main.ts',
@@ -43,7 +46,8 @@ export const SEAMS: readonly Seam[] = [
     code: /\bDate\s*\.\s*now\b|(?<![\w$.#])Date\s*\(\s*\)|\bnew\s+Date\b(?!\s*\(\s*[^)\s])|(?<![\w$.#])(?:performance|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|clearImmediate)\b(?!\s*[:?])|\bprocess\s*\.\s*(?:hrtime|nextTick)\b|\bAbortSignal\s*\.\s*timeout\b/,
     modules: ['node:timers', 'node:timers/promises', 'node:perf_hooks'],
     within: SOURCES,
-    // The second only measures this process; the third is a client, outside every simulation.
+    // The process metrics only measure this process. The console page is a client, which no
+    // simulation runs.
     homes: [
       'lib/clock.ts',
       'lib/telemetry/process-metrics.ts',
@@ -97,5 +101,5 @@ export const SEAMS: readonly Seam[] = [
   },
 ]
 
-/** The core is synchronous: nothing in it waits. */
+/** The Raft core is synchronous. */
 export const SYNCHRONOUS = ['member/src/raft/'] as const
