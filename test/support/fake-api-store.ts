@@ -1,6 +1,7 @@
-// The state behind the API server of the tests: objects with uids and resource versions, conflicts, preconditions,
-// finalizers, generations, field ownership by server-side apply, and the history that watches are told from. Validation,
-// defaulting and admission are the real server's business: the tests that need them run against it.
+// The state behind the fake API server: objects with UIDs and resource versions, conflicts,
+// preconditions, finalizers, generations, field ownership by server-side apply, and the history
+// that feeds watches. It has no validation, defaulting or admission. Tests that need those run
+// against the real server.
 
 import { applyFields, type FieldOwners } from './fake-api-fields.ts'
 import { cloneJson, equalJson, isRecord, type Json, textOf } from './fake-api-json.ts'
@@ -23,17 +24,19 @@ export interface StoredMeta {
   finalizers?: string[]
 }
 
-/** A change as watches tell it. */
+/** A change, as a watch reports it. */
 export interface Change {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'
   readonly collection: string
   readonly object: StoredObject
-  /** How it was before, so that selectors can tell that an object entered or left them. */
+  /**
+   * The previous version, which shows whether the object started or stopped matching a selector.
+   */
   readonly before: StoredObject | undefined
   readonly revision: number
 }
 
-/** A refusal, as the API server words it in a Status object. */
+/** An error that the API server returns as a Status object. */
 export class ApiRefusal extends Error {
   readonly status: number
   readonly reason: string
@@ -52,7 +55,7 @@ export class ApiRefusal extends Error {
   }
 }
 
-/** `apps/v1/statefulsets` and the like, then the object's place in it. */
+/** Identifies an object: a collection such as `apps/v1/statefulsets`, a namespace and a name. */
 export interface Target {
   readonly collection: string
   readonly namespace: string
@@ -65,30 +68,35 @@ export interface ApplyRequest {
   readonly subresource: 'status' | ''
 }
 
-/** What `kubectl delete --cascade` asks for. */
+/** The propagation policy, as `kubectl delete --cascade` sets it. */
 export type Propagation = 'Background' | 'Foreground' | 'Orphan'
 
-/** By which the API server hands an object to the garbage collector. */
+/** The finalizers with which the API server hands an object to the garbage collector. */
 const FINALIZERS = { Background: [], Foreground: ['foregroundDeletion'], Orphan: ['orphan'] }
 
 const HISTORY_MAX = 10_000
 
 export class FakeApiStore {
   readonly #objects = new Map<string, StoredObject>()
-  /** The same by collection, then by namespace and name: most are looked at far more often than they change. */
+  /**
+   * The same objects by collection, namespace and name. Most are read far more often than they
+   * change.
+   */
   readonly #index = new Map<string, Map<string, Map<string, StoredObject>>>()
-  /** By collection, then by namespace, what was listed since the collection changed last. */
+  /** Caches list results by collection and namespace, until the collection changes. */
   readonly #listed = new Map<string, Map<string, readonly StoredObject[]>>()
   readonly #owners = new Map<string, FieldOwners>()
   #history: Change[] = []
   #revision = 1000
-  /** Where nothing was left for the garbage collector. */
+  /** The last revision at which the garbage collector had nothing left to do. */
   #collectedRevision = 0
   #uidCount = 0
-  /** Changes up to here are forgotten: a watch from before is told that its position is too old. */
+  /**
+   * Changes up to this revision are discarded. A watch from an earlier revision fails as too old.
+   */
   #compacted = 0
   readonly #listeners = new Set<(change: Change) => void>()
-  /** Wall clock of deletionTimestamp and creationTimestamp. */
+  /** The wall clock for deletionTimestamp and creationTimestamp. */
   now: () => Date = () => new Date()
 
   get revision(): number {
@@ -109,7 +117,7 @@ export class FakeApiStore {
     return this.#index.get(collection)?.get(namespace)?.get(name)
   }
 
-  /** Of one collection, in the order of their names; every namespace unless one is given. */
+  /** Lists a collection in the order of names, across all namespaces unless one is given. */
   list(collection: string, namespace = ''): readonly StoredObject[] {
     const listed = within(this.#listed, collection)
     let found = listed.get(namespace)
@@ -134,7 +142,7 @@ export class FakeApiStore {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Forgets the history: watches from before can only be answered with 410. */
+  /** Discards the history, so that watches from earlier revisions get 410. */
   compact(): void {
     this.#history = []
     this.#compacted = this.#revision
@@ -162,7 +170,7 @@ export class FakeApiStore {
     return this.#put(target, object as unknown as StoredObject, undefined)
   }
 
-  /** PUT: everything but what the server owns; the status of the stored object stays. */
+  /** PUT: replaces all fields except those that the server owns. The stored status is kept. */
   replace(target: Target, content: Record<string, Json | undefined>): StoredObject {
     const before = this.get(target)
     const given = isRecord(content['metadata']) ? content['metadata'] : {}
@@ -242,7 +250,9 @@ export class FakeApiStore {
     return this.#update(target, before, (isStatus ? { ...rest, ...live } : live) as StoredObject)
   }
 
-  /** Marks or removes it. Returns the object as it was or is now. */
+  /**
+   * Removes the object, or marks it as deleted if it has finalizers. Returns its latest version.
+   */
   delete(
     target: Target,
     preconditions: { readonly uid?: string; readonly resourceVersion?: string } = {},
@@ -268,9 +278,10 @@ export class FakeApiStore {
   }
 
   /**
-   * The garbage collector's pass: removes what has owners and lost all of them, until nothing is left to remove. What is
-   * deleted in the foreground counts as lost already, and goes once it owns nothing any more; what is deleted as an orphan's
-   * owner is taken off the objects that it owns.
+   * Runs the garbage collector: removes objects whose owners are all gone, until none is left. An
+   * owner that is deleted in the foreground already counts as gone, and is removed once it owns
+   * nothing. An owner that is deleted with the Orphan policy is removed from the owner references
+   * of its dependents.
    */
   collectGarbage(): void {
     while (this.#collectedRevision !== this.#revision) {
@@ -303,7 +314,7 @@ export class FakeApiStore {
     }
   }
 
-  /** Whether anything was released. */
+  /** Finishes one foreground deletion. Returns true if there was one to finish. */
   #endForeground(): boolean {
     const done = [...this.#objects].find(
       ([, { metadata }]) =>
@@ -325,7 +336,7 @@ export class FakeApiStore {
   }
 
   #update(target: Target, before: StoredObject, wanted: StoredObject): StoredObject {
-    // Nobody changes what is stored: what was not touched is shared with the version before.
+    // Stored objects are never mutated, so unchanged parts are shared with the previous version.
     const next: StoredObject = { ...wanted, metadata: { ...wanted.metadata } }
     const { uid, creationTimestamp, resourceVersion, deletionTimestamp, generation } =
       before.metadata
@@ -384,19 +395,19 @@ export class FakeApiStore {
   }
 }
 
-/** Their uids. */
+/** Returns the UIDs of the object's owners. */
 export function ownersOf(metadata: StoredMeta): readonly string[] {
   const owners = Array.isArray(metadata['ownerReferences']) ? metadata['ownerReferences'] : []
   return owners.filter(isRecord).map((owner) => textOf(owner['uid']))
 }
 
-/** All but metadata and status: what a generation counts. */
+/** Returns all fields except metadata and status. A change to them increments the generation. */
 function contentOf(object: StoredObject): Record<string, Json | undefined> {
   const { metadata: _metadata, status: _status, ...content } = object
   return content
 }
 
-/** Made when it is not there yet. */
+/** Returns the inner map for `key`, and creates it if needed. */
 function within<Value>(maps: Map<string, Map<string, Value>>, key: string): Map<string, Value> {
   let map = maps.get(key)
   if (map === undefined) maps.set(key, (map = new Map()))
@@ -420,7 +431,7 @@ function conflict({ name }: Target): ApiRefusal {
   return new ApiRefusal(409, 'Conflict', `${name}: the object has been modified`)
 }
 
-/** RFC 7386. What the patch does not speak of is shared with `live`. */
+/** Applies a JSON merge patch (RFC 7386). Fields that the patch omits are shared with `live`. */
 function mergePatch(live: Json | undefined, patch: Json | undefined): Json {
   if (!isRecord(patch)) return cloneJson(patch ?? null)
   const result: Record<string, Json | undefined> = isRecord(live) ? { ...live } : {}

@@ -1,5 +1,6 @@
-// The faults and threats that raftbase is tested against, by the number that their tests carry (`git grep -lw F12 test`): what
-// happens, and what must follow. ET is the election timeout; docs/testing.md explains GAP and the other verdicts.
+// The faults and threats that raftbase is tested against, by the number that their tests carry
+// (`git grep -lw F12 test`). Each row gives the fault and the required outcome. ET is the election
+// timeout. docs/testing.md explains GAP and the other checks.
 
 export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
   ['F1', 'leader killed under load: GAP 300 ms'],
@@ -87,7 +88,7 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
   ['X19', 'snapshot files that others can read, or that are damaged'],
 ]
 
-/** What no test shows yet, in whole or in part, and what it waits for. */
+/** The faults that are not yet tested, wholly or in part, and what each test is waiting for. */
 export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
   ['X15', 'signatures and provenance', 'a published release'],
 ]

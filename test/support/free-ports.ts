@@ -1,24 +1,30 @@
-// For programs that cannot be told to choose a port themselves.
+// Finds free ports for programs that cannot choose their own.
 
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 
-/** Linux gives 32768 to 60999 to outgoing connections, other systems higher ones. */
+/** Linux uses 32768 to 60999 for outgoing connections, and other systems use higher ports. */
 const PORT_MIN = 15_000
 const PORT_MAX = 32_000
 const PORT_RANGES = 8
 
-/** Peer ports of the cluster in testdata/data-of-0.1.0.tar.gz: its members find each other there and nowhere else. */
+/**
+ * The peer ports of the cluster in testdata/data-of-0.1.0.tar.gz. Its members can only find each
+ * other on these ports.
+ */
 export const PORTS_IN_DATA: readonly number[] = [24_380, 24_382, 24_384]
 
-/** A member that is down, or has not started yet, does not hold its ports: nobody else may be given them meanwhile. */
+/**
+ * A member that is down or not yet started does not hold its ports, so they must not be handed out
+ * again in the meantime.
+ */
 const handedOut = new Set<number>()
 
 /**
- * Ports that were free a moment ago, from below those that the system gives to outgoing connections: a member that is down
- * for a while must find its own free when it comes back. None is given out again before half of the range has been, and
- * processes of one run that work side by side draw from ranges of their own.
+ * Returns ports that were free a moment ago. They are below the ephemeral range, so that a member
+ * that was down finds its ports still free. A port is not reused until half of the range has been
+ * handed out, and parallel workers of one run use separate ranges.
  */
 export async function freePorts(count: number): Promise<number[]> {
   const rangeSize = Math.floor((PORT_MAX - PORT_MIN) / PORT_RANGES)

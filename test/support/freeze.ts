@@ -1,5 +1,5 @@
-// Stops a process, and waits until it has stopped. A signal is only a request: on a busy machine a thread may go on for long enough
-// to acknowledge a write.
+// Stops a process with SIGSTOP, and waits until it has stopped. Signals are asynchronous: on a busy
+// machine, a thread may keep running long enough to acknowledge a write.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'

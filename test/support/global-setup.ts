@@ -1,5 +1,5 @@
-// Runs once before the tests: refuses a Node.js on which raftbase does not run, because `npm ci --ignore-scripts` silently
-// leaves the machine's own first on the PATH.
+// Runs once before the tests and rejects an unsupported Node.js version, because `npm ci
+// --ignore-scripts` silently leaves the machine's own Node.js first on the PATH.
 
 export function setup(): void {
   const major = Number(process.versions.node.split('.')[0])

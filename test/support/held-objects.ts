@@ -1,16 +1,16 @@
-// What a process holds once its garbage is collected: by this, connections that leave something behind are found.
+// Counts what a process retains after garbage collection, to find connections that leak.
 
 import { Stream } from 'node:stream'
 import { queryObjects } from 'node:v8'
 
 export interface HeldObjects {
-  /** Sockets, calls over HTTP/2, requests and answers. */
+  /** Sockets, HTTP/2 streams, requests and responses. */
   readonly streams: number
   readonly timers: number
   readonly heapBytes: number
 }
 
-/** By how much a process at rest may differ from one moment to the next. */
+/** The normal variation in an idle process. */
 const AT_REST: HeldObjects = { streams: 8, timers: 8, heapBytes: 2 * 1024 ** 2 }
 
 const timer = setTimeout(() => undefined, 0)

@@ -11,12 +11,12 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024
 
 export const CHART = join(import.meta.dirname, '..', '..', 'charts', 'raftbase-operator')
 
-/** Its path, or undefined where there is none. */
+/** The path of Helm, or undefined if it is not installed. */
 export const HELM = findProgram('helm')
 
 /**
- * Without this flag Helm reads the server's OpenAPI documents, which is half of its work, only to learn that the server
- * validates by itself. Helm 4 asks the server to be strict either way.
+ * Without this flag Helm spends half of its time reading the server's OpenAPI documents, only to
+ * learn that the server validates by itself. Helm 4 requests strict validation either way.
  */
 export const SERVER_VALIDATES = '--disable-openapi-validation'
 

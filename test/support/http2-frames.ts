@@ -1,5 +1,5 @@
-// A client of HTTP/2 that says exactly the frames it is given, and reads those that come back: in memory, so that its server
-// has read everything once a turn of the event loop is over.
+// An HTTP/2 client that sends exactly the given frames and reads those that come back. It works in
+// memory, so that the server has read everything after one turn of the event loop.
 
 import { Buffer } from 'node:buffer'
 import { type Duplex, duplexPair } from 'node:stream'
@@ -42,7 +42,7 @@ export function uint32(value: number): Buffer {
   return bytes
 }
 
-/** One setting. */
+/** Returns a SETTINGS frame with one setting. */
 export function setting(name: number, value: number): Buffer {
   return frame(SETTINGS, 0, 0, Buffer.concat([Buffer.of(0, name), uint32(value)]))
 }
@@ -52,7 +52,7 @@ export const PREFACE = Buffer.concat([
   frame(SETTINGS, 0, 0),
 ])
 
-/** Packed fields of a request. */
+/** The HPACK-encoded headers of a request. */
 export const REQUEST = encodeLiterals([
   [':method', 'POST'],
   [':scheme', 'http'],
@@ -67,7 +67,7 @@ export interface Frame {
 }
 
 export class FrameClient {
-  /** What the server has to be given. */
+  /** The server's end of the connection. */
   readonly server: Duplex
   readonly socket: Duplex
   #heard: Buffer = Buffer.alloc(0)
@@ -77,10 +77,10 @@ export class FrameClient {
     this.socket.on('error', () => undefined)
   }
 
-  /** Returns what the server has said since the last time. */
+  /** Sends the frames, and returns those that the server has sent since the last call. */
   async say(...frames: readonly Buffer[]): Promise<readonly Frame[]> {
     for (const one of frames) this.socket.write(one)
-    // Each piece takes a turn on its way there, and each answer one on its way back.
+    // Each write takes one turn of the event loop to arrive, and so does each response.
     for (let turns = 0; turns < 4; turns++) {
       await setImmediate()
       for (let chunk = this.#read(); chunk !== null; chunk = this.#read()) {

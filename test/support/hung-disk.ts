@@ -1,6 +1,6 @@
-// Loaded into a process before its program: at the message { hang: […] }, of as many pipes as Node.js has threads
-// for files, each of these threads waits for a pipe that nobody ever opens. From then on nothing that this process asks of any
-// file comes back, as on a disk that hangs.
+// Simulates a hung disk. A process preloads this module. The message { hang: […] } names as many
+// pipes as Node.js has file I/O threads, and each thread then blocks on a pipe that no writer ever
+// opens. From then on, no file operation of the process completes.
 
 import { open } from 'node:fs'
 

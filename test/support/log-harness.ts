@@ -1,4 +1,4 @@
-// A log under test and the plain array it is compared with.
+// A WAL under test, and the plain array that it is compared with.
 
 import { inspect } from 'node:util'
 import { type ErrorCode, hasCode } from '../../lib/errors.ts'
@@ -11,10 +11,10 @@ import { ManualTimers } from './manual-timers.ts'
 export const LOG_DIRECTORY = '/data/wal'
 export const MEMBER = '00000000000000a1' as MemberId
 export const IDENTITY = { clusterId: '00000000000000c1', memberId: MEMBER }
-/** The smallest segments there are: many of them fit into a test. */
+/** The minimum segment size, so that a test can fill many segments. */
 export const SEGMENT_BYTES = 16 * 1024
 
-/** What a log holds: the naive model, and what replay is gathered into. */
+/** The contents of a log. It serves as the reference model, and collects the result of a replay. */
 export class LogModel {
   after: SnapshotMeta | undefined
   entries: Entry[] = []
@@ -41,7 +41,7 @@ export class LogModel {
     this.hardState = hardState ?? this.hardState
   }
 
-  /** The model as a log shows it that is read from behind a later snapshot. */
+  /** Returns the model as a log would show it when opened after a later snapshot. */
   from(after: SnapshotMeta | undefined): LogModel {
     const model = new LogModel(after)
     const index = after?.index ?? 0
@@ -52,7 +52,7 @@ export class LogModel {
     return model
   }
 
-  /** Everything that counts, as text to compare. */
+  /** Returns the relevant state as text, for comparison. */
   describe(): string {
     const lines = this.entries.map(
       ({ index, term, type, data }) =>
@@ -69,7 +69,7 @@ export interface HarnessLog extends OpenedWal {
   readonly timers: ManualTimers
 }
 
-/** Opens the log and gathers what it replays. */
+/** Opens the log and collects the entries that it replays. */
 export async function openLog(
   fs: FileSystem,
   options: Partial<WalOptions> & { readonly seed?: number } = {},
@@ -92,7 +92,7 @@ export async function openLog(
   return { ...opened, model, timers }
 }
 
-/** What is replayed lies in memory that is used again. */
+/** Replayed entries point into a buffer that is reused. */
 function copyOf(entry: Entry): Entry {
   return { ...entry, data: entry.data.slice() }
 }
@@ -145,21 +145,21 @@ export async function saveEach(wal: Wal, list: readonly Entry[]): Promise<void> 
   }
 }
 
-/** Lets everything that is ready on the memory file system come to an end. */
+/** Waits until all pending operations on the memory file system have finished. */
 export async function settle(): Promise<void> {
   await new Promise((resolve) => {
     setImmediate(resolve)
   })
 }
 
-/** All pieces of a stream. */
+/** Collects all chunks of a stream. */
 export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
   const list: Uint8Array[] = []
   for await (const chunk of chunks) list.push(Buffer.from(chunk))
   return list
 }
 
-/** Any other error than the expected one fails the test as it is. */
+/** Rethrows any error other than the expected one, so that it fails the test. */
 export function mustHaveCode(error: unknown, code: ErrorCode): void {
   if (!hasCode(error, code)) throw error
 }

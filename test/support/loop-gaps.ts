@@ -1,6 +1,6 @@
-// Loaded into a process before its program: notes how much processor time of the main thread passes between two
-// turns of the event loop, and prints the largest on SIGUSR2. Processor time, not time: what else the machine does is no part
-// of it.
+// A process preloads this module. It records the main thread's CPU time between two turns of the
+// event loop, and prints the maximum on SIGUSR2. It uses CPU time, not wall time, so that other
+// load on the machine does not count.
 
 import { writeSync } from 'node:fs'
 
@@ -12,7 +12,7 @@ setInterval(() => {
   const now = process.threadCpuUsage()
   const usedUs = now.user + now.system - last.user - last.system
   last = now
-  // Until it listens, the process loads its program, and there is nobody to answer.
+  // Until it listens, the process is loading its program and has no clients to delay.
   if (isListening) largestUs = Math.max(largestUs, usedUs)
   isListening ||= process.getActiveResourcesInfo().includes('TCPServerWrap')
 }, 1).unref()

@@ -12,7 +12,7 @@ export class ManualTimers implements Timers, Clock {
   #nowMs = 0
   #pending = new Set<Pending>()
 
-  /** Timers that are set. */
+  /** The number of pending timers. */
   get count(): number {
     return this.#pending.size
   }
@@ -37,7 +37,7 @@ export class ManualTimers implements Timers, Clock {
     queueMicrotask(callback)
   }
 
-  /** Fires what falls due within `ms`, in the order it does. */
+  /** Fires the timers that are due within `ms`, in order. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms
     for (;;) {

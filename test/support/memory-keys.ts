@@ -13,7 +13,7 @@ import type { ServingMember } from '../../member/src/node/facade.ts'
 
 export class MemoryKeys implements KeyNode {
   readonly #node: Pick<ServingMember, 'get' | 'put' | 'delete'>
-  /** Of every key that was ever written, by its bytes as Latin-1. */
+  /** Returns every key that was ever written, decoded as Latin-1. */
   readonly #names: () => Iterable<string>
   readonly #listeners = new Map<KeyListener, string>()
 

@@ -1,5 +1,6 @@
-// A MemberNode of one, in memory: every revision of every key is kept, reads at a revision and compaction behave, and
-// `mode` says how the cluster behind it is doing. Waits are real: they end at their deadline or when the client goes.
+// A fake single-member MemberNode in memory. It keeps every revision of every key, and supports
+// reads at a revision and compaction. `mode` sets the health of the simulated cluster. Waits use
+// real time: they end at their deadline or when the client cancels.
 
 import { systemClock } from '../../lib/clock.ts'
 import { RaftbaseError } from '../../lib/errors.ts'
@@ -31,19 +32,19 @@ export type ClusterMode =
   | 'normal'
   /** Requests wait for a leader until their deadline: NO_LEADER. */
   | 'noLeader'
-  /** Requests are accepted and not answered before their deadline: TIMEOUT. */
+  /** Requests are accepted but get no response before their deadline: TIMEOUT. */
   | 'stuck'
-  /** Writes happen, and their outcome is lost: OUTCOME_UNKNOWN. */
+  /** Writes are applied, but their result is lost: OUTCOME_UNKNOWN. */
   | 'unknown'
   | 'overloaded'
   | 'stopping'
   | 'noSpace'
-  /** A bug: something that is no RaftbaseError. */
+  /** Simulates a bug by throwing an error that is not a RaftbaseError. */
   | 'broken'
 
 interface Version {
   readonly revision: number
-  /** Undefined: deleted at this revision. */
+  /** Undefined if the key was deleted at this revision. */
   readonly kv: KeyValue | undefined
 }
 
@@ -62,7 +63,10 @@ export class MemoryMemberNode implements MemberNode {
   mode: ClusterMode = 'normal'
   state: NodeStatus['state'] = 'running'
   leader: MemberId | undefined = MEMBER_IDS[0]
-  /** The requests that were handed to the cluster, newest last: `put`, `get linearizable`, `delete`, `transfer`. */
+  /**
+   * The requests that reached the cluster, newest last, such as `put`, `get linearizable`, `delete`
+   * and `transfer`.
+   */
   readonly asked: string[] = []
   lastOptions: CallOptions | undefined
   waitingCount = 0
@@ -137,7 +141,10 @@ export class MemoryMemberNode implements MemberNode {
     return { revision: this.#revision, kv }
   }
 
-  /** What `exportSnapshot` hands out; each is counted in `openExports` until it is released. */
+  /**
+   * The chunks that `exportSnapshot` returns. Each export counts in `openExports` until it is
+   * released.
+   */
   exportChunks: () => AsyncIterable<Uint8Array> = async function* () {}
   openExports = 0
 
@@ -291,12 +298,12 @@ export class MemoryMemberNode implements MemberNode {
     return this.#listeners.size
   }
 
-  /** Something was changed from outside: tells whoever listens. */
+  /** Notifies the listeners after a test has changed the state. */
   changed(): void {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Resolves once `count` requests wait; at once if they do. The test's own timeout is the deadline. */
+  /** Resolves once `count` requests are waiting. The test's own timeout is the deadline. */
   async waiting(count: number): Promise<void> {
     while (this.waitingCount !== count) {
       await new Promise<void>((resolve) => this.#watchers.push(resolve))

@@ -1,6 +1,7 @@
-// Transports of several members in one process, without sockets: for benchmarks, driver tests and the simulator. Keeps the
-// promises of the Transport interface: asynchronous, in order, at most once. When something is delivered is decided by an
-// injected scheduler; what is lost, by the cuts and the filter of the network.
+// In-memory transports for several members in one process, for benchmarks, driver tests and the
+// simulator. They keep the guarantees of the Transport interface: delivery is asynchronous, in
+// order and at most once. An injected scheduler decides when a message is delivered. The network's
+// cuts and filter decide which messages are lost.
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { PeerMessage } from '../../member/src/raft/message.ts'
@@ -20,17 +21,23 @@ import {
 } from '../../member/src/wire/raft-codec.ts'
 
 export interface MemoryNetworkOptions {
-  /** Runs `deliver` later, never from inside; called once for each batch of a link. Order among links is its choice. */
+  /**
+   * Runs `deliver` later, never synchronously. It is called once for each batch of a link, and
+   * chooses the order among links.
+   */
   readonly schedule: (deliver: () => void, link: { from: MemberId; to: MemberId }) => void
   /** Clock.monotonicMs, for `lastHeardMs`. */
   readonly nowMs: () => number
-  /** Whether messages pass through the codec, as on a socket, or are handed over as they are. */
+  /**
+   * If true, messages pass through the codec, as on a socket. Otherwise they are passed by
+   * reference.
+   */
   readonly encoded: boolean
-  /** Messages that may wait on one link; more are dropped. */
+  /** The maximum number of queued messages on one link. Further messages are dropped. */
   readonly queueCountMax?: number
 }
 
-/** Says whether a message is lost. */
+/** Returns true if the message is to be lost. */
 export type LossFilter = (
   message: PeerMessage | NodeMessage,
   from: MemberId,
@@ -39,7 +46,7 @@ export type LossFilter = (
 
 const QUEUE_COUNT_MAX = 16_384
 
-/** The wires between members. One per cluster. */
+/** The network between the members of one cluster. */
 export class MemoryNetwork {
   readonly #options: MemoryNetworkOptions
   readonly #members = new Map<MemberId, MemoryTransport>()
@@ -52,12 +59,18 @@ export class MemoryNetwork {
     this.#options = options
   }
 
-  /** The transport of a member; a second one for the same id takes its place, as after a restart. */
+  /**
+   * Creates a member's transport. A second one with the same ID replaces the first, as after a
+   * restart.
+   */
   transport(id: MemberId): MemoryTransport {
     return new MemoryTransport(id, this, this.#options)
   }
 
-  /** From now on what `from` sends does not reach `to`; nobody is told, as with a vanished host. */
+  /**
+   * Drops all further messages from `from` to `to`. Neither side is notified, as with a host that
+   * vanishes.
+   */
   cut(from: MemberId, to: MemberId): void {
     this.#cuts.add(`${from} ${to}`)
   }
@@ -79,7 +92,7 @@ export class MemoryNetwork {
     this.#cuts.clear()
   }
 
-  /** Loses what `isLost` says, beside what the cuts lose. */
+  /** Drops the messages that `isLost` selects, in addition to those on cut links. */
   lose(isLost: LossFilter): void {
     this.#isLost = isLost
   }
@@ -105,12 +118,12 @@ export class MemoryNetwork {
     this.review()
   }
 
-  /** @internal Tells every member which peers came and went. */
+  /** @internal Notifies every member of the peers that connected or disconnected. */
   review(): void {
     for (const member of this.#members.values()) member.review()
   }
 
-  /** @internal Whether a message is lost on its way. */
+  /** @internal Returns true if the message is lost in transit. */
   maybeLose(message: PeerMessage | NodeMessage, from: MemberId, to: MemberId): boolean {
     if (!this.isCut(from, to) && !this.#isLost(message, from, to)) return false
     this.lostCount++
@@ -122,7 +135,7 @@ type Parcel =
   | { readonly kind: 'raft'; readonly body: PeerMessage | Uint8Array }
   | { readonly kind: 'node'; readonly body: NodeMessage | Uint8Array }
 
-/** What waits to be delivered to one peer. */
+/** The messages that are queued for one peer. */
 interface Outbox {
   parcels: Parcel[]
   scheduled: boolean
@@ -135,7 +148,7 @@ export class MemoryTransport implements Transport {
   readonly #outboxes = new Map<MemberId, Outbox>()
   readonly #lastHeardMs = new Map<MemberId, number>()
   #peers = new Map<MemberId, PeerAddress>()
-  /** Peers that the handler was told are up. */
+  /** The peers that were reported to the handler as up. */
   readonly #up = new Set<MemberId>()
   #reviewing = false
   #receiving = false
@@ -152,13 +165,13 @@ export class MemoryTransport implements Transport {
     this.#network.join(this)
   }
 
-  /** What waits is delivered; peers are told that this one is gone. */
+  /** Queued messages are still delivered, and the peers are notified of the disconnection. */
   async stop(): Promise<void> {
     this.#handler = undefined
     this.#network.leave(this)
   }
 
-  /** As a killed process: what has not been delivered is lost. */
+  /** Simulates a killed process: undelivered messages are lost. */
   crash(): void {
     this.#outboxes.clear()
     this.#handler = undefined
@@ -181,7 +194,7 @@ export class MemoryTransport implements Transport {
 
   sendToNode(to: MemberId, message: NodeMessage): boolean {
     if (!this.#isConnected(to)) return false
-    // Lost on the way, which the sender of a real message does not learn either.
+    // The message is lost in transit, which a real sender would not notice either.
     if (this.#network.maybeLose(message, this.id, to)) return true
     const body = this.#options.encoded ? encodeNodeMessage(message) : message
     return this.#post(to, { kind: 'node', body })
@@ -207,7 +220,7 @@ export class MemoryTransport implements Transport {
     return { connected: this.#up.has(peer), lastHeardMs: this.#lastHeardMs.get(peer) }
   }
 
-  /** @internal Schedules the callbacks for peers that came or went. */
+  /** @internal Schedules the callbacks for peers that connected or disconnected. */
   review(): void {
     if (this.#reviewing) return
     this.#reviewing = true
@@ -225,7 +238,7 @@ export class MemoryTransport implements Transport {
       if (this.#isConnected(id)) continue
       this.#up.delete(id)
       this.#outboxes.delete(id)
-      // One that was removed from the set is not lost.
+      // A peer that was removed from the peer set is not reported as down.
       if (this.#peers.has(id)) this.#handler?.onPeerDown(id)
     }
     for (const id of this.#peers.keys()) {
@@ -235,7 +248,7 @@ export class MemoryTransport implements Transport {
     }
   }
 
-  /** Both run and know each other. */
+  /** True if both transports are running and have each other as peers. */
   #isConnected(peer: MemberId): boolean {
     if (this.#handler === undefined || !this.#peers.has(peer)) return false
     const other = this.#network.find(peer)
@@ -302,7 +315,7 @@ export class MemoryTransport implements Transport {
     }
   }
 
-  /** The chunks, until the signal or a cut ends them. */
+  /** Yields the chunks until the signal aborts or the link is cut. */
   async *#stream(
     to: MemberId,
     chunks: AsyncIterable<Uint8Array>,

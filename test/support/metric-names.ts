@@ -1,11 +1,11 @@
 // The naming convention of metrics, which test/docs.test.ts applies to every registered one.
 
-/** What a name may end in. Counters end in `_total` as well: `raftbase_wal_written_bytes_total`. */
+/** The allowed suffixes. Counters also end in `_total`: `raftbase_wal_written_bytes_total`. */
 const UNITS =
   'seconds|bytes|ratio|info|total|bool|index|term|revision|entries|requests|connections|messages|members|peers|keys|' +
   'files|segments|batches|reads|watchers|leases|snapshots|records'
 
-/** Names every Prometheus dashboard expects of a process, taken as they are. */
+/** The standard process metrics that Prometheus dashboards expect. They keep their names. */
 const STANDARD_NAMES: readonly string[] = [
   'process_cpu_seconds_total',
   'process_max_fds',
@@ -14,7 +14,7 @@ const STANDARD_NAMES: readonly string[] = [
   'process_start_time_seconds',
 ]
 
-/** Names of the operator's that are counts or states without a unit. */
+/** The operator's metrics that are counts or states without a unit. */
 const UNITLESS_NAMES: readonly string[] = [
   'raftbase_operator_cluster_condition',
   'raftbase_operator_cluster_out_of_date_pods',
@@ -27,10 +27,13 @@ const UNITLESS_NAMES: readonly string[] = [
 ]
 
 const NAME_PATTERN = new RegExp(`^raftbase_[a-z]+(_[a-z0-9]+)+_(${UNITS})$`)
-/** etcd's names are taken as they are. */
+/** etcd's metrics keep their names. */
 const ETCD_NAME_PATTERN = /^(etcd|grpc_server|os_fd)(_[a-z]+)+$/
 
-/** Whether `name` reads `raftbase_<module>_<thing>_<unit>`, with `_total` at the end of counters and of nothing else. */
+/**
+ * True if `name` has the form `raftbase_<module>_<thing>_<unit>`, and ends in `_total` exactly if
+ * it is a counter.
+ */
 export function isMetricName(name: string, type: string): boolean {
   if (ETCD_NAME_PATTERN.test(name)) return true
   if (name.endsWith('_total') !== (type === 'counter')) return false

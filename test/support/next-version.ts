@@ -1,12 +1,13 @@
-// Loaded into a process before its program (node --import): makes it the version after this one, which is the same but for the
-// feature level that it understands. For as long as there is no second version to run beside this one.
+// A process preloads this module (node --import) to act as the next version, which differs only in
+// the feature level that it supports. It stands in until there is a real second version to run
+// beside this one.
 
 import { flushCompileCache, registerHooks } from 'node:module'
 
 const TARGET = new URL('../../member/src/apply/request.ts', import.meta.url).href
 const PLACE = 'export const FEATURE_LEVEL = 2\n'
 
-// Node.js keeps compiled sources at an exit, and tests kill their members.
+// Node.js saves its compile cache on exit, but tests kill their members.
 setInterval(flushCompileCache, 1000).unref()
 
 registerHooks({

@@ -1,5 +1,5 @@
-// Loaded before each unit test. It refuses to start a process, so that a file's name tells the truth
-// about its tier and `make test` needs no tool. The exception is git, which lists the clone's files.
+// Loaded before each unit test. It blocks starting a process, so that a file's name matches its
+// tier and `make test` needs no external tool. The exception is git, which lists the clone's files.
 
 import childProcess from 'node:child_process'
 import { syncBuiltinESMExports } from 'node:module'

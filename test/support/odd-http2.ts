@@ -1,5 +1,5 @@
-// HTTP/2 that no client should ever speak, made from a seed: calls of etcd's services among frames that are odd, broken or out of
-// order.
+// Generates malformed HTTP/2 from a seed: calls of etcd's services, mixed with frames that are
+// unusual, invalid or out of order.
 
 import { Buffer } from 'node:buffer'
 import type { Prng } from '../../lib/prng.ts'
@@ -9,7 +9,10 @@ const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 
 const PATHS = [...METHODS.keys(), '/etcdserverpb.KV/', '/health', '/', '*', '//']
 
-/** In hexadecimal: a key, a key with a value, a watch that is made, cancelled and asked, a transaction, and what is none of them. */
+/**
+ * Messages in hexadecimal: a key, a key with a value, watch create, cancel and progress requests, a
+ * transaction, and invalid messages.
+ */
 const MESSAGES =
   `- 0a0161 0a0161120162 0a030a0161 12020863 1a00 12050a030a0161 0affffffff0f 0a0561 ff 08ffffffffffffffffff7f
   0a0161120100 0a030a01611a00 0a070a0161120100 0a050a01611801 1205120312010a`.split(/\s+/)
@@ -65,7 +68,7 @@ function callOn(prng: Prng, stream: number): readonly Buffer[] {
   return [frame(FRAME.headers, flags, stream, head), ...messages, ...end]
 }
 
-/** With the length and the mark of compression before it, which may be wrong. */
+/** Returns a message with its gRPC prefix. The length and the compression flag may be wrong. */
 function messageOf(prng: Prng): Buffer {
   const message = Buffer.from(oneOf(prng, MESSAGES).replace('-', ''), 'hex')
   const head = Buffer.alloc(5)
@@ -92,7 +95,7 @@ function frame(type: number, flags: number, stream: number, payload: Buffer): Bu
   return Buffer.concat([head, payload])
 }
 
-/** As HPACK has a text that is neither compressed nor remembered. */
+/** Encodes an HPACK string literal without Huffman coding or indexing. */
 function text(value: string): Buffer {
   const bytes = Buffer.from(value, 'latin1')
   if (bytes.length < 127) return Buffer.concat([Buffer.of(bytes.length), bytes])

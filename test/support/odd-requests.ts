@@ -1,5 +1,6 @@
-// Requests that no server should ever get, made from a seed: targets, methods, headers and bodies that are odd, broken, cut
-// short, or several at once. What a connection sends and how it ends is data, so that a seed replays it.
+// Generates malformed requests from a seed: targets, methods, headers and bodies that are unusual,
+// invalid, truncated or pipelined. The bytes of a connection and the way it ends are plain data, so
+// that a seed replays it.
 
 import { Buffer } from 'node:buffer'
 import { connect } from 'node:net'
@@ -9,7 +10,10 @@ import { oddHttp2 } from './odd-http2.ts'
 
 interface OddConnection {
   readonly pieces: readonly Buffer[]
-  /** `finish` reads on until the server closes, `vanish` resets the connection as soon as everything is sent. */
+  /**
+   * `finish` reads until the server closes. `vanish` resets the connection as soon as everything is
+   * sent.
+   */
   readonly end: 'finish' | 'vanish'
 }
 
@@ -61,7 +65,7 @@ raftbase-member-name: % & raftbase-incarnation: 1
 raftbase-peer-urls: http://a,http%3A%2F%2F[
 raftbase-initial-cluster: %E0%A4%A`
 
-/** The lines that say how long a body is, and the body. */
+/** Pairs of the headers that give a body's length, and the body. */
 const BODIES: readonly (readonly [lines: string, body: string])[] = [
   ['', ''],
   ['', ''],
@@ -90,7 +94,7 @@ const OPENINGS = [
 
 function oddConnection(prng: Prng): OddConnection {
   const bytes = prng.next(4) === 0 ? oddHttp2(prng) : Buffer.from(textOf(prng), 'latin1')
-  // One in four breaks off somewhere.
+  // One connection in four is truncated at a random point.
   const sent = prng.next(4) === 0 ? bytes.subarray(0, prng.next(bytes.length + 1)) : bytes
   const cut = prng.next(sent.length + 1)
   const pieces = prng.next(2) === 0 ? [sent] : [sent.subarray(0, cut), sent.subarray(cut)]
@@ -99,7 +103,7 @@ function oddConnection(prng: Prng): OddConnection {
 
 function textOf(prng: Prng): string {
   if (prng.next(16) === 0) return oneOf(prng, OPENINGS)
-  // Mostly one; sometimes more than anybody may have under way.
+  // Usually one request, but sometimes more than a client may have in flight.
   const count = prng.next(40) === 0 ? 400 : 1 + Math.max(0, prng.next(6) - 3)
   return Array.from({ length: count }, () => requestText(prng)).join('')
 }
@@ -115,7 +119,7 @@ function requestText(prng: Prng): string {
   return `${method} ${target} HTTP/${version}\r\n${host}${headers.join('').replaceAll(' & ', '\r\n')}${lines}\r\n${body}`
 }
 
-/** Bytes that a request line can hold, sometimes more of them than it may. */
+/** Returns random bytes that are valid in a request line, sometimes more than the limit allows. */
 function randomTarget(prng: Prng): string {
   const length = prng.next(30) === 0 ? 40_000 : prng.next(20)
   const codes = Array.from({ length }, () => 0x21 + prng.next(0xff - 0x21))
@@ -128,17 +132,23 @@ function oneOf<T>(prng: Prng, list: readonly T[]): T {
 
 export interface Target {
   readonly port: number
-  /** Absent: plain. */
+  /** If absent, the connection is plaintext. */
   readonly tls?: ConnectionOptions
-  /** It waits for the rest of a handshake however its client ends: the client resets every connection. */
+  /**
+   * A TLS server waits for the rest of a handshake however the client ends, so the client resets
+   * every connection.
+   */
   readonly expectsTls?: boolean
 }
 
 const AT_A_TIME = 16
-/** For a server to close what its client has ended. */
+/** How long a server may take to close a connection that its client has ended. */
 const CLOSED_MS_MAX = 15_000
 
-/** Resolves once so many connections are closed; rejects with what was sent on one that stays open. */
+/**
+ * Resolves once `count` connections have closed. If one stays open, rejects with the bytes sent on
+ * it.
+ */
 export async function sendOddConnections(
   target: Target,
   { seed, count }: { readonly seed: number; readonly count: number },

@@ -1,4 +1,4 @@
-// The access of a member whose cluster has no users, for tests that put a member together from parts.
+// The Access of a member whose cluster has no users, for tests that assemble a member from parts.
 
 import { AuthStore } from '../../member/src/auth/auth-store.ts'
 import { Store } from '../../member/src/mvcc/store.ts'

@@ -1,8 +1,10 @@
-// Which files this process has open, where the system tells: on Linux.
+// Lists the files that this process has open. It works only on Linux.
 
 import { readdirSync, readlinkSync } from 'node:fs'
 
-/** Paths of the open files in a directory, and of that itself where it is open. */
+/**
+ * Returns the paths of the open files in a directory, including the directory itself if it is open.
+ */
 export function openFilesIn(directory: string): string[] {
   if (process.platform !== 'linux') return []
   return readdirSync('/proc/self/fd').flatMap((descriptor) => {
@@ -10,7 +12,7 @@ export function openFilesIn(directory: string): string[] {
       const path = readlinkSync(`/proc/self/fd/${descriptor}`)
       return path.startsWith(directory) ? [path] : []
     } catch {
-      // The one that has read the list is closed by now.
+      // The descriptor that was used to read the list is already closed.
       return []
     }
   })

@@ -1,4 +1,4 @@
-// Certificates that only openssl makes: a chain of three, and keys that are too short.
+// Certificates that need openssl: a chain of three, and keys that are too short.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,17 +8,17 @@ import { join } from 'node:path'
 import type { CertificatePair } from '../../lib/pki/certificate.ts'
 
 export interface Chain {
-  /** PEM of an authority that signs authorities. */
+  /** The root CA, in PEM. */
   readonly root: string
-  /** PEM of an authority that `root` has signed. */
+  /** The intermediate CA, signed by `root`, in PEM. */
   readonly middle: string
-  /** Of the same name and key as `middle`, and expired. */
+  /** An expired certificate with the same name and key as `middle`. */
   readonly oldMiddle: string
-  /** Signed by `middle`, which does not stand behind it. */
+  /** Signed by `middle`, which is not appended to it. */
   readonly leaf: CertificatePair
 }
 
-/** Valid from now on, for servers and clients. */
+/** The certificates are valid from now on, for servers and clients. */
 export function makeChain(hosts: readonly string[]): Chain {
   return inFolder((run, write, read) => {
     const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
@@ -43,7 +43,7 @@ export function makeChain(hosts: readonly string[]): Chain {
   })
 }
 
-/** It signs itself, with a key of 1024 bits. */
+/** Returns a self-signed certificate with a 1024-bit key. */
 export function makeShortKeyed(hosts: readonly string[]): CertificatePair {
   return inFolder((run, _, read) => {
     const names = ['-subj', '/CN=short', '-addext', `subjectAltName=${namesOf(hosts)}`]

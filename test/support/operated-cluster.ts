@@ -1,5 +1,5 @@
-// Real members that read their cluster from a membership file, as under an operator: the file changes as a mounted
-// ConfigMap does.
+// Real members that read their cluster from a membership file, as under the operator. The file is
+// updated like a mounted ConfigMap.
 
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { eventually } from './eventually.ts'
 import { pollJson } from './poll.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 
-/** Of their cluster. */
+/** The cluster token. */
 export const TOKEN = 'b7f0c2de-uid'
 
 /** Members that read their cluster from a file, each with a probe port of its own. */
@@ -61,7 +61,7 @@ export class Operated {
     }
   }
 
-  /** As kubelet does it: a new directory, and a link to it that replaces the old one. */
+  /** Updates the file as the kubelet does: it writes a new directory, then replaces the symlink. */
   async publish(document: object): Promise<void> {
     const volume = join(this.cluster.directory, 'config')
     const data = `..data_${this.epoch}`
@@ -97,7 +97,7 @@ export class Operated {
     return pollJson(`${member.api}/v1/status`)
   }
 
-  /** The status once `condition` holds for it. */
+  /** Resolves with the member's status once `condition` holds for it. */
   until(
     member: MemberProcess,
     what: string,
@@ -119,7 +119,10 @@ export class Operated {
     })
   }
 
-  /** Status codes of startup, liveness and readiness, from the plain listener. */
+  /**
+   * Returns the status codes of the startup, liveness and readiness probes, from the plaintext
+   * listener.
+   */
   async probes(member: MemberProcess): Promise<number[]> {
     const port = this.probePorts[this.cluster.members.indexOf(member)]!
     return Promise.all(

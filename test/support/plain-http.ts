@@ -1,5 +1,6 @@
-// HTTP/1.1 requests on kept connections, for loads and polls that send thousands. A request through node:http costs the test
-// more processor time than it costs the member. Only for answers that state their length: any other one is an error.
+// Sends HTTP/1.1 requests on keep-alive connections, for loads and polls that send thousands. A
+// request through node:http costs the test more CPU time than it costs the member. A response
+// without a Content-Length is an error.
 
 import { connect, type Socket } from 'node:net'
 
@@ -7,10 +8,10 @@ export interface PlainRequest {
   /** `http://host:port`. */
   readonly origin: string
   readonly method: string
-  /** With the query, encoded. */
+  /** The encoded path, with the query. */
   readonly path: string
   readonly body?: string | undefined
-  /** For the whole answer. */
+  /** The timeout for the whole response. */
   readonly timeoutMs: number
 }
 
@@ -21,7 +22,7 @@ export interface PlainAnswer {
   readonly body: string
 }
 
-/** Below the time after which a member closes an idle connection. */
+/** Shorter than the time after which a member closes an idle connection. */
 const IDLE_MS = 4000
 const HEAD_END = '\r\n\r\n'
 
@@ -33,13 +34,16 @@ export function headerOf({ head }: Pick<PlainAnswer, 'head'>, name: string): str
   return head.slice(at + label.length, end === -1 ? undefined : end)
 }
 
-/** One request at a time on each connection, and as many connections as that takes. They keep no process alive. */
+/**
+ * Sends one request at a time on each connection, and opens as many connections as needed. They do
+ * not keep the process alive.
+ */
 export class PlainHttp {
-  /** By origin; the last one was used last. */
+  /** The idle connections by origin, with the most recently used one last. */
   readonly #idle = new Map<string, Connection[]>()
   readonly #all = new Set<Connection>()
 
-  /** Rejects with the error of the socket. With the code ECONNREFUSED nothing was sent. */
+  /** Rejects with the socket's error. The code ECONNREFUSED means that nothing was sent. */
   async send(request: PlainRequest): Promise<PlainAnswer> {
     const { origin } = request
     if (!this.#idle.has(origin)) this.#idle.set(origin, [])

@@ -1,10 +1,11 @@
-// One write every few milliseconds, sent on schedule whether or not earlier ones returned (docs/testing.md: GAP and
-// SLOW), to whichever endpoint answers. Values are unique; each write ends as done, failed or unknown.
+// Sends one write every few milliseconds to the endpoints in turn, on schedule even if earlier
+// writes have not returned (docs/testing.md: GAP and SLOW). Values are unique. Each write ends as
+// done, failed or unknown.
 
 import { Agent, request } from 'node:http'
 import { Agent as SecureAgent, request as secureRequest } from 'node:https'
 
-/** PEM. */
+/** All fields are in PEM. */
 export interface ProbeTls {
   readonly ca: string
   readonly cert: string
@@ -38,14 +39,16 @@ export class ProbeWriter {
   #inFlight = 0
   #stopped = false
 
-  /** @param options.endpoints the API URLs to write to in turn, asked again for each write */
+  /**
+   * @param options.endpoints returns the API URLs to write to in turn, and is called for each write
+   */
   constructor(options: { endpoints: () => readonly string[]; everyMs?: number; prefix?: string }) {
     this.#endpoints = options.endpoints
     this.#prefix = options.prefix ?? 'probe'
     this.#timer = setInterval(() => this.#write(), options.everyMs ?? 10)
   }
 
-  /** From the next write on; those under way end as they began. */
+  /** Uses TLS from the next write on. Writes in flight are not affected. */
   useTls(tls: ProbeTls): void {
     this.#agent = new SecureAgent({ keepAlive: true, maxSockets: 256, ...tls })
     this.#isSecure = true
@@ -120,7 +123,8 @@ export class ProbeWriter {
     )
     call.on('timeout', () => call.destroy(new Error('no answer within 10 s')))
     call.on('error', (error: NodeJS.ErrnoException) => {
-      // Refused: the request was certainly not sent. Anything else may have reached the member.
+      // After a refused connection the request was certainly not sent. After any other error it may
+      // have reached the member.
       end(error.code === 'ECONNREFUSED' ? 'failed' : 'unknown', String(error))
     })
     call.end(value)

@@ -1,5 +1,5 @@
-// Real member processes on loopback with ports and directories of their own: started, killed, stopped and asked by tests.
-// Everything they print is kept and shown when a wait fails.
+// Real member processes on loopback, each with its own ports and directory, which tests start,
+// kill, stop and query. Their output is kept, and shown when a wait fails.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,10 +15,13 @@ import { pollJson } from './poll.ts'
 
 export { freePorts }
 
-/** Between two questions to a member that does not listen yet: it needs the processor more than the one who asks. */
+/**
+ * The pause between polls of a member that is not listening yet. The member needs the CPU more than
+ * the test does.
+ */
 const STARTING_MS = 40
 
-/** For a whole run of tests: `RAFTBASE_TEST_FLAGS=-client-http2=node`. */
+/** Extra flags for a whole test run, such as `RAFTBASE_TEST_FLAGS=-client-http2=node`. */
 const TEST_FLAGS = (process.env['RAFTBASE_TEST_FLAGS'] ?? '')
   .split(' ')
   .filter((flag) => flag !== '')
@@ -33,19 +36,19 @@ export interface MemberProcess {
   readonly name: string
   readonly clientPort: number
   readonly peerPort: number
-  /** What the others are told; differs from `peerPort` when a proxy stands between. */
+  /** The port that peers connect to. It differs from `peerPort` when a proxy is in between. */
   advertisedPeerPort: number
   readonly apiPort: number
   readonly dataDir: string
   readonly api: string
   child: ChildProcess | undefined
-  /** What its next process runs instead of the members of this version. */
+  /** The program that its next process runs instead of the current version. */
   program: string | undefined
-  /** A module that its next process loads before the member of this version. */
+  /** A module that its next process preloads, if it runs the current version. */
   preload: URL | undefined
-  /** Variables of the next process beside this one's. */
+  /** Environment variables for the next process, in addition to the inherited ones. */
   environment: Readonly<Record<string, string>>
-  /** A program and its arguments that start the next process instead of this test. */
+  /** A wrapper command, with its arguments, through which the next process is started. */
   launcher: readonly string[]
   /** Everything the current and earlier processes of this member printed. */
   output: string
@@ -55,15 +58,20 @@ export class ProcessCluster {
   readonly members: readonly MemberProcess[]
   readonly directory: string
   readonly extraFlags: readonly string[]
-  /** Whom the cluster is made of: all of them unless a test says otherwise. */
+  /** The members that bootstrap the cluster. The default is all members. */
   founders: readonly MemberProcess[]
-  /** Of members that join: the initial cluster that their settings name, as it was when they were added. */
+  /**
+   * For each member that joins: the initial cluster in its settings, as it was when the member was
+   * added.
+   */
   readonly joining = new Map<MemberProcess, string>()
-  /** Of founders that have moved: the peer port that the cluster was made with. */
+  /**
+   * For each initial member that has moved: the peer port that the cluster was bootstrapped with.
+   */
   readonly #foundedAt = new Map<MemberProcess, number>()
-  /** What the members run. */
+  /** The program that the members run. */
   program = BUNDLED_MEMBER
-  /** Of their Node.js: as `raftbase dev` and the image start it. */
+  /** The members' Node.js flags, the same as in `raftbase dev` and the image. */
   nodeFlags: readonly string[] = NODE_FLAGS
 
   private constructor(members: MemberProcess[], directory: string, extraFlags: readonly string[]) {
@@ -112,7 +120,7 @@ export class ProcessCluster {
     return this.initialMembers.map(({ name, peerUrls: [url] }) => `${name}=${url}`).join(',')
   }
 
-  /** What the cluster was made of, wherever they are now. */
+  /** The initial members with their original peer URLs, even if they have moved since. */
   get initialMembers(): readonly { readonly name: string; readonly peerUrls: readonly string[] }[] {
     return this.founders.map((member) => {
       const port = this.#foundedAt.get(member) ?? member.advertisedPeerPort
@@ -120,7 +128,10 @@ export class ProcessCluster {
     })
   }
 
-  /** Its next process advertises another peer port. It has data by which it goes otherwise. */
+  /**
+   * Makes the member's next process advertise another peer port. Its other settings come from its
+   * data directory.
+   */
   move(member: MemberProcess, port: number): void {
     if (this.founders.includes(member) && !this.#foundedAt.has(member))
       this.#foundedAt.set(member, member.advertisedPeerPort)
@@ -128,7 +139,7 @@ export class ProcessCluster {
     if (this.joining.has(member)) this.joining.set(member, this.describe(this.founders))
   }
 
-  /** As an initial cluster. */
+  /** Formats the members as a value for `-initial-cluster`. */
   describe(members: readonly MemberProcess[]): string {
     return members.map((m) => `${m.name}=http://127.0.0.1:${m.advertisedPeerPort}`).join(',')
   }
@@ -157,7 +168,7 @@ export class ProcessCluster {
     ]
   }
 
-  /** Starts the member's process without waiting for it to answer. */
+  /** Starts the member's process without waiting for it to respond. */
   start(member: MemberProcess, flags: readonly string[] = this.flags(member)): ChildProcess {
     const node = [process.execPath, ...this.nodeFlags, member.program ?? this.program]
     const [program, ...args] = [...member.launcher, ...node, ...flags]
@@ -206,7 +217,10 @@ export class ProcessCluster {
     return (await pollJson<{ nodes: NodeView[] }>(`${member.api}/cluster/nodes`))?.nodes
   }
 
-  /** The leader all of `among` (default: all that run) agree on and that is one of them. */
+  /**
+   * Waits until all of `among` (default: all running members) agree on a leader that is one of
+   * them.
+   */
   async agreedLeader(
     options: { among?: readonly MemberProcess[]; timeoutMs?: number } = {},
   ): Promise<MemberProcess> {
@@ -229,7 +243,7 @@ export class ProcessCluster {
     return this.members.map((m) => `--- ${m.name}\n${m.output.slice(-6000)}`).join('\n')
   }
 
-  /** Kills what still runs, frozen or not. */
+  /** Kills the remaining processes, including frozen ones. */
   async stopProcesses(): Promise<void> {
     await Promise.all(
       this.running.map((member) => {
@@ -239,14 +253,17 @@ export class ProcessCluster {
     )
   }
 
-  /** Kills what still runs and removes the data. */
+  /** Kills the remaining processes and removes the data. */
   async destroy(): Promise<void> {
     await this.stopProcesses()
     await rm(this.directory, { recursive: true, force: true })
   }
 }
 
-/** This process' environment without what would configure a member. Members have a compile cache of their own. */
+/**
+ * Returns this process's environment without the variables that configure a member. Members have
+ * their own compile cache.
+ */
 function inherited(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(
     ([name]) => !name.startsWith('RAFTBASE_') && name !== 'NODE_COMPILE_CACHE',

@@ -1,12 +1,14 @@
-// How the Node.js of test workers and of simulator runs is started, so that it spends its time on the tests. Members and
-// operators under test keep the flags of production.
+// Node.js flags that make test workers and simulator runs faster. Members and operators under test
+// keep the production flags.
 
 import { join } from 'node:path'
 
-/** Compiled sources, kept between processes. Node.js finds them by what a source says, so none is ever out of date. */
+/**
+ * The compile cache that processes share. Node.js keys it by source content, so it is never stale.
+ */
 export const COMPILE_CACHE = join(import.meta.dirname, '../../node_modules/.cache/raftbase-tests')
 
-/** Memory is collected seldom and by one thread, and only code that runs very often is optimized. */
+/** Garbage is collected rarely and on one thread, and only very hot code is optimized. */
 export const QUICK_FLAGS = [
   '--expose-gc',
   '--no-parallel-scavenge',

@@ -1,10 +1,10 @@
-// Any message of etcd's services as JSON, made from a seed.
+// Generates any message of etcd's services as JSON, from a seed.
 
 import { Buffer } from 'node:buffer'
 import type { Prng } from '../../lib/prng.ts'
 import { MESSAGES } from '../../member/src/wire/json-schema.gen.ts'
 
-/** `depth`: how far messages lie within each other. */
+/** `depth` limits the nesting of messages. */
 export function randomMessage(prng: Prng, type: string, depth: number): object {
   const chosen = prng.next(8)
   const fields = MESSAGES[type]!.filter(({ isChoice }) => isChoice !== true && prng.next(2) === 0)

@@ -1,5 +1,5 @@
-// Released versions as they were: their sources out of the repository's own history, bundled with the dependencies that are
-// installed here. A clone without its history has none; who needs one says so and goes without.
+// Builds released versions from the repository's history, bundled with the dependencies that are
+// installed here. In a shallow clone, a test that needs a release reports it as unavailable.
 
 import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -16,14 +16,14 @@ const RELEASES = { '0.1.0': 'e1295be', '0.2.0': '8872348c', '0.3.0': '8b39898a' 
 
 export interface Released {
   readonly version: string
-  /** What `raftbase` runs. */
+  /** The path of the `raftbase` program. */
   readonly program: string
-  /** The source of what `import … from 'raftbase'` gives, from 0.2.0 on. */
+  /** The source file of the `raftbase` package's exports, from 0.2.0 on. */
   readonly library: string
   remove(): Promise<void>
 }
 
-/** Undefined, with a line that says why, where the commit is not in this clone. */
+/** Returns undefined, and prints the reason, if the commit is not in this clone. */
 export async function checkOutRelease(
   version: keyof typeof RELEASES,
 ): Promise<Released | undefined> {
@@ -48,7 +48,10 @@ export async function checkOutRelease(
   }
 }
 
-/** Returns the program. From its sources each process would need seconds to start. */
+/**
+ * Bundles the program and returns its path. From the sources, each process would take seconds to
+ * start.
+ */
 async function bundle(directory: string): Promise<string> {
   const input = join(directory, 'raftbase.js')
   const main = "const { main } = await import('./member/src/main.ts')"

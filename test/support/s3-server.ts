@@ -13,7 +13,7 @@ import { findProgram, unavailable } from './tools.ts'
 
 const BUILT = join(import.meta.dirname, '../../node_modules/.cache/raftbase-s3/versitygw')
 
-/** The path of the program, a static binary; undefined where there is none. */
+/** The path of the static binary, or undefined if it is not installed. */
 export const S3_SERVER =
   process.env['RAFTBASE_TEST_S3_SERVER'] ?? (existsSync(BUILT) ? BUILT : findProgram('versitygw'))
 
@@ -36,11 +36,11 @@ export interface S3Server {
 
 interface S3ServerOptions {
   readonly tls?: { readonly certificate: string; readonly key: string }
-  /** Of the bucket; needs {@link canMountSmallDisks}. */
+  /** The size limit of the bucket. It requires {@link canMountSmallDisks}. */
   readonly sizeBytes?: number
 }
 
-/** Whether a process can have a small file system of its own here. */
+/** True if a process can mount a small private file system here. */
 export function canMountSmallDisks(): boolean {
   const [program, ...args] = withSmallDisk(tmpdir(), 4096)
   return (
@@ -49,7 +49,9 @@ export function canMountSmallDisks(): boolean {
   )
 }
 
-/** The beginning of a command line whose program, and nobody else, sees a file system of this size at `folder`. */
+/**
+ * Returns a command prefix that gives its program a private file system of this size at `folder`.
+ */
 export function withSmallDisk(folder: string, sizeBytes: number): readonly string[] {
   const script = `mount -t tmpfs -o size=${sizeBytes} tmpfs "$0" && exec "$@"`
   return ['unshare', '--map-root-user', '--mount', 'sh', '-c', script, folder]

@@ -1,4 +1,4 @@
-// One real member with certificates and everything that it serves under their protection.
+// One real member that serves everything over TLS.
 
 import { writeFileSync } from 'node:fs'
 import { request as plainRequest } from 'node:http'
@@ -10,7 +10,7 @@ import { eventually } from './eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 
 export const ca = authority()
-/** The member's. */
+/** The member's certificate. */
 export const own = leaf(ca)
 export const client = leaf(ca, { commonName: 'app', hosts: [], usages: ['client'] })
 
@@ -19,7 +19,7 @@ export interface Answered {
   readonly body: string
 }
 
-/** Over https unless the URL says http; rejects when there is no answer. */
+/** Sends a GET over HTTPS, unless the URL says http. Rejects if there is no response. */
 export function get(url: string, options: RequestOptions = {}): Promise<Answered> {
   return new Promise((resolve, reject) => {
     const start = url.startsWith('https:') ? request : plainRequest
@@ -33,7 +33,7 @@ export function get(url: string, options: RequestOptions = {}): Promise<Answered
   })
 }
 
-/** Starts a member that serves https everywhere but at its probes, and resolves once it is ready. */
+/** Starts a member that serves HTTPS on all but its probe port, and resolves once it is ready. */
 export async function startMember(
   flags: (cluster: ProcessCluster) => readonly string[],
   preload?: URL,
@@ -52,7 +52,7 @@ export async function startMember(
       try {
         return (await get(`${probes}/readyz`)).status === 200 ? true : undefined
       } catch {
-        return undefined // Not up yet: asked again until the deadline.
+        return undefined // The member is not up yet. Retry until the deadline.
       }
     },
     { explain: () => cluster.outputs() },
@@ -61,7 +61,10 @@ export async function startMember(
   return { cluster, member, probes, api, health: `https://127.0.0.1:${member.clientPort}/health` }
 }
 
-/** Certificates for clients and peers, and an authority, so that both are asked for theirs. */
+/**
+ * Returns flags with certificates and a CA for the client and peer ports, so that both require
+ * client certificates.
+ */
 export function certificateFlags(cluster: ProcessCluster): readonly string[] {
   const write = (name: string, text: string): string => {
     const path = join(cluster.directory, name)

@@ -1,4 +1,4 @@
-// Snapshot files for tests: a small real state, and the file a member would hand out of it.
+// Snapshot files for tests: a small real state, and the file that a member would export from it.
 
 import { StateMachine } from '../../member/src/apply/state-machine.ts'
 import { encodeRequest } from '../../member/src/apply/request.ts'
@@ -9,7 +9,7 @@ import type { MemoryFileSystem } from '../../member/src/simulator/environment/me
 
 export const SOURCE_CLUSTER = '00000000000000c1'
 
-/** A state of two members after these puts, and as many deletions of keys that are there. */
+/** Returns the state of a two-member cluster after these puts. */
 export function stateOf(puts: readonly (readonly [string, string])[]): StateMachine {
   const members = ['n1', 'n2'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
   const machine = new StateMachine(initialMembershipOf('old', members))
@@ -37,7 +37,7 @@ export async function fileOf(machine: StateMachine): Promise<Buffer> {
   return Buffer.concat(pieces)
 }
 
-/** Puts a durable file onto the disk. */
+/** Writes a file and makes it durable. */
 export async function place(fs: MemoryFileSystem, path: string, bytes: Uint8Array): Promise<void> {
   const directory = path.slice(0, path.lastIndexOf('/'))
   await fs.makeDirectory(directory)

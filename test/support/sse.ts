@@ -1,4 +1,4 @@
-// Reads a stream of server-sent events of a real process: each event with the moment it arrived.
+// Reads server-sent events from a real process, and records when each one arrived.
 
 import { type ClientRequest, get } from 'node:http'
 
@@ -29,7 +29,7 @@ export class EventReader<T> {
       response.on('close', () => {
         this.isEnded = true
       })
-      // 'close' follows and says it all.
+      // 'close' follows, and records the end.
       response.on('error', () => {})
     })
     this.#request.on('error', () => {

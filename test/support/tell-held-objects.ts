@@ -1,5 +1,5 @@
-// Loaded into a process before everything else: tells the process that started it what it holds, whenever
-// that sends a message.
+// A process preloads this module. It replies to each message from its parent with the counts of the
+// objects that it retains.
 
 import { heldObjects } from './held-objects.ts'
 

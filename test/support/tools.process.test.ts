@@ -9,7 +9,7 @@ function ask(program: string, CI: string) {
   return runCommand(process.execPath, ['-e', script], { timeoutMs: 60_000, env: { CI } })
 }
 
-test('a program that is installed is used without a word', async () => {
+test('an installed program is used without any message', async () => {
   expect(await ask('git', 'true')).toMatchObject({ code: 0, stdout: 'true', stderr: '' })
 })
 

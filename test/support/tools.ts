@@ -28,7 +28,7 @@ export function hasPrograms(what: string, ...names: readonly string[]): boolean 
   return missing.length === 0 || unavailable(what, `install ${missing.join(', ')}`)
 }
 
-/** Whether this process may mount a file system that other processes see. */
+/** True if this process may mount a file system that other processes see. */
 export function canMount(what: string): boolean {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-mount-'))
   const isMounted = spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', directory]).status === 0

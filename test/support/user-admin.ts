@@ -65,7 +65,7 @@ export class UserAdmin {
     await this.ask('role/grant', { name: role, perm: { permType: grant.may, ...range } })
   }
 
-  /** Also the same password again ends every token of the user. */
+  /** Invalidates all of the user's tokens, even if the password stays the same. */
   async setPassword({ user, password }: Login): Promise<void> {
     await this.ask('user/changepw', { name: user, password })
   }
@@ -75,7 +75,9 @@ export class UserAdmin {
     return (answer as { readonly token: string }).token
   }
 
-  /** With a new token each time: the last change may have ended the one before. */
+  /**
+   * Logs in again for each call, because the last change may have invalidated the previous token.
+   */
   async ask(path: string, body: object): Promise<unknown> {
     const headers = this.#isOn ? { authorization: await this.tokenOf(ROOT_LOGIN) } : {}
     return this.#post(path, body, headers)

@@ -1,5 +1,5 @@
-// The writer of the Kubernetes scenarios, whose verdict is that nothing acknowledged is lost: it has to tell a member's
-// answer from that of whatever else a connection may end at.
+// Tests the writer of the Kubernetes scenarios, which checks that no acknowledged write is lost. It
+// must distinguish a member's response from that of any other server that a connection reaches.
 
 import { spawn } from 'node:child_process'
 import { createServer } from 'node:http'
@@ -41,7 +41,7 @@ async function startWriter(targetPort: number): Promise<<T>(question: string) =>
   return async (question) => (await fetch(`http://127.0.0.1:${port}/${question}`)).json() as never
 }
 
-test('a writer takes no stranger’s answer for a member’s, and sends nothing after it', async () => {
+test('a writer does not mistake another server’s response for a member’s, and sends nothing after it', async () => {
   let requests = 0
   const stranger = createServer((_, answer) => {
     requests++
@@ -53,17 +53,17 @@ test('a writer takes no stranger’s answer for a member’s, and sends nothing 
   })
   const ask = await startWriter(await portOf(stranger))
   const report = await eventually('many failures', async () => {
-    // It may not listen yet.
+    // The writer may not be listening yet.
     const told = await ask<Report>('report').catch(() => undefined)
     return told && told.failures >= 20 ? told : undefined
   })
   expect(report.acknowledged).toBe(0)
   expect(report.lastStranger).toContain('404 ["server","stranger"')
-  // One of each lane may be under way.
+  // Each lane may have one request in flight.
   expect(requests).toBeLessThanOrEqual(2)
 })
 
-test('a writer finds what is missing', async () => {
+test('a writer detects a missing write', async () => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   const [member] = cluster.members as [MemberProcess]
@@ -72,7 +72,7 @@ test('a writer finds what is missing', async () => {
   const ask = await startWriter(member.apiPort)
 
   await eventually('acknowledged writes', async () => {
-    // It may not listen yet.
+    // The writer may not be listening yet.
     const report = await ask<Report>('report').catch(() => undefined)
     return report && report.acknowledged >= 30 ? true : undefined
   })
