@@ -19,7 +19,7 @@ import { ConnectionLimit } from '../member/src/listener/connection-limit.ts'
 import { registerExpiry } from '../member/src/boot/security.ts'
 import { registerRestMetrics } from '../member/src/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
-import { OWED, PROVEN } from './support/fault-numbers.ts'
+import { UNTESTED, PROVEN } from './support/fault-numbers.ts'
 import { isMetricName } from './support/metric-names.ts'
 import { titlesOf } from './support/test-titles.ts'
 
@@ -111,7 +111,7 @@ describe('the numbered faults', () => {
   const proven = PROVEN.map(([number]) => number)
 
   test('are all there, as proven or as owed', () => {
-    const listed = new Set([...proven, ...OWED.map(([number]) => number)])
+    const listed = new Set([...proven, ...UNTESTED.map(([number]) => number)])
     const all = Array.from({ length: 60 }, (_, i) => `F${i + 1}`)
     expect(all.filter((number) => !listed.has(number))).toEqual([])
   })

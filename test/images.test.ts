@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { listFiles, readSources } from './support/architecture/repository.ts'
-import { BASE_IMAGES, type BaseImage, basesOf, judgeBase } from './support/base-images.ts'
+import { BASE_IMAGES, type BaseImage, basesOf, supportStatus } from './support/base-images.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const SOURCES = readSources(listFiles())
@@ -83,7 +83,7 @@ describe('the base images', () => {
 
   test('an end of support is announced 90 days ahead, and fails the check from that day on', () => {
     const image = { endsOn: '2027-09-01' } as BaseImage
-    const on = (day: string) => judgeBase(image, Date.parse(day))
+    const on = (day: string) => supportStatus(image, Date.parse(day))
     expect(on('2027-06-02')).toBe('maintained')
     expect(on('2027-06-03')).toBe('ending')
     expect(on('2027-08-31')).toBe('ending')

@@ -15,7 +15,7 @@ import {
 } from '../bench/compare/cluster/checks.ts'
 import { SpoiledRun, WrongResult } from '../bench/compare/errors.ts'
 import { type Channel, OK } from '../bench/compare/generator/channel.ts'
-import { Client, PUT, TXN, type Witness } from '../bench/compare/generator/client.ts'
+import { Client, PUT, TXN, type MemberReader } from '../bench/compare/generator/client.ts'
 import { GrpcConnection } from '../bench/compare/generator/grpc-connection.ts'
 import { Keys } from '../bench/compare/generator/keys.ts'
 import { runLoad } from '../bench/compare/generator/load.ts'
@@ -213,7 +213,7 @@ describe('an open loop', () => {
   })
 })
 
-const memberWith = (hash: string): { client: Witness } => ({
+const memberWith = (hash: string): { client: MemberReader } => ({
   client: {
     status: async () => ({ isLeader: false, term: 1, revision: 7 }),
     get: async () => undefined,

@@ -46,7 +46,7 @@ const load = new LargeStoreLoad({
 })
 const quotaFlag = `-quota-backend-bytes=${2 * keyCount * VALUE_BYTES}`
 const cluster = await ProcessCluster.create(memberCount + 1, [quotaFlag])
-cluster.founders = cluster.members.slice(0, memberCount)
+cluster.bootstrapMembers = cluster.members.slice(0, memberCount)
 const blank = cluster.members[memberCount]!
 const backup = join(cluster.directory, 'backup.snap')
 const patience = { timeoutMs: 60_000 * (1 + gib), everyMs: SAMPLE_MS }
@@ -211,7 +211,7 @@ async function addBlank(leader: MemberProcess, follower: MemberProcess | undefin
 async function restore(member: MemberProcess): Promise<void> {
   await cluster.stopProcesses()
   for (const { dataDir } of cluster.members) await rm(dataDir, { recursive: true, force: true })
-  cluster.founders = [member]
+  cluster.bootstrapMembers = [member]
   const flags = cluster
     .flags(member)
     .filter((flag) => /^-(name|data-dir|initial|advertise)/.test(flag))
@@ -227,7 +227,7 @@ try {
   console.log(`|${' --- |'.repeat(7)}`)
   cluster.startAll()
   const leader = await cluster.agreedLeader()
-  const follower = cluster.founders.find((member) => member !== leader)
+  const follower = cluster.bootstrapMembers.find((member) => member !== leader)
   const { raftTerm } = await statusOf(leader)
   await step('fill', () => load.fill(leader))
   await step('overwrite', () => overwrite(leader))

@@ -22,7 +22,7 @@ const PLAYER = { fieldManager: 'kubelet', force: true }
 const AT_ONCE = 16
 
 /** One simulated cluster, as its members report it. */
-interface Played {
+interface SimulatedCluster {
   readonly name: string
   readonly namespace: string
   readonly index: number
@@ -35,7 +35,7 @@ interface Played {
 
 export class OperatorScene {
   readonly #api: KubeApi
-  readonly #clusters: Played[]
+  readonly #clusters: SimulatedCluster[]
   readonly #server: Server
   requestCount = 0
 
@@ -96,7 +96,7 @@ export class OperatorScene {
    * Waits for each StatefulSet, and simulates its controller and kubelets until every member
    * responds.
    */
-  async playPods(): Promise<void> {
+  async simulatePods(): Promise<void> {
     await eachOf(this.#clusters, async (cluster) => {
       const { name, namespace } = cluster
       const set = await this.#eventually(() => this.#api.get(STATEFUL_SETS, { namespace, name }))
@@ -106,7 +106,7 @@ export class OperatorScene {
       const { token, clusterId } = JSON.parse(text) as { token: string; clusterId: string }
       Object.assign(cluster, { token, clusterId })
       for (let ordinal = 0; ordinal < REPLICAS; ordinal++)
-        await this.#playPod(cluster, set, ordinal)
+        await this.#simulatePod(cluster, set, ordinal)
       const revisions = { currentRevision: 'r1', updateRevision: 'r1' }
       const counts = { replicas: REPLICAS, readyReplicas: REPLICAS, updatedReplicas: REPLICAS }
       const metadata = { name, namespace }
@@ -139,7 +139,7 @@ export class OperatorScene {
     await new Promise<void>((resolve) => this.#server.close(() => resolve()))
   }
 
-  async #playPod(cluster: Played, set: KubeObject, ordinal: number): Promise<void> {
+  async #simulatePod(cluster: SimulatedCluster, set: KubeObject, ordinal: number): Promise<void> {
     const { name, namespace } = cluster
     const { template, volumeClaimTemplates } = set['spec'] as {
       template: { metadata: { labels: Record<string, string> }; spec: object }
@@ -180,7 +180,7 @@ export class OperatorScene {
     await this.#api.applyStatus(VOLUME_CLAIMS, { ...bound, ...claimStatus }, PLAYER)
   }
 
-  #find(address: string): { cluster: Played; ordinal: number } | undefined {
+  #find(address: string): { cluster: SimulatedCluster; ordinal: number } | undefined {
     const [, high = '', low = '', last = ''] = /127\.(\d+)\.(\d+)\.(\d+)$/.exec(address) ?? []
     const cluster = this.#clusters[(Number(high) - 1) * 200 + Number(low)]
     return cluster === undefined ? undefined : { cluster, ordinal: Number(last) - 1 }
@@ -204,7 +204,7 @@ function kindOf({ apiVersion, kind }: KubeObject): { apiVersion: string; kind: s
   return { apiVersion, kind }
 }
 
-function openStream({ streams }: Played, response: ServerResponse): void {
+function openStream({ streams }: SimulatedCluster, response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'text/event-stream' })
   response.flushHeaders()
   streams.add(response)
@@ -216,7 +216,10 @@ function openStream({ streams }: Played, response: ServerResponse): void {
 }
 
 /** Returns the status of a healthy member that has been running for a while. */
-function statusOf({ name, token, clusterId, leader, term }: Played, ordinal: number): object {
+function statusOf(
+  { name, token, clusterId, leader, term }: SimulatedCluster,
+  ordinal: number,
+): object {
   const idOf = (member: number) => memberIdOf(token, `${name}-${member}`, 1)
   const members = Array.from({ length: REPLICAS }, (_, member) => ({
     id: idOf(member),

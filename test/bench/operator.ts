@@ -73,7 +73,7 @@ async function measure(): Promise<void> {
   const [emptyMb] = await use()
   await scene.createClusters()
   const startMs = performance.now()
-  await scene.playPods()
+  await scene.simulatePods()
   await waitFor('all are healthy', async () => (await phases()).get('Healthy') === COUNT)
   print(
     `${COUNT} clusters healthy after`,

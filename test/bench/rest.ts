@@ -43,7 +43,7 @@ function put(api: string, key: string): Promise<number> {
   })
 }
 
-async function flush(file: FileHandle, number: number): Promise<number> {
+async function fsync(file: FileHandle, number: number): Promise<number> {
   const bytes = Buffer.alloc(FLUSH_BYTES, number)
   const startMs = performance.now()
   await file.writeAndFsync([bytes], (number * FLUSH_BYTES) % ROOM_BYTES)
@@ -72,7 +72,7 @@ try {
   for (let i = 0; i < PUTS; i += ROUND) {
     for (let j = i; j < i + ROUND; j++) throughLeader.push(await put(leader.api, `key-${j}`))
     for (let j = i; j < i + ROUND; j++) throughFollower.push(await put(follower.api, `key-${j}`))
-    for (let j = i; j < i + ROUND; j++) flushes.push(await flush(file, j))
+    for (let j = i; j < i + ROUND; j++) flushes.push(await fsync(file, j))
   }
   if ((await cluster.agreedLeader()) !== leader)
     console.log('the leader changed: these figures do not count')

@@ -45,7 +45,7 @@ const WAYS: readonly Way[] = [
   { name: 'write + fdatasync, growing', isPreallocated: false, flags: 0, flush: true },
 ]
 
-async function benchFlush(way: Way, size: number): Promise<number[]> {
+async function benchFsync(way: Way, size: number): Promise<number[]> {
   const path = join(directory, 'flush')
   if (way.isPreallocated) fs.writeFileSync(path, Buffer.alloc((ROUNDS + 1) * size), { flush: true })
   const fd = fs.openSync(path, O_RDWR | O_CREAT | way.flags)
@@ -62,12 +62,12 @@ async function benchFlush(way: Way, size: number): Promise<number[]> {
   return samples
 }
 
-async function benchFlushes(): Promise<void> {
+async function benchFsyncs(): Promise<void> {
   for (const size of [512, 4096, 65_536]) {
     const samples = WAYS.map((): number[] => [])
     // The methods are interleaved, so that a slow moment of the disk affects them equally.
     for (let round = 0; round < 3; round++) {
-      for (const [i, way] of WAYS.entries()) samples[i]!.push(...(await benchFlush(way, size)))
+      for (const [i, way] of WAYS.entries()) samples[i]!.push(...(await benchFsync(way, size)))
     }
     for (const [i, way] of WAYS.entries()) {
       console.log(
@@ -178,7 +178,7 @@ async function benchSnapshot(megabytes: number): Promise<void> {
 }
 
 try {
-  await benchFlushes()
+  await benchFsyncs()
   await benchLog(1, 1000)
   await benchLog(64, 1000)
   await benchLog(512, 600)

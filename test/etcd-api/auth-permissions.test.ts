@@ -30,7 +30,7 @@ onServer(
     keys(served)
     watches(served)
     leases(served)
-    lines(served)
+    locksAndElections(served)
   },
   ['--bcrypt-cost=4'],
 )
@@ -234,7 +234,7 @@ function leases(served: Served): void {
   })
 }
 
-function lines(served: Served): void {
+function locksAndElections(served: Served): void {
   test('a lock or an election needs to read and write the keys below its name', async () => {
     const { root, user } = await sceneOf(served, [
       ['READWRITE', 'open/', 'open0'],

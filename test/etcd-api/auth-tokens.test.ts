@@ -7,8 +7,15 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { authority, leaf } from '../support/certificates.ts'
-import { ACCEPTED, BAD_TOKEN, DENIED, Login, NOBODY, OLD_REVISION } from './support/auth-client.ts'
+import { testCa, leaf } from '../support/certificates.ts'
+import {
+  ACCEPTED,
+  BAD_TOKEN,
+  DENIED,
+  Login,
+  USER_EMPTY,
+  OLD_REVISION,
+} from './support/auth-client.ts'
 import { GrpcClient } from './support/grpc-client.ts'
 import { ask } from './support/http-client.ts'
 import { onLoneServer } from './support/lone-servers.ts'
@@ -36,14 +43,14 @@ onLoneServer(
     `--auth-token-ttl=${TTL_SECONDS}`,
   ],
   (server) => {
-    const anybody = (): Login => connect(`http://127.0.0.1:${server.ports[0]}`)
+    const anonymous = (): Login => connect(`http://127.0.0.1:${server.ports[0]}`)
 
     test('a restart keeps users, permissions and the auth revision, and forgets simple tokens', async () => {
-      await anybody().addUser('app', [['READ', 'a']])
-      const root = await anybody().asRoot()
+      await anonymous().addUser('app', [['READ', 'a']])
+      const root = await anonymous().asRoot()
       const { authRevision } = await root.ask('Auth/AuthStatus')
       await server.restart()
-      const again = anybody()
+      const again = anonymous()
       expect(await again.ask('Auth/AuthStatus')).toMatchObject({ enabled: true, authRevision })
       const app = await again.logIn('app')
       expect(await app.try(...READ)).toBe(ACCEPTED)
@@ -66,7 +73,7 @@ onLoneServer(
       async () => {
         // Each attempt logs in again, because tokens expire quickly here.
         const asApp = async (path: string) =>
-          answerTo(path, ['Bearer', (await anybody().logIn('app')).token!])
+          answerTo(path, ['Bearer', (await anonymous().logIn('app')).token!])
         expect(await answerTo('range', [])).toContain('user name is empty')
         await expect.poll(() => asApp('range')).toContain('"revision"')
         await expect.poll(() => asApp('put')).toContain('permission denied')
@@ -74,7 +81,7 @@ onLoneServer(
     )
 
     test('a simple token lasts while it is used, and expires when it is not', async () => {
-      const idle = await anybody().asRoot()
+      const idle = await anonymous().asRoot()
       let [usedAtMs, used] = [performance.now(), await idle.asRoot()]
       // etcd looks for expired tokens once a second.
       const untilMs = performance.now() + (TTL_SECONDS + 2) * 1000
@@ -96,7 +103,7 @@ onLoneServer(
 
 const pair = generateKeyPairSync('ec', { namedCurve: 'P-256' })
 const PUBLIC_KEY = pair.publicKey.export({ type: 'spki', format: 'pem' })
-const ca = authority()
+const ca = testCa()
 
 onLoneServer(
   async ({ ports, directory }) => {
@@ -121,7 +128,7 @@ onLoneServer(
   },
   (server) => {
     const url = (): string => `https://127.0.0.1:${server.ports[0]}`
-    const as = (commonName: string): Login => connect(url(), shown(commonName))
+    const as = (commonName: string): Login => connect(url(), tlsOptionsFor(commonName))
 
     test('a JWT carries user, revision and expiry, survives a restart, and is stale for keys after any auth change', async () => {
       const root = await as('root').asRoot()
@@ -183,12 +190,12 @@ onLoneServer(
       expect(await stranger.try(...READ)).toBe(DENIED)
       expect(await stranger.try('Auth/UserList')).toBe('9 etcdserver: user name not found')
       expect(await stranger.try('Maintenance/Status')).toBe(ACCEPTED)
-      expect(await as('').try('Auth/UserList')).toBe(NOBODY)
+      expect(await as('').try('Auth/UserList')).toBe(USER_EMPTY)
     })
 
     test('the JSON gateway refuses a certificate with a common name', async () => {
       await as('root').asRoot()
-      const request = { ...shown('root'), method: 'POST', body: '{"key":"YQ=="}' }
+      const request = { ...tlsOptionsFor('root'), method: 'POST', body: '{"key":"YQ=="}' }
       expect(await ask(`${url()}/v3/kv/range`, request)).toMatchObject({
         status: 400,
         body: 'CommonName of client sending a request against gateway will be ignored and not used as expected\n',
@@ -198,7 +205,7 @@ onLoneServer(
 )
 
 /** Returns the TLS options of a client with this common name. */
-function shown(commonName: string) {
+function tlsOptionsFor(commonName: string) {
   const { certificate: cert, key } = leaf(ca, { commonName, hosts: [], usages: ['client'] })
   return { ca: ca.certificate, cert, key }
 }

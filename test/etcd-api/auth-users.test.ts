@@ -10,7 +10,7 @@ import {
   base64,
   DENIED,
   Login,
-  NOBODY,
+  USER_EMPTY,
   ROOT_PASSWORD,
   WRONG_PASSWORD,
 } from './support/auth-client.ts'
@@ -73,13 +73,13 @@ onServer(
 )
 
 function whileOff(served: Served): void {
-  const anybody = (): Login => new Login(served.client.grpc)
+  const anonymous = (): Login => new Login(served.client.grpc)
   const unique = (): string => served.prefix()
   const revision = async (at = served.client): Promise<number> =>
-    Number((await anybody().at(at).ask('Auth/AuthStatus'))['authRevision'])
+    Number((await anonymous().at(at).ask('Auth/AuthStatus'))['authRevision'])
 
   test('while authentication is off, logins fail, tokens are ignored, and disabling it changes nothing', async () => {
-    const admin = anybody()
+    const admin = anonymous()
     expect(await admin.try('Auth/Authenticate', { name: 'root' })).toBe(
       '9 etcdserver: authentication is not enabled',
     )
@@ -90,7 +90,7 @@ function whileOff(served: Served): void {
   })
 
   test('each change raises the auth revision by one on all members, and leaves the key revision alone', async () => {
-    const [admin, name] = [anybody(), unique()]
+    const [admin, name] = [anonymous(), unique()]
     const before = await revision()
     const { header } = await admin.ask('KV/Range', { key: 'a' })
     const changes = [
@@ -114,12 +114,12 @@ function whileOff(served: Served): void {
   })
 
   test('an invalid change is refused with its reason, and changes nothing', async () => {
-    const [admin, name, none] = [anybody(), unique(), 'none']
+    const [admin, name, none] = [anonymous(), unique(), 'none']
     await admin.addUser(name, [['READ', 'a', 'c']])
     const before = await revision()
     const perm = (key: string, end = '') => ({ name, perm: { key, range_end: end } })
     const cases = [
-      ['UserAdd', {}, NOBODY],
+      ['UserAdd', {}, USER_EMPTY],
       ['UserAdd', { name }, '9 etcdserver: user name already exists'],
       [
         'UserAdd',
@@ -157,7 +157,7 @@ function whileOff(served: Served): void {
   })
 
   test('names are listed in order and permissions by key; a deleted role is taken from its users', async () => {
-    const [admin, prefix] = [anybody(), unique()]
+    const [admin, prefix] = [anonymous(), unique()]
     const [a, b, c] = [`${prefix}Z`, `${prefix}\uffee`, `${prefix}\u{1f511}`]
     for (const name of [c, a, b]) await admin.addUser(name)
     for (const role of [c, a]) await admin.ask('Auth/UserGrantRole', { user: b, role })
@@ -177,7 +177,7 @@ function whileOff(served: Served): void {
   })
 
   test('enabling authentication needs the user root with the role root', async () => {
-    const admin = anybody()
+    const admin = anonymous()
     await admin.try('Auth/UserDelete', { name: 'root' })
     expect(await admin.try('Auth/AuthEnable')).toBe('9 etcdserver: root user does not exist')
     await admin.ask('Auth/UserAdd', { name: 'root', password: ROOT_PASSWORD })
@@ -188,16 +188,16 @@ function whileOff(served: Served): void {
 }
 
 function whileOn(served: Served): void {
-  const anybody = (): Login => new Login(served.client.grpc)
+  const anonymous = (): Login => new Login(served.client.grpc)
 
   test('enabling authentication keeps the revision; disabling it raises the revision and invalidates every token', async () => {
-    const root = await anybody().asRoot()
-    const before = Number((await anybody().ask('Auth/AuthStatus'))['authRevision'])
+    const root = await anonymous().asRoot()
+    const before = Number((await anonymous().ask('Auth/AuthStatus'))['authRevision'])
     await root.ask('Auth/AuthEnable')
     await root.ask('Auth/AuthDisable')
-    expect(await anybody().at(served.clients.at(-1)!).try('KV/Put', { key: 'a' })).toBe(ACCEPTED)
-    await anybody().ask('Auth/AuthEnable')
-    const status = await anybody().ask('Auth/AuthStatus')
+    expect(await anonymous().at(served.clients.at(-1)!).try('KV/Put', { key: 'a' })).toBe(ACCEPTED)
+    await anonymous().ask('Auth/AuthEnable')
+    const status = await anonymous().ask('Auth/AuthStatus')
     expect(status).toMatchObject({ enabled: true, authRevision: String(before + 1) })
     expect(await root.try('KV/Range', { key: 'a' })).toBe(BAD_TOKEN)
     const { body } = await ask(`${served.urls[0]}/metrics`)
@@ -205,7 +205,7 @@ function whileOn(served: Served): void {
   })
 
   test('root cannot be deleted, and its role covers every key', async () => {
-    const root = await anybody().asRoot()
+    const root = await anonymous().asRoot()
     await root.try('Auth/RoleAdd', { name: 'root' })
     expect(await root.try('Auth/UserDelete', { name: 'root' })).toBe(INVALID)
     expect(await root.try('Auth/RoleDelete', { role: 'root' })).toBe(INVALID)
@@ -215,9 +215,9 @@ function whileOn(served: Served): void {
   })
 
   test('a login needs the right password; a hash may be given in its place (X11)', async () => {
-    const [root, name] = [await anybody().asRoot(), served.prefix()]
+    const [root, name] = [await anonymous().asRoot(), served.prefix()]
     const logIn = (user: string, password: string) =>
-      anybody().try('Auth/Authenticate', { name: user, password })
+      anonymous().try('Auth/Authenticate', { name: user, password })
     await root.ask('Auth/UserAdd', { name })
     await root.ask('Auth/UserAdd', { name: `${name}cn`, options: { no_password: true } })
     expect(await logIn(name, '')).toBe(ACCEPTED)
@@ -237,7 +237,7 @@ function whileOn(served: Served): void {
   })
 
   test('a token is valid on every member immediately, until its password changes or its user is deleted (X11)', async () => {
-    const [root, name] = [await anybody().asRoot(), served.prefix()]
+    const [root, name] = [await anonymous().asRoot(), served.prefix()]
     await root.addUser(name, [['READ', 'a']])
     const everywhere = (login: Login) =>
       Promise.all(served.clients.map((at) => login.at(at).try('KV/Range', { key: 'a' })))
@@ -256,7 +256,7 @@ function whileOn(served: Served): void {
   })
 
   test('a user may read its own record and its own roles', async () => {
-    const [root, name] = [await anybody().asRoot(), served.prefix()]
+    const [root, name] = [await anonymous().asRoot(), served.prefix()]
     await root.addUser(name)
     const user = await root.logIn(name)
     expect((await user.ask('Auth/UserGet', { name }))['roles']).toEqual([name])
@@ -273,7 +273,7 @@ function whileOn(served: Served): void {
       const answer = await ask(`${url}/v3/${path}`, { method: 'POST', body, headers })
       return { status: answer.status, ...(JSON.parse(answer.body) as { token?: string }) }
     }
-    await anybody().asRoot()
+    await anonymous().asRoot()
     const { token } = await post('auth/authenticate', { name: 'root', password: ROOT_PASSWORD })
     for (const authorization of [token, `Bearer ${token}`]) {
       const listed = await post('auth/user/get', { name: 'root' }, { authorization })
@@ -290,7 +290,7 @@ function whileOn(served: Served): void {
 }
 
 function everyMethod(served: Served): void {
-  const judged = (): string[] =>
+  const authorizedMethods = (): string[] =>
     [...METHODS.keys()].filter((path) => {
       // etcd ends the call of an unauthorized observer without an error.
       if (served.isEtcd && /^\/raftbase\.|Observe$/.test(path)) return false
@@ -300,8 +300,12 @@ function everyMethod(served: Served): void {
 
   test('every method refuses a caller without a token, or with a wrong one (X1)', async () => {
     const { grpc } = await new Login(served.client.grpc).asRoot()
-    expect(await walk(new Login(grpc), judged())).toEqual(all(judged(), NOBODY))
-    expect(await walk(new Login(grpc, 'nonsense'), judged())).toEqual(all(judged(), BAD_TOKEN))
+    expect(await walk(new Login(grpc), authorizedMethods())).toEqual(
+      all(authorizedMethods(), USER_EMPTY),
+    )
+    expect(await walk(new Login(grpc, 'nonsense'), authorizedMethods())).toEqual(
+      all(authorizedMethods(), BAD_TOKEN),
+    )
     expect(await grpc.ask('/grpc.health.v1.Health/Check', new Uint8Array(0))).toMatchObject({
       code: 0,
     })
@@ -311,7 +315,7 @@ function everyMethod(served: Served): void {
     const [root, name] = [await new Login(served.client.grpc).asRoot(), served.prefix()]
     await root.addUser(name, [['READWRITE', '\0', '\0']])
     const user = await root.logIn(name)
-    const paths = judged().filter((path) => !FOR_USERS.test(nameOf(path)))
+    const paths = authorizedMethods().filter((path) => !FOR_USERS.test(nameOf(path)))
     expect(await walk(user, paths)).toEqual(all(paths, DENIED))
     for (const action of ['ACTIVATE', 'DEACTIVATE']) {
       expect(await user.try('Maintenance/Alarm', { action, alarm: 'NOSPACE' })).toBe(DENIED)

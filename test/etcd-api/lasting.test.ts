@@ -156,11 +156,14 @@ onCluster(FLAGS, (running) => {
     const { ID } = await client.grant({ TTL: 100n })
     const { ID: short } = await client.grant({ TTL: 3n })
     await client.put({ key: 'short', lease: short })
-    const needy = await watching(client, 'needy/', {}, { hasleader: 'true' })
+    const leaderRequired = await watching(client, 'needy/', {}, { hasleader: 'true' })
     const patient = await watching(client, 'patient/')
     const renewals = client.keepAlive()
     await Promise.all(followers.map((member) => running.cluster.kill(member)))
-    expect(await needy.call.ended()).toEqual({ code: 14, message: 'etcdserver: no leader' })
+    expect(await leaderRequired.call.ended()).toEqual({
+      code: 14,
+      message: 'etcdserver: no leader',
+    })
     expect(await refusalOf(client.put({ key: 'a' }, { hasleader: 'true' }))).toBe(
       '14 etcdserver: no leader',
     )

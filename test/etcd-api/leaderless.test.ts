@@ -16,7 +16,7 @@ const ENDED_IN_TIME = /^(4 context deadline exceeded|-1 reset 8)$/
 
 describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   let left: Minority | undefined
-  let needy: WatchStream
+  let leaderRequired: WatchStream
   let patient: WatchStream
   let jsonWatch: Promise<string>
   /** These two take the full request timeout. */
@@ -26,8 +26,8 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   beforeAll(async () => {
     left = await startMinority(IS_ETCD)
     const { client, url } = left
-    ;[needy, patient] = [client.watch(NEEDS_LEADER), client.watch()]
-    for (const watch of [needy, patient]) {
+    ;[leaderRequired, patient] = [client.watch(NEEDS_LEADER), client.watch()]
+    for (const watch of [leaderRequired, patient]) {
       watch.create({ key: 'a' })
       await watch.next()
     }
@@ -73,7 +73,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     })
 
     test('open streams that require a leader end soon, and others stay open', async () => {
-      expect(await needy.call.ended()).toEqual({ code: 14, message: NO_LEADER })
+      expect(await leaderRequired.call.ended()).toEqual({ code: 14, message: NO_LEADER })
       const lines = (await jsonWatch).trimEnd().split('\n')
       expect(lines).toHaveLength(2)
       expect(JSON.parse(lines[1]!)).toMatchObject({ error: { code: 14, message: NO_LEADER } })

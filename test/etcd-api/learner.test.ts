@@ -29,7 +29,7 @@ async function startOurs(): Promise<Server> {
   const cluster = await ProcessCluster.create(2)
   clusters.push(cluster)
   const [voter, learner] = [cluster.members[0]!, cluster.members[1]!]
-  cluster.founders = [voter]
+  cluster.bootstrapMembers = [voter]
   cluster.startAll()
   // A leader changes no membership before it has committed an entry of its term.
   await eventually('a ready leader', () => pollReady(voter.api))
@@ -48,7 +48,7 @@ async function startEtcd(): Promise<Server> {
   const cluster = await EtcdCluster.create(2)
   clusters.push(cluster)
   const [voter, learner] = [cluster.members[0]!, cluster.members[1]!]
-  cluster.founders = [voter]
+  cluster.bootstrapMembers = [voter]
   cluster.startAll()
   await cluster.agreedLeader()
   await post(`http://127.0.0.1:${voter.clientPort}/v3/cluster/member/add`, {

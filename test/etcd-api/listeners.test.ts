@@ -11,7 +11,7 @@ import { GrpcClient } from './support/grpc-client.ts'
 import { ask } from './support/http-client.ts'
 import { onLoneServer } from './support/lone-servers.ts'
 import { put } from './support/operations.ts'
-import { REVOKED, STRANGER, TRUSTED, writeCertificates } from './support/secure-servers.ts'
+import { REVOKED, NO_CERTIFICATE, TRUSTED, writeCertificates } from './support/secure-servers.ts'
 
 const HOST = '127.0.0.1'
 
@@ -27,7 +27,7 @@ async function servesGrpc(place: Place, tls?: ConnectionOptions): Promise<boolea
   return code === 0
 }
 
-function servesHttp(port: number, tls?: typeof STRANGER): Promise<boolean> {
+function servesHttp(port: number, tls?: typeof NO_CERTIFICATE): Promise<boolean> {
   const url = `${tls === undefined ? 'http' : 'https'}://${HOST}:${port}/version`
   return ask(url, tls).then(
     ({ status }) => status === 200,
@@ -57,7 +57,7 @@ onLoneServer(
     test('a unixs URL is served with TLS, to clients with a certificate', async () => {
       const place = { path: `${server.directory}/secure` }
       expect(await servesGrpc(place, TRUSTED)).toBe(true)
-      expect(await servesGrpc(place, STRANGER)).toBe(false)
+      expect(await servesGrpc(place, NO_CERTIFICATE)).toBe(false)
       expect(await servesGrpc(place)).toBe(false)
     })
 
@@ -91,7 +91,7 @@ onLoneServer(
   ],
   (server) => {
     /** Returns whether gRPC and HTTP are served, in that order. */
-    async function served(tls?: typeof STRANGER): Promise<boolean[]> {
+    async function served(tls?: typeof NO_CERTIFICATE): Promise<boolean[]> {
       const port = server.ports[0]!
       return [await servesGrpc({ port }, tls), await servesHttp(port, tls)]
     }
@@ -102,7 +102,7 @@ onLoneServer(
     })
 
     test('TLS on that port still requires a valid certificate, and an https-only port requires TLS', async () => {
-      expect(await served(STRANGER)).toEqual([false, false])
+      expect(await served(NO_CERTIFICATE)).toEqual([false, false])
       expect(await served(REVOKED)).toEqual([false, false])
       expect(await servesGrpc({ port: server.ports[2]! })).toBe(false)
     })

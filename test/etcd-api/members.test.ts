@@ -7,7 +7,7 @@ import type { Membership } from '../../member/src/rest/contract.ts'
 import type { Member } from '../../member/src/wire/cluster.gen.ts'
 import { Session } from '../clients/support/etcdctl.ts'
 import { eventually } from '../support/eventually.ts'
-import { Operated } from '../support/operated-cluster.ts'
+import { OperatedCluster } from '../support/operated-cluster.ts'
 import { hasPrograms } from '../support/tools.ts'
 import { memberStatus } from './support/administration-client.ts'
 import {
@@ -29,7 +29,7 @@ const BEHIND = `${NOT_LEARNER} which is in sync with leader`
 const NOT_STARTED = '2 etcdserver: re-configuration failed due to not enough started members'
 const UNHEALTHY = '14 etcdserver: unhealthy cluster'
 const REMOVED = 'the member has been permanently removed from the cluster'
-const STORY_MS = 240_000
+const SCENARIO_MS = 240_000
 
 type Machines = readonly [Machine, Machine, Machine, Machine, Machine]
 
@@ -51,7 +51,7 @@ function namesOf(members: readonly Member[]): readonly string[] {
 }
 
 /** Expects the member to exit with code 1, and returns its output. */
-async function lastWords(machine: Machine): Promise<string> {
+async function fatalOutput(machine: Machine): Promise<string> {
   expect([await machine.ended, machine.output]).toEqual([1, expect.any(String)])
   return machine.output
 }
@@ -68,12 +68,12 @@ async function post(url: string, body: object): Promise<readonly [number, unknow
 }
 
 describe(`on ${SYSTEM}`, { concurrent: true }, () => {
-  const options = { timeout: STORY_MS, retry: RETRIES }
+  const options = { timeout: SCENARIO_MS, retry: RETRIES }
 
   test('kubeadm grows one member to three, and removes two', options, async (context) => {
     const { cluster, machines } = await create(IS_ETCD ? 'etcd' : 'raftbase etcd', context)
     const [m1, m2, m3, m4] = machines
-    await cluster.found([m1])
+    await cluster.bootstrap([m1])
     await m1.ask((client) => client.put({ key: 'a', value: 'before' }))
 
     const added = await m1.add([m2.peerUrl], true)
@@ -89,16 +89,16 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     expect(await refusalOf(m2.add([m3.peerUrl], true))).toBe(
       '9 etcdserver: rpc not supported for learner',
     )
-    const promoted = await cluster.despite([BEHIND], () => m1.promote(ID))
+    const promoted = await cluster.retryOn([BEHIND], () => m1.promote(ID))
     expect(namesOf(promoted.members)).toEqual(['m1', 'm2'])
     await cluster.started(m2, m2)
 
     // A follower accepts the request too, but only after five seconds of connection.
-    const third = await cluster.despite([UNHEALTHY], () => m2.add([m3.peerUrl], true))
+    const third = await cluster.retryOn([UNHEALTHY], () => m2.add([m3.peerUrl], true))
     expect(performance.now() - joinedAtMs).toBeGreaterThan(5000)
     cluster.join(m3, listOf([m1, m2, m3]))
     await cluster.started(m3, m2)
-    await cluster.despite([BEHIND], () => m2.promote(third.member!.ID))
+    await cluster.retryOn([BEHIND], () => m2.promote(third.member!.ID))
     await cluster.started(m3, m3)
     expect(namesOf(await m3.list())).toEqual(['m1', 'm2', 'm3'])
     expect(text((await m3.ask((client) => client.range({ key: 'a' }))).kvs[0]?.value)).toBe(
@@ -112,7 +112,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     })
     expect(await refusalOf(m1.add([m4.peerUrl], false))).toBe(UNHEALTHY)
     expect(await refusalOf(m1.remove(ID))).toBe(UNHEALTHY)
-    const removed = await cluster.despite([UNHEALTHY], () => m2.remove(third.member!.ID))
+    const removed = await cluster.retryOn([UNHEALTHY], () => m2.remove(third.member!.ID))
     expect(namesOf(removed.members)).toEqual(['m1', 'm2'])
     expect(await refusalOf(m2.remove(third.member!.ID))).toBe(NOT_FOUND)
     cluster.join(m3, listOf([m1, m2, m3]))
@@ -125,7 +125,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     const leader = await cluster.leaderOf([m1, m2])
     const other = leader === m1 ? m2 : m1
     const leaderId = await leader.id()
-    const last = cluster.despite([UNHEALTHY], () => leader.remove(leaderId))
+    const last = cluster.retryOn([UNHEALTHY], () => leader.remove(leaderId))
     const answer = await (IS_ETCD ? last.catch(unlessRefused) : last)
     expect(answer === undefined ? [other.name] : namesOf(answer.members)).toEqual([other.name])
     expect(await leader.ended).toBe(0)
@@ -136,7 +136,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   test("invalid changes are refused with etcd's messages", options, async (context) => {
     const { cluster, machines } = await create(SYSTEM, context)
     const [m1, m2, m3, m4, m5] = machines
-    await cluster.found([m1], { 'max-learners': '2' })
+    await cluster.bootstrap([m1], { 'max-learners': '2' })
     const own = await m1.id()
     for (const urls of [[], ['nonsense'], ['ftp://a:1'], ['http://a'], [`${m2.peerUrl}/path`]]) {
       expect([urls, await refusalOf(m1.add(urls, true))]).toEqual([urls, BAD_URLS])
@@ -166,16 +166,16 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
     )
 
     cluster.join(m2, listOf([m1, m2]))
-    expect(await lastWords(m2)).toMatch(/error validating peerURLs .*: member count is unequal/)
+    expect(await fatalOutput(m2)).toMatch(/error validating peerURLs .*: member count is unequal/)
     cluster.join(m2, listOf([m1, m2, m4]))
-    expect(await lastWords(m2)).toContain('PeerURLs: no match found for existing member (')
+    expect(await fatalOutput(m2)).toContain('PeerURLs: no match found for existing member (')
     cluster.join(m2, listOf([m2, m4]))
-    expect(await lastWords(m2)).toContain(
+    expect(await fatalOutput(m2)).toContain(
       'cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs',
     )
     const printed = `${listOf([m1, m2])},=${m3.peerUrl}`
     cluster.join(m2, printed)
-    expect(await lastWords(m2)).toContain('membership: too many learner members in cluster')
+    expect(await fatalOutput(m2)).toContain('membership: too many learner members in cluster')
     cluster.join(m2, printed, { flags: { 'max-learners': '2' } })
     expect(await cluster.started(m2, m1)).toMatchObject({ ID, name: 'm2' })
 
@@ -197,7 +197,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
       expect(printed).toContain('ETCD_INITIAL_CLUSTER_STATE="existing"')
       return /ETCD_INITIAL_CLUSTER="(.*)"/.exec(printed)![1]!
     }
-    await cluster.found([m1], { 'strict-reconfig-check': 'false', 'bcrypt-cost': '4' })
+    await cluster.bootstrap([m1], { 'strict-reconfig-check': 'false', 'bcrypt-cost': '4' })
 
     const urls = `${m2.peerUrl},${m4.peerUrl}`
     const flags = { 'listen-peer-urls': urls, 'initial-advertise-peer-urls': urls }
@@ -238,14 +238,14 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   })
 })
 
-describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
+describe('raftbase alone', { concurrent: true, timeout: SCENARIO_MS }, () => {
   test('an added voter is promoted by the next leader, however its join is interrupted, but cannot rejoin with a blank disk', async (context) => {
     const { cluster, machines } = await create('raftbase', context)
     const [m1, m2, m3, m4] = machines
-    const founders = [m1, m2, m3]
-    await cluster.found(founders, { 'strict-reconfig-check': 'false' })
-    const leader = await cluster.leaderOf(founders)
-    const other = founders.find((machine) => machine !== leader)!
+    const initialMembers = [m1, m2, m3]
+    await cluster.bootstrap(initialMembers, { 'strict-reconfig-check': 'false' })
+    const leader = await cluster.leaderOf(initialMembers)
+    const other = initialMembers.find((machine) => machine !== leader)!
     const roleOf = async (ID: bigint): Promise<string | undefined> => {
       const { body } = await ask(`http://${other.apiAddress}/cluster/members`)
       const { members } = JSON.parse(body) as Membership
@@ -258,7 +258,7 @@ describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
     expect(await refusalOf(other.promote(ID))).toBe(NOT_LEARNER)
 
     await leader.kill()
-    const list = listOf([...founders, m4])
+    const list = listOf([...initialMembers, m4])
     for (const place of ['identityWritten', 'identityStored', 'snapshotCommitted']) {
       cluster.join(m4, list, { environment: { RAFTBASE_FAILPOINTS: `${place}=exit` } })
       await m4.ended
@@ -273,7 +273,7 @@ describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
     const elsewhere = 'http://127.0.0.1:1'
     const flags = { name: 'other', 'initial-advertise-peer-urls': elsewhere }
     cluster.join(m4, `other=${elsewhere}`, { flags })
-    expect(await lastWords(m4)).toContain('DATA_DIR_FOREIGN')
+    expect(await fatalOutput(m4)).toContain('DATA_DIR_FOREIGN')
     cluster.join(m4, `other=${elsewhere}`, { flags: { ...flags, 'trust-data-dir': 'true' } })
     expect(await cluster.started(m4, m4)).toMatchObject({ ID, name: 'm4', peerURLs: [m4.peerUrl] })
 
@@ -281,11 +281,11 @@ describe('raftbase alone', { concurrent: true, timeout: STORY_MS }, () => {
     await rm(m4.dataDir, { recursive: true })
     cluster.join(m4, list.replace('m4=', 'other='), { flags: { name: 'other' } })
     const hex = ID.toString(16).padStart(16, '0')
-    expect(await lastWords(m4)).toContain(`member ${hex} has already been bootstrapped`)
+    expect(await fatalOutput(m4)).toContain(`member ${hex} has already been bootstrapped`)
   })
 
   test('a cluster that an operator manages refuses every change', async ({ onTestFinished }) => {
-    const operated = await Operated.create(1)
+    const operated = await OperatedCluster.create(1)
     onTestFinished(() => operated.cluster.destroy())
     const member = operated.cluster.members[0]!
     await operated.publish(operated.document())

@@ -14,7 +14,7 @@ import {
   REVOKED,
   secureEtcd,
   type SecureServer,
-  STRANGER,
+  NO_CERTIFICATE,
   TRUSTED,
 } from './support/secure-servers.ts'
 
@@ -101,7 +101,7 @@ describe(`on ${SYSTEM}`, () => {
   })
 
   test.each([
-    ['without a certificate', STRANGER],
+    ['without a certificate', NO_CERTIFICATE],
     ['whose certificate was revoked', REVOKED],
   ])('nothing is served to a client %s, neither over HTTP/1.1 nor as gRPC', async (_, shown) => {
     for (const path of ['/v3/kv/put', '/health', '/version']) {

@@ -45,7 +45,7 @@ describe('timing', () => {
         const event = () => Promise.all([client.put({ key: 'few/a' }), stream.next()])
         expect(await usualMs(event)).toBeLessThan(DELAY_MS_MAX)
         const notice = () => {
-          stream.askProgress()
+          stream.requestProgress()
           return stream.next()
         }
         expect(await usualMs(notice)).toBeLessThan(DELAY_MS_MAX)

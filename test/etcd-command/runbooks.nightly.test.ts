@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { checkOutRelease } from '../support/released.ts'
 import { hasPrograms } from '../support/tools.ts'
-import { answers, Machine, type Process, TEST_MS } from './support.ts'
+import { waitForStatus, Machine, type Process, TEST_MS } from './support.ts'
 import { raftbase, succeeds, Unit } from './unit.ts'
 
 const FORCE = '--force-new-cluster'
@@ -64,7 +64,7 @@ describe.runIf(hasPrograms('runbooks', 'etcd', 'etcdctl'))(
         if (steps.includes('wipe')) wipe(c)
         const refused = c.start(list, `--initial-cluster-state=${steps.at(-1)}`)
         run = await c.serve(...(await follow(refused, steps.includes('add'))))
-        await answers(`${c.urls.client}/readyz`, 200)
+        await waitForStatus(`${c.urls.client}/readyz`, 200)
         expect([mistake, await c.get()]).toEqual([mistake, 'kept'])
       }
     })
@@ -85,7 +85,7 @@ describe.runIf(hasPrograms('runbooks', 'etcd', 'etcdctl'))(
       await leftBehind.stop()
       wipe(b)
       const joined = await b.serve(...(await follow(b.start(list))), FORCE)
-      await answers(`${b.urls.client}/readyz`, 200)
+      await waitForStatus(`${b.urls.client}/readyz`, 200)
 
       await Promise.all([survivor.stop('SIGKILL'), joined.stop('SIGKILL')])
       await Promise.all([a.serve(list, FORCE), b.serve(list, FORCE)])
@@ -137,8 +137,8 @@ describe.runIf(hasPrograms('runbooks', 'etcd', 'etcdctl'))(
         for (const [i, start] of [startOld, startNew, startOld, startNew].entries()) {
           const run = start()
           await run.prints('member started')
-          await answers(`${api}/readyz`, 200)
-          if (i > 0) found.push(await answers(`${api}/v1/kv/k`, 200))
+          await waitForStatus(`${api}/readyz`, 200)
+          if (i > 0) found.push(await waitForStatus(`${api}/v1/kv/k`, 200))
           await fetch(`${api}/v1/kv/k`, { method: 'PUT', body: String(i) })
           await run.stop()
         }

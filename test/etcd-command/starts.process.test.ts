@@ -5,12 +5,12 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { NODE_FLAGS } from '../../member/src/cli/dev/members.ts'
-import { Login, NOBODY } from '../etcd-api/support/auth-client.ts'
+import { Login, USER_EMPTY } from '../etcd-api/support/auth-client.ts'
 import { GrpcClient } from '../etcd-api/support/grpc-client.ts'
 import { ask } from '../etcd-api/support/http-client.ts'
-import { authority, leaf } from '../support/certificates.ts'
+import { testCa, leaf } from '../support/certificates.ts'
 import {
-  answers,
+  waitForStatus,
   call,
   callUntilDone,
   freeUrls,
@@ -52,7 +52,7 @@ function kubeadmFlags(name: string, urls: Urls, cluster: string): readonly strin
 
 /** Writes the server's certificates, and returns the TLS options of a client. */
 function writeCertificates({ directory }: Machine, commonName = 'kube-apiserver') {
-  const signer = authority()
+  const signer = testCa()
   const [server, client] = [leaf(signer), leaf(signer, { commonName })]
   writeFileSync(join(directory, 'ca.crt'), signer.certificate)
   writeFileSync(join(directory, 'server.crt'), server.certificate)
@@ -169,7 +169,7 @@ onProgram((kind) => {
     onTestFinished(() => grpc.close())
     const byCertificate = new Login(grpc)
     await byCertificate.asRoot()
-    expect(await byCertificate.try('Auth/UserList')).toBe(NOBODY)
+    expect(await byCertificate.try('Auth/UserList')).toBe(USER_EMPTY)
   })
 
   test('kubeadm starts one member, joins a second, probes both, and removes it', async () => {
@@ -180,11 +180,13 @@ onProgram((kind) => {
       callUntilDone(`${one.client}/v3/cluster/member/${what}`, request, tls)
     const first = machine.start(kubeadmFlags('cp1', one, `cp1=${one.peer}`))
     await first.prints('serving client traffic securely')
-    expect(await answers(`${one.metrics}/readyz`, 200)).toBe('ok\n')
-    expect(await answers(`${one.metrics}/health?exclude=NOSPACE&serializable=true`, 200)).toBe(
-      '{"health":"true","reason":""}',
+    expect(await waitForStatus(`${one.metrics}/readyz`, 200)).toBe('ok\n')
+    expect(
+      await waitForStatus(`${one.metrics}/health?exclude=NOSPACE&serializable=true`, 200),
+    ).toBe('{"health":"true","reason":""}')
+    expect(await waitForStatus(`${one.metrics}/metrics`, 200)).toMatch(
+      /^etcd_server_has_leader 1$/m,
     )
-    expect(await answers(`${one.metrics}/metrics`, 200)).toMatch(/^etcd_server_has_leader 1$/m)
     expect((await ask(`${one.metrics}/version`)).status).toBe(404)
     // etcd aborts the handshake, whereas raftbase responds with the reason.
     const stranger = await ask(`${one.client}/health`, { ca: tls.ca }).catch(() => ({
@@ -202,13 +204,13 @@ onProgram((kind) => {
     const joining = kubeadmFlags('cp2', two, `cp1=${one.peer},cp2=${two.peer}`)
     const learner = machine.start(joining)
     await learner.prints(READY)
-    expect(await answers(`${two.metrics}/readyz`, 503)).toContain('[-]non_learner failed')
+    expect(await waitForStatus(`${two.metrics}/readyz`, 503)).toContain('[-]non_learner failed')
     await change('promote', { ID: member.ID })
-    await answers(`${two.metrics}/readyz`, 200)
+    await waitForStatus(`${two.metrics}/readyz`, 200)
 
     // Without a majority the member is not ready, but the kubelet has no reason to restart it.
     await learner.stop('SIGKILL')
-    await answers(`${one.metrics}/health`, 503)
+    await waitForStatus(`${one.metrics}/health`, 503)
     expect((await ask(`${one.metrics}/livez`)).body).toBe('ok\n')
 
     const second = machine.start(joining)
@@ -290,12 +292,12 @@ test('every place that reports the etcd version reports the configured one', {
   await machine.start(urlFlags(urls), asked).prints(READY)
   await version.ended
   expect(version.stdout).toMatch(/^etcd Version: 3\.6\.8\n/)
-  expect(await answers(`${urls.client}/version`, 200)).toBe(
+  expect(await waitForStatus(`${urls.client}/version`, 200)).toBe(
     '{"etcdserver":"3.6.8","etcdcluster":"3.6.0","storage":"3.6.0"}',
   )
   expect(await call(`${urls.client}/v3/maintenance/status`)).toMatchObject({
     version: '3.6.8',
     storageVersion: '3.6.0',
   })
-  expect(await answers(`${urls.client}/metrics`, 200)).toContain('{server_version="3.6.8"} 1')
+  expect(await waitForStatus(`${urls.client}/metrics`, 200)).toContain('{server_version="3.6.8"} 1')
 })

@@ -158,7 +158,7 @@ export function callUntilDone(...given: Parameters<typeof call>): Promise<Answer
 }
 
 /** Resolves with the body once the URL responds with this status. */
-export function answers(url: string, status: number): Promise<string> {
+export function waitForStatus(url: string, status: number): Promise<string> {
   const attempt = async (): Promise<string | undefined> => {
     const answer = await ask(url)
     return answer.status === status ? answer.body : undefined

@@ -8,7 +8,7 @@ import { SeededPrng } from '../../lib/prng.ts'
 import { writtenBy } from '../../member/src/simulator/checkers/revision-order.ts'
 import {
   type ArchiverProcess,
-  askGateway,
+  callGateway,
   hashOf,
   revisionOf,
   TestArchive,
@@ -120,7 +120,7 @@ async function limitLag({ run, archiver }: Scene, what: string, max = LAG_MS_MAX
 async function growLog(run: FaultRun, mebibytes: number): Promise<void> {
   const leader = await run.leader()
   const body = { failure: [{ request_put: { key: btoa('never'), value: btoa('x'.repeat(MIB)) } }] }
-  for (let i = 0; i < mebibytes; i++) await askGateway(leader, 'kv/txn', { body })
+  for (let i = 0; i < mebibytes; i++) await callGateway(leader, 'kv/txn', { body })
 }
 
 async function metricOf(origin: string, name: string): Promise<number> {
@@ -201,7 +201,7 @@ describe.runIf(hasS3Server('the archive under faults'))('an archive in S3', () =
         }
         const kills = [killLeader, () => archiver.killAndRestart()]
         await Promise.all(kills.map((kill) => sleep(prng.next(1000)).then(kill)))
-        await run.acknowledges(50)
+        await run.waitForAcknowledged(50)
       }
       await limitLag(scene, 'at the end')
     })
@@ -213,7 +213,7 @@ describe.runIf(hasS3Server('the archive under faults'))('an archive in S3', () =
       const goOnWithout = async (member: MemberProcess, state: string): Promise<void> => {
         run.avoided.add(member)
         await run.leader(run.others(member))
-        await run.acknowledges(50)
+        await run.waitForAcknowledged(50)
         await limitLag(scene, `while ${member.name} is ${state}`)
         run.avoided.delete(member)
       }

@@ -6,12 +6,12 @@ import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { MemberClient } from '../../member/src/rest-client/member-client.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
-import { authority, leaf, revocationList } from '../support/certificates.ts'
+import { testCa, leaf, revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
 import { type ProbeTls, type ProbeWrite, ProbeWriter } from '../support/probe-writer.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
-import { allSay, filesOf, SecureCluster, tls } from './support/secure-cluster.ts'
+import { waitForStatuses, filesOf, SecureCluster, tls } from './support/secure-cluster.ts'
 import { StallProbe } from './support/stalls.ts'
 
 /**
@@ -30,14 +30,14 @@ function linesOf(member: MemberProcess, message: string): Record<string, unknown
 const isReady = (status: Status) => status.ready
 
 test('F44: the CA, certificates and keys are rotated under load without a lost request or an election', async () => {
-  const [first, second] = [authority('first'), authority('second')]
+  const [first, second] = [testCa('first'), testCa('second')]
   const old = tls([first, second], leaf(first, { hosts: [], usages: ['client'] }))
   const next = tls([first, second], leaf(second, { hosts: [], usages: ['client'] }))
   const empty = revocationList(first, [])
   const start = () => ({ 'ca.crt': first.certificate, 'crl.pem': empty, ...filesOf(leaf(first)) })
   const secure = await SecureCluster.start(start)
   const { members } = secure.cluster
-  await allSay(secure, { members, as: old, what: 'ready' }, isReady)
+  await waitForStatuses(secure, { members, as: old, what: 'ready' }, isReady)
   const terms = new Set<number | undefined>()
   const seen = (status: Status): void => void terms.add(status.term)
   const stalls = new StallProbe(() => secure.cluster.running.map(({ child }) => child!.pid!))
@@ -48,7 +48,7 @@ test('F44: the CA, certificates and keys are rotated under load without a lost r
   // Both CAs are trusted.
   const both = first.certificate + second.certificate
   for (const member of members) secure.publish(member, { 'ca.crt': both })
-  await allSay(secure, { members, as: old, what: 'trust in both' }, (status) => {
+  await waitForStatuses(secure, { members, as: old, what: 'trust in both' }, (status) => {
     seen(status)
     return status.tls?.peer?.trusts?.length === 2 && status.tls.client?.trusts?.length === 2
   })
@@ -56,8 +56,11 @@ test('F44: the CA, certificates and keys are rotated under load without a lost r
   const [early, ...others] = members as [MemberProcess, MemberProcess, MemberProcess]
   const pair = leaf(second)
   secure.publish(early, { 'tls.crt': pair.certificate })
-  await allSay(secure, { members: [early], as: old, what: 'a word on the pair' }, ({ tls: now }) =>
-    [now?.peer, now?.client].every((use) => use?.problem?.includes('is not the key of')),
+  await waitForStatuses(
+    secure,
+    { members: [early], as: old, what: 'a word on the pair' },
+    ({ tls: now }) =>
+      [now?.peer, now?.client].every((use) => use?.problem?.includes('is not the key of')),
   )
   secure.publish(early, filesOf(pair))
   for (const member of others) secure.publish(member, filesOf(leaf(second)))
@@ -65,7 +68,7 @@ test('F44: the CA, certificates and keys are rotated under load without a lost r
   const sha256 = new X509Certificate(pair.certificate).fingerprint256
     .replaceAll(':', '')
     .toLowerCase()
-  await allSay(
+  await waitForStatuses(
     secure,
     { members: [early], as: old, what: 'the new certificate' },
     ({ tls: now }) => now?.peer?.certificate?.sha256 === sha256 && now.peer.problem === undefined,
@@ -73,10 +76,14 @@ test('F44: the CA, certificates and keys are rotated under load without a lost r
   // Old connections are replaced by new ones, under both client certificates.
   writer.useTls(next)
   for (const member of members) secure.publish(member, { 'ca.crt': second.certificate })
-  await allSay(secure, { members, as: next, what: 'trust in the second only' }, (status) => {
-    seen(status)
-    return status.tls?.peer?.trusts?.length === 1 && status.tls.client?.trusts?.length === 1
-  })
+  await waitForStatuses(
+    secure,
+    { members, as: next, what: 'trust in the second only' },
+    (status) => {
+      seen(status)
+      return status.tls?.peer?.trusts?.length === 1 && status.tls.client?.trusts?.length === 1
+    },
+  )
   await eventually('more writes', () =>
     writer.acknowledged.length > before + 100 ? true : undefined,
   )
@@ -103,20 +110,20 @@ test('F44: the CA, certificates and keys are rotated under load without a lost r
   // A member that restarts after a crash does not need the first CA either.
   await secure.cluster.kill(early)
   secure.startMember(early)
-  await allSay(secure, { members, as: next, what: 'back' }, isReady)
+  await waitForStatuses(secure, { members, as: next, what: 'back' }, isReady)
   expect(linesOf(early, 'new certificates cannot be used, keeping the previous ones')).toHaveLength(
     2,
   )
 })
 
 test('F44: a member with an invalid certificate is refused, logs why, and recovers with a valid one without a restart', async () => {
-  const ca = authority()
+  const ca = testCa()
   const as = tls([ca], leaf(ca, { hosts: [], usages: ['client'] }))
   const good = leaf(ca)
   const base = { 'ca.crt': ca.certificate, 'crl.pem': revocationList(ca, []) }
   const secure = await SecureCluster.start(() => ({ ...base, ...filesOf(good) }))
   const { members } = secure.cluster
-  await allSay(secure, { members, as, what: 'ready' }, isReady)
+  await waitForStatuses(secure, { members, as, what: 'ready' }, isReady)
   const leader = await leaderOf(secure, as)
   const [victim, other] = members.filter((member) => member !== leader) as [
     MemberProcess,
@@ -130,7 +137,7 @@ test('F44: a member with an invalid certificate is refused, logs why, and recove
   const revoked = leaf(ca)
   for (const { reason, pair } of [
     { reason: 'expired', pair: leaf(ca, expired) },
-    { reason: 'authority', pair: leaf(authority('foreign')) },
+    { reason: 'authority', pair: leaf(testCa('foreign')) },
     { reason: 'revoked', pair: revoked },
     { reason: 'hostName', pair: leaf(ca, { hosts: ['elsewhere.example'] }) },
   ]) {
@@ -157,7 +164,7 @@ test('F44: a member with an invalid certificate is refused, logs why, and recove
     await new Promise((resolve) => setTimeout(resolve, 1000))
     expect({ reason, lines: refusals(leader).length }).toEqual({ reason, lines: 1 })
     secure.publish(victim, filesOf(good))
-    await allSay(secure, { members: [victim], as, what: `${reason}: back` }, isReady)
+    await waitForStatuses(secure, { members: [victim], as, what: `${reason}: back` }, isReady)
   }
   await eventually('enough writes', () => writer.acknowledged.length > 500)
   const report = await writer.stop()
@@ -180,7 +187,7 @@ async function listRead(members: readonly MemberProcess[]): Promise<void> {
 async function leaderOf(secure: SecureCluster, as: ProbeTls): Promise<MemberProcess> {
   let leader: MemberProcess | undefined
   for (const member of secure.cluster.members) {
-    await allSay(secure, { members: [member], as, what: 'a role' }, ({ role }) => {
+    await waitForStatuses(secure, { members: [member], as, what: 'a role' }, ({ role }) => {
       if (role === 'leader') leader = member
       return role !== undefined
     })

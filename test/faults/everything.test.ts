@@ -38,8 +38,8 @@ test.each(IS_NIGHTLY ? [3, 5] : [3])(
       const nemesis = new Nemesis(run, SEED + members)
       const operations = new Operations(run, nemesis)
       let isOver = false
-      const operating = operations.goOn(() => isOver)
-      await Promise.race([nemesis.rage(seconds * 1000, KINDS_MIN), operating])
+      const operating = operations.runUntil(() => isOver)
+      await Promise.race([nemesis.injectFaults(seconds * 1000, KINDS_MIN), operating])
       isOver = true
       await operating
       await operations.settled()
@@ -62,7 +62,7 @@ test('one member keeps every guarantee under random faults (F57)', async () => {
   const options = { ...BASE, members: 1, environment: { RAFTBASE_FAILPOINTS: '' } }
   await FaultRun.scenario('F57/1', options, async (run) => {
     const nemesis = new Nemesis(run, SEED + 1)
-    await nemesis.rage(SECONDS * 500, KINDS_MIN)
+    await nemesis.injectFaults(SECONDS * 500, KINDS_MIN)
     run.note('seed and faults', `${SEED}: ${nemesis.summary}`)
     expect(nemesis.counts.size, 'kinds of faults').toBeGreaterThanOrEqual(KINDS_MIN)
   })

@@ -24,7 +24,7 @@ function environment({ name }: MemberProcess): Readonly<Record<string, string>> 
 }
 
 /** Stops the process and starts the other version on the same data. */
-async function exchange(
+async function switchVersion(
   run: FaultRun,
   member: MemberProcess,
   { version, signal }: { version: Readonly<Record<string, string>>; signal: NodeJS.Signals },
@@ -70,8 +70,8 @@ test('the feature level is raised once all members support it, and then the olde
   await FaultRun.scenario('F55', { members: 3, environment, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
     if (IS_NIGHTLY) {
-      await exchange(run, n1, { version: NEXT, signal: 'SIGKILL' })
-      await exchange(run, n2, { version: NEXT, signal: 'SIGTERM' })
+      await switchVersion(run, n1, { version: NEXT, signal: 'SIGKILL' })
+      await switchVersion(run, n2, { version: NEXT, signal: 'SIGTERM' })
     }
     // The level that all members support is in force automatically, unless the newer version
     // started first.
@@ -89,11 +89,11 @@ test('the feature level is raised once all members support it, and then the olde
       expect(await finalize(via, { level: 3 })).toMatchObject(refused)
     }
     if (IS_NIGHTLY) {
-      await exchange(run, n2, { version: THIS, signal: 'SIGKILL' })
+      await switchVersion(run, n2, { version: THIS, signal: 'SIGKILL' })
       await agreed(run, { inForce: 2, known: [3, 2, 2] })
-      await exchange(run, n2, { version: NEXT, signal: 'SIGKILL' })
+      await switchVersion(run, n2, { version: NEXT, signal: 'SIGKILL' })
     }
-    await exchange(run, n3, { version: NEXT, signal: 'SIGKILL' })
+    await switchVersion(run, n3, { version: NEXT, signal: 'SIGKILL' })
     await agreed(run, { inForce: 2, known: [3, 3, 3] })
 
     expect(await finalize(n2, {})).toMatchObject({ status: 200, featureLevel: 3 })
@@ -106,7 +106,7 @@ test('the feature level is raised once all members support it, and then the olde
     const ended = new Promise((resolve) => run.cluster.start(n3).once('exit', resolve))
     expect(await ended).toBe(1)
     expect(n3.output.slice(from)).toMatch(/"code":"PROTOCOL_MISMATCH".*"level":3,"known":2/)
-    await run.acknowledges(50)
+    await run.waitForAcknowledged(50)
     n3.environment = NEXT
     run.cluster.start(n3)
     await run.ready(n3)

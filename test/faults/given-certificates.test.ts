@@ -16,14 +16,14 @@ import { revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
 import { type ProbeTls, ProbeWriter } from '../support/probe-writer.ts'
-import { allSay, SecureCluster, tls } from './support/secure-cluster.ts'
+import { waitForStatuses, SecureCluster, tls } from './support/secure-cluster.ts'
 
 const SOURCE = { source: 'Secret', secretRef: { name: 'company' } }
 /** The members are local processes in this test. */
 const HOSTS = [...SERVER_HOSTS, 'localhost', '127.0.0.1', '::1']
 const COPY = 'demo-peer-tls'
 
-function give(scene: Scene, authority: CertificatePair): void {
+function provide(scene: Scene, authority: CertificatePair): void {
   const data = tlsSecretData(memberLeaf(authority, { hosts: HOSTS }), [authority])
   const metadata = { name: 'company', namespace: 'prod', uid: 'uid-company' }
   scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })
@@ -41,15 +41,15 @@ test('F44: provided certificates from another CA are adopted in phases without d
     ProbeTls,
   ]
   const scene = new Scene({ peer: SOURCE, client: SOURCE })
-  give(scene, first)
+  provide(scene, first)
   expect(await scene.settle()).toHaveLength(3)
-  const lying = () => ({
+  const currentFiles = () => ({
     'ca.crt': scene.secrets.pem(COPY, 'ca.crt'),
     'tls.crt': scene.secrets.pem(COPY, 'tls.crt'),
     'tls.key': scene.secrets.pem(COPY, 'tls.key'),
   })
   const secure = await SecureCluster.start(() => ({
-    ...lying(),
+    ...currentFiles(),
     'crl.pem': revocationList(first, []),
   }))
   const { members } = secure.cluster
@@ -58,7 +58,7 @@ test('F44: provided certificates from another CA are adopted in phases without d
     const [certificate, trusts] = [scene.secrets.certificate(COPY), scene.secrets.trusts(COPY)]
     const sha256 = certificate.fingerprint256.replaceAll(':', '').toLowerCase()
     for (const [ordinal, member] of members.entries()) {
-      await allSay(secure, { members: [member], as, what }, (status) => {
+      await waitForStatuses(secure, { members: [member], as, what }, (status) => {
         const said = inForceOf(status)
         if (said?.peer?.certificate !== sha256 || !status.ready) return false
         const wanted = trusts.toSorted().join()
@@ -79,12 +79,12 @@ test('F44: provided certificates from another CA are adopted in phases without d
   })
   writer.useTls(old)
 
-  give(scene, second)
+  provide(scene, second)
   const phases: string[] = []
   for (const as of [old, next, next]) {
     const done = await scene.settle()
     phases.push(done[0] ?? 'nothing')
-    for (const member of members) secure.publish(member, lying())
+    for (const member of members) secure.publish(member, currentFiles())
     // As the docs describe, applications switch once the new CA is trusted.
     await learn(as, `${done[0]}, in force`)
     writer.useTls(next)

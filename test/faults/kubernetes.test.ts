@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { lasting } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'
-import { checkUnderFaults, goOn, UNCACHED, urlOf } from './support/kubernetes-checks.ts'
+import { checkUnderFaults, waitForProgress, UNCACHED, urlOf } from './support/kubernetes-checks.ts'
 import { CONFIG_MAPS, KubernetesUsers } from './support/kubernetes-users.ts'
 
 const CAN_RUN = hasApiServer('Kubernetes on members')
@@ -37,11 +37,11 @@ async function disturb(run: FaultRun, users: KubernetesUsers): Promise<void> {
   const endMs = performance.now() + DURATION_MS
   do {
     for (const fault of FAULTS) {
-      await goOn(users)
+      await waitForProgress(users)
       const leader = await run.leader(run.members)
       const undo = await fault(run, leader)
       await run.leader(run.others(leader))
-      await goOn(users)
+      await waitForProgress(users)
       undo()
       await run.ready(leader)
     }

@@ -50,7 +50,7 @@ test('an isolated leader steps down, and refuses requests that need a majority (
   await FaultRun.scenario('F12', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
-    await run.acknowledges(30)
+    await run.waitForAcknowledged(30)
     await run.loaded()
     const fromMs = performance.now()
     run.links.between([leader.name], names(run.members), { cut: true })
@@ -60,7 +60,7 @@ test('an isolated leader steps down, and refuses requests that need a majority (
       run.load.run({ ...early, request: { type: 'get', key: 'key-1' } }),
     ]
     const down = await stepsDown(run, leader, fromMs)
-    await run.acknowledges(100)
+    await run.waitForAcknowledged(100)
     const gap = run.load.gap(fromMs - 100)
     const late = [
       run.load.run({ ...early, request: { type: 'put', key: 'cut', value: 'cut-2' } }),
@@ -111,7 +111,7 @@ test('a follower that is cut off and returns causes no disruption, and its reads
     }
     run.links.heal()
     run.avoided.clear()
-    await run.acknowledges(200)
+    await run.waitForAcknowledged(200)
     await run.leader(run.members)
     run.limitElections(term, 0)
     expect(heldFor(run, follower), 'bytes held by the cut').toBeGreaterThan(0)
@@ -139,12 +139,12 @@ test('a leader that can send but not receive steps down, and the majority contin
   await FaultRun.scenario('F15', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
-    await run.acknowledges(30)
+    await run.waitForAcknowledged(30)
     await run.loaded()
     const fromMs = performance.now()
     cutInbound(run, leader, { cut: true })
     const down = await stepsDown(run, leader, fromMs)
-    await run.acknowledges(100)
+    await run.waitForAcknowledged(100)
     const gap = run.load.gap(fromMs - 100)
     run.limitTime('stepped down', 2 * ELECTION_MS, down)
     run.limitTime('GAP', UNAVAILABLE_MS, gap)
@@ -167,7 +167,7 @@ test('two of three that cannot talk to each other keep a stable leader, in every
       run.limitTime('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
       expect(changes).toBeLessThanOrEqual(2)
       run.avoided.clear()
-      await run.acknowledges(50)
+      await run.waitForAcknowledged(50)
       run.links.heal()
     }
   })
@@ -183,7 +183,7 @@ test('a leadership transfer to a frozen or dead member is aborted within an elec
       [dead, 'dead'],
     ] as const) {
       run.avoided.add(target)
-      await run.acknowledges(30)
+      await run.waitForAcknowledged(30)
       await run.loaded()
       const fromMs = performance.now()
       if (fault === 'frozen') await run.freeze(target)
@@ -195,7 +195,7 @@ test('a leadership transfer to a frozen or dead member is aborted within an elec
       })
       run.note(`hand-over to a ${fault} member`, `${asked.status} ${await asked.text()}`)
       expect(asked.status).not.toBe(200)
-      await run.acknowledges(100)
+      await run.waitForAcknowledged(100)
       run.limitTime(`GAP, ${fault}`, ELECTION_MS + 200, run.load.gap(fromMs))
       if (fault === 'frozen') run.thaw(target)
       else run.cluster.start(target)
@@ -223,7 +223,7 @@ test('a link that is up for 300 ms and down for 300 ms is tolerated (F21)', asyn
     run.limitTime('GAP', UNAVAILABLE_MS, run.load.gap(fromMs))
     run.limitElections(term, 5)
     expect(heldFor(run, follower), 'bytes held by the cuts').toBeGreaterThan(0)
-    await run.acknowledges(50)
+    await run.waitForAcknowledged(50)
   })
 })
 

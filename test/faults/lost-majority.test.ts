@@ -12,13 +12,13 @@ import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
 import { type Status, StatusSchema } from '../../member/src/rest/contract.ts'
 import { DiskFileSystem } from '../../member/src/wal/disk.ts'
 import { eventually } from '../support/eventually.ts'
-import { Operated, TOKEN } from '../support/operated-cluster.ts'
+import { OperatedCluster, TOKEN } from '../support/operated-cluster.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 
 type Three = [MemberProcess, MemberProcess, MemberProcess]
 
-async function operate(count: number): Promise<Operated> {
-  const operated = await Operated.create(count)
+async function operate(count: number): Promise<OperatedCluster> {
+  const operated = await OperatedCluster.create(count)
   onTestFinished(() => operated.cluster.destroy())
   return operated
 }
@@ -51,7 +51,7 @@ async function keysOf(member: MemberProcess): Promise<readonly string[]> {
 const isReady = ({ ready }: Status): boolean => ready
 
 /** Leaves n2 alone, without the others' last write. Returns the revision of that write. */
-async function loseMajority(operated: Operated): Promise<number> {
+async function loseMajority(operated: OperatedCluster): Promise<number> {
   const { cluster } = operated
   const [n1, n2, n3] = cluster.members as Three
   await operated.publish(operated.document())

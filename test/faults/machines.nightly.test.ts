@@ -49,7 +49,7 @@ test('under faults at random, a command is applied once or as its error allows',
       }
     }
     const nemesis = new Nemesis(run, SEED)
-    const raging = nemesis.rage(90_000, 4).finally(() => over.abort())
+    const raging = nemesis.injectFaults(90_000, 4).finally(() => over.abort())
     await Promise.all([raging, ...Array.from({ length: 32 }, work)])
     run.note('seed and faults', `${SEED}: ${nemesis.summary}`)
     run.note('commands', `${nextId} sent, ${positions.size} answered, ${refused.size} refused`)

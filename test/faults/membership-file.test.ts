@@ -13,7 +13,7 @@ import { clusterIdOf, memberIdOf } from '../../lib/contracts/identity.ts'
 import { type StatusEvent, StatusSchema } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
-import { Operated, TOKEN } from '../support/operated-cluster.ts'
+import { OperatedCluster, TOKEN } from '../support/operated-cluster.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { EventReader } from '../support/sse.ts'
 import { StallProbe } from './support/stalls.ts'
@@ -26,8 +26,8 @@ afterEach(async () => {
   cluster = undefined
 })
 
-async function operate(count: number): Promise<Operated> {
-  const operated = await Operated.create(count)
+async function operate(count: number): Promise<OperatedCluster> {
+  const operated = await OperatedCluster.create(count)
   cluster = operated.cluster
   return operated
 }
@@ -182,8 +182,8 @@ test('foreign, tombstoned and damaged directories park the member with their sta
 
   const given = { phase: 'Running', clusterId: foreign.clusterId }
   await operated.publish(operated.document(given, { n1: { incarnation: 2 } }))
-  const buried = await operated.parked(n1, 'Tombstoned')
-  expect(buried.dataDirectory.detail).toContain(
+  const tombstoned = await operated.parked(n1, 'Tombstoned')
+  expect(tombstoned.dataDirectory.detail).toContain(
     'belongs to incarnation 1, which incarnation 2 has replaced',
   )
 

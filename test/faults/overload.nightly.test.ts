@@ -43,7 +43,7 @@ class FloodProgram {
     this.#run = run
   }
 
-  async obey(order: Omit<FloodOrder, 'ports' | 'readPercent'>): Promise<Flooded> {
+  async run(order: Omit<FloodOrder, 'ports' | 'readPercent'>): Promise<Flooded> {
     const ports = this.#run.members.map(({ apiPort }) => apiPort)
     this.#child.send({ ...order, ports, readPercent: READ_PERCENT } satisfies FloodOrder)
     const [count] = (await once(this.#child, 'message')) as [FloodCount]
@@ -74,11 +74,11 @@ async function residentMiB(run: FaultRun): Promise<number> {
 async function overload(run: FaultRun, flood: FloodProgram): Promise<void> {
   const seconds = 60
   const busy = { seconds: 3, connections: BUSY_CONNECTIONS }
-  const before = await flood.obey(busy)
+  const before = await flood.run(busy)
   const { term } = await run.status(await run.leader(run.members))
   const grownFromMiB = await residentMiB(run)
   const perSecond = Math.round((10 * before.done.count) / busy.seconds)
-  const over = await flood.obey({ seconds, connections: FLOOD_CONNECTIONS, perSecond })
+  const over = await flood.run({ seconds, connections: FLOOD_CONNECTIONS, perSecond })
   await eventually(
     'probes are answered at their own pace again',
     () => (run.load.rate >= 80 ? true : undefined),
@@ -88,7 +88,7 @@ async function overload(run: FaultRun, flood: FloodProgram): Promise<void> {
   const recoveredMs = Math.max(over.toMs, performance.now() - 1000)
   const grownMiB = (await residentMiB(run)) - grownFromMiB
   const changes = run.watch.changesAfter(term)
-  const after = await flood.obey(busy)
+  const after = await flood.run(busy)
   const capacity = (before.rate + after.rate) / 2
   const goodput = over.rate / capacity
   run.note('sustainable', `${Math.round(before.rate)} and ${Math.round(after.rate)} a second`)
@@ -114,7 +114,7 @@ test('ten times the load is refused early, causes no election, and has no aftere
     try {
       for (const member of run.members) await run.failpoint(member, SLOW)
       // This first flood only opens the connections.
-      await flood.obey({ seconds: 3, connections: FLOOD_CONNECTIONS })
+      await flood.run({ seconds: 3, connections: FLOOD_CONNECTIONS })
       await run.inMostRounds(() => overload(run, flood))
     } finally {
       flood.stop()

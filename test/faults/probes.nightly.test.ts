@@ -9,8 +9,8 @@ import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import type { Status } from '../../member/src/rest/contract.ts'
-import type { Answer } from '../support/asker.ts'
-import { Asker, later, summaryOf } from './support/answers.ts'
+import type { TimedResponse } from '../support/asker.ts'
+import { ResponseTimer, slowerThan, summaryOf } from './support/answers.ts'
 
 /**
  * The time limit for status and probes, excluding the time that client and server waited for a CPU.
@@ -61,8 +61,11 @@ interface Asked {
 }
 
 /** Collects `count` sequential responses from a process. */
-async function asked(what: string, { url, pid, count = ASKED }: Asked): Promise<readonly Answer[]> {
-  const asker = new Asker({ url, pid, everyMs: 10 })
+async function asked(
+  what: string,
+  { url, pid, count = ASKED }: Asked,
+): Promise<readonly TimedResponse[]> {
+  const asker = new ResponseTimer({ url, pid, everyMs: 10 })
   onTestFinished(() => asker.stop())
   const { answers } = asker
   const enough = (): true | undefined => (answers.length >= count ? true : undefined)
@@ -75,7 +78,7 @@ async function asked(what: string, { url, pid, count = ASKED }: Asked): Promise<
 async function answers(what: string, member: MemberProcess, url: string): Promise<void> {
   const told = await asked(what, { url, pid: member.child!.pid! })
   expect([...new Set(told.map(({ code }) => code))]).toEqual([200])
-  expect({ what, late: later(ANSWER_MS, told) }).toEqual({ what, late: [] })
+  expect({ what, late: slowerThan(ANSWER_MS, told) }).toEqual({ what, late: [] })
 }
 
 /** Returns the last log index that is on the member's disk. */
@@ -102,7 +105,7 @@ test('a late response is detected, whether the event loop was busy or blocked', 
       pid: child.pid!,
       count: 2,
     })
-    expect(later(ANSWER_MS, told).length).toBeGreaterThan(0)
+    expect(slowerThan(ANSWER_MS, told).length).toBeGreaterThan(0)
   }
 })
 

@@ -16,11 +16,11 @@ test('a killed leader is replaced within 300 ms (F1)', async () => {
     await run.inMostRounds(async () => {
       const leader = await run.leader(run.members)
       run.avoided.add(leader)
-      await run.acknowledges(30)
+      await run.waitForAcknowledged(30)
       await run.loaded()
       const fromMs = performance.now()
       await run.cluster.kill(leader)
-      await run.acknowledges(100)
+      await run.waitForAcknowledged(100)
       const gap = run.load.gap(fromMs - 100)
       run.limitTime('GAP', 300, gap)
       run.limitTime('SLOW', gap.ms + 250, run.load.slow(fromMs))
@@ -47,7 +47,7 @@ test('a follower that is killed, or stopped and continued, is not noticed by cli
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
     run.avoided.add(follower)
-    await run.acknowledges(50)
+    await run.waitForAcknowledged(50)
     const { term } = await run.status(leader)
     for (const fault of ['killed', 'stopped'] as const) {
       await run.inMostRounds(async () => {
@@ -55,7 +55,7 @@ test('a follower that is killed, or stopped and continued, is not noticed by cli
         const fromMs = performance.now()
         if (fault === 'killed') await run.cluster.kill(follower)
         else await run.freeze(follower)
-        await run.acknowledges(200)
+        await run.waitForAcknowledged(200)
         run.limitTime(`GAP, follower ${fault}`, 50, run.load.gap(fromMs))
         if (fault === 'killed') run.cluster.start(follower)
         else run.thaw(follower)
@@ -96,12 +96,12 @@ test('members terminated one after the other transfer leadership and lose no req
     await run.inMostRounds(async () => {
       const leader = await run.leader(run.members)
       run.avoided.add(leader)
-      await run.acknowledges(50)
+      await run.waitForAcknowledged(50)
       const { term } = await run.status(leader)
       const fromMs = performance.now()
       expect(await run.cluster.kill(leader, 'SIGTERM'), 'exit code').toBe(0)
       const toMs = performance.now()
-      await run.acknowledges(50)
+      await run.waitForAcknowledged(50)
       // Starting a process takes both CPUs of a small machine, which must not count against the
       // leadership transfer.
       run.limitTime('GAP', 100, run.load.gap(fromMs - 50, toMs + 200))
@@ -118,12 +118,12 @@ test('a leader frozen for five election timeouts is replaced, and notices when i
   await FaultRun.scenario('F6', { members: 3 }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
-    await run.acknowledges(30)
+    await run.waitForAcknowledged(30)
     await run.loaded()
     const { term } = await run.status(leader)
     const fromMs = performance.now()
     await run.freeze(leader)
-    await run.acknowledges(100)
+    await run.waitForAcknowledged(100)
     run.limitTime('GAP', 2 * ELECTION_MS, run.load.gap(fromMs - 100))
     // These requests wait in its sockets, so it reads them before it notices that it was frozen.
     const early = Array.from({ length: 8 }, (_, i) => [
@@ -141,7 +141,7 @@ test('a leader frozen for five election timeouts is replaced, and notices when i
     run.avoided.clear()
     const ended = await Promise.all(early)
     run.note('answers to what waited', ended.map(({ outcome }) => outcome.type).join(' '))
-    await run.acknowledges(100)
+    await run.waitForAcknowledged(100)
     await run.leader(run.members)
     run.limitElections(term, 1)
   })
@@ -152,18 +152,18 @@ test('a leader whose event loop is blocked for two seconds is replaced once at m
   await FaultRun.scenario('F7', { members: 3, environment }, async (run) => {
     const leader = await run.leader()
     run.avoided.add(leader)
-    await run.acknowledges(30)
+    await run.waitForAcknowledged(30)
     await run.loaded()
     const { term } = await run.status(leader)
     const fromMs = performance.now()
     await run.failpoint(leader, 'beforeAppliedIndex=sleep(2000)*1')
-    await run.acknowledges(200)
+    await run.waitForAcknowledged(200)
     run.limitTime('GAP', 2 * ELECTION_MS, run.load.gap(fromMs - 100))
     await eventually('the blocked leader answers again', async () =>
       (await run.status(leader)).term > term ? true : undefined,
     )
     run.avoided.clear()
-    await run.acknowledges(100)
+    await run.waitForAcknowledged(100)
     run.limitElections(term, 1)
   })
 })
@@ -176,7 +176,7 @@ test('requests in flight through every member when the leader dies end soon and 
       await run.loaded(200)
       const fromMs = performance.now()
       await run.cluster.kill(leader)
-      await run.acknowledges(200)
+      await run.waitForAcknowledged(200)
       const slow = run.load.slow(fromMs)
       const pending = run.load.history.operations.filter(
         ({ startedMs, endedMs }) => startedMs < fromMs && (endedMs ?? Infinity) > fromMs,

@@ -7,8 +7,8 @@ import type { Status } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { PlainHttp } from '../support/plain-http.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-import type { Answer } from '../support/asker.ts'
-import { Asker, later, summaryOf } from './support/answers.ts'
+import type { TimedResponse } from '../support/asker.ts'
+import { ResponseTimer, slowerThan, summaryOf } from './support/answers.ts'
 
 vi.setConfig({ testTimeout: 600_000 })
 
@@ -45,19 +45,22 @@ async function fill({ api }: MemberProcess): Promise<void> {
   http.close()
 }
 
-interface Told extends Answer {
+interface StatusSample extends TimedResponse {
   readonly status: Status
 }
 
 /**
  * Starts a member that has data to read and polls its status. Resolves once the member is ready.
  */
-async function watchStart(c: ProcessCluster, member: MemberProcess): Promise<readonly Told[]> {
+async function watchStart(
+  c: ProcessCluster,
+  member: MemberProcess,
+): Promise<readonly StatusSample[]> {
   member.preload = LOOP_GAPS
   const { pid } = c.start(member)
-  const asker = new Asker({ url: `${member.api}/v1/status`, pid: pid!, everyMs: 5 })
+  const asker = new ResponseTimer({ url: `${member.api}/v1/status`, pid: pid!, everyMs: 5 })
   onTestFinished(() => asker.stop())
-  const seen: Told[] = []
+  const seen: StatusSample[] = []
   await eventually(
     'the end of its start',
     () => {
@@ -95,8 +98,8 @@ async function startsWatched(
   what: string,
 ): Promise<{
   readonly member: MemberProcess
-  readonly seen: readonly Told[]
-  readonly reading: readonly Told[]
+  readonly seen: readonly StatusSample[]
+  readonly reading: readonly StatusSample[]
 }> {
   const c = (cluster = await ProcessCluster.create(1, flags))
   const [member] = c.members as [MemberProcess]
@@ -109,7 +112,7 @@ async function startsWatched(
   const reading = seen.filter(({ status }) => status.state === 'recovering')
   expect(reading.length).toBeGreaterThan(0)
   console.log(`status ${what}: ${summaryOf(reading)} (limit ${ANSWER_MS} ms)`)
-  expect(later(ANSWER_MS, reading)).toEqual([])
+  expect(slowerThan(ANSWER_MS, reading)).toEqual([])
   const largestMs = await largestTurnMs(member, before)
   console.log(`longest turn meanwhile: ${largestMs.toFixed(1)} ms (limit ${TURN_MS} ms)`)
   expect(largestMs).toBeGreaterThan(0)

@@ -7,7 +7,7 @@ import { afterEach, expect, test } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/contracts/identity.ts'
 import type { Membership, Problem } from '../../member/src/rest/contract.ts'
 import { eventually } from '../support/eventually.ts'
-import { Operated, TOKEN } from '../support/operated-cluster.ts'
+import { OperatedCluster, TOKEN } from '../support/operated-cluster.ts'
 import type { MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 
 let cluster: ProcessCluster | undefined
@@ -37,7 +37,7 @@ async function call(
 }
 
 test('a lost disk is replaced in one change under load, and every acknowledged write is kept (F10, F25, F52)', async () => {
-  const operated = await Operated.create(3)
+  const operated = await OperatedCluster.create(3)
   cluster = operated.cluster
   const c = operated.cluster
   await operated.publish(operated.document())
@@ -116,7 +116,7 @@ test('a lost disk is replaced in one change under load, and every acknowledged w
 })
 
 test('a removed member parks behind a tombstone, and the others continue (F52)', async () => {
-  const operated = await Operated.create(3)
+  const operated = await OperatedCluster.create(3)
   cluster = operated.cluster
   const c = operated.cluster
   await operated.publish(operated.document())

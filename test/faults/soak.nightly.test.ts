@@ -5,9 +5,9 @@ import { ApiServer, hasApiServer } from '../support/api-server.ts'
 import { SEED } from '../support/nightly.ts'
 import { FaultRun } from './support/fault-run.ts'
 import {
-  askLeader,
+  callLeader,
   checkUnderFaults,
-  goOn,
+  waitForProgress,
   OBJECTS,
   UNCACHED,
   urlOf,
@@ -20,7 +20,7 @@ const ROUND_MS = 30_000
 
 /** Deletes the objects, so that lists stay short. Returns the resource version at which there are none. */
 async function emptied(run: FaultRun): Promise<string> {
-  const { header } = await askLeader(run, (client) => client.delete(OBJECTS))
+  const { header } = await callLeader(run, (client) => client.delete(OBJECTS))
   return String(header!.revision)
 }
 
@@ -29,9 +29,9 @@ async function soak(run: FaultRun, api: ApiServer): Promise<void> {
   run.note('seed', SEED)
   for (const endMs = performance.now() + SOAK_MS; performance.now() < endMs; ) {
     await checkUnderFaults(run, new KubernetesUsers(api, await emptied(run)), async (_, users) => {
-      await nemesis.rage(ROUND_MS)
+      await nemesis.injectFaults(ROUND_MS)
       run.links.heal()
-      await goOn(users)
+      await waitForProgress(users)
       nemesis.supervise()
     })
   }

@@ -136,7 +136,7 @@ async function newestIn(directory: string, ending: string): Promise<string> {
 }
 
 /** Returns the error from the process's last fatal log line. */
-function lastWord(output: string): { readonly code?: string; readonly details?: object } {
+function fatalError(output: string): { readonly code?: string; readonly details?: object } {
   const line = output.split('\n').findLast((text) => text.includes('"level":"fatal"'))
   const { err = {} } = JSON.parse(line ?? '{}') as { err?: object }
   return err
@@ -199,7 +199,7 @@ test('without a membership file, a damaged member exits with the location of the
     const before = await contentsOf(member.dataDir)
     const { code: exitCode, output } = await refusal(c, member, {})
     expect(exitCode, `${code}\n${output}`).toBe(1)
-    expect(lastWord(output)).toMatchObject({ code, details: { file, ...told } })
+    expect(fatalError(output)).toMatchObject({ code, details: { file, ...told } })
     expect(await contentsOf(member.dataDir), `after ${code}`).toEqual(before)
     await writeFile(file, whole)
   }

@@ -130,7 +130,7 @@ test.runIf(hasPrograms('F45', 'prlimit'))(
           return peers.find(({ name }) => name === leader.name)?.connected || undefined
         })
       }
-      await run.acknowledges(100)
+      await run.waitForAcknowledged(100)
       expect(refused, 'connections refused').toBeGreaterThan(100)
       const gap = run.load.gap(fromMs)
       run.limitTime('GAP', 2200, gap)
@@ -141,7 +141,7 @@ test.runIf(hasPrograms('F45', 'prlimit'))(
           : undefined,
       )
       run.avoided.clear()
-      await run.acknowledges(50)
+      await run.waitForAcknowledged(50)
       run.limitElections(term, 0)
     })
   },
@@ -162,7 +162,7 @@ test('a wall clock that jumps an hour on every member changes nothing (F48)', as
         await eventually(`the clock of ${member.name} moves`, () =>
           member.output.slice(from).includes('wall clock moved') ? true : undefined,
         )
-        await run.acknowledges(30)
+        await run.waitForAcknowledged(30)
       }
     }
     const gap = run.load.gap(fromMs)

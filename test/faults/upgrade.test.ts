@@ -18,7 +18,7 @@ vi.setConfig({ testTimeout: 240_000 })
 
 const VERSIONS = ['0.1.0', '0.2.0'] as const
 
-async function exchange(
+async function switchVersion(
   run: FaultRun,
   member: MemberProcess,
   { program, signal }: { program: string | undefined; signal: NodeJS.Signals },
@@ -27,7 +27,7 @@ async function exchange(
   member.program = program
   run.cluster.start(member)
   await run.ready(member)
-  await run.acknowledges(50)
+  await run.waitForAcknowledged(50)
 }
 
 /** Runs a command of the released version, and returns its output. The command must succeed. */
@@ -59,14 +59,14 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
   await FaultRun.scenario(`F55 from ${version}`, { members: 3, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
     await expectNoArchiveYet(archive, run)
-    await exchange(run, n1, { program: undefined, signal: 'SIGTERM' })
+    await switchVersion(run, n1, { program: undefined, signal: 'SIGTERM' })
     await command(program, run, ['leader', 'transfer', 'n1'])
-    await run.acknowledges(50)
-    await exchange(run, n2, { program: undefined, signal: 'SIGKILL' })
+    await run.waitForAcknowledged(50)
+    await switchVersion(run, n2, { program: undefined, signal: 'SIGKILL' })
     await expectNoArchiveYet(archive, run)
-    await exchange(run, n2, { program, signal: 'SIGTERM' })
-    await exchange(run, n2, { program: undefined, signal: 'SIGTERM' })
-    await exchange(run, n3, { program: undefined, signal: 'SIGKILL' })
+    await switchVersion(run, n2, { program, signal: 'SIGTERM' })
+    await switchVersion(run, n2, { program: undefined, signal: 'SIGTERM' })
+    await switchVersion(run, n3, { program: undefined, signal: 'SIGKILL' })
 
     const listed = await command(program, run, ['member', 'list'])
     expect(listed.match(new RegExp(VERSION.replaceAll('.', '\\.'), 'g'))).toHaveLength(3)
@@ -90,7 +90,7 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     await command(program, run, ['finalize'])
     await granting().toBe('accepted')
     await archiver.reaches(1)
-    await run.acknowledges(50)
+    await run.waitForAcknowledged(50)
     await run.load.stop()
     const recent = await hashOf(n1)
     await archiver.reaches(recent.revision)

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { SeededPrng } from '../../lib/prng.ts'
-import { type ApiAnswer, ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
+import { type ApiResponse, ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
 
@@ -87,7 +87,7 @@ async function get(name: string): Promise<Json> {
   return (await server.request('GET', `${PATH}/${name}`)).body
 }
 
-function setStatus(name: string, status: Json): Promise<ApiAnswer> {
+function setStatus(name: string, status: Json): Promise<ApiResponse> {
   return server.request('PATCH', `${PATH}/${name}/status`, { body: { status }, contentType: MERGE })
 }
 
@@ -104,7 +104,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
   let specs: readonly Json[] = []
 
   /** Validates in a dry run, so that no invalid field is tolerated because it is already stored. */
-  const isTaken = async (spec: Json): Promise<ApiAnswer> =>
+  const isTaken = async (spec: Json): Promise<ApiResponse> =>
     await server.request('POST', `${PATH}?fieldValidation=Strict&dryRun=All`, {
       body: { ...objects[0], metadata: { name: 'new' }, spec },
     })

@@ -5,7 +5,7 @@
 import { X509Certificate } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { createCa } from '../../lib/pki/certificate.ts'
-import { type ApiAnswer, ApiServer, hasApiServer } from '../support/api-server.ts'
+import { type ApiResponse, ApiServer, hasApiServer } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
 import { CHART, helm, SERVER_VALIDATES } from '../support/helm.ts'
 import { hasPrograms } from '../support/tools.ts'
@@ -46,7 +46,7 @@ async function install(values: readonly string[]): Promise<void> {
   installed = values
 }
 
-async function post(path: string, body: object): Promise<ApiAnswer['body']> {
+async function post(path: string, body: object): Promise<ApiResponse['body']> {
   const answer = await server.request('POST', `/api/v1/${path}?fieldValidation=Strict`, { body })
   expect(answer).toMatchObject({ status: 201 })
   return answer.body

@@ -19,12 +19,12 @@ import { serverMessageOf } from '../../operator/src/kube/errors.ts'
 import { loadServiceAccount } from '../../operator/src/kube/kubeconfig.ts'
 import { clientOf } from '../operator/support.ts'
 import { ApiServer, hasApiServer } from '../support/api-server.ts'
-import { authority, leaf } from '../support/certificates.ts'
+import { testCa, leaf } from '../support/certificates.ts'
 import { hasPrograms } from '../support/tools.ts'
 import { Plugin } from './support/plugin.ts'
 import { startProxy } from './support/proxy.ts'
 
-const CA = authority('users')
+const CA = testCa('users')
 const ALICE = { 'client-certificate': 'alice.crt', 'client-key': 'alice.key' }
 const IS_ALICE = 'User "alice" cannot list'
 const EXEC = { apiVersion: 'client.authentication.k8s.io/v1', interactiveMode: 'IfAvailable' }

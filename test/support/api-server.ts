@@ -11,7 +11,7 @@ import { request } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { authority, leaf } from './certificates.ts'
+import { testCa, leaf } from './certificates.ts'
 import { type CommandResult, runCommand } from './command.ts'
 import { freePorts } from './free-ports.ts'
 import { QUICK_GO } from './quick-go.ts'
@@ -62,7 +62,7 @@ export function hasApiServer(what: string): boolean {
   return hasPrograms(what, 'etcd', 'kube-apiserver', 'kubectl')
 }
 
-export interface ApiAnswer {
+export interface ApiResponse {
   readonly status: number
   readonly body: Readonly<Record<string, unknown>>
 }
@@ -209,7 +209,7 @@ export class ApiServer {
   }
 
   /** Sends one request as the admin user, and resolves with any status. */
-  request(method: string, path: string, options: ApiRequest = {}): Promise<ApiAnswer> {
+  request(method: string, path: string, options: ApiRequest = {}): Promise<ApiResponse> {
     const { body, contentType = 'application/json', accept = 'application/json' } = options
     const headers = {
       authorization: `Bearer ${this.token}`,
@@ -228,7 +228,7 @@ export class ApiServer {
           answer.on('end', () => {
             const text = Buffer.concat(chunks).toString()
             const isJson = answer.headers['content-type']?.startsWith('application/json') === true
-            const parsed = isJson ? (JSON.parse(text) as ApiAnswer['body']) : { text }
+            const parsed = isJson ? (JSON.parse(text) as ApiResponse['body']) : { text }
             resolve({ status: answer.statusCode ?? 0, body: parsed })
           })
         },
@@ -240,7 +240,7 @@ export class ApiServer {
   }
 
   /** Returns the response body. Rejects if the request fails. */
-  async must(method: string, path: string, options: ApiRequest = {}): Promise<ApiAnswer['body']> {
+  async must(method: string, path: string, options: ApiRequest = {}): Promise<ApiResponse['body']> {
     const { status, body } = await this.request(method, path, options)
     if (status >= 300) throw new Error(`${method} ${path}: ${status} ${JSON.stringify(body)}`)
     return body
@@ -268,7 +268,7 @@ export class ApiServer {
   /** Restarts kube-apiserver after {@link stopApi}, at the same address and with the same data. */
   async startApi(flags: readonly string[] = []): Promise<void> {
     this.#api = this.#startApiServer(flags)
-    await this.#answers()
+    await this.#waitUntilReady()
   }
 
   /** Kills kube-apiserver. etcd keeps running. */
@@ -297,7 +297,7 @@ export class ApiServer {
     const write = (name: string, content: string): void =>
       writeFileSync(join(this.#directory, name), content, { mode: 0o600 })
     // By default kube-apiserver generates RSA keys, which takes much longer.
-    const signer = authority()
+    const signer = testCa()
     const { certificate, key } = leaf(signer, { usages: ['server'] })
     write('authority.crt', signer.certificate)
     write('apiserver.crt', certificate)
@@ -307,13 +307,14 @@ export class ApiServer {
     write('tokens.csv', `${this.token},admin,admin,system:masters\n`)
   }
 
-  async #answers(): Promise<void> {
+  async #waitUntilReady(): Promise<void> {
     const deadlineMs = performance.now() + START_TIMEOUT_MS
     for (;;) {
       const dead = [this.#etcd, this.#api].find((child) => (child?.exitCode ?? null) !== null)
       if (dead !== undefined) throw new Error(`${dead.spawnfile} ended with ${dead.exitCode}`)
       // The API server creates the namespace `default` itself, once it is fully initialized.
-      const refusal = (await this.#refusal('/readyz')) ?? (await this.#refusal(DEFAULT_NAMESPACE))
+      const refusal =
+        (await this.#readFailure('/readyz')) ?? (await this.#readFailure(DEFAULT_NAMESPACE))
       if (refusal === undefined) return
       if (performance.now() > deadlineMs) throw new Error(`no answer: ${refusal}`)
       await delay(200)
@@ -331,7 +332,7 @@ export class ApiServer {
       const { spec, status } = body as Definition
       if (status?.conditions?.some((one) => one.type === 'Established' && one.status === 'True')) {
         const path = `/apis/${spec!.group}/${spec!.versions[0]!.name}/${spec!.names.plural}`
-        if ((await this.#refusal(path)) === undefined) return
+        if ((await this.#readFailure(path)) === undefined) return
       }
       if (performance.now() > deadlineMs) throw new Error(`not served: ${JSON.stringify(status)}`)
       await delay(50)
@@ -339,7 +340,7 @@ export class ApiServer {
   }
 
   /** Returns the reason why `path` cannot be read, or undefined if it can. */
-  #refusal(path: string): Promise<string | undefined> {
+  #readFailure(path: string): Promise<string | undefined> {
     return this.request('GET', path).then(
       ({ status, body }) => (status === 200 ? undefined : `${status} ${JSON.stringify(body)}`),
       (error: unknown) => String(error),

@@ -154,7 +154,7 @@ export function endpointsOf({ members }: ProcessCluster): string {
 }
 
 /** Calls etcd's JSON gateway, and retries while the cluster has no leader. */
-export function askGateway<Answer>(
+export function callGateway<Answer>(
   { clientPort }: MemberProcess,
   path: string,
   { body = {}, headers = {} }: { readonly body?: object; readonly headers?: Strings },
@@ -172,7 +172,7 @@ export function askGateway<Answer>(
 /** Reads the cluster's revision, linearizably. */
 export async function revisionOf(member: MemberProcess): Promise<number> {
   const body = { key: btoa('any') }
-  const answer = await askGateway<{ header: { revision: string } }>(member, 'kv/range', { body })
+  const answer = await callGateway<{ header: { revision: string } }>(member, 'kv/range', { body })
   return Number(answer.header.revision)
 }
 
@@ -184,7 +184,7 @@ export async function hashOf(
   // The read also brings a follower up to the wanted revision.
   const present = await revisionOf(member)
   const body = { revision: wanted ?? present }
-  const { hash } = await askGateway<{ hash: number }>(member, 'maintenance/hashkv', { body })
+  const { hash } = await callGateway<{ hash: number }>(member, 'maintenance/hashkv', { body })
   expect(hash).toBeTypeOf('number')
   return { ...body, hash }
 }

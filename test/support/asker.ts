@@ -21,7 +21,7 @@ export interface Order {
   readonly everyMs: number
 }
 
-export interface Answer {
+export interface TimedResponse {
   /**
    * The HTTP status, or 0 if the connection failed or no complete response came in five seconds.
    * The body then gives the reason.
@@ -55,7 +55,7 @@ function ask(url: string): Promise<{ readonly code: number; readonly body: strin
  * Reads a thread's file in /proc. Returns undefined if the thread has ended or the system has no
  * such file.
  */
-function told(thread: string, what: 'schedstat' | 'comm'): string | undefined {
+function readProcFile(thread: string, what: 'schedstat' | 'comm'): string | undefined {
   try {
     return readFileSync(`${thread}/${what}`, 'utf8')
   } catch {
@@ -64,7 +64,7 @@ function told(thread: string, what: 'schedstat' | 'comm'): string | undefined {
 }
 
 function waitedMs(thread: string): number {
-  return Number(told(thread, 'schedstat')?.split(' ')[1] ?? 0) / 1e6
+  return Number(readProcFile(thread, 'schedstat')?.split(' ')[1] ?? 0) / 1e6
 }
 
 /** The current threads of the server process. */
@@ -86,7 +86,7 @@ class Threads {
       const thread = `${this.#tasks}/${number}`
       let isHelper = this.#isHelper.get(number)
       if (isHelper === undefined) {
-        isHelper = told(thread, 'comm')?.startsWith(HELPER) === true
+        isHelper = readProcFile(thread, 'comm')?.startsWith(HELPER) === true
         this.#isHelper.set(number, isHelper)
       }
       if (isHelper) helpers.set(number, waitedMs(thread))
@@ -122,7 +122,7 @@ async function main({ url, pid, everyMs }: Order): Promise<void> {
       helperMs = Math.max(helperMs, waited - (before.helpers.get(number) ?? waited))
     }
     const waited = after.own - before.own + after.main - before.main + helperMs
-    process.send!({ ...answer, ms, waitedMs: waited } satisfies Answer)
+    process.send!({ ...answer, ms, waitedMs: waited } satisfies TimedResponse)
     await new Promise((resolve) => setTimeout(resolve, everyMs))
   }
 }

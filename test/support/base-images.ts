@@ -31,7 +31,10 @@ export const BASE_IMAGES: readonly BaseImage[] = [
 const NOTICE_DAYS = 90
 const DAY_MS = 86_400_000
 
-export function judgeBase({ endsOn }: BaseImage, nowMs: number): 'maintained' | 'ending' | 'ended' {
+export function supportStatus(
+  { endsOn }: BaseImage,
+  nowMs: number,
+): 'maintained' | 'ending' | 'ended' {
   const leftMs = Date.parse(endsOn) - nowMs
   if (leftMs <= 0) return 'ended'
   return leftMs <= NOTICE_DAYS * DAY_MS ? 'ending' : 'maintained'

@@ -28,7 +28,7 @@ export const VALID = {
   notAfterMs: Date.now() + 24 * HOUR_MS,
 } as const
 
-export function authority(commonName = 'test authority'): CertificatePair {
+export function testCa(commonName = 'test authority'): CertificatePair {
   return createCa({ commonName, ...VALID })
 }
 

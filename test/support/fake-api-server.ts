@@ -61,7 +61,7 @@ export class FakeApiServer {
    * Called before each response. A test that counts side effects throws here, which loses the
    * response.
    */
-  beforeAnswer: ((request: ParsedRequest) => void) | undefined
+  beforeResponse: ((request: ParsedRequest) => void) | undefined
 
   private constructor(store: FakeApiStore) {
     this.store = store
@@ -74,7 +74,7 @@ export class FakeApiServer {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
     })
-    store.onChange((change) => this.#tell(change))
+    store.onChange((change) => this.#notifyWatches(change))
   }
 
   /** The port is outside the ephemeral range, so that it is still free for a restart. */
@@ -197,8 +197,8 @@ export class FakeApiServer {
         this.#openWatch(request, response)
         return
       }
-      const body = this.#carryOut(request)
-      this.beforeAnswer?.(request)
+      const body = this.#execute(request)
+      this.beforeResponse?.(request)
       if (fault?.kind === 'loseAnswer') {
         incoming.socket.resetAndDestroy()
         return
@@ -214,7 +214,7 @@ export class FakeApiServer {
     }
   }
 
-  #carryOut(request: ParsedRequest): Json | StoredObject | Record<string, unknown> {
+  #execute(request: ParsedRequest): Json | StoredObject | Record<string, unknown> {
     const { store } = this
     const { target, body, query, subresource } = request
     switch (request.method) {
@@ -281,7 +281,7 @@ export class FakeApiServer {
     const selector = request.query.get('labelSelector') ?? ''
     const watch: OpenWatch = { request, response, selector, held: [] }
     for (const change of this.store.changesSince(request.target.collection, from)) {
-      this.#tellOne(watch, change)
+      this.#notifyWatch(watch, change)
     }
     this.#watches.add(watch)
     const seconds = Number(request.query.get('timeoutSeconds') ?? 0)
@@ -294,13 +294,13 @@ export class FakeApiServer {
     response.once('close', () => this.#watches.delete(watch))
   }
 
-  #tell(change: Change): void {
+  #notifyWatches(change: Change): void {
     for (const watch of this.#watches) {
-      if (watch.request.target.collection === change.collection) this.#tellOne(watch, change)
+      if (watch.request.target.collection === change.collection) this.#notifyWatch(watch, change)
     }
   }
 
-  #tellOne(watch: OpenWatch, change: Change): void {
+  #notifyWatch(watch: OpenWatch, change: Change): void {
     const { namespace } = watch.request.target
     if (namespace !== '' && change.object.metadata.namespace !== namespace) return
     const isIn = change.type !== 'DELETED' && matchesSelector(change.object, watch.selector)

@@ -357,7 +357,12 @@ export class FakeApiStore {
     this.#objects.set(pathOf(target), object)
     within(within(this.#index, target.collection), target.namespace).set(target.name, object)
     this.#listed.delete(target.collection)
-    this.#tell({ type: before === undefined ? 'ADDED' : 'MODIFIED', target, object, before })
+    this.#recordChange({
+      type: before === undefined ? 'ADDED' : 'MODIFIED',
+      target,
+      object,
+      before,
+    })
     return object
   }
 
@@ -368,11 +373,11 @@ export class FakeApiStore {
     this.#index.get(target.collection)?.get(target.namespace)?.delete(target.name)
     this.#listed.delete(target.collection)
     this.#owners.delete(pathOf(target))
-    this.#tell({ type: 'DELETED', target, object, before })
+    this.#recordChange({ type: 'DELETED', target, object, before })
     return object
   }
 
-  #tell(event: {
+  #recordChange(event: {
     readonly type: Change['type']
     readonly target: Target
     readonly object: StoredObject

@@ -89,6 +89,6 @@ export const PROVEN: readonly (readonly [number: string, fault: string])[] = [
 ]
 
 /** The faults that are not yet tested, wholly or in part, and what each test is waiting for. */
-export const OWED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
+export const UNTESTED: readonly (readonly [number: string, fault: string, waitsFor: string])[] = [
   ['X15', 'signatures and provenance', 'a published release'],
 ]

@@ -70,7 +70,7 @@ export class FrameClient {
   /** The server's end of the connection. */
   readonly server: Duplex
   readonly socket: Duplex
-  #heard: Buffer = Buffer.alloc(0)
+  #received: Buffer = Buffer.alloc(0)
 
   constructor() {
     ;[this.socket, this.server] = duplexPair()
@@ -78,23 +78,23 @@ export class FrameClient {
   }
 
   /** Sends the frames, and returns those that the server has sent since the last call. */
-  async say(...frames: readonly Buffer[]): Promise<readonly Frame[]> {
+  async exchange(...frames: readonly Buffer[]): Promise<readonly Frame[]> {
     for (const one of frames) this.socket.write(one)
     // Each write takes one turn of the event loop to arrive, and so does each response.
     for (let turns = 0; turns < 4; turns++) {
       await setImmediate()
       for (let chunk = this.#read(); chunk !== null; chunk = this.#read()) {
-        this.#heard = Buffer.concat([this.#heard, chunk])
+        this.#received = Buffer.concat([this.#received, chunk])
       }
     }
     const found: Frame[] = []
-    while (this.#heard.length >= 9) {
-      const end = 9 + this.#heard.readUIntBE(0, 3)
-      if (this.#heard.length < end) break
-      const [type, flags] = [this.#heard[3]!, this.#heard[4]!]
-      const payload = this.#heard.subarray(9, end)
-      found.push({ type, flags, stream: this.#heard.readUInt32BE(5), payload })
-      this.#heard = this.#heard.subarray(end)
+    while (this.#received.length >= 9) {
+      const end = 9 + this.#received.readUIntBE(0, 3)
+      if (this.#received.length < end) break
+      const [type, flags] = [this.#received[3]!, this.#received[4]!]
+      const payload = this.#received.subarray(9, end)
+      found.push({ type, flags, stream: this.#received.readUInt32BE(5), payload })
+      this.#received = this.#received.subarray(end)
     }
     return found
   }

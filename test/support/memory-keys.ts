@@ -58,7 +58,7 @@ export class MemoryKeys implements KeyNode {
     return { since, resume() {}, close: () => void this.#listeners.delete(listener) }
   }
 
-  tell(key: Uint8Array, modRevision: number, kv: KeyValue | undefined): void {
+  notify(key: Uint8Array, modRevision: number, kv: KeyValue | undefined): void {
     for (const [listener, prefix] of this.#listeners) {
       if (begins(key, Buffer.from(prefix, 'latin1'))) listener.changed([{ key, modRevision, kv }])
     }

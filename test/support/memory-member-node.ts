@@ -106,8 +106,8 @@ export class MemoryMemberNode implements MemberNode {
       version: (previous?.version ?? 0) + 1,
     }
     history.push({ revision: this.#revision, kv })
-    this.keys.tell(kv.key, kv.modRevision, kv)
-    this.#maybeLoseAnswer()
+    this.keys.notify(kv.key, kv.modRevision, kv)
+    this.#maybeLoseResponse()
     return { revision: this.#revision, version: kv.version, createRevision: kv.createRevision }
   }
 
@@ -117,8 +117,8 @@ export class MemoryMemberNode implements MemberNode {
     if (history.at(-1)?.kv === undefined) return { revision: this.#revision, deleted: 0 }
     this.#revision++
     history.push({ revision: this.#revision, kv: undefined })
-    this.keys.tell(request.key, this.#revision, undefined)
-    this.#maybeLoseAnswer()
+    this.keys.notify(request.key, this.#revision, undefined)
+    this.#maybeLoseResponse()
     return { revision: this.#revision, deleted: 1 }
   }
 
@@ -212,7 +212,7 @@ export class MemoryMemberNode implements MemberNode {
       throw new RaftbaseError('REVISION_FUTURE', 'revision is in the future', { details })
     }
     this.#compactRevision = revision
-    this.#maybeLoseAnswer()
+    this.#maybeLoseResponse()
     return { revision: this.#revision }
   }
 
@@ -359,7 +359,7 @@ export class MemoryMemberNode implements MemberNode {
     for (const wake of this.#watchers.splice(0)) wake()
   }
 
-  #maybeLoseAnswer(): void {
+  #maybeLoseResponse(): void {
     if (this.mode !== 'unknown') return
     throw new RaftbaseError('OUTCOME_UNKNOWN', 'leader was lost before the answer')
   }

@@ -227,13 +227,13 @@ export class MemoryTransport implements Transport {
     this.#options.schedule(
       () => {
         this.#reviewing = false
-        this.#tellChanges()
+        this.#reportPeerChanges()
       },
       { from: this.id, to: this.id },
     )
   }
 
-  #tellChanges(): void {
+  #reportPeerChanges(): void {
     for (const id of this.#up) {
       if (this.#isConnected(id)) continue
       this.#up.delete(id)

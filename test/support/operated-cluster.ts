@@ -13,7 +13,7 @@ import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster
 export const TOKEN = 'b7f0c2de-uid'
 
 /** Members that read their cluster from a file, each with a probe port of its own. */
-export class Operated {
+export class OperatedCluster {
   readonly cluster: ProcessCluster
   readonly probePorts: readonly number[]
   epoch = 0
@@ -23,8 +23,8 @@ export class Operated {
     this.probePorts = probePorts
   }
 
-  static async create(count: number): Promise<Operated> {
-    return new Operated(await ProcessCluster.create(count), await freePorts(count))
+  static async create(count: number): Promise<OperatedCluster> {
+    return new OperatedCluster(await ProcessCluster.create(count), await freePorts(count))
   }
 
   get file(): string {
@@ -32,11 +32,11 @@ export class Operated {
   }
 
   get initialCluster(): string {
-    const founders = this.cluster.members.map(({ name, peerPort }) => ({
+    const initialMembers = this.cluster.members.map(({ name, peerPort }) => ({
       name,
       peerUrls: [`http://127.0.0.1:${peerPort}`],
     }))
-    return describeInitialCluster(founders)
+    return describeInitialCluster(initialMembers)
   }
 
   document(changed: object = {}, entries: Readonly<Record<string, object>> = {}): object {

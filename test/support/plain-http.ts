@@ -15,7 +15,7 @@ export interface PlainRequest {
   readonly timeoutMs: number
 }
 
-export interface PlainAnswer {
+export interface PlainResponse {
   readonly status: number
   /** Status line and headers, in lower case. */
   readonly head: string
@@ -26,7 +26,7 @@ export interface PlainAnswer {
 const IDLE_MS = 4000
 const HEAD_END = '\r\n\r\n'
 
-export function headerOf({ head }: Pick<PlainAnswer, 'head'>, name: string): string | undefined {
+export function headerOf({ head }: Pick<PlainResponse, 'head'>, name: string): string | undefined {
   const label = `\r\n${name}: `
   const at = head.indexOf(label)
   if (at === -1) return undefined
@@ -44,7 +44,7 @@ export class PlainHttp {
   readonly #all = new Set<Connection>()
 
   /** Rejects with the socket's error. The code ECONNREFUSED means that nothing was sent. */
-  async send(request: PlainRequest): Promise<PlainAnswer> {
+  async send(request: PlainRequest): Promise<PlainResponse> {
     const { origin } = request
     if (!this.#idle.has(origin)) this.#idle.set(origin, [])
     const idle = this.#idle.get(origin)!
@@ -74,7 +74,7 @@ export class PlainHttp {
 }
 
 interface Pending {
-  readonly resolve: (answer: PlainAnswer) => void
+  readonly resolve: (answer: PlainResponse) => void
   readonly reject: (error: Error) => void
   readonly deadline: NodeJS.Timeout
 }
@@ -99,7 +99,7 @@ class Connection {
     return !this.#socket.destroyed && performance.now() - this.#answeredMs < IDLE_MS
   }
 
-  send({ method, path, body, timeoutMs }: PlainRequest): Promise<PlainAnswer> {
+  send({ method, path, body, timeoutMs }: PlainRequest): Promise<PlainResponse> {
     return new Promise((resolve, reject) => {
       const deadline = setTimeout(() => this.#fail(new Error('no answer in time')), timeoutMs)
       this.#pending = { resolve, reject, deadline }

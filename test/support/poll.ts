@@ -1,7 +1,7 @@
 // Requests for polling a member. They cost a fraction of the CPU time of `fetch`, especially while
 // the port is closed.
 
-import { type PlainAnswer, PlainHttp } from './plain-http.ts'
+import { type PlainResponse, PlainHttp } from './plain-http.ts'
 
 const TIMEOUT_MS = 1000
 /** A member may contact a majority before it reports whether it is ready. */
@@ -10,7 +10,7 @@ const READY_TIMEOUT_MS = 15_000
 const http = new PlainHttp()
 
 /** Resolves with undefined if the member is not up yet, frozen or gone. The caller then retries. */
-function poll(url: string, timeoutMs: number): Promise<PlainAnswer | undefined> {
+function poll(url: string, timeoutMs: number): Promise<PlainResponse | undefined> {
   const pathAt = url.indexOf('/', 'http://'.length)
   const [origin, path] = [url.slice(0, pathAt), url.slice(pathAt)]
   return http.send({ origin, method: 'GET', path, timeoutMs }).catch(() => undefined)

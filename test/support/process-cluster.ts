@@ -59,7 +59,7 @@ export class ProcessCluster {
   readonly directory: string
   readonly extraFlags: readonly string[]
   /** The members that bootstrap the cluster. The default is all members. */
-  founders: readonly MemberProcess[]
+  bootstrapMembers: readonly MemberProcess[]
   /**
    * For each member that joins: the initial cluster in its settings, as it was when the member was
    * added.
@@ -68,7 +68,7 @@ export class ProcessCluster {
   /**
    * For each initial member that has moved: the peer port that the cluster was bootstrapped with.
    */
-  readonly #foundedAt = new Map<MemberProcess, number>()
+  readonly #initialPeerPorts = new Map<MemberProcess, number>()
   /** The program that the members run. */
   program = BUNDLED_MEMBER
   /** The members' Node.js flags, the same as in `raftbase dev` and the image. */
@@ -76,7 +76,7 @@ export class ProcessCluster {
 
   private constructor(members: MemberProcess[], directory: string, extraFlags: readonly string[]) {
     this.members = members
-    this.founders = members
+    this.bootstrapMembers = members
     this.directory = directory
     this.extraFlags = extraFlags
   }
@@ -122,8 +122,8 @@ export class ProcessCluster {
 
   /** The initial members with their original peer URLs, even if they have moved since. */
   get initialMembers(): readonly { readonly name: string; readonly peerUrls: readonly string[] }[] {
-    return this.founders.map((member) => {
-      const port = this.#foundedAt.get(member) ?? member.advertisedPeerPort
+    return this.bootstrapMembers.map((member) => {
+      const port = this.#initialPeerPorts.get(member) ?? member.advertisedPeerPort
       return { name: member.name, peerUrls: [`http://127.0.0.1:${port}`] }
     })
   }
@@ -133,10 +133,10 @@ export class ProcessCluster {
    * data directory.
    */
   move(member: MemberProcess, port: number): void {
-    if (this.founders.includes(member) && !this.#foundedAt.has(member))
-      this.#foundedAt.set(member, member.advertisedPeerPort)
+    if (this.bootstrapMembers.includes(member) && !this.#initialPeerPorts.has(member))
+      this.#initialPeerPorts.set(member, member.advertisedPeerPort)
     member.advertisedPeerPort = port
-    if (this.joining.has(member)) this.joining.set(member, this.describe(this.founders))
+    if (this.joining.has(member)) this.joining.set(member, this.describe(this.bootstrapMembers))
   }
 
   /** Formats the members as a value for `-initial-cluster`. */
@@ -151,7 +151,9 @@ export class ProcessCluster {
   }
 
   flags(member: MemberProcess): string[] {
-    const moved = this.#foundedAt.has(member) ? this.describe(this.founders) : undefined
+    const moved = this.#initialPeerPorts.has(member)
+      ? this.describe(this.bootstrapMembers)
+      : undefined
     const existing = this.joining.get(member) ?? moved
     return [
       `-name=${member.name}`,
@@ -196,7 +198,7 @@ export class ProcessCluster {
   }
 
   startAll(): void {
-    for (const member of this.founders) this.start(member)
+    for (const member of this.bootstrapMembers) this.start(member)
   }
 
   /** Sends the signal and resolves once the process is gone. */

@@ -5,22 +5,22 @@ import { request as plainRequest } from 'node:http'
 import { type RequestOptions, request } from 'node:https'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import { authority, leaf } from './certificates.ts'
+import { testCa, leaf } from './certificates.ts'
 import { eventually } from './eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 
-export const ca = authority()
+export const ca = testCa()
 /** The member's certificate. */
 export const own = leaf(ca)
 export const client = leaf(ca, { commonName: 'app', hosts: [], usages: ['client'] })
 
-export interface Answered {
+export interface HttpResponse {
   readonly status: number | undefined
   readonly body: string
 }
 
 /** Sends a GET over HTTPS, unless the URL says http. Rejects if there is no response. */
-export function get(url: string, options: RequestOptions = {}): Promise<Answered> {
+export function get(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const start = url.startsWith('https:') ? request : plainRequest
     const sent = start(url, { agent: false, ...options }, (response) => {

@@ -54,8 +54,8 @@ test('a writer does not mistake another server’s response for a member’s, an
   const ask = await startWriter(await portOf(stranger))
   const report = await eventually('many failures', async () => {
     // The writer may not be listening yet.
-    const told = await ask<Report>('report').catch(() => undefined)
-    return told && told.failures >= 20 ? told : undefined
+    const current = await ask<Report>('report').catch(() => undefined)
+    return current && current.failures >= 20 ? current : undefined
   })
   expect(report.acknowledged).toBe(0)
   expect(report.lastStranger).toContain('404 ["server","stranger"')

@@ -8,7 +8,7 @@ import { X509Certificate } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { tlsSecretData } from '../../operator/support/provided-certificates.ts'
-import { authority, leaf, VALID } from '../../support/certificates.ts'
+import { testCa, leaf, VALID } from '../../support/certificates.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { asDocumented } from '../support/drills.ts'
@@ -27,9 +27,9 @@ const IN_FORCE_MS_MAX = 180_000
 
 const GIVEN = 'given-members'
 const APPLICATION = 'given-application'
-const applications = authority('applications')
-const company = authority('company')
-const newCompany = authority('new company')
+const applications = testCa('applications')
+const company = testCa('company')
+const newCompany = testCa('new company')
 const HOSTS = [
   `*.given-peer.${NAMESPACE}.svc.cluster.local`,
   `*.given-peer.${NAMESPACE}.svc`,

@@ -11,7 +11,7 @@ import {
   observe,
   proclaim,
   resign,
-  standing,
+  waitForQueueLength,
   unlock,
 } from '../support/coordination-client.ts'
 import { EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
@@ -84,7 +84,7 @@ export function electionCases(served: Served): void {
       text(decodeLeaderResponse(await observed.next()).kv?.value)
     expect(await seen()).toBe('library')
     const next = campaign(member(1), { name, lease: 0n, value: 'service' })
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     await served.client.delete({ key })
     const { lease } = await next
     expect(await seen()).toBe('service')
@@ -97,7 +97,7 @@ export function electionCases(served: Served): void {
     const [one, two] = [await grant(), await grant()]
     const first = await campaign(member(0), { name, lease: one, value: 'one' })
     const next = refusalOf(campaign(member(1), { name, lease: two, value: 'two' }))
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     await served.client.revoke(two)
     await resign(member(0), first)
     // etcd tells the candidate that it leads, although there is no leader.

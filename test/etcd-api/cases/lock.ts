@@ -2,7 +2,7 @@
 // the rule of etcd's client libraries.
 
 import { expect, test } from 'vitest'
-import { lockKey, openLock, standing, unlock } from '../support/coordination-client.ts'
+import { lockKey, openLock, waitForQueueLength, unlock } from '../support/coordination-client.ts'
 import { bytes, type EtcdClient, refusalOf, text } from '../support/etcd-client.ts'
 import type { Served } from '../support/servers.ts'
 
@@ -24,7 +24,7 @@ export function lockCases(served: Served): void {
     for (const number of [1, 2]) {
       const lease = leases[number]!
       others.push(lockKey(member(number), name, lease).finally(() => held.push(lease)))
-      await standing(served.client, name, number + 1)
+      await waitForQueueLength(served.client, name, number + 1)
     }
     expect(held).toEqual([])
     await unlock(member(2), first)
@@ -39,7 +39,7 @@ export function lockCases(served: Served): void {
     const key = await lockKey(member(0), name, one)
     expect(await lockKey(member(1), name, one)).toEqual(key)
     const other = lockKey(member(2), name, two)
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     await served.client.revoke(one)
     expect(text(await other)).toBe(`${name}/${two.toString(16)}`)
   })
@@ -49,7 +49,7 @@ export function lockCases(served: Served): void {
     const own = `${name}/${(await grant()).toString(16)}`
     await served.client.put({ key: own })
     const waiting = lockKey(member(1), name, await grant())
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     await unlock(served.client, bytes(own))
     expect(text(await waiting)).not.toBe(own)
   })
@@ -58,12 +58,12 @@ export function lockCases(served: Served): void {
     const name = served.prefix() + 'lock'
     await lockKey(member(0), name, await grant())
     const call = openLock(member(1), name, await grant())
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     call.cancel()
-    await standing(served.client, name, 1)
+    await waitForQueueLength(served.client, name, 1)
     const lost = await grant()
     const refusal = refusalOf(lockKey(member(2), name, lost))
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     await served.client.revoke(lost)
     const { kvs } = await served.client.range({ key: `${name}/`, rangeEnd: `${name}0` })
     await unlock(served.client, kvs[0]!.key)
@@ -93,7 +93,7 @@ export function lockCases(served: Served): void {
     const { ID } = await served.client.grant({ TTL: 2n })
     await lockKey(member(0), name, ID)
     const waiting = lockKey(member(1), name)
-    await standing(served.client, name, 2)
+    await waitForQueueLength(served.client, name, 2)
     const { kvs } = await served.client.range({ key: await waiting })
     const { TTL } = await served.client.timeToLive(kvs[0]!.lease)
     expect(TTL).toBeLessThan(59n)

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { Compare } from '../../../member/src/wire/kv.gen.ts'
 import { bytes, text } from '../support/etcd-client.ts'
 import {
-  answersOf,
+  responsesOf,
   below,
   endOf,
   fill,
@@ -176,7 +176,7 @@ export function txnCases(served: Served): void {
           }),
         ],
       })
-      const [within] = answersOf(answer, 'responseTxn')
+      const [within] = responsesOf(answer, 'responseTxn')
       const reads = within!.responses.flatMap(({ response }) =>
         response?.type === 'responseRange' ? [namesOf(response.value).join('')] : [],
       )
@@ -266,8 +266,11 @@ export function txnCases(served: Served): void {
           { response: { value: { header: { revision: 0 }, succeeded: true } } },
         ],
       })
-      const [within] = answersOf({ ...answer, responses: answer.responses.slice(2) }, 'responseTxn')
-      const { kvs } = answersOf(within!, 'responseRange')[0]!
+      const [within] = responsesOf(
+        { ...answer, responses: answer.responses.slice(2) },
+        'responseTxn',
+      )
+      const { kvs } = responsesOf(within!, 'responseRange')[0]!
       expect(kvs.map((record) => text(record.value))).toEqual([value, value, value, ''])
     })
 
@@ -276,7 +279,10 @@ export function txnCases(served: Served): void {
       for (const [i, writer] of served.clients.entries()) {
         await writer.put({ key, value: String(i) })
         for (const reader of served.clients) {
-          const [found] = answersOf(await reader.txn({ success: [get({ key })] }), 'responseRange')
+          const [found] = responsesOf(
+            await reader.txn({ success: [get({ key })] }),
+            'responseRange',
+          )
           expect(text(found!.kvs[0]?.value)).toBe(String(i))
         }
       }

@@ -108,7 +108,7 @@ export function watchCases(served: Served): void {
       const heard = [await puts.next(), await puts.next(), await deletes.next()]
       heard.push(await deletes.next())
       expect(heard.map(eventsOf)).toEqual([['PUT a=a'], ['PUT b=b'], ['DELETE a'], ['DELETE b']])
-      none.askProgress()
+      none.requestProgress()
       expect(await none.next()).toMatchObject({ watchId: -1n, events: [] })
       for (const stream of [puts, deletes, none]) stream.call.cancel()
     })

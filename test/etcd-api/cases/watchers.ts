@@ -138,10 +138,10 @@ export function watchersCases(served: Served): void {
       stream.create({ key, startRevision: BigInt(revision + 3) })
       await created(stream)
       for (const value of ['1', '2']) {
-        stream.askProgress()
+        stream.requestProgress()
         await client.put({ key, value })
       }
-      stream.askProgress()
+      stream.requestProgress()
       await client.put({ key, value: '3' })
       expect(eventsOf(await stream.next())).toEqual(['PUT a=3'])
       expect(await untilProgress(stream)).toEqual([])
@@ -205,10 +205,10 @@ export function watchersCases(served: Served): void {
       const prefix = served.prefix()
       const { revision } = (await client.put({ key: `${prefix}a`, value: '1' })).header!
       const stream = client.watch()
-      stream.askProgress()
+      stream.requestProgress()
       for (let i = 0; i < 3; i++) stream.create({ key: `${prefix}a` })
       for (let i = 0; i < 3; i++) expect(await created(stream)).toBe(BigInt(i))
-      stream.askProgress()
+      stream.requestProgress()
       expect(await stream.next()).toMatchObject({
         header: { revision },
         watchId: -1n,
@@ -231,7 +231,7 @@ export function watchersCases(served: Served): void {
           for (let i = 0; i < 25; i++) {
             const put = await client.put({ key: `${prefix}${writer}`, value: String(i) })
             revisions.push(put.header!.revision)
-            stream.askProgress()
+            stream.requestProgress()
           }
         }),
       )

@@ -7,7 +7,7 @@ import type { GrpcCall, GrpcClient } from './grpc-client.ts'
 
 export const ACCEPTED = 'accepted'
 export const DENIED = '7 etcdserver: permission denied'
-export const NOBODY = '3 etcdserver: user name is empty'
+export const USER_EMPTY = '3 etcdserver: user name is empty'
 export const BAD_TOKEN = '16 etcdserver: invalid auth token'
 export const OLD_REVISION = '3 etcdserver: revision of auth store is old'
 export const WRONG_PASSWORD = '3 etcdserver: authentication failed, invalid user ID or password'

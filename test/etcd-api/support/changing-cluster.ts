@@ -127,10 +127,13 @@ export class ChangingCluster {
   }
 
   /** Bootstraps a cluster, and resolves once all initial members are listed as started. */
-  async found(founders: readonly Machine[], flags: StartOptions['flags'] = {}): Promise<void> {
-    const initial = { 'initial-cluster': listOf(founders), 'initial-cluster-token': TOKEN }
-    for (const machine of founders) this.#start(machine, { flags: { ...initial, ...flags } })
-    for (const machine of founders) await this.started(machine, machine)
+  async bootstrap(
+    initialMembers: readonly Machine[],
+    flags: StartOptions['flags'] = {},
+  ): Promise<void> {
+    const initial = { 'initial-cluster': listOf(initialMembers), 'initial-cluster-token': TOKEN }
+    for (const machine of initialMembers) this.#start(machine, { flags: { ...initial, ...flags } })
+    for (const machine of initialMembers) await this.started(machine, machine)
   }
 
   join(machine: Machine, initialCluster: string, options: StartOptions = {}): void {
@@ -155,7 +158,7 @@ export class ChangingCluster {
   }
 
   /** Retries the call while it fails with one of these errors, as kubeadm does. */
-  despite<Answer>(refusals: readonly string[], call: () => Promise<Answer>): Promise<Answer> {
+  retryOn<Answer>(refusals: readonly string[], call: () => Promise<Answer>): Promise<Answer> {
     return this.until(`an answer other than ${refusals.join(', ')}`, () =>
       call().catch((error: unknown) => {
         const isPassing =

@@ -68,7 +68,11 @@ export function observe(client: EtcdClient, name: string): GrpcCall {
 }
 
 /** Resolves once exactly `count` keys exist below the name. */
-export async function standing(client: EtcdClient, name: string, count: number): Promise<void> {
+export async function waitForQueueLength(
+  client: EtcdClient,
+  name: string,
+  count: number,
+): Promise<void> {
   const range = { key: `${name}/`, rangeEnd: `${name}0`, countOnly: true }
   await vi.waitFor(async () => expect((await client.range(range)).count).toBe(count), DEADLINE_MS)
 }

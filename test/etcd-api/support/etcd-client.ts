@@ -150,7 +150,7 @@ export class WatchStream {
     this.#send({ type: 'cancelRequest', value: watch.newWatchCancelRequest({ watchId }) })
   }
 
-  askProgress(): void {
+  requestProgress(): void {
     this.#send({ type: 'progressRequest', value: watch.newWatchProgressRequest() })
   }
 

@@ -35,7 +35,7 @@ export interface EtcdProcess {
 export class EtcdCluster {
   readonly members: readonly EtcdProcess[]
   /** The initial members. By default these are all members. */
-  founders: readonly EtcdProcess[]
+  bootstrapMembers: readonly EtcdProcess[]
   readonly #directory: string
   readonly #extraFlags: readonly string[]
 
@@ -45,7 +45,7 @@ export class EtcdCluster {
     extraFlags: readonly string[],
   ) {
     this.members = members
-    this.founders = members
+    this.bootstrapMembers = members
     this.#directory = directory
     this.#extraFlags = extraFlags
   }
@@ -61,13 +61,13 @@ export class EtcdCluster {
   }
 
   startAll(): void {
-    for (const member of this.founders) this.start(member)
+    for (const member of this.bootstrapMembers) this.start(member)
   }
 
   start(member: EtcdProcess): ChildProcess {
     const url = `http://127.0.0.1:${member.clientPort}`
-    const isFounder = this.founders.includes(member)
-    const known = isFounder ? this.founders : this.members
+    const isInitialMember = this.bootstrapMembers.includes(member)
+    const known = isInitialMember ? this.bootstrapMembers : this.members
     const peerUrls = known.map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`)
     const flags = [
       `--name=${member.name}`,
@@ -77,7 +77,7 @@ export class EtcdCluster {
       `--listen-peer-urls=http://127.0.0.1:${member.peerPort}`,
       `--initial-advertise-peer-urls=http://127.0.0.1:${member.peerPort}`,
       `--initial-cluster=${peerUrls.join(',')}`,
-      `--initial-cluster-state=${isFounder ? 'new' : 'existing'}`,
+      `--initial-cluster-state=${isInitialMember ? 'new' : 'existing'}`,
       '--log-level=error',
     ]
     const env = { ...process.env, ...QUICK_GO }

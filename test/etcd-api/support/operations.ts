@@ -84,9 +84,12 @@ export function namesOf({ kvs }: Pick<kv.RangeResponse, 'kvs'>): string[] {
 }
 
 /** Returns the responses to a transaction's operations. Throws if one has another type. */
-export function answersOf({ responses }: kv.TxnResponse, type: 'responseRange'): kv.RangeResponse[]
-export function answersOf({ responses }: kv.TxnResponse, type: 'responseTxn'): kv.TxnResponse[]
-export function answersOf({ responses }: kv.TxnResponse, type: string): unknown[] {
+export function responsesOf(
+  { responses }: kv.TxnResponse,
+  type: 'responseRange',
+): kv.RangeResponse[]
+export function responsesOf({ responses }: kv.TxnResponse, type: 'responseTxn'): kv.TxnResponse[]
+export function responsesOf({ responses }: kv.TxnResponse, type: string): unknown[] {
   return responses.map(({ response }) => {
     if (response?.type !== type) throw new Error(`${response?.type} instead of ${type}`)
     return response.value

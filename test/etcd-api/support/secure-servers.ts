@@ -7,19 +7,19 @@ import { rename, rm, writeFile, mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { authority, leaf, revocationList } from '../../support/certificates.ts'
+import { testCa, leaf, revocationList } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 import { freePorts, ProcessCluster } from '../../support/process-cluster.ts'
 import { ask } from './http-client.ts'
 
-const ca = authority()
+const ca = testCa()
 const [client, revoked] = ['app', 'gone'].map((commonName) =>
   leaf(ca, { commonName, hosts: [], usages: ['client'] }),
 ) as [CertificatePair, CertificatePair]
 
 /** The TLS options of a valid client. */
 export const TRUSTED = { ca: ca.certificate, cert: client.certificate, key: client.key }
-export const STRANGER = { ca: ca.certificate }
+export const NO_CERTIFICATE = { ca: ca.certificate }
 export const REVOKED = { ca: ca.certificate, cert: revoked.certificate, key: revoked.key }
 
 export interface SecureServer {

@@ -45,7 +45,7 @@ export async function watching(
  * that served the last change.
  */
 export async function untilProgress(stream: WatchStream): Promise<WatchResponse[]> {
-  stream.askProgress()
+  stream.requestProgress()
   const answers = [await stream.next()]
   while (answers.at(-1)!.watchId !== -1n) answers.push(await stream.next())
   expect(answers.at(-1)).toMatchObject({ created: false, canceled: false, events: [] })

@@ -4,18 +4,18 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { Answer, Order } from '../../support/asker.ts'
+import type { TimedResponse, Order } from '../../support/asker.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../support/asker.ts', import.meta.url))
 
-export class Asker {
-  readonly answers: Answer[] = []
+export class ResponseTimer {
+  readonly answers: TimedResponse[] = []
   readonly #child: ChildProcess
 
   constructor(order: Order) {
     const execArgv = ['--single-threaded']
     this.#child = fork(PROGRAM, [JSON.stringify(order)], { execArgv })
-    this.#child.on('message', (answer) => this.answers.push(answer as Answer))
+    this.#child.on('message', (answer) => this.answers.push(answer as TimedResponse))
   }
 
   /** Resolves once the process has exited. The collected responses remain available. */
@@ -31,15 +31,15 @@ export class Asker {
  * Describes the responses that exceeded the limit, excluding the time that client and server waited
  * for a CPU.
  */
-export function later(limitMs: number, answers: readonly Answer[]): readonly string[] {
+export function slowerThan(limitMs: number, answers: readonly TimedResponse[]): readonly string[] {
   return answers
     .filter(({ ms, waitedMs }) => ms - waitedMs > limitMs)
     .map(({ ms, waitedMs }) => `${ms.toFixed(1)} ms, of which held up ${waitedMs.toFixed(1)} ms`)
 }
 
 /** Returns a printable summary of the response times. */
-export function summaryOf(answers: readonly Answer[]): string {
-  const part = (of: (answer: Answer) => number, share: number): string => {
+export function summaryOf(answers: readonly TimedResponse[]): string {
+  const part = (of: (answer: TimedResponse) => number, share: number): string => {
     const sorted = answers.map(of).toSorted((a, b) => a - b)
     return sorted[Math.floor((sorted.length - 1) * share)]!.toFixed(1)
   }

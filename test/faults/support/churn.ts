@@ -30,7 +30,7 @@ export class Churn {
   }
 
   /** Runs until `isOver` holds and the member is out of the cluster. */
-  async goOn(isOver: () => boolean): Promise<void> {
+  async runUntil(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       this.#incarnation++
       await this.#once()
@@ -57,7 +57,7 @@ export class Churn {
       // A member that exited before it learned of its cluster is restarted, as a supervisor would
       // do.
       meanwhile: () => {
-        if (member.child !== undefined || this.#nemesis.isTaken(member)) return
+        if (member.child !== undefined || this.#nemesis.isReserved(member)) return
         run.join(member, calls.listed)
       },
     })

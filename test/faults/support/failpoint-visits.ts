@@ -54,19 +54,19 @@ export async function dies(
   if (ended === undefined) return undefined
   expect(ended[1], `${member.name} at ${name}`).toBe('SIGKILL')
   expect(member.output.slice(said)).toContain(`failpoint ${name}: exit`)
-  return lifeIn(member.output)
+  return lastProcessOutput(member.output)
 }
 
 /** Returns the output of a member's last process. Every process first logs its configuration. */
-function lifeIn(output: string): string {
+function lastProcessOutput(output: string): string {
   return output.slice(Math.max(0, output.lastIndexOf('"msg":"configuration"')))
 }
 
 /**
  * Returns the role that a process had when it exited. It logs each role change before acting on it.
  */
-function lastRole(life: string): string {
-  const line = life.split('\n').findLast((text) => text.includes('"role changed"'))
+function lastRole(output: string): string {
+  const line = output.split('\n').findLast((text) => text.includes('"role changed"'))
   return line === undefined ? 'follower' : (JSON.parse(line) as { to: string }).to
 }
 
@@ -90,15 +90,15 @@ export async function visit(
     const leader = await run.leader(run.members)
     const member = role === 'leader' ? leader : run.others(leader)[0]!
     await run.loaded(rate)
-    const life = WHEN_IDLE.includes(name)
+    const output = WHEN_IDLE.includes(name)
       ? await run.paused(() => dies(member, name))
       : await dies(member, name)
-    if (life === undefined) {
+    if (output === undefined) {
       member.child!.send({ failpoints: '' })
       return undefined
     }
     const back = await restart(member)
-    const died = lastRole(life)
+    const died = lastRole(output)
     if (died === role) return back
     // Leadership had moved in the meantime, which can happen with few CPUs, so this visit was in
     // the wrong role.

@@ -109,7 +109,7 @@ export class FaultRun {
     // The first fetch loads its code. Later, that would stall the proxies and with them every link.
     await fetch('data:,')
     const cluster = await ProcessCluster.create(members + spares, options.flags ?? [])
-    cluster.founders = cluster.members.slice(0, members)
+    cluster.bootstrapMembers = cluster.members.slice(0, members)
     const links = await LinkProxies.start(
       cluster.members.map(({ name, peerPort }) => ({ name, port: peerPort })),
     )
@@ -147,8 +147,8 @@ export class FaultRun {
 
   /** The initial members and those that have joined. */
   get members(): readonly MemberProcess[] {
-    const { members, founders, joining } = this.cluster
-    return members.filter((member) => founders.includes(member) || joining.has(member))
+    const { members, bootstrapMembers, joining } = this.cluster
+    return members.filter((member) => bootstrapMembers.includes(member) || joining.has(member))
   }
 
   /** Starts a member that was added, with `beside` and itself as its initial cluster. */
@@ -187,7 +187,7 @@ export class FaultRun {
    * run, they must get them within one second.
    */
   async loaded(rate = this.#rate): Promise<void> {
-    if (!IS_NIGHTLY) return this.acknowledges(rate)
+    if (!IS_NIGHTLY) return this.waitForAcknowledged(rate)
     await eventually(
       `${this.id}: ${rate} acknowledged operations a second`,
       () => (this.load.rate >= rate ? true : undefined),
@@ -196,7 +196,7 @@ export class FaultRun {
   }
 
   /** Resolves after `count` more acknowledged operations. */
-  async acknowledges(count: number, timeoutMs = PATIENCE_MS): Promise<void> {
+  async waitForAcknowledged(count: number, timeoutMs = PATIENCE_MS): Promise<void> {
     const target = this.load.acknowledged + count
     await eventually(
       `${this.id}: ${count} acknowledged operations`,
@@ -311,8 +311,8 @@ export class FaultRun {
     await this.#readEverything(kept)
     await this.watch.stop()
     expect(this.watch.violations, `${this.id} MONO`).toEqual([])
-    const verdict = checkLinearizable(this.load.history.operations)
-    expect(verdict, `${this.id} LIN\n${verdict.accepted ? '' : verdict.explanation}`).toEqual({
+    const result = checkLinearizable(this.load.history.operations)
+    expect(result, `${this.id} LIN\n${result.accepted ? '' : result.explanation}`).toEqual({
       accepted: true,
     })
     await this.#compareDisks(kept)

@@ -246,10 +246,10 @@ async function connectionsFor({ ports, connections }: FloodOrder): Promise<Conne
   return chosen
 }
 
-async function obey(order: FloodOrder): Promise<FloodCount> {
+async function runOrder(order: FloodOrder): Promise<FloodCount> {
   return new Flood(order, await connectionsFor(order)).run()
 }
 
 process.on('message', (order: FloodOrder) => {
-  void obey(order).then((count) => process.send!(count))
+  void runOrder(order).then((count) => process.send!(count))
 })

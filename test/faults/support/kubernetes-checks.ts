@@ -15,7 +15,7 @@ export const OBJECTS = { key: PREFIX, rangeEnd: `${PREFIX}~` }
 
 export const urlOf = ({ clientPort }: MemberProcess): string => `http://127.0.0.1:${clientPort}`
 
-export async function goOn(users: KubernetesUsers): Promise<void> {
+export async function waitForProgress(users: KubernetesUsers): Promise<void> {
   const [made, listed] = [users.made.size + 20, users.listCount + 1]
   const hasMore = (): true | undefined => {
     expect(users.violations).toEqual([])
@@ -25,7 +25,7 @@ export async function goOn(users: KubernetesUsers): Promise<void> {
 }
 
 /** Sends a request to the leader, and retries if leadership moves in the meantime. */
-export function askLeader<T>(run: FaultRun, ask: (client: EtcdClient) => Promise<T>): Promise<T> {
+export function callLeader<T>(run: FaultRun, ask: (client: EtcdClient) => Promise<T>): Promise<T> {
   const attempt = async (): Promise<T> => {
     const client = new EtcdClient(urlOf(await run.leader()))
     return ask(client).finally(() => client.close())
@@ -35,7 +35,7 @@ export function askLeader<T>(run: FaultRun, ask: (client: EtcdClient) => Promise
 
 /** Returns the name and resource version of each object in the store, oldest first. */
 async function stored(run: FaultRun): Promise<(readonly [string, string])[]> {
-  const { kvs } = await askLeader(run, (client) => client.range({ ...OBJECTS, keysOnly: true }))
+  const { kvs } = await callLeader(run, (client) => client.range({ ...OBJECTS, keysOnly: true }))
   return kvs
     .toSorted((a, b) => a.modRevision - b.modRevision)
     .map(({ key, modRevision }) => [text(key).slice(PREFIX.length), String(modRevision)])
@@ -48,7 +48,7 @@ export async function checkUnderFaults(
 ): Promise<void> {
   try {
     await faults(run, users)
-    await users.stopAsking()
+    await users.stopRequests()
     const objects = await stored(run)
     const versions = new Map(objects)
     expect([...users.made].filter(([name, at]) => versions.get(name) !== at)).toEqual([])

@@ -2,7 +2,7 @@
 // ConfigMaps at a steady rate, one lists them, and one watches them and resumes whenever its watch
 // ends, as an informer does.
 
-import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
+import type { ApiResponse, ApiServer } from '../../support/api-server.ts'
 import { sleep } from './duration.ts'
 
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps'
@@ -41,7 +41,7 @@ export class KubernetesUsers {
   }
 
   /** Stops creating and listing objects. The watch continues. */
-  async stopAsking(): Promise<void> {
+  async stopRequests(): Promise<void> {
     this.#stopAsking.abort()
     await this.#asking
     await Promise.all(this.#making)
@@ -49,7 +49,7 @@ export class KubernetesUsers {
 
   async stop(): Promise<void> {
     this.#stopWatching.abort()
-    await Promise.all([this.#watching, this.stopAsking()])
+    await Promise.all([this.#watching, this.stopRequests()])
   }
 
   #noting(work: Promise<void>): Promise<void> {
@@ -57,7 +57,7 @@ export class KubernetesUsers {
   }
 
   /** Sends a request, and returns undefined if the store did not respond in time. */
-  async #ask(method: string, body?: object): Promise<ApiAnswer | undefined> {
+  async #ask(method: string, body?: object): Promise<ApiResponse | undefined> {
     try {
       const answer = await this.#api.request(method, `${CONFIG_MAPS}?timeout=3s`, { body })
       return NOT_NOW.has(answer.status) ? undefined : answer

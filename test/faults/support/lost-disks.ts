@@ -25,7 +25,7 @@ export class LostDisks {
 
   /** The current IDs of the initial members, as acknowledged. */
   get ids(): readonly string[] {
-    return this.#run.cluster.founders.map((member) => this.idOf(member))
+    return this.#run.cluster.bootstrapMembers.map((member) => this.idOf(member))
   }
 
   /** Deletes the member's disk, and resolves once it is a voter again under its new ID. */

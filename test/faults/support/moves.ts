@@ -59,7 +59,7 @@ export class Moves {
   async known(member: MemberProcess): Promise<void> {
     const id = this.#idOf(member)
     const url = urlAt(member.advertisedPeerPort)
-    for (const by of this.#run.cluster.founders) {
+    for (const by of this.#run.cluster.bootstrapMembers) {
       await eventually(
         `${by.name} knows ${member.name} at ${url}`,
         async () => {

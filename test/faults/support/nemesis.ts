@@ -43,7 +43,7 @@ export class Nemesis {
    * Injects faults for `forMs`, and resolves once all are undone. It continues for up to 30 s more
    * while fewer than `kindsMin` kinds have occurred, because two long faults can fill a short run.
    */
-  async rage(forMs: number, kindsMin = 0): Promise<void> {
+  async injectFaults(forMs: number, kindsMin = 0): Promise<void> {
     const untilMs = performance.now() + forMs
     const isOver = (): boolean => {
       const leftMs = untilMs - performance.now()
@@ -74,15 +74,15 @@ export class Nemesis {
   /** Reserves a running member that has no other fault, until `free` is called. */
   take(among: readonly MemberProcess[] = this.run.cluster.running): MemberProcess | undefined {
     const candidates = among.filter(
-      (member) => member.child !== undefined && !this.#taken.has(member),
+      (member) => member.child !== undefined && !this.#reserved.has(member),
     )
     const member = candidates[this.prng.next(Math.max(1, candidates.length))]
-    if (member !== undefined) this.#taken.add(member)
+    if (member !== undefined) this.#reserved.add(member)
     return member
   }
 
-  isTaken(member: MemberProcess): boolean {
-    return this.#taken.has(member)
+  isReserved(member: MemberProcess): boolean {
+    return this.#reserved.has(member)
   }
 
   /**
@@ -90,19 +90,19 @@ export class Nemesis {
    * them.
    */
   supervise(): void {
-    for (const member of this.run.cluster.founders) {
-      if (member.child === undefined && !this.#taken.has(member)) this.run.cluster.start(member)
+    for (const member of this.run.cluster.bootstrapMembers) {
+      if (member.child === undefined && !this.#reserved.has(member)) this.run.cluster.start(member)
     }
   }
 
   /** Reserves this member as soon as it has no other fault. */
   async hold(member: MemberProcess): Promise<void> {
-    while (this.#taken.has(member)) await this.wait(5, 20)
-    this.#taken.add(member)
+    while (this.#reserved.has(member)) await this.wait(5, 20)
+    this.#reserved.add(member)
   }
 
   free(member: MemberProcess): void {
-    this.#taken.delete(member)
+    this.#reserved.delete(member)
   }
 
   wait(fromMs: number, toMs: number): Promise<void> {
@@ -121,7 +121,7 @@ export class Nemesis {
     else this.run.cluster.start(member)
   }
 
-  readonly #taken = new Set<MemberProcess>()
+  readonly #reserved = new Set<MemberProcess>()
 }
 
 const FAULTS: Readonly<Record<string, Fault>> = {

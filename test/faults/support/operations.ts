@@ -63,8 +63,12 @@ export class Operations {
   }
 
   /** Runs until `isOver` holds and every operation that was begun has ended. */
-  async goOn(isOver: () => boolean): Promise<void> {
-    await Promise.all([this.#churn.goOn(isOver), this.#takeOut(isOver), this.#doTheRest(isOver)])
+  async runUntil(isOver: () => boolean): Promise<void> {
+    await Promise.all([
+      this.#churn.runUntil(isOver),
+      this.#takeOut(isOver),
+      this.#doTheRest(isOver),
+    ])
   }
 
   /**
@@ -72,10 +76,10 @@ export class Operations {
    * once.
    */
   async #takeOut(isOver: () => boolean): Promise<void> {
-    const { founders } = this.#run.cluster
+    const { bootstrapMembers } = this.#run.cluster
     while (this.#disks.replaced === 0 || this.#moves.moved === 0 || !isOver()) {
       const loses = this.#moves.moved > this.#disks.replaced
-      await this.#with(founders, (member) =>
+      await this.#with(bootstrapMembers, (member) =>
         loses ? this.#disks.lose(member) : this.#moves.move(member),
       )
       await this.#nemesis.wait(20, 1000)
@@ -92,7 +96,8 @@ export class Operations {
 
   /** Resolves once every member has the membership of the last acknowledged calls, and the newest content of its file. */
   async settled(): Promise<void> {
-    for (const founder of this.#run.cluster.founders) await this.#moves.known(founder)
+    for (const initialMember of this.#run.cluster.bootstrapMembers)
+      await this.#moves.known(initialMember)
     const expected = this.#disks.ids
       .map((id) => `${id} voter`)
       .toSorted()
@@ -119,7 +124,7 @@ export class Operations {
       case 'configured':
         return this.#with(this.#run.members, (member) => this.#files.rewrite(member))
       case 'handed over':
-        return this.#handOver()
+        return this.#transferLeadership()
       default:
         return this.#finalize()
     }
@@ -139,9 +144,9 @@ export class Operations {
   /**
    * Transfers leadership to a named member. A member that reports success must name that target.
    */
-  async #handOver(): Promise<boolean> {
-    const { founders } = this.#run.cluster
-    const target = founders[this.#nemesis.prng.next(founders.length)]!.name
+  async #transferLeadership(): Promise<boolean> {
+    const { bootstrapMembers } = this.#run.cluster
+    const target = bootstrapMembers[this.#nemesis.prng.next(bootstrapMembers.length)]!.name
     const question = { method: 'POST', path: '/cluster/leader', body: { target } } as const
     let isDone = false
     for (const via of this.#run.usable) {

@@ -20,13 +20,13 @@ const CUT_MS_MAX = 10
  */
 const NEVER = new Set([400, 404, 405, 413, 415, 500])
 
-export interface Question {
+export interface OperatorRequest {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE'
   readonly path: string
   readonly body?: object
 }
 
-export interface Answered {
+export interface OperatorResponse {
   readonly status: number
   readonly body: Readonly<Record<string, unknown>>
 }
@@ -66,9 +66,9 @@ export class OperatorCalls {
 
   /** The members in the newest acknowledged membership, which a joining member is started with. */
   get listed(): readonly MemberProcess[] {
-    const { members, founders } = this.run.cluster
+    const { members, bootstrapMembers } = this.run.cluster
     const names = new Set(this.#newest?.members.map(({ name }) => name))
-    return names.size === 0 ? founders : members.filter(({ name }) => names.has(name))
+    return names.size === 0 ? bootstrapMembers : members.filter(({ name }) => names.has(name))
   }
 
   /**
@@ -77,23 +77,23 @@ export class OperatorCalls {
    */
   async until(
     what: string,
-    question: Question | ((epoch: number | undefined) => Question),
+    question: OperatorRequest | ((epoch: number | undefined) => OperatorRequest),
     { holds, meanwhile }: Expectation,
   ): Promise<void> {
     const untilMs = performance.now() + 2 * PATIENCE_MS
-    let last: Answered | undefined
+    let last: OperatorResponse | undefined
     let agreed = 0
     let wasCut = false
     while (performance.now() < untilMs) {
       meanwhile?.()
       this.#nemesis.supervise()
-      const via = this.#somebody()
+      const via = this.#randomMember()
       const cutBefore = this.cut
       const asked = typeof question === 'function' ? question(this.#epoch) : question
       const answer = via === undefined ? undefined : await this.once(via, asked, !wasCut)
       wasCut ||= this.cut > cutBefore
       last = answer ?? last
-      this.#hear(answer?.body['epoch'])
+      this.#noteEpoch(answer?.body['epoch'])
       if (answer?.status === 200) {
         this.#take(what, answer.body as unknown as Listed, holds)
         if (++agreed === 2) return
@@ -112,18 +112,18 @@ export class OperatorCalls {
    */
   once(
     via: MemberProcess,
-    { method, path, body }: Question,
+    { method, path, body }: OperatorRequest,
     lost = false,
-  ): Promise<Answered | undefined> {
+  ): Promise<OperatorResponse | undefined> {
     const { prng } = this.#nemesis
     this.sent++
     const isCut = lost || prng.next(CUT_ONE_IN) === 0
     const cutMs = lost ? 0 : prng.next(CUT_MS_MAX)
     const headers = body === undefined ? {} : { 'content-type': 'application/json' }
     const options = { method, headers, agent: false, timeout: ANSWER_MS } as const
-    const answer = Promise.withResolvers<Answered | undefined>()
+    const answer = Promise.withResolvers<OperatorResponse | undefined>()
     let isOver = false
-    const end = (answered: Answered | undefined, isCutOff = false): void => {
+    const end = (answered: OperatorResponse | undefined, isCutOff = false): void => {
       if (isOver) return
       isOver = true
       if (isCutOff) this.cut++
@@ -149,20 +149,20 @@ export class OperatorCalls {
     if (listed.epoch >= (this.#newest?.epoch ?? 0)) this.#newest = listed
   }
 
-  #hear(epoch: unknown): void {
+  #noteEpoch(epoch: unknown): void {
     if (typeof epoch === 'number') this.#epoch = Math.max(epoch, this.#epoch ?? 0)
   }
 
-  #somebody(): MemberProcess | undefined {
+  #randomMember(): MemberProcess | undefined {
     const { running } = this.run.cluster
     const asked = running.filter((member) => this.run.members.includes(member))
     return asked[this.#nemesis.prng.next(Math.max(1, asked.length))]
   }
 }
 
-function parse(status: number | undefined, text: string): Answered {
+function parse(status: number | undefined, text: string): OperatorResponse {
   try {
-    return { status: status ?? 0, body: JSON.parse(text) as Answered['body'] }
+    return { status: status ?? 0, body: JSON.parse(text) as OperatorResponse['body'] }
   } catch {
     return { status: status ?? 0, body: { text } } // The raw text appears in any error message.
   }

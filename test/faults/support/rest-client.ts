@@ -2,7 +2,7 @@
 // done, definitely not applied, or unknown.
 
 import type { Outcome, ReadValue, Request } from '../../../member/src/simulator/checkers/history.ts'
-import { headerOf, type PlainAnswer, PlainHttp } from '../../support/plain-http.ts'
+import { headerOf, type PlainResponse, PlainHttp } from '../../support/plain-http.ts'
 
 /** This is longer than any deadline in the member. */
 const CLIENT_TIMEOUT_MS = 15_000
@@ -22,7 +22,7 @@ export class RestClient {
     const { method, query } = lineOf(request)
     const path = `/v1/kv/${encodeURIComponent(request.key)}?timeout=${timeoutMs}ms${query}`
     const body = request.type === 'put' ? request.value : undefined
-    let answer: PlainAnswer
+    let answer: PlainResponse
     try {
       answer = await this.#http.send({
         origin: api,
@@ -68,7 +68,7 @@ interface Problem {
   readonly outcome?: string
 }
 
-function outcomeOf(request: Request, response: PlainAnswer): Outcome {
+function outcomeOf(request: Request, response: PlainResponse): Outcome {
   const { body } = response
   if (response.status === 200) return done(request, response)
   const problem = parseProblem(body)
@@ -84,7 +84,7 @@ function outcomeOf(request: Request, response: PlainAnswer): Outcome {
   return { type: problem.outcome === 'notApplied' ? 'failed' : 'unknown', detail }
 }
 
-function done(request: Request, response: PlainAnswer): Outcome {
+function done(request: Request, response: PlainResponse): Outcome {
   const { body } = response
   if (request.type === 'get') {
     const kv = {
@@ -111,6 +111,6 @@ function parseProblem(body: string): Problem {
   }
 }
 
-function number(response: PlainAnswer, name: string): number {
+function number(response: PlainResponse, name: string): number {
   return Number(headerOf(response, `raftbase-${name}`))
 }

@@ -81,7 +81,7 @@ export function filesOf(pair: CertificatePair): Files {
 }
 
 /** Polls the members until every status satisfies the condition. */
-export async function allSay(
+export async function waitForStatuses(
   secure: SecureCluster,
   options: { members: readonly MemberProcess[]; as: ProbeTls; what: string },
   isSo: (status: Status) => boolean,

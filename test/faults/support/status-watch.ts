@@ -98,7 +98,7 @@ export class StatusRecord {
 
   /** Checks that every acknowledged change is in the single history of the membership. */
   finish(): void {
-    this.#judge(() => this.#oneCluster.finish())
+    this.#check(() => this.#oneCluster.finish())
   }
 
   add(name: string, pid: number | undefined, status: MemberStatus): void {
@@ -115,8 +115,8 @@ export class StatusRecord {
       this.#seen.set(key, { pid, term, committed, revision })
       return
     }
-    const isSameLife = seen.pid === pid
-    if (isSameLife || ready) {
+    const isSameProcess = seen.pid === pid
+    if (isSameProcess || ready) {
       if (committed < seen.committed)
         this.violations.push(`${name}: committed ${seen.committed} -> ${committed}`)
       if (revision < seen.revision)
@@ -154,12 +154,12 @@ export class StatusRecord {
     const { clusterId, memberId, incarnation, membershipEpoch: epoch } = status
     if (clusterId === undefined || incarnation === undefined || status.members.length === 0) return
     const members = status.members.map(({ id, role }) => `${id} ${role}`)
-    this.#judge(() =>
+    this.#check(() =>
       this.#oneCluster.saw({ name, clusterId, memberId, incarnation, epoch, members }),
     )
   }
 
-  #judge(judge: () => void): void {
+  #check(judge: () => void): void {
     try {
       judge()
     } catch (error) {

@@ -8,13 +8,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createCa, createSelfSigned, issueCertificate } from '../../../lib/pki/certificate.ts'
 import { RevocationList } from '../../../lib/pki/revocation.ts'
-import {
-  authority,
-  leaf,
-  readRevocations,
-  revocationList,
-  VALID,
-} from '../../support/certificates.ts'
+import { testCa, leaf, readRevocations, revocationList, VALID } from '../../support/certificates.ts'
 import { hasPrograms } from '../../support/tools.ts'
 
 const HAS_OPENSSL = hasPrograms('certificates against openssl', 'openssl')
@@ -27,7 +21,7 @@ function folder(files: Readonly<Record<string, string>>): string {
 }
 
 describe('issued certificates', () => {
-  const ca = authority()
+  const ca = testCa()
   const server = leaf(ca, {
     hosts: ['*.demo-peer.prod.svc', 'localhost', '10.1.2.3', 'fd00::12:0:1'],
   })
@@ -52,7 +46,7 @@ describe('issued certificates', () => {
     expect(readCa.ca).toBe(true)
     expect(read.checkIssued(readCa)).toBe(true)
     expect(read.verify(readCa.publicKey)).toBe(true)
-    const other = new X509Certificate(authority().certificate)
+    const other = new X509Certificate(testCa().certificate)
     expect(read.verify(other.publicKey)).toBe(false)
     expect(read.checkIssued(other)).toBe(false)
   })
@@ -132,7 +126,7 @@ describe.runIf(HAS_OPENSSL)('a CA with an RSA key', () => {
 })
 
 describe('revocation lists', () => {
-  const ca = authority()
+  const ca = testCa()
   const [good, bad] = [leaf(ca), leaf(ca)]
 
   test('revoke what they list, by issuer and serial number', () => {
@@ -140,12 +134,12 @@ describe('revocation lists', () => {
     expect(list.size).toBe(1)
     expect(list.isRevoked(new X509Certificate(bad.certificate))).toBe(true)
     expect(list.isRevoked(new X509Certificate(good.certificate))).toBe(false)
-    const foreign = readRevocations(revocationList(authority('other'), [bad]))
+    const foreign = readRevocations(revocationList(testCa('other'), [bad]))
     expect(foreign.isRevoked(new X509Certificate(bad.certificate))).toBe(false)
   })
 
   test('all count when one file has several, from one issuer or more', () => {
-    const other = authority('other')
+    const other = testCa('other')
     const [second, foreign] = [leaf(ca), leaf(other)]
     const nextUpdateMs = Date.UTC(2090, 0)
     const list = readRevocations(

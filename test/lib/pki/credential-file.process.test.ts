@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { readCredentials } from '../../../lib/pki/credential-file.ts'
-import { authority, leaf, revocationList } from '../../support/certificates.ts'
+import { testCa, leaf, revocationList } from '../../support/certificates.ts'
 import { hasPrograms } from '../../support/tools.ts'
 
-const first = authority('first')
-const second = authority('second')
+const first = testCa('first')
+const second = testCa('second')
 const own = leaf(first)
 const BOTH = first.certificate + second.certificate
 

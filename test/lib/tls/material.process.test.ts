@@ -7,11 +7,11 @@ import { expect, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { readMaterial, type TlsFiles, type TlsMaterial } from '../../../lib/tls/material.ts'
 import { weaknessesOf } from '../../../member/src/tls/weaknesses.ts'
-import { authority, leaf, revocationList } from '../../support/certificates.ts'
+import { testCa, leaf, revocationList } from '../../support/certificates.ts'
 import { makeChain, makeShortKeyed } from '../../support/openssl.ts'
 import { hasPrograms } from '../../support/tools.ts'
 
-const ca = authority()
+const ca = testCa()
 const own = leaf(ca)
 const FILES = { certificate: 'tls.crt', key: 'tls.key', authorities: 'ca.crt', revocations: 'crl' }
 const HOUR_MS = 3_600_000
@@ -44,7 +44,7 @@ test.runIf(hasPrograms('the order of a chain', 'openssl'))(
   'a chain is presented from the leaf upwards, in any file order, and without unrelated certificates',
   () => {
     const { root, middle, leaf: end } = makeChain(['localhost'])
-    const parts = [end.certificate, middle, root, authority('stranger').certificate, end.key]
+    const parts = [end.certificate, middle, root, testCa('stranger').certificate, end.key]
     for (const order of [
       [0, 1, 2, 3, 4],
       [2, 1, 0],
@@ -76,7 +76,7 @@ test('among several certificates, the one that matches the key is presented', ()
 })
 
 test('every CA in a file is passed to OpenSSL, or the file is rejected', () => {
-  const second = authority('second').certificate
+  const second = testCa('second').certificate
   const joined = ca.certificate.trimEnd() + second
   const { authorities } = mustRead({ ...pairFiles(own), 'ca.crt': joined })
   expect(subjectsIn(authorities!.pem)).toEqual(['CN=test authority', 'CN=second'])
@@ -104,7 +104,7 @@ test('reasons for peers to reject a certificate are reported by file, with dates
   expect(weak(pairFiles(leaf(ca, { usages: ['server'] })))).toEqual([
     expect.stringContaining('tls.crt is not valid for clientAuth'),
   ])
-  expect(weak(pairFiles(leaf(authority('other'))))).toEqual([
+  expect(weak(pairFiles(leaf(testCa('other'))))).toEqual([
     expect.stringContaining('the CA CN=other, which is not in ca.crt'),
   ])
 })

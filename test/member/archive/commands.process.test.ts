@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../member/src/sdk/index.ts'
-import { ArchiverProcess, askGateway, endpointsOf, TestArchive } from '../../support/archive.ts'
+import { ArchiverProcess, callGateway, endpointsOf, TestArchive } from '../../support/archive.ts'
 import type { CommandResult } from '../../support/command.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { freePorts } from '../../support/free-ports.ts'
@@ -30,7 +30,7 @@ function urlOf({ clientPort }: MemberProcess): string {
 async function ask(member: MemberProcess, path: string, body: object = {}) {
   const headers = { authorization: await new UserAdmin(urlOf(member)).tokenOf(ROOT_LOGIN) }
   type Answer = { header?: { revision: string } }
-  const { header, ...rest } = await askGateway<Answer>(member, path, { body, headers })
+  const { header, ...rest } = await callGateway<Answer>(member, path, { body, headers })
   return { ...rest, revision: Number(header?.revision) }
 }
 
@@ -175,7 +175,7 @@ test('status and verify name what was lost from an emptied directory, and delete
   onTestFinished(() => cluster.destroy())
   cluster.startAll()
   const member = await cluster.agreedLeader()
-  const write = () => askGateway(member, 'kv/put', { body: { key: btoa('a') } })
+  const write = () => callGateway(member, 'kv/put', { body: { key: btoa('a') } })
   const archiver = await archive.follow(cluster)
   const { timeline } = await archiver.reaches(1)
   await write()

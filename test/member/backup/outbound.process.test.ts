@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { readProxies } from '../../../member/src/backup/proxy.ts'
 import { startProxy } from '../../plugin/support/proxy.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { backup, refused, sample, serve, temporaryFolder } from './support.ts'
 
 const { bytes } = await sample(3)
@@ -63,7 +63,7 @@ test.each(STORAGES)('%s is read through HTTP_PROXY, unless it is exempt', async 
 })
 
 test.each(STORAGES)('%s behind HTTPS_PROXY must still be trusted', async (_, verify) => {
-  const ca = authority()
+  const ca = testCa()
   const server = await serve((_request, response) => response.end(bytes), leaf(ca))
   await using proxy = await startProxy('http', server)
   setVariables({ HTTPS_PROXY: proxy.url.replace('//', '//me:100%@') })

@@ -8,7 +8,7 @@ import { afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { BACKUP_FAILURES, parseBackupMessage } from '../../../lib/contracts/backup-result.ts'
 import { BackupFailure, describeFailure } from '../../../member/src/backup/failure.ts'
 import { readDocuments } from '../../support/architecture/repository.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { backup, damaged, refused, type Sample, sample, serve, temporaryFolder } from './support.ts'
 
 let snapshot: Sample
@@ -85,7 +85,7 @@ test('a missing file, a folder and a directory in use are each named', async () 
 })
 
 test('a URL is followed through redirects, verified with its CA, and never displayed with its secrets', async () => {
-  const ca = authority()
+  const ca = testCa()
   const authorizations: unknown[] = []
   const store = await serve((asked, answer) => {
     authorizations.push(asked.headers.authorization)

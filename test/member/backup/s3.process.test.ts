@@ -20,7 +20,7 @@ import {
   test,
   vi,
 } from 'vitest'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { freePorts } from '../../support/process-cluster.ts'
 import {
   canMountSmallDisks,
@@ -249,14 +249,14 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
   })
 
   test('is sent to a server with a private CA only if that CA is given', async () => {
-    const ca = authority()
+    const ca = testCa()
     const secure = await startS3Server({ tls: leaf(ca) })
     onTestFinished(() => secure.stop())
     const file = join(temporaryFolder(), 'ca.crt')
     const flags = [`--s3-endpoint=${secure.endpoint}`, `--storage-cacert=${file}`] as const
     expect(await take(small, flags[0])).toMatchObject(refused('STORAGE_UNTRUSTED'))
     expect(await take(small, ...flags)).toMatchObject(refused('CONFIG_INVALID', 'does not exist'))
-    writeFileSync(file, authority('another').certificate)
+    writeFileSync(file, testCa('another').certificate)
     expect(await take(small, ...flags)).toMatchObject(refused('STORAGE_UNTRUSTED'))
     writeFileSync(file, ca.certificate.replaceAll('\n', '\r\n'))
     expect(await take(large, ...flags)).toMatchObject({ result: 'taken', sha256: large.sha256 })

@@ -12,7 +12,7 @@ import {
 import type { DiskCapacity } from '../../../member/src/node/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-const ROOM: DiskCapacity = { sizeBytes: 1000, freeBytes: 400 }
+const CAPACITY: DiskCapacity = { sizeBytes: 1000, freeBytes: 400 }
 
 test('a directory that does not exist yet reports the capacity of the file system that it will be on', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-room-'))
@@ -46,12 +46,12 @@ test('no capacity is reported if it cannot be measured', async () => {
 test('the capacity is measured periodically until the member stops', async () => {
   const timers = new ManualTimers()
   let looks = 0
-  const look = () => Promise.resolve({ ...ROOM, freeBytes: 400 - looks++ })
+  const look = () => Promise.resolve({ ...CAPACITY, freeBytes: 400 - looks++ })
   const disk = new DiskSpace({ directory: 'data', timers, measure: look })
   expect(disk.capacity).toBeUndefined()
   disk.start()
   await Promise.resolve()
-  expect(disk.capacity).toEqual(ROOM)
+  expect(disk.capacity).toEqual(CAPACITY)
   timers.advance(15_000)
   await Promise.resolve()
   expect(disk.capacity?.freeBytes).toBe(399)
@@ -63,18 +63,18 @@ test('the capacity is measured periodically until the member stops', async () =>
 test('a hung disk is queried only once, and the last measurement expires', async () => {
   const timers = new ManualTimers()
   const hanging = Promise.withResolvers<DiskCapacity>()
-  const answers = [Promise.resolve(ROOM), hanging.promise, Promise.resolve(ROOM)]
+  const answers = [Promise.resolve(CAPACITY), hanging.promise, Promise.resolve(CAPACITY)]
   const left = [...answers]
   const disk = new DiskSpace({ directory: 'data', timers, measure: () => left.shift()! })
   disk.start()
   await Promise.resolve()
   timers.advance(15_000)
-  expect(disk.capacity).toEqual(ROOM)
+  expect(disk.capacity).toEqual(CAPACITY)
   timers.advance(15_000)
   timers.advance(15_000)
   expect(disk.capacity).toBeUndefined()
   expect(left).toHaveLength(1)
-  hanging.resolve({ ...ROOM, freeBytes: 1 })
+  hanging.resolve({ ...CAPACITY, freeBytes: 1 })
   await hanging.promise
   await Promise.resolve()
   expect(disk.capacity?.freeBytes).toBe(1)

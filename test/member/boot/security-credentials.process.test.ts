@@ -20,7 +20,7 @@ import {
 import { PEER_PROTOCOL_VERSION } from '../../../member/src/transport/options.ts'
 import { CLUSTER_PATH, MEMBER_PATH } from '../../../member/src/transport/bootstrap-query.ts'
 import { encodeNodeMessage, encodePeerMessage } from '../../../member/src/wire/raft-codec.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { ca, certificateFlags, client, get, own, startMember } from '../../support/secure-member.ts'
 import { randomNodeMessage, randomPeerMessage } from '../wire/raft-random.ts'
 
@@ -29,7 +29,7 @@ const trust = { ca: ca.certificate }
 const asClient = { ...trust, cert: client.certificate, key: client.key }
 /** This certificate is valid for both clients and servers, like a member's. */
 const asMember = { ...trust, cert: own.certificate, key: own.key }
-const stranger = leaf(authority('somebody else'), { commonName: 'app', usages: ['client'] })
+const stranger = leaf(testCa('somebody else'), { commonName: 'app', usages: ['client'] })
 const asStranger = { ...trust, cert: stranger.certificate, key: stranger.key }
 /** The status that stands for a connection that closed without a response. */
 const NOTHING = 0

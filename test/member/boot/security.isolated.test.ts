@@ -13,12 +13,12 @@ import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 import { openSecurity } from '../../../member/src/boot/security.ts'
-import { authority, leaf, VALID } from '../../support/certificates.ts'
+import { testCa, leaf, VALID } from '../../support/certificates.ts'
 import { listenOnLoopback } from '../listener/support.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-security-'))
 afterAll(() => rmSync(folder, { recursive: true }))
-const ca = authority()
+const ca = testCa()
 const own = leaf(ca)
 for (const [name, text] of Object.entries({
   'ca.crt': ca.certificate,
@@ -118,7 +118,7 @@ test("the member reports its certificate's expiry, and the advertised hosts that
 
 test('the last 64 rejected clients are not logged again', async () => {
   const { port, lines } = await serve()
-  const other = authority()
+  const other = testCa()
   const linesAfter = async (number: number): Promise<number> => {
     const { certificate: cert, key } = leaf(other, { commonName: `client-${number}` })
     await ask(port, { cert, key })

@@ -37,7 +37,7 @@ static int call(const char *name, int fd, int command, void *argument) {
 FORWARD(fcntl)
 FORWARD(fcntl64)`
 
-const NO_ROOM = `
+const NO_SPACE = `
 #include <errno.h>
 #include <sys/types.h>
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off_t position) { errno = ENOSPC; return -1; }`
@@ -78,7 +78,7 @@ test.skipIf(!hasCompiler).each([
     NO_LOCKS,
     'does not support locks',
   ],
-  ['a new member on a full disk says so', NO_ROOM, 'no space left on the disk'],
+  ['a new member on a full disk says so', NO_SPACE, 'no space left on the disk'],
 ])('%s', async (_name, library, reason) => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())

@@ -9,13 +9,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { command } from './support.ts'
 
 const HOUR_MS = 3_600_000
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-client-tls-'))
 afterAll(() => rmSync(folder, { recursive: true }))
-const [ca, other] = [authority(), authority('other')]
+const [ca, other] = [testCa(), testCa('other')]
 const [own, stranger] = [leaf(ca), leaf(other)]
 const path = (name: string): string => join(folder, name)
 for (const [name, text] of Object.entries({

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { command, fakeMember } from './support.ts'
 
 const MEMBERSHIP = { epoch: 1, members: [] }
@@ -65,7 +65,7 @@ test('the client port and the peer port both point to the REST API', async () =>
 })
 
 test('a TLS member suggests https over http, and is reached without a scheme', async () => {
-  const ca = authority()
+  const ca = testCa()
   const { certificate: cert, key } = leaf(ca)
   const folder = mkdtempSync(join(tmpdir(), 'raftbase-endpoints-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))

@@ -4,7 +4,7 @@
 
 import { describe, expect, test } from 'vitest'
 import {
-  type Asked,
+  type RecordedRequest,
   type FakeMember,
   fakeMember,
   LAUNCHER,
@@ -33,10 +33,10 @@ const MEMBERS: readonly Described[] = [
   { id: D, name: 'n3', role: 'learner' },
 ]
 
-const LOOKS = new Set(['/cluster/nodes', '/cluster/members'])
+const LOOKUPS = new Set(['/cluster/nodes', '/cluster/members'])
 
-function isLook({ method, path }: Asked): boolean {
-  return method === 'GET' && LOOKS.has(path)
+function isLookup({ method, path }: RecordedRequest): boolean {
+  return method === 'GET' && LOOKUPS.has(path)
 }
 
 function described(members: readonly Described[], epoch = 12): object {
@@ -59,12 +59,12 @@ function described(members: readonly Described[], epoch = 12): object {
  * `leaderUrl()` or no API URL.
  */
 function cluster(
-  change: (asked: Asked) => Reply,
+  change: (asked: RecordedRequest) => Reply,
   options: { readonly leaderUrl?: () => string; readonly epoch?: () => number } = {},
 ): Promise<FakeMember> {
   const { leaderUrl, epoch } = options
   return fakeMember((asked) => {
-    if (!isLook(asked)) return change(asked)
+    if (!isLookup(asked)) return change(asked)
     if (asked.path === '/cluster/members') return { json: described(MEMBERS, epoch?.()) }
     const apiUrls = leaderUrl === undefined ? [] : [leaderUrl()]
     const nodes = MEMBERS.map(({ id, name }) => {
@@ -81,7 +81,7 @@ function cluster(
 
 function changes({ asked }: FakeMember): readonly string[] {
   return asked
-    .filter((one) => !isLook(one))
+    .filter((one) => !isLookup(one))
     .map(({ method, path, query, body }) => {
       const epoch = query.has('expectedEpoch') ? ` at ${query.get('expectedEpoch')}` : ''
       return `${method} ${path}${epoch}${body === undefined ? '' : ` ${JSON.stringify(body)}`}`

@@ -57,7 +57,7 @@ export function run(
   })
 }
 
-export interface Asked {
+export interface RecordedRequest {
   readonly method: string
   readonly path: string
   readonly query: URLSearchParams
@@ -69,15 +69,15 @@ export type Reply = { readonly status?: number; readonly json: object } | undefi
 
 export interface FakeMember {
   readonly url: string
-  readonly asked: readonly Asked[]
+  readonly asked: readonly RecordedRequest[]
   close(): Promise<void>
 }
 
 /** Starts a fake member, which closes when the test ends. */
 export async function fakeMember(
-  answer: (asked: Asked) => Reply | Promise<Reply>,
+  answer: (requests: RecordedRequest) => Reply | Promise<Reply>,
 ): Promise<FakeMember> {
-  const asked: Asked[] = []
+  const requests: RecordedRequest[] = []
   const server = createServer((request, response) => {
     void reply(request, response)
   })
@@ -85,13 +85,13 @@ export async function fakeMember(
     const chunks = (await request.toArray()) as Buffer[]
     const text = Buffer.concat(chunks).toString()
     const url = new URL(request.url!, 'http://member')
-    const one: Asked = {
+    const one: RecordedRequest = {
       method: request.method!,
       path: url.pathname,
       query: url.searchParams,
       body: text === '' ? undefined : (JSON.parse(text) as unknown),
     }
-    asked.push(one)
+    requests.push(one)
     const given = await answer(one)
     if (given === undefined) {
       request.socket.destroy()
@@ -107,5 +107,5 @@ export async function fakeMember(
     await new Promise<void>((resolve) => server.close(() => resolve()))
   }
   onTestFinished(close)
-  return { url: `http://127.0.0.1:${port}`, asked, close }
+  return { url: `http://127.0.0.1:${port}`, asked: requests, close }
 }

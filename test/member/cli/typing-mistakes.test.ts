@@ -8,7 +8,7 @@ import { parseLocalPath } from '../../../member/src/backup/location.ts'
 import { backup, ID, memberWith, sample, serve, temporaryFolder } from '../backup/support.ts'
 import { command } from './support.ts'
 
-const NOBODY = 'http://127.0.0.1:1'
+const UNREACHABLE = 'http://127.0.0.1:1'
 
 afterEach(() => void vi.unstubAllEnvs())
 
@@ -72,14 +72,14 @@ test.for([
   ['undo --prefix a --to 10m ago', /^2 .*put the time in quotes.*write "10m ago"/],
   ['undo --prefix a --prefix b', /warning: -prefix is given more than once/],
   ['undo --prefix a --s3-region r', /warning: -s3-region: ignored, because -archive is not given/],
-  [`undo --cacert none --endpoints ${NOBODY}`, /warning: -cacert: not used for http:/],
+  [`undo --cacert none --endpoints ${UNREACHABLE}`, /warning: -cacert: not used for http:/],
 ] as const)('raftbase %s', async ([line, expected]) => {
-  vi.stubEnv('RAFTBASE_ENDPOINTS', NOBODY)
+  vi.stubEnv('RAFTBASE_ENDPOINTS', UNREACHABLE)
   expect(await endOf(...line.split(' '))).toMatch(expected)
 })
 
 test('a bare path causes a warning if the environment is set up for S3', async () => {
-  vi.stubEnv('AWS_ENDPOINT_URL', NOBODY)
+  vi.stubEnv('AWS_ENDPOINT_URL', UNREACHABLE)
   expect(await endOf('archive', 'status', 'bucket/a')).toMatch(/warning: .*write s3:\/\/bucket\/a/)
   expect(await endOf('archive', 'status', './bucket/a')).not.toContain('warning')
 })
@@ -109,7 +109,7 @@ test('the variables for storage, keys and retention are read', async () => {
     asked.push(request.url!)
     response.writeHead(403).end()
   })
-  vi.stubEnv('AWS_ENDPOINT_URL_S3', NOBODY)
+  vi.stubEnv('AWS_ENDPOINT_URL_S3', UNREACHABLE)
   vi.stubEnv('AWS_ACCESS_KEY_ID', 'test')
   vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'test')
   vi.stubEnv('RAFTBASE_S3_ENDPOINT', endpoint)
@@ -125,7 +125,7 @@ test('the variables for storage, keys and retention are read', async () => {
 
 test('an undo does not run if a variable asks for a dry run', async () => {
   vi.stubEnv('RAFTBASE_DRY_RUN', '1')
-  const argv = ['undo', '--prefix=a', '--to=1', '--yes', `--endpoints=${NOBODY}`]
+  const argv = ['undo', '--prefix=a', '--to=1', '--yes', `--endpoints=${UNREACHABLE}`]
   expect(await endOf(...argv)).toMatch(/^2 .*RAFTBASE_DRY_RUN: is not read: give -dry-run/)
 })
 

@@ -23,10 +23,10 @@ function raise(message: string): never {
   throw new Error(message)
 }
 
-const UNASKED: Accept = () => raise('nothing here asks a service')
+const NO_SERVICE: Accept = () => raise('nothing here asks a service')
 
 async function serve(
-  accept: Accept = UNASKED,
+  accept: Accept = NO_SERVICE,
   changed: Partial<Parameters<typeof createClientServer>[0]> = {},
 ) {
   const node = new MemoryMemberNode()
@@ -359,7 +359,7 @@ describe.each<[string, Kind]>([
 
   test('a large response reaches a slow reader intact, and the response to HEAD has no body', async () => {
     const metrics = { render: async () => 'a_total 1\n'.repeat(200_000) }
-    const { session } = await overHttp2(kind, UNASKED, 10_000, { metrics })
+    const { session } = await overHttp2(kind, NO_SERVICE, 10_000, { metrics })
     const bodyOf = async (method: string): Promise<string> => {
       const stream = session.request({ ':method': method, ':path': '/metrics' })
       return Buffer.concat(await Array.fromAsync(stream as AsyncIterable<Buffer>)).toString()

@@ -42,7 +42,7 @@ async function serve(
   return { server: service.http, listener, handedOver, port }
 }
 
-const NOBODY: Accept = () => ({
+const IDLE_HANDLER: Accept = () => ({
   needsMessage: false,
   message() {},
   halfClosed() {},
@@ -51,7 +51,7 @@ const NOBODY: Accept = () => ({
 })
 
 test('an HTTP/2 connection may idle forever, ends with its client, and is destroyed at a stop', async () => {
-  const { listener, handedOver, port } = await serve(NOBODY)
+  const { listener, handedOver, port } = await serve(IDLE_HANDLER)
   const clients = [1, 2].map(() =>
     new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'),
   )
@@ -70,21 +70,21 @@ test('an HTTP/2 connection may idle forever, ends with its client, and is destro
 test('TCP keep-alive detects an HTTP/2 client that has vanished (X3)', async () => {
   const keptAlive = vi.spyOn(Socket.prototype, 'setKeepAlive')
   onTestFinished(() => keptAlive.mockRestore())
-  const { handedOver, port } = await serve(NOBODY)
+  const { handedOver, port } = await serve(IDLE_HANDLER)
   new RawClient(port).send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0')
   await eventually(() => handedOver.length === 1)
   expect(keptAlive).toHaveBeenCalledWith(true, 60_000)
 })
 
 test('a slow probe does not count as an idle connection', async () => {
-  const { server } = await serve(NOBODY, { healthTimeoutMs: 250_000 })
+  const { server } = await serve(IDLE_HANDLER, { healthTimeoutMs: 250_000 })
   expect(server.timeout).toBe(500_000)
 })
 
 test('a message within the size limit is accepted even if its JSON is longer and arrives in parts', async () => {
   const lengths: number[] = []
   const { port } = await serve((call) => ({
-    ...NOBODY(call),
+    ...IDLE_HANDLER(call),
     message(bytes) {
       lengths.push(bytes.length)
       call.end(OK)
@@ -104,7 +104,7 @@ test('a JSON watch pauses for a client that does not read, and receives gRPC met
   const { port } = await serve((begun) => {
     call = begun
     return {
-      ...NOBODY(begun),
+      ...IDLE_HANDLER(begun),
       message() {
         while (!isPaused) isPaused = !begun.send(new Uint8Array(5))
       },
@@ -131,7 +131,7 @@ test('a JSON watch pauses for a client that does not read, and receives gRPC met
 
 test('a client has the same time to read a large response as a small one', async () => {
   const { server, port } = await serve((call) => ({
-    ...NOBODY(call),
+    ...IDLE_HANDLER(call),
     message: () => void call.sendPiece!(new Uint8Array(5)),
   }))
   let socket: Socket | undefined

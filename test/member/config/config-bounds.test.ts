@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
-import { authority, leaf, revocationList } from '../../support/certificates.ts'
+import { testCa, leaf, revocationList } from '../../support/certificates.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-edges-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -86,7 +86,7 @@ test('the path of the termination log is known even if other settings are refuse
 })
 
 test('each TLS file and name is assigned to the role that its setting names', () => {
-  const ca = authority()
+  const ca = testCa()
   const { certificate, key } = leaf(ca)
   const crl = revocationList(ca, [])
   const texts = {

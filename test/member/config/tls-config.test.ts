@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
 import { plainClientUrls } from '../../../member/src/config/tls-config.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-tls-config-'))
 afterAll(() => rmSync(folder, { recursive: true }))
-const ca = authority()
+const ca = testCa()
 const [first, second] = [leaf(ca), leaf(ca)]
 const FILES = {
   'ca.crt': ca.certificate,

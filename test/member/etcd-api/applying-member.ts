@@ -79,7 +79,7 @@ export class ApplyingMember {
     list: () => [...this.stateMachine.leases.keys()],
     listInSlices: () => oneSliceLater([...this.stateMachine.leases.keys()]),
     abandon: () => undefined,
-    enter: (question: WaitingLease): void => void this.#answer(question),
+    enter: (question: WaitingLease): void => void this.#respond(question),
   }
 
   constructor({ level = 1, budget = new ByteBudget(), admission = ADMIT_ALL } = {}) {
@@ -192,7 +192,7 @@ export class ApplyingMember {
     return client
   }
 
-  async #answer(question: WaitingLease): Promise<void> {
+  async #respond(question: WaitingLease): Promise<void> {
     await this.#confirmation
     const grantedSeconds = this.stateMachine.leases.get(question.lease)
     if (grantedSeconds === undefined) question.responded(undefined)

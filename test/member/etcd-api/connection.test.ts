@@ -350,11 +350,11 @@ test('the headers of a response to a cancelled call do not enter the HPACK table
     frame(HEADERS, END_HEADERS, id, head),
     frame(DATA, END_STREAM, id, Buffer.alloc(5)),
   ]
-  await client.say(PREFACE)
-  await client.say(Buffer.concat([...ask(1), frame(RESET, 0, 1, uint32(8))]))
+  await client.exchange(PREFACE)
+  await client.exchange(Buffer.concat([...ask(1), frame(RESET, 0, 1, uint32(8))]))
   const reader = new HeaderReader()
   for (const id of [3, 5]) {
-    const [answer] = await client.say(...ask(id))
+    const [answer] = await client.exchange(...ask(id))
     expect([answer?.stream, reader.read(answer!.payload, 1000)]).toEqual([
       id,
       [

@@ -87,7 +87,7 @@ test('a single key, a page and a current count return immediately, but reads of 
 })
 
 test('an event and a progress notification overtake a large read, which stays at its revision', () => {
-  const { ask, turn, store, tellWatchers } = served()
+  const { ask, turn, store, notifyWatchers } = served()
   const value = watches.newWatchCreateRequest({ key: ALL.key })
   const watcher = ask(
     watch,
@@ -97,7 +97,7 @@ test('an event and a progress notification overtake a large read, which stays at
   const { revision } = store
   turn()
   store.put({ key: ALL.key, value: ALL.key })
-  tellWatchers()
+  notifyWatchers()
   turn()
   watcher.handler.message(
     watches.encodeWatchRequest({ requestUnion: { type: 'progressRequest', value: {} } }),

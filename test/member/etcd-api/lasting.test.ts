@@ -108,11 +108,11 @@ describe.each([
   })
 })
 
-function heard({ sent }: Scene): WatchResponse[] {
+function watchResponses({ sent }: Scene): WatchResponse[] {
   return sent.splice(0).map(decodeWatchResponse)
 }
 
-function told({ sent }: Scene): bigint[] {
+function receivedTtls({ sent }: Scene): bigint[] {
   return sent.splice(0).map((message) => decodeLeaseKeepAliveResponse(message).TTL)
 }
 
@@ -126,58 +126,61 @@ function answer({ questions }: Scene, grantedSeconds: number): void {
 describe('a watch', () => {
   test('resumes where it stopped when a slow client catches up', async () => {
     const made = scene(WATCH)
-    const { store, tellWatchers, client, handler } = made
+    const { store, notifyWatchers, client, handler } = made
     const write = async (count: number) => {
       for (let i = 0; i < count; i++) {
         store.put({ key: KEY, value: KEY })
-        tellWatchers()
+        notifyWatchers()
         await setImmediate()
       }
     }
     handler.message(creation())
-    heard(made)
+    watchResponses(made)
     client.isReady = false
     await write(5)
     // The first event is still sent, because only a send reveals the backpressure.
-    const events = heard(made).flatMap((answer) => answer.events)
+    const events = watchResponses(made).flatMap((answer) => answer.events)
     expect(events).toHaveLength(1)
     client.isReady = true
     handler.ready()
     await setImmediate()
-    events.push(...heard(made).flatMap((answer) => answer.events))
+    events.push(...watchResponses(made).flatMap((answer) => answer.events))
     await write(1)
-    events.push(...heard(made).flatMap((answer) => answer.events))
+    events.push(...watchResponses(made).flatMap((answer) => answer.events))
     expect(events.map(({ kv }) => kv?.version)).toEqual([1, 2, 3, 4, 5, 6])
   })
 
   test('gets no events after it is cancelled, and frees its ID', async () => {
     const made = scene(WATCH)
-    const { store, tellWatchers, handler } = made
+    const { store, notifyWatchers, handler } = made
     handler.message(creation(5n))
     handler.message(ask({ type: 'cancelRequest', value: { watchId: 5n } }))
     handler.message(ask({ type: 'cancelRequest', value: { watchId: 5n } }))
-    expect(heard(made)).toMatchObject([{ created: true }, { canceled: true, watchId: 5n }])
+    expect(watchResponses(made)).toMatchObject([{ created: true }, { canceled: true, watchId: 5n }])
     store.put({ key: KEY, value: KEY })
-    tellWatchers()
+    notifyWatchers()
     await setImmediate()
-    expect(heard(made)).toEqual([])
+    expect(watchResponses(made)).toEqual([])
     handler.message(creation(5n))
-    expect(heard(made)).toMatchObject([{ created: true, canceled: false, watchId: 5n }])
+    expect(watchResponses(made)).toMatchObject([{ created: true, canceled: false, watchId: 5n }])
   })
 })
 
 test('a watcher at a compacted revision frees its ID and does not block progress notifications', async () => {
   const made = scene(WATCH)
-  const { store, tellWatchers, handler } = made
+  const { store, notifyWatchers, handler } = made
   for (let i = 0; i < 3; i++) store.put({ key: KEY, value: KEY })
-  tellWatchers()
+  notifyWatchers()
   store.compact(3)
   handler.message(creation(5n, 2n))
   await setImmediate()
-  expect(heard(made)).toMatchObject([{ created: true }, { canceled: true, compactRevision: 3 }])
+  expect(watchResponses(made)).toMatchObject([
+    { created: true },
+    { canceled: true, compactRevision: 3 },
+  ])
   handler.message(creation(5n))
   handler.message(ask({ type: 'progressRequest', value: {} }))
-  expect(heard(made)).toMatchObject([
+  expect(watchResponses(made)).toMatchObject([
     { created: true, canceled: false, watchId: 5n },
     { watchId: -1n, header: { revision: store.revision } },
   ])
@@ -190,10 +193,10 @@ describe('lease renewals', () => {
     client.isReady = false
     for (let i = 0; i < 3; i++) handler.message(RENEWAL)
     answer(made, 5)
-    expect(told(made)).toEqual([5n])
+    expect(receivedTtls(made)).toEqual([5n])
     client.isReady = true
     handler.ready()
-    expect(told(made)).toEqual([5n, 5n])
+    expect(receivedTtls(made)).toEqual([5n, 5n])
     handler.halfClosed()
     expect(made.endings).toEqual([OK])
   })
@@ -225,9 +228,9 @@ describe('lease renewals', () => {
 
 test('an observer is notified of the leader once, however long ago it was elected', async () => {
   const made = scene(OBSERVE)
-  const { store, tellWatchers, handler } = made
+  const { store, notifyWatchers, handler } = made
   for (const key of ['a/1', 'b', 'b', 'b']) store.put({ key: Buffer.from(key), value: KEY })
-  tellWatchers()
+  notifyWatchers()
   store.compact(store.revision)
   // If the server repeated the notification forever, a client that keeps up would hang this test.
   made.client.isReady = false
@@ -239,7 +242,7 @@ test('an observer is notified of the leader once, however long ago it was electe
   await setImmediate()
   expect(made.sent).toHaveLength(1)
   store.put({ key: Buffer.from('a/1'), value: KEY })
-  tellWatchers()
+  notifyWatchers()
   await setImmediate()
   expect(made.sent).toHaveLength(2)
   handler.closed()
@@ -247,7 +250,7 @@ test('an observer is notified of the leader once, however long ago it was electe
 
 test('a long wait in a lock queue leaks no listeners or watchers', async () => {
   const store = new Store()
-  const { member, tellWatchers } = loneMember(store)
+  const { member, notifyWatchers } = loneMember(store)
   const { signal } = new AbortController()
   const queue = new LockQueue(
     { caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 },
@@ -256,7 +259,7 @@ test('a long wait in a lock queue leaks no listeners or watchers', async () => {
   for (let i = 0; i < 20; i++) {
     const change = queue.next(undefined, store.revision + 1, () => true)
     store.put({ key: Buffer.from('a/1'), value: KEY })
-    tellWatchers()
+    notifyWatchers()
     expect((await change)?.record.version).toBe(i + 1)
   }
   const { count } = member.watching as unknown as { readonly count: number }

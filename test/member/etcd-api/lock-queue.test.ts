@@ -35,7 +35,7 @@ test('a call that cannot keep waiting leaves the queue and reports why', async (
 
 test('a call waits for all earlier entries, even if its immediate predecessor gives up', async () => {
   const store = new Store()
-  const { member, tellWatchers } = loneMember(store)
+  const { member, notifyWatchers } = loneMember(store)
   const { signal } = new AbortController()
   const queue = new LockQueue(
     { caller: undefined, mustHave() {}, member, signal, timeoutMs: 1000 },
@@ -48,7 +48,7 @@ test('a call waits for all earlier entries, even if its immediate predecessor gi
   })
   const leave = async (number: number): Promise<void> => {
     store.delete({ key: places[number]!.key })
-    tellWatchers()
+    notifyWatchers()
     // The call checks the queue again.
     await setImmediate()
   }

@@ -19,7 +19,7 @@ interface LoneMember {
   /** Suitable only for long-lived calls, which need no admission slot. */
   readonly services: Services
   /** Notifies the watchers. Call it after each write. */
-  readonly tellWatchers: () => void
+  readonly notifyWatchers: () => void
 }
 
 export function loneMember(store: Store): LoneMember {
@@ -45,5 +45,5 @@ export function loneMember(store: Store): LoneMember {
     requestTimeoutMs: 1000,
     messageBytesMax: () => 1000,
   })
-  return { store, timers, member, services, tellWatchers: () => watching.applied() }
+  return { store, timers, member, services, notifyWatchers: () => watching.applied() }
 }

@@ -69,7 +69,7 @@ function scene() {
   const connect = async (): Promise<FrameClient> => {
     const client = new FrameClient()
     server.serve(client.server, () => undefined)
-    await client.say(PREFACE)
+    await client.exchange(PREFACE)
     return client
   }
   return { timers, server, state, begin, connect }
@@ -86,7 +86,7 @@ function callOf(path: string): Buffer {
 }
 
 /** Returns the gRPC fields of each response, and 'goodbye' for each GOAWAY. */
-function said(frames: readonly Frame[]): unknown[] {
+function summarize(frames: readonly Frame[]): unknown[] {
   return frames.flatMap<unknown>(({ type, flags, payload }) => {
     if (type === GOAWAY) return ['goodbye']
     if (type !== HEADERS) return []
@@ -118,17 +118,17 @@ test('only calls that require a leader end after three election timeouts in a ro
 test('a request that does not arrive ends within twenty seconds, a silent connection after two hours', async () => {
   const { timers, connect } = scene()
   const client = await connect()
-  await client.say(callOf('/etcdserverpb.KV/Put'))
+  await client.exchange(callOf('/etcdserverpb.KV/Put'))
   timers.advance(10_000)
-  expect(said(await client.say())).toEqual([])
+  expect(summarize(await client.exchange())).toEqual([])
   timers.advance(10_000)
-  expect(said(await client.say())).toEqual([
+  expect(summarize(await client.exchange())).toEqual([
     ['identity,gzip', '4', 'grpc: the request did not arrive in time'],
   ])
   timers.advance(7_190_000)
-  expect(said(await client.say())).toEqual([])
+  expect(summarize(await client.exchange())).toEqual([])
   timers.advance(20_000)
-  expect(said(await client.say())).toEqual(['goodbye'])
+  expect(summarize(await client.exchange())).toEqual(['goodbye'])
 })
 
 test('watchers that request progress notifications get them at the configured interval', () => {
@@ -155,12 +155,12 @@ test('a stop ends long-lived calls, refuses new ones, and waits for the rest onl
   const { timers, server, begin, connect } = scene()
   const lasting = begin()
   const client = await connect()
-  await client.say(callOf('/etcdserverpb.KV/Put'))
+  await client.exchange(callOf('/etcdserverpb.KV/Put'))
   let isOver = false
   const stopped = server.stop(1000).then(() => (isOver = true))
   const gone = [{ code: 14, message: 'etcdserver: server stopped' }]
   expect([lasting, begin()]).toEqual([gone, gone])
-  expect(said(await client.say())).toEqual(['goodbye'])
+  expect(summarize(await client.exchange())).toEqual(['goodbye'])
   timers.advance(999)
   await setImmediate()
   expect(isOver).toBe(false)
@@ -172,10 +172,10 @@ test('a stop ends long-lived calls, refuses new ones, and waits for the rest onl
 test('a stop completes when the last connection closes', async () => {
   const { timers, server, connect } = scene()
   const clients = [await connect(), await connect()]
-  await clients[0]!.say(callOf('/etcdserverpb.KV/Put'))
+  await clients[0]!.exchange(callOf('/etcdserverpb.KV/Put'))
   const stopped = server.stop(1000)
   clients[0]!.socket.end()
-  for (const client of clients) await client.say()
+  for (const client of clients) await client.exchange()
   await stopped
   expect(timers.count).toBe(0)
   await server.stop(1000)

@@ -136,7 +136,7 @@ test('a call has a limited number of watchers, and each cancellation frees one s
 })
 
 test('watchers with different ids share the bytes of a large event', () => {
-  const { store, services, tellWatchers } = loneMember(new Store())
+  const { store, services, notifyWatchers } = loneMember(new Store())
   const sent: Uint8Array[] = []
   const send = (bytes: Uint8Array) => sent.push(bytes) > 0
   const path = '/etcdserverpb.Watch/Watch'
@@ -148,7 +148,7 @@ test('watchers with different ids share the bytes of a large event', () => {
   const create = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
   for (let i = 0; i < 2; i++) handler.message(create)
   store.put({ key: KEY, value: Buffer.alloc(100_000) })
-  tellWatchers()
+  notifyWatchers()
   const [first, head, events] = sent.slice(2)
   expect(events?.buffer === first!.buffer).toBe(true)
   const second = Buffer.concat([head!, events!])
@@ -165,7 +165,7 @@ test('watchers share the encoded bytes of a change only if their responses are i
   const store = new Store()
   const other = Buffer.from('b')
   store.put({ key: KEY, value: Buffer.from('old') })
-  const { services, tellWatchers } = loneMember(store)
+  const { services, notifyWatchers } = loneMember(store)
   const heard = [{}, {}, { prevKv: true }, {}, { watchId: 7n }, {}, { key: other }].map((asked) => {
     const messages: Uint8Array[] = []
     const call: Call = {
@@ -181,7 +181,7 @@ test('watchers share the encoded bytes of a change only if their responses are i
     return messages
   })
   for (const key of [KEY, other, KEY]) store.put({ key, value: Buffer.from('new') })
-  tellWatchers()
+  notifyWatchers()
   const said = heard.map((messages) =>
     messages.map((message) => {
       const { watchId, events } = decodeWatchResponse(message.subarray(PREFIX_BYTES))

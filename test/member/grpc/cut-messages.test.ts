@@ -38,7 +38,7 @@ test.each([
     servePlain() {},
     onClose() {},
   })
-  await client.say(PREFACE)
+  await client.exchange(PREFACE)
   const inner = Buffer.from(prefixed(Buffer.alloc(6, 7)))
   const whole = prefixed(Buffer.concat([Buffer.alloc(5), inner]))
   const head = Buffer.concat([
@@ -50,9 +50,9 @@ test.each([
   ])
   for (let cut = 1; cut < whole.length; cut++) {
     const id = 2 * cut - 1
-    await client.say(frame(HEADERS, END_HEADERS, id, head))
+    await client.exchange(frame(HEADERS, END_HEADERS, id, head))
     for (const part of [whole.subarray(0, cut), whole.subarray(cut), whole]) {
-      await client.say(frame(DATA, 0, id, part))
+      await client.exchange(frame(DATA, 0, id, part))
     }
     expect(heard.splice(0)).toEqual([inner.toString('hex'), inner.toString('hex')])
   }

@@ -23,25 +23,25 @@ test.each<[string, Buffer, readonly string[]]>([
   ['headers', open(1), ['end:5']],
 ])('%s after a completed request and response are refused', async (_, late, expected) => {
   const { client, opened } = await serve()
-  await client.say(open(1, END_STREAM))
+  await client.exchange(open(1, END_STREAM))
   opened[0]!.stream.headers(STATUS, true)
-  await client.say()
-  expect(endings(await client.say(late))).toEqual(expected)
+  await client.exchange()
+  expect(endings(await client.exchange(late))).toEqual(expected)
   expect(opened).toHaveLength(1)
 })
 
 test('data after a reset by the client is refused once (§6.1)', async () => {
   const { client } = await serve()
-  const said = await client.say(Buffer.concat([open(1), cancel, data(1), data(1)]))
+  const said = await client.exchange(Buffer.concat([open(1), cancel, data(1), data(1)]))
   expect(endings(said)).toEqual(['1:5'])
 })
 
 test('frames in flight when the server ends a stream are ignored, however many streams it has ended since', async () => {
   const { client, opened } = await serve()
   const ids = Array.from({ length: 1500 }, (_, i) => 2 * i + 1)
-  await client.say(Buffer.concat(ids.map((id) => open(id))))
+  await client.exchange(Buffer.concat(ids.map((id) => open(id))))
   for (const { stream } of opened) stream.headers(STATUS, true)
-  expect(endings(await client.say())).toHaveLength(ids.length)
+  expect(endings(await client.exchange())).toHaveLength(ids.length)
   const late = ids.flatMap((id) => [data(id), trailers(id)])
-  expect(endings(await client.say(Buffer.concat(late)))).toEqual([])
+  expect(endings(await client.exchange(Buffer.concat(late)))).toEqual([])
 })

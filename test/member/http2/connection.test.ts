@@ -190,7 +190,7 @@ const REQUEST = encodeLiterals([
  * Sends the bytes, reads until the server closes the connection, and returns the error code of its
  * GOAWAY.
  */
-async function told(port: number, bytes: readonly Buffer[]): Promise<number | undefined> {
+async function goawayCode(port: number, bytes: readonly Buffer[]): Promise<number | undefined> {
   const socket = dial(port, '127.0.0.1')
   socket.on('error', () => undefined)
   onTestFinished(() => void socket.destroy())
@@ -256,7 +256,7 @@ describe('a client that', () => {
     '%s gets GOAWAY with the matching code and is disconnected',
     async (_, bytes, code) => {
       const { port } = await serve()
-      expect(await told(port, bytes)).toBe(code)
+      expect(await goawayCode(port, bytes)).toBe(code)
     },
   )
 

@@ -40,8 +40,8 @@ test.each<[string, (stream: number) => readonly Buffer[]]>([
   ['streams that make us reset them', (id) => [open(id), frame(WINDOW_UPDATE, 0, id, uint32(0))]],
 ])('a flood of %s ends the connection (X4)', async (_, next) => {
   const { client } = await serve()
-  await client.say(open(1), frame(RESET, 0, 1, uint32(8)), open(3))
-  const said = await client.say(many(1500, (index) => next(5 + 2 * index)))
+  await client.exchange(open(1), frame(RESET, 0, 1, uint32(8)), open(3))
+  const said = await client.exchange(many(1500, (index) => next(5 + 2 * index)))
   expect(endings(said).at(-1)).toBe('end:11')
 })
 
@@ -51,7 +51,7 @@ test('a small block that decompresses to megabytes of headers is refused, and th
   const FIRST_REMEMBERED = 0x80 + 62
   const bomb = Buffer.concat([REQUEST, remembered, Buffer.alloc(12_000, FIRST_REMEMBERED)])
   const modest = Buffer.concat([REQUEST, Buffer.of(FIRST_REMEMBERED)])
-  const said = await client.say(
+  const said = await client.exchange(
     frame(HEADERS, END_HEADERS, 1, bomb),
     frame(HEADERS, END_HEADERS, 3, modest),
   )
@@ -77,7 +77,7 @@ test('a client that never reads its header-only responses is disconnected (X4)',
 test('a client that accepts huge frames may ping while one response fills its socket', async () => {
   const { client, opened } = await serve()
   const large = 2 ** 30
-  await client.say(
+  await client.exchange(
     setting(STREAM_WINDOW, large),
     setting(FRAME_SIZE, 4 * 2 ** 20),
     frame(WINDOW_UPDATE, 0, 0, uint32(large)),
@@ -93,12 +93,12 @@ test('a client that accepts huge frames may ping while one response fills its so
 
 test('a large response takes turns with the others for the connection window', async () => {
   const { client, opened } = await serve()
-  await client.say(setting(STREAM_WINDOW, 2 ** 30), open(1), open(3))
+  await client.exchange(setting(STREAM_WINDOW, 2 ** 30), open(1), open(3))
   opened[0]!.stream.send(Buffer.alloc(1_000_000))
   opened[1]!.stream.send(Buffer.alloc(10))
-  await client.say()
+  await client.exchange()
   const grow = frame(WINDOW_UPDATE, 0, 0, uint32(1000))
-  const sent = ofType(DATA, await client.say(grow, grow))
+  const sent = ofType(DATA, await client.exchange(grow, grow))
   expect(sent.map(({ stream }) => stream)).toEqual([1, 3, 1])
 })
 
@@ -109,19 +109,21 @@ test('a busy client may cancel as many calls as it completes, and acknowledge ev
       ...cancelled(first + 4 * i),
       open(first + 4 * i + 2, END_STREAM),
     ])
-    expect(endings(await client.say(calls))).toEqual([])
+    expect(endings(await client.exchange(calls))).toEqual([])
     for (const { stream } of opened.splice(0)) stream.headers(STATUS, true)
     const updates = many(500, () => [frame(WINDOW_UPDATE, 0, 0, uint32(1))])
-    expect(endings(await client.say(updates))).toEqual([])
+    expect(endings(await client.exchange(updates))).toEqual([])
   }
 })
 
 test('streams whose response has begun may be cancelled in bulk repeatedly, others only once', async () => {
   const { client, opened } = await serve()
   const round = async (first: number, { isAnswered = false } = {}) => {
-    await client.say(many(1500, (i) => [open(first + 2 * i)]))
+    await client.exchange(many(1500, (i) => [open(first + 2 * i)]))
     for (const { stream } of opened.splice(0)) if (isAnswered) stream.headers(STATUS, false)
-    return endings(await client.say(many(1500, (i) => [frame(RESET, 0, first + 2 * i, uint32(8))])))
+    return endings(
+      await client.exchange(many(1500, (i) => [frame(RESET, 0, first + 2 * i, uint32(8))])),
+    )
   }
   expect(await round(1, { isAnswered: true })).toEqual([])
   expect(await round(3001, { isAnswered: true })).toEqual([])

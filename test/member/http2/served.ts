@@ -44,19 +44,19 @@ export async function serve(limits: Partial<Http2Limits> = {}) {
   const connection = new ServerConnection(client.server, {
     limits: { ...LIMITS, ...limits },
     accept(stream, fields) {
-      const told: string[] = []
-      opened.push({ stream, fields, told })
+      const events: string[] = []
+      opened.push({ stream, fields, told: events })
       return {
-        data: (bytes) => void told.push(Buffer.from(bytes).toString('latin1')),
-        halfClosed: () => void told.push('<end>'),
-        drained: () => void told.push('<drained>'),
-        closed: () => void told.push('<closed>'),
+        data: (bytes) => void events.push(Buffer.from(bytes).toString('latin1')),
+        halfClosed: () => void events.push('<end>'),
+        drained: () => void events.push('<drained>'),
+        closed: () => void events.push('<closed>'),
       }
     },
     onPing: () => false,
     onClose: () => void ends++,
   })
-  await client.say(PREFACE)
+  await client.exchange(PREFACE)
   return { client, connection, opened, ends: () => ends }
 }
 

@@ -45,19 +45,19 @@ import {
 describe('a response', () => {
   test('is sent as far as the stream window allows, and its handler is notified when all is sent', async () => {
     const { client, opened } = await serve()
-    await client.say(setting(STREAM_WINDOW, 10), open(1, END_STREAM))
+    await client.exchange(setting(STREAM_WINDOW, 10), open(1, END_STREAM))
     const { stream, told } = opened[0]!
     stream.headers(STATUS, false)
     expect(stream.send(Buffer.alloc(100))).toBe(false)
-    const grow = (bytes: number) => client.say(frame(WINDOW_UPDATE, 0, 1, uint32(bytes)))
-    expect(dataBytes(await client.say())).toEqual([10])
+    const grow = (bytes: number) => client.exchange(frame(WINDOW_UPDATE, 0, 1, uint32(bytes)))
+    expect(dataBytes(await client.exchange())).toEqual([10])
     expect(dataBytes(await grow(30))).toEqual([30])
     // A setting also applies to open streams, and can make a window negative.
-    expect(dataBytes(await client.say(setting(STREAM_WINDOW, 50)))).toEqual([40])
-    expect(dataBytes(await client.say(setting(STREAM_WINDOW, 0)))).toEqual([])
+    expect(dataBytes(await client.exchange(setting(STREAM_WINDOW, 50)))).toEqual([40])
+    expect(dataBytes(await client.exchange(setting(STREAM_WINDOW, 0)))).toEqual([])
     expect(dataBytes(await grow(50))).toEqual([])
     stream.end(TRAILERS)
-    expect(await client.say()).toEqual([])
+    expect(await client.exchange()).toEqual([])
     expect(told).toEqual(['<end>'])
     const last = await grow(20)
     expect(last.map(({ type, flags }) => [type, flags])).toEqual([
@@ -69,35 +69,43 @@ describe('a response', () => {
 
   test('shares the connection window with the others, and continues when it grows', async () => {
     const { client, opened } = await serve()
-    await client.say(setting(STREAM_WINDOW, 1_000_000), open(1), open(3))
+    await client.exchange(setting(STREAM_WINDOW, 1_000_000), open(1), open(3))
     for (const { stream } of opened) {
       stream.headers(STATUS, false)
       stream.send(Buffer.alloc(50_000))
     }
-    expect(sum(await client.say())).toBe(65_535)
+    expect(sum(await client.exchange())).toBe(65_535)
     expect(opened[1]!.told).toEqual([])
-    expect(sum(await client.say(frame(WINDOW_UPDATE, 0, 0, uint32(50_000))))).toBe(34_465)
+    expect(sum(await client.exchange(frame(WINDOW_UPDATE, 0, 0, uint32(50_000))))).toBe(34_465)
     expect(opened[1]!.told).toEqual(['<drained>'])
   })
 
   test('waits while the socket is full, and its handler is notified when it drains', async () => {
     const { client, opened } = await serve()
     const large = uint32(2 ** 30)
-    await client.say(setting(STREAM_WINDOW, 2 ** 30), frame(WINDOW_UPDATE, 0, 0, large), open(1))
+    await client.exchange(
+      setting(STREAM_WINDOW, 2 ** 30),
+      frame(WINDOW_UPDATE, 0, 0, large),
+      open(1),
+    )
     const { stream, told } = opened[0]!
     stream.headers(STATUS, false)
     stream.send(Buffer.alloc(1_000_000))
     await Promise.resolve()
     expect(stream.send(Buffer.alloc(1))).toBe(false)
     expect(told).toEqual([])
-    while (!told.includes('<drained>')) await client.say()
+    while (!told.includes('<drained>')) await client.exchange()
     expect(stream.send(Buffer.alloc(1))).toBe(true)
   })
 
   test('may be larger than all others together, and take its time, while its client pings', async () => {
     const { client, opened, ends } = await serve()
     const large = uint32(2 ** 30)
-    await client.say(setting(STREAM_WINDOW, 2 ** 30), frame(WINDOW_UPDATE, 0, 0, large), open(1))
+    await client.exchange(
+      setting(STREAM_WINDOW, 2 ** 30),
+      frame(WINDOW_UPDATE, 0, 0, large),
+      open(1),
+    )
     const { stream } = opened[0]!
     stream.headers(STATUS, false)
     stream.send(Buffer.alloc(5_000_000))
@@ -109,23 +117,23 @@ describe('a response', () => {
     }
     let bytes = 0
     while (!opened[0]!.told.includes('<closed>')) {
-      for (const length of dataBytes(await client.say())) bytes += length
+      for (const length of dataBytes(await client.exchange())) bytes += length
     }
     expect([bytes, ends()]).toEqual([5_000_000, 0])
   })
 
   test("is split into frames of the client's maximum size, including its trailers", async () => {
     const { client, opened } = await serve()
-    await client.say(setting(STREAM_WINDOW, 1_000_000), open(1, END_STREAM), open(3))
+    await client.exchange(setting(STREAM_WINDOW, 1_000_000), open(1, END_STREAM), open(3))
     for (const { stream } of opened) stream.headers(STATUS, false)
     opened[0]!.stream.send(Buffer.alloc(20_000))
-    expect(dataBytes(await client.say())).toEqual([16_384, 3616])
-    await client.say(setting(FRAME_SIZE, 20_000))
+    expect(dataBytes(await client.exchange())).toEqual([16_384, 3616])
+    await client.exchange(setting(FRAME_SIZE, 20_000))
     opened[1]!.stream.send(Buffer.alloc(20_001))
-    expect(dataBytes(await client.say())).toEqual([20_000, 1])
+    expect(dataBytes(await client.exchange())).toEqual([20_000, 1])
     const fields: readonly Field[] = [['grpc-message', 'm'.repeat(45_000)]]
     opened[0]!.stream.end(encodeLiterals(fields))
-    const last = await client.say()
+    const last = await client.exchange()
     expect(last.map(({ type, flags, payload }) => [type, flags, payload.length <= 20_000])).toEqual(
       [
         [HEADERS, END_STREAM, true],
@@ -139,13 +147,13 @@ describe('a response', () => {
 
   test('that ends before its request lets the client stop sending', async () => {
     const { client, opened } = await serve()
-    await client.say(open(1))
+    await client.exchange(open(1))
     opened[0]!.stream.headers(Buffer.concat([STATUS, TRAILERS]), true)
-    expect(endings(await client.say())).toEqual(['1:0'])
+    expect(endings(await client.exchange())).toEqual(['1:0'])
     // Data in flight still counts against the window, and is credited back.
     let credit = 0
     for (let i = 0; i < 50; i++) {
-      const said = await client.say(frame(DATA, 0, 1, Buffer.alloc(10_000)))
+      const said = await client.exchange(frame(DATA, 0, 1, Buffer.alloc(10_000)))
       for (const { stream, payload } of ofType(WINDOW_UPDATE, said)) {
         expect(stream).toBe(0)
         credit += payload.readUInt32BE(0)
@@ -167,7 +175,7 @@ describe('a request', () => {
     ]
     const block = encodeLiterals(fields)
     const first = Buffer.concat([Buffer.of(3), Buffer.alloc(5, 9), block.subarray(0, 4), uint32(0)])
-    await client.say(
+    await client.exchange(
       frame(HEADERS, PADDED | WITH_PRIORITY, 1, first.subarray(0, -1)),
       frame(CONTINUATION, 0, 1, block.subarray(4, 100)),
       frame(CONTINUATION, END_HEADERS, 1, block.subarray(100)),
@@ -206,9 +214,9 @@ describe('a request', () => {
     ['more padding than there is', [open(1), frame(DATA, PADDED, 1, Buffer.of(1))], ['end:1']],
   ])('with %s does not affect other requests', async (_, frames, expected) => {
     const { client, opened, ends } = await serve({ streamWindowBytes: 10_000 })
-    expect(endings(await client.say(...frames))).toEqual(expected)
+    expect(endings(await client.exchange(...frames))).toEqual(expected)
     if (ends() > 0) return
-    await client.say(open(5), frame(DATA, END_STREAM, 5, Buffer.from('a')))
+    await client.exchange(open(5), frame(DATA, END_STREAM, 5, Buffer.from('a')))
     expect(opened.at(-1)!.told).toEqual(['a', '<end>'])
   })
 })
@@ -231,14 +239,17 @@ describe('a malformed request reaches no handler', () => {
     ['with a length that is no number', [...HEAD, ['content-length', '-1']]],
   ])('%s', async (_, fields) => {
     const { client, opened } = await serve()
-    const said = await client.say(frame(HEADERS, END_HEADERS, 1, encodeLiterals(fields)), open(3))
+    const said = await client.exchange(
+      frame(HEADERS, END_HEADERS, 1, encodeLiterals(fields)),
+      open(3),
+    )
     expect([endings(said), opened.map(({ stream }) => stream.id)]).toEqual([['1:1'], [3]])
   })
 
   test.each([2, 4])('with 3 bytes and a content-length of %i', async (length) => {
     const { client, opened } = await serve()
     const head = encodeLiterals([...HEAD, ['content-length', String(length)]])
-    const said = await client.say(
+    const said = await client.exchange(
       frame(HEADERS, END_HEADERS, 1, head),
       frame(DATA, END_STREAM, 1, Buffer.from('abc')),
     )
@@ -255,35 +266,35 @@ describe('on a long-lived connection', () => {
     for (let round = 0; round < 4; round++) {
       const resets = Array.from({ length: 400 }, cancelled).flat()
       const nothings = Array.from({ length: 400 }, () => priority)
-      expect(endings(await client.say(Buffer.concat([...resets, ...nothings])))).toEqual([])
+      expect(endings(await client.exchange(Buffer.concat([...resets, ...nothings])))).toEqual([])
       connection.check()
     }
     // A DATA frame also resets the count.
-    await client.say(open((id += 2)))
+    await client.exchange(open((id += 2)))
     for (let round = 0; round < 4; round++) {
       const nothings = Array.from({ length: 400 }, () => priority)
       const data = frame(DATA, 0, id, Buffer.of(1))
-      expect(endings(await client.say(Buffer.concat([...nothings, data])))).toEqual([])
+      expect(endings(await client.exchange(Buffer.concat([...nothings, data])))).toEqual([])
     }
     id += 2
     // The stream that is still open allows one more.
     const resets = Array.from({ length: 1002 }, cancelled).flat()
-    expect(endings(await client.say(Buffer.concat(resets)))).toEqual(['end:11'])
+    expect(endings(await client.exchange(Buffer.concat(resets)))).toEqual(['end:11'])
   })
 
   test('cancelled responses take no memory from later ones', async () => {
     const { client, opened } = await serve()
-    await client.say(setting(STREAM_WINDOW, 0))
+    await client.exchange(setting(STREAM_WINDOW, 0))
     const answer = async (id: number) => {
-      await client.say(open(id))
+      await client.exchange(open(id))
       const { stream } = opened.at(-1)!
       stream.headers(STATUS, false)
       stream.send(Buffer.alloc(600))
-      return endings(await client.say())
+      return endings(await client.exchange())
     }
     for (let id = 1; id < 20; id += 2) {
       expect(await answer(id)).toEqual([])
-      await client.say(frame(RESET, 0, id, uint32(8)))
+      await client.exchange(frame(RESET, 0, id, uint32(8)))
     }
     await answer(21)
     const holding = opened.filter(({ stream }) => stream.heldBytes > 0)
@@ -293,7 +304,7 @@ describe('on a long-lived connection', () => {
   test('pings and settings are acknowledged, but acknowledgements are not', async () => {
     const { client } = await serve()
     const payload = Buffer.from('raftbase')
-    const said = await client.say(
+    const said = await client.exchange(
       frame(PING, 0, 0, payload),
       frame(PING, ACK, 0, payload),
       frame(SETTINGS, 0, 0),
@@ -317,7 +328,7 @@ describe('on a long-lived connection', () => {
     'a client that only %s and never reads is disconnected before the responses use much memory',
     async (_, act) => {
       const { client, connection, opened, ends } = await serve()
-      await client.say(
+      await client.exchange(
         setting(STREAM_WINDOW, 2 ** 31 - 1),
         frame(WINDOW_UPDATE, 0, 0, uint32(2 ** 30)),
       )
@@ -352,13 +363,13 @@ describe('at the end', () => {
     '%s: open streams finish, new ones are refused, and then the connection closes',
     async (_, closing) => {
       const { client, connection, opened, ends } = await serve()
-      await client.say(open(1))
-      expect(endings(await client.say(...closing(connection)))).toEqual(['end:0'])
-      expect(endings(await client.say(open(3)))).toEqual(['3:7'])
+      await client.exchange(open(1))
+      expect(endings(await client.exchange(...closing(connection)))).toEqual(['end:0'])
+      expect(endings(await client.exchange(open(3)))).toEqual(['3:7'])
       expect([opened.length, ends()]).toEqual([1, 0])
-      await client.say(frame(DATA, END_STREAM, 1, Buffer.from('a')))
+      await client.exchange(frame(DATA, END_STREAM, 1, Buffer.from('a')))
       opened[0]!.stream.headers(Buffer.concat([STATUS, TRAILERS]), true)
-      const last = await client.say()
+      const last = await client.exchange()
       expect(last.map(({ type, stream }) => [type, stream])).toEqual([[HEADERS, 1]])
       expect([opened[0]!.told, ends()]).toEqual([['a', '<end>', '<closed>'], 1])
     },
@@ -372,11 +383,11 @@ describe('at the end', () => {
     'a client that %s leaves nothing behind, and each handler is notified once',
     async (_, leave) => {
       const { client, opened, ends } = await serve()
-      await client.say(setting(STREAM_WINDOW, 0), open(1), open(3, END_STREAM), open(5))
+      await client.exchange(setting(STREAM_WINDOW, 0), open(1), open(3, END_STREAM), open(5))
       opened[0]!.stream.send(Buffer.alloc(100))
       opened[2]!.stream.headers(STATUS, true)
       leave(client)
-      await client.say().catch(() => undefined)
+      await client.exchange().catch(() => undefined)
       expect(opened.map(({ told }) => told)).toEqual([
         ['<closed>'],
         ['<end>', '<closed>'],

@@ -8,9 +8,9 @@ import type { HostPort } from '../../../member/src/config/address.ts'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
 import type { Service } from '../../../member/src/listener/listener.ts'
 import { SecureServer, type SecureServerOptions } from '../../../member/src/tls/secure-server.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 
-export const ca = authority()
+export const ca = testCa()
 export const own = leaf(ca)
 
 export async function listenOnLoopback(service: Service, changed: Partial<HostPort> = {}) {

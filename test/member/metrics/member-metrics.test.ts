@@ -13,16 +13,16 @@ function scene(changed: Partial<NodeStatus>) {
   const status: NodeStatus = { ...new MemoryMemberNode().status(), ...changed }
   const admission = { running: 21, runningMax: 22, waiting: 23, refused: 24 }
   metrics.observe({ status: () => status, pendingCount: 20, admission })
-  const shown = async (): Promise<Record<string, number>> => {
+  const scrape = async (): Promise<Record<string, number>> => {
     const lines = (await registry.render()).split('\n')
     const series = lines.filter((line) => /^[a-z]/.test(line)).map((line) => line.split(' '))
     return Object.fromEntries(series.map(([name, value]) => [name!, Number(value)]))
   }
-  return { metrics, shown }
+  return { metrics, shown: scrape }
 }
 
 test("a scrape reports the values of the member's status", async () => {
-  const { shown } = scene({
+  const { shown: scrape } = scene({
     term: 1,
     committed: 2,
     lastIndex: 3,
@@ -39,7 +39,7 @@ test("a scrape reports the values of the member's status", async () => {
     alarms: ['NOSPACE'],
     role: 'follower',
   })
-  expect(await shown()).toMatchObject({
+  expect(await scrape()).toMatchObject({
     raftbase_raft_current_term: 1,
     raftbase_raft_committed_index: 2,
     raftbase_raft_last_index: 3,
@@ -67,13 +67,13 @@ test("a scrape reports the values of the member's status", async () => {
 })
 
 test('unknown and unlimited values are omitted rather than reported as 0', async () => {
-  const { shown } = scene({ isLogRead: false, quotaBytes: undefined, disk: undefined })
-  const names = Object.keys(await shown())
+  const { shown: scrape } = scene({ isLogRead: false, quotaBytes: undefined, disk: undefined })
+  const names = Object.keys(await scrape())
   expect(names.filter((name) => /quota|disk_(size|free)/.test(name))).toEqual([])
 })
 
 test('events are counted, and durations are in seconds', async () => {
-  const { metrics, shown } = scene({})
+  const { metrics, shown: scrape } = scene({})
   metrics.fsynced(50, 1000)
   metrics.fsynced(150, 2000)
   metrics.applied(3)
@@ -84,7 +84,7 @@ test('events are counted, and durations are in seconds', async () => {
   transport.dropped('queueFull')
   transport.refused('CLUSTER_MISMATCH')
   transport.peerDown()
-  expect(await shown()).toMatchObject({
+  expect(await scrape()).toMatchObject({
     raftbase_wal_flush_seconds_sum: 0.2,
     raftbase_wal_flush_seconds_count: 2,
     raftbase_wal_written_bytes_total: 3000,

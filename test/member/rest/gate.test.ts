@@ -24,12 +24,12 @@ const ABORTED_PUTS =
   'raftbase_rest_requests_total{route="/v1/kv/{key}",method="PUT",result="aborted"}'
 
 /** Returns a PUT request without the last two bytes of its body. */
-function beginOfPut(key: string): string {
+function partialPut(key: string): string {
   return `PUT /v1/kv/${key} HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\n1`
 }
 
 /** Disconnects the client, and resolves when the server has noticed. */
-async function goAway(client: RawClient, metrics: Registry): Promise<void> {
+async function disconnect(client: RawClient, metrics: Registry): Promise<void> {
   client.socket.destroy()
   await eventually(async () => (await metric(metrics, ABORTED_PUTS)) === 1)
 }
@@ -59,7 +59,7 @@ test('a body that arrives in pieces while its request waits is stored whole', as
   const port = await listen(app)
   expect(admission.maybeEnter()).toBe(true)
   const arrived = new Promise<IncomingMessage>((resolve) => app.server.once('request', resolve))
-  const client = new RawClient(port).send(beginOfPut('b'))
+  const client = new RawClient(port).send(partialPut('b'))
   const request = await arrived
   client.send('23')
   await eventually(() => request.readableLength === 3)
@@ -156,7 +156,7 @@ test('a request whose client disconnects while it is queued never runs', async (
   const client = new RawClient(port)
   client.send('PUT /v1/kv/b HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n2')
   await eventually(() => admission.waiting === 1)
-  await goAway(client, metrics)
+  await disconnect(client, metrics)
   node.mode = 'normal'
   node.expire()
   await first
@@ -167,7 +167,7 @@ test('a request whose client disconnects while it is queued never runs', async (
 test('a request with a slow body holds no slot, and queues once the body has arrived (X3)', async () => {
   const { app, node, admission, metrics } = testApp({}, PATIENT)
   const port = await listen(app)
-  const slow = ['a', 'b', 'c'].map((key) => new RawClient(port).send(beginOfPut(key)))
+  const slow = ['a', 'b', 'c'].map((key) => new RawClient(port).send(partialPut(key)))
   await eventually(() => admission.running === 1)
   expect((await send(port, 'PUT', '/v1/kv/d', Buffer.from('4'))).status).toBe(200)
   await eventually(() => admission.running === 0 && admission.waiting === 0)
@@ -180,7 +180,7 @@ test('a request with a slow body holds no slot, and queues once the body has arr
   // One client disconnects while its request is queued.
   slow[1]!.send('11')
   await eventually(() => admission.waiting === 2)
-  await goAway(slow[1]!, metrics)
+  await disconnect(slow[1]!, metrics)
   node.mode = 'normal'
   node.expire()
   expect((await first).status).toBe(504)
@@ -248,7 +248,7 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
   [
     'again after a slow body',
     async (port, admission) => {
-      const client = new RawClient(port).send(beginOfPut('a'))
+      const client = new RawClient(port).send(partialPut('a'))
       await eventually(() => admission.running === 1)
       await eventually(() => admission.running === 0)
       return client

@@ -148,7 +148,7 @@ test.each(['keys', 'status'])(
       leaving.response.destroy()
       await setImmediate()
       staying.heard.length = 0
-      node.keys.tell(key, 2, undefined)
+      node.keys.notify(key, 2, undefined)
       node.leader = MEMBER_IDS[(term + 1) % 3]
       node.changed()
       await setImmediate()

@@ -9,12 +9,12 @@ import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { OPERATOR_COMMON_NAME } from '../../../member/src/rest/operator-certificate.ts'
 import { leavesOf } from '../../../operator/src/api/certificates.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
-import { authority, leaf } from '../../support/certificates.ts'
-import { Operated } from '../../support/operated-cluster.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
+import { OperatedCluster } from '../../support/operated-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { ENDPOINTS, requestsOf, statusOf } from './users-support.ts'
 
-const ca = authority()
+const ca = testCa()
 const HOSTS = ['*.demo-peer.prod.svc', 'localhost', '127.0.0.1']
 const own = leaf(ca, { commonName: 'demo-server', hosts: HOSTS })
 const client = (commonName: string) => leaf(ca, { commonName, hosts: [], usages: ['client'] })
@@ -37,13 +37,13 @@ test("members know the operator's common name, and no other certificate that it 
 })
 
 describe.each([true, false])('a member managed by an operator: %s', (hasOperator) => {
-  let operated: Operated
+  let operated: OperatedCluster
   let api: string
   let admin: UserAdmin
   let shop: Login
 
   beforeAll(async () => {
-    operated = await Operated.create(1)
+    operated = await OperatedCluster.create(1)
     const { cluster } = operated
     const member = cluster.members[0]!
     const files = { cert: own.certificate, key: own.key, 'trusted-ca': ca.certificate }
@@ -63,7 +63,7 @@ describe.each([true, false])('a member managed by an operator: %s', (hasOperator
 
   afterAll(() => operated.cluster.destroy())
 
-  function showing({ certificate, key }: CertificatePair) {
+  function presenting({ certificate, key }: CertificatePair) {
     const agent = new Agent({ ca: ca.certificate, cert: certificate, key })
     onTestFinished(() => agent.destroy())
     return (method: string, path: string, headers: Record<string, string> = {}) =>
@@ -72,7 +72,7 @@ describe.each([true, false])('a member managed by an operator: %s', (hasOperator
 
   /** Returns the requests that are not refused. */
   async function pathsOpenTo(pair: CertificatePair, headers = {}): Promise<readonly string[]> {
-    const send = showing(pair)
+    const send = presenting(pair)
     const open = new Set<string>()
     for (const { method, path } of GUARDED) {
       if (![401, 403].includes(await send(method, path, headers))) open.add(`${method} ${path}`)
@@ -88,8 +88,8 @@ describe.each([true, false])('a member managed by an operator: %s', (hasOperator
     // The header names no valid user, so only the permissions of the certificate itself remain.
     const open = await pathsOpenTo(pair, { authorization: 'Bearer none' })
     expect(open).toEqual(hasOperator ? lines(isOfOperator) : [])
-    expect(await showing(pair)('GET', '/v1/kv/shop/a')).toBe(403)
-    expect(await showing(pair)('POST', '/cluster/finalize')).toBe(hasOperator ? 200 : 403)
+    expect(await presenting(pair)('GET', '/v1/kv/shop/a')).toBe(403)
+    expect(await presenting(pair)('POST', '/cluster/finalize')).toBe(hasOperator ? 200 : 403)
   })
 
   test.each([
@@ -99,15 +99,15 @@ describe.each([true, false])('a member managed by an operator: %s', (hasOperator
   ])('an application certificate %s cannot change the cluster', async (_, pair) => {
     const open = await pathsOpenTo(pair, { authorization: 'Bearer none' })
     expect(open).toEqual(hasOperator ? lines((path) => STATUS.includes(path)) : [])
-    expect(await showing(pair)('POST', '/cluster/finalize')).toBe(403)
+    expect(await presenting(pair)('POST', '/cluster/finalize')).toBe(403)
   })
 
   test('the common name is the user, unless a header names another', async () => {
-    const send = showing(client('shop'))
+    const send = presenting(client('shop'))
     expect(await send('PUT', '/v1/kv/shop/a')).toBe(200)
     expect(await send('PUT', '/v1/kv/other')).toBe(403)
     expect(await send('PUT', '/v1/kv/other', basic(ROOT_LOGIN))).toBe(200)
-    const asRoot = showing(client('root'))
+    const asRoot = presenting(client('root'))
     expect(await asRoot('GET', '/v1/snapshot')).toBe(200)
     expect(await asRoot('GET', '/v1/log')).toBe(200)
     expect(await asRoot('GET', '/v1/log', basic(shop))).toBe(403)

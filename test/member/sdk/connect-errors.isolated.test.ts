@@ -11,10 +11,10 @@ import { systemTimers } from '../../../lib/clock.ts'
 import { INADEQUATE_SECURITY } from '../../../member/src/tls/http2-refusal.ts'
 import { readTls } from '../../../member/src/client/credentials.ts'
 import { connect, type ClientTls, type ConnectOptions } from '../../../member/src/sdk/index.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-const [ca, other] = [authority(), authority('other')]
+const [ca, other] = [testCa(), testCa('other')]
 const own = leaf(ca)
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
 

@@ -8,13 +8,13 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { TlsHolder } from '../../../member/src/tls/holder.ts'
-import { authority, leaf, revocationList } from '../../support/certificates.ts'
+import { testCa, leaf, revocationList } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { hasPrograms } from '../../support/tools.ts'
 
 const PERIOD_MS = 5
-const ca = authority()
+const ca = testCa()
 
 async function open() {
   const folder = mkdtempSync(join(tmpdir(), 'raftbase-holder-'))

@@ -9,12 +9,12 @@ import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
 import { peerSecurity } from '../../../member/src/transport/tls.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { RecordingLog, startMember } from './harness.ts'
 
 /** Returns material under a new CA, which trusts no other. */
 function newMaterial(): TlsMaterial {
-  const signer = authority()
+  const signer = testCa()
   const { certificate, key } = leaf(signer)
   const own = new X509Certificate(certificate)
   const pair = { pem: certificate, keyPem: key, leaf: own, chain: [own] }

@@ -3,14 +3,14 @@
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 
 test('members on a unix and a unixs URL elect a leader', async () => {
   const cluster = await ProcessCluster.create(2)
   onTestFinished(() => cluster.destroy())
   const { directory, members } = cluster
-  const ca = authority()
+  const ca = testCa()
   const { certificate, key } = leaf(ca, { commonName: 'peer', hosts: ['localhost'] })
   const files = { cert: certificate, key, 'trusted-ca': ca.certificate }
   const tls = Object.entries(files).map(([name, text]) => {

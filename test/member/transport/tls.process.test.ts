@@ -12,7 +12,7 @@ import { validateHosts } from '../../../lib/tls/validation.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
 import { peerSecurity, type PeerTlsOptions } from '../../../member/src/transport/tls.ts'
-import { authority, leaf, readRevocations, revocationList } from '../../support/certificates.ts'
+import { testCa, leaf, readRevocations, revocationList } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 import { makeChain } from '../../support/openssl.ts'
 import { hasPrograms } from '../../support/tools.ts'
@@ -28,7 +28,7 @@ import {
   type TestMember,
 } from './harness.ts'
 
-const CA = authority()
+const CA = testCa()
 
 class Holder {
   material: TlsMaterial
@@ -163,7 +163,7 @@ test('members with certificates from one CA connect over TLS', async () => {
 const EXPIRED = { notBeforeMs: Date.now() - 7_200_000, notAfterMs: Date.now() - 3_600_000 }
 
 test.each([
-  { what: 'from another CA', reason: 'authority', pair: leaf(authority('other')) },
+  { what: 'from another CA', reason: 'authority', pair: leaf(testCa('other')) },
   { what: 'that has expired', reason: 'expired', pair: leaf(CA, EXPIRED) },
   {
     what: 'that is not valid yet',
@@ -374,7 +374,7 @@ test('rotating the CA and certificates keeps open connections and applies to new
   const a = await secureMember({ number: 1 })
   const b = await secureMember({ number: 2 })
   await introduce(a, b)
-  const next = authority('next')
+  const next = testCa('next')
   for (const member of [a, b]) member.tls.change(trusted(CA, next))
   for (const member of [a, b]) member.tls.change(presented(leaf(next)))
   for (const member of [a, b]) member.tls.change(trusted(next))
@@ -408,8 +408,8 @@ test('X3: stalled handshakes are closed, oldest first, and do not lock out a pee
 
 test('self-signed certificates encrypt without verifying the peer', async () => {
   const options = { isSelfSigned: true, requiresCertificate: false, trusts: [] }
-  const a = await secureMember({ number: 1 }, { ...options, pair: leaf(authority('a')) })
-  const b = await secureMember({ number: 2 }, { ...options, pair: leaf(authority('b')) })
+  const a = await secureMember({ number: 1 }, { ...options, pair: leaf(testCa('a')) })
+  const b = await secureMember({ number: 2 }, { ...options, pair: leaf(testCa('b')) })
   await introduce(a, b)
   expect(a.log.warnings).toEqual([])
 })

@@ -20,7 +20,7 @@ import {
 } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { isKubeError, serverMessageOf } from '../../../operator/src/kube/errors.ts'
-import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
+import type { ApiResponse, ApiServer } from '../../support/api-server.ts'
 import { adminClientOf } from '../support.ts'
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { DEFINITION, installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
@@ -85,7 +85,7 @@ export function randomSpecCases(started: () => ApiServer): void {
 
   afterAll(() => client?.close())
 
-  async function create(namespace: string, spec: Json): Promise<ApiAnswer> {
+  async function create(namespace: string, spec: Json): Promise<ApiResponse> {
     const path = `/apis/raftbase.io/v1alpha1/namespaces/${namespace}/raftclusters?fieldValidation=Strict`
     const [apiVersion, kind] = ['raftbase.io/v1alpha1', 'RaftCluster']
     const body = { apiVersion, kind, metadata: { name: 'demo' }, spec }
@@ -170,7 +170,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     const kept = Object.fromEntries(
       KEPT.flatMap((name) => (name in before ? [[name, before[name]]] : [])),
     )
-    const replace = async (drafted: Json): Promise<ApiAnswer> => {
+    const replace = async (drafted: Json): Promise<ApiResponse> => {
       const others = Object.fromEntries(
         Object.entries(drafted).filter(([name]) => !KEPT.includes(name) && !(name in CHANGED)),
       )

@@ -3,7 +3,7 @@
 
 import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import { authority } from '../../support/certificates.ts'
+import { testCa } from '../../support/certificates.ts'
 import { fingerprint, Scene } from '../support/certificate-scene.ts'
 import { encode } from '../support/provided-certificates.ts'
 
@@ -13,7 +13,7 @@ function isReady(status: string, message = ''): object {
 
 /** Issues the Certificate as cert-manager would. */
 function issue(scene: Scene): X509Certificate {
-  const { certificate, key } = authority('raftbase prod/demo')
+  const { certificate, key } = testCa('raftbase prod/demo')
   const data = { 'tls.crt': encode(certificate), 'tls.key': encode(key) }
   const metadata = { name: 'demo-authority', namespace: 'prod', uid: 'uid-of-cert-manager' }
   scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })

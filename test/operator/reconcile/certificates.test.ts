@@ -7,7 +7,7 @@ import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { hasSigned } from '../../../lib/pki/chain.ts'
 import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import {
   appliedBy,
   DAY_MS,
@@ -357,7 +357,7 @@ describe('a user-provided CA', () => {
     expect(await scene.condition()).toBe(
       'False CertificateInvalid: Secret company: there is no such Secret',
     )
-    const given = give(scene, authority('company'))
+    const given = give(scene, testCa('company'))
     expect(await scene.settle()).toHaveLength(5)
     scene.deliver()
     expect(scene.secrets.certificate('demo-peer-tls').verify(given.publicKey)).toBe(true)
@@ -370,7 +370,7 @@ describe('a user-provided CA', () => {
 
   test('can replace a generated CA, and is read immediately', async () => {
     const scene = await Scene.issued()
-    const given = give(scene, authority('company'))
+    const given = give(scene, testCa('company'))
     scene.spec = { tls: TLS }
     scene.nowMs -= 59_000
     expect((await scene.settle())[0]).toMatch(/^write nextAuthority .* has changed$/)
@@ -379,10 +379,10 @@ describe('a user-provided CA', () => {
 
   test('that changes is adopted through a phased rotation', async () => {
     const scene = new Scene(TLS)
-    const first = give(scene, authority('company'))
+    const first = give(scene, testCa('company'))
     await scene.settle()
     scene.deliver()
-    const second = give(scene, authority('company'))
+    const second = give(scene, testCa('company'))
     expect((await scene.settle())[0]).toBe(
       'write nextAuthority into Secret demo-ca: Secret company has changed',
     )
@@ -400,13 +400,13 @@ describe('a user-provided CA', () => {
   })
 
   test.each([
-    ['a leaf without its CA', () => leaf(authority('x')), {}, 'ca.crt is missing'],
-    ['without a key', () => authority('x'), { 'tls.key': '' }, 'tls.key is missing'],
+    ['a leaf without its CA', () => leaf(testCa('x')), {}, 'ca.crt is missing'],
+    ['without a key', () => testCa('x'), { 'tls.key': '' }, 'tls.key is missing'],
   ])(
     'that is %s is reported, and the current CA stays in use',
     async (_, pair, changed, problem) => {
       const scene = new Scene(TLS)
-      give(scene, authority('company'))
+      give(scene, testCa('company'))
       await scene.settle()
       scene.deliver()
       give(scene, pair(), changed)

@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { NAMESPACES } from '../../../operator/src/api/resource-types.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
-import type { ApiAnswer, ApiServer } from '../../support/api-server.ts'
-import { authority, leaf } from '../../support/certificates.ts'
+import type { ApiResponse, ApiServer } from '../../support/api-server.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 import { eventually } from '../../support/eventually.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -81,7 +81,7 @@ export class AdmissionPolicies {
    * StatefulSets.
    */
   async change(name: string, mutations: readonly Mutation[]): Promise<void> {
-    const ca = authority()
+    const ca = testCa()
     const { certificate, key } = leaf(ca, { usages: ['server'] })
     const webhook = createServer({ cert: certificate, key }, (request, response) => {
       const { path, value } = mutations[Number.parseInt(request.url!.slice(1))]!
@@ -146,7 +146,7 @@ export class AdmissionPolicies {
   }
 
   /** Waits for the policy, which takes effect a moment after its creation. */
-  async #inForce(name: string, isSeen: (answer: ApiAnswer) => boolean): Promise<void> {
+  async #inForce(name: string, isSeen: (answer: ApiResponse) => boolean): Promise<void> {
     const namespace = `tried-${name}`
     const metadata = { name: namespace, labels: { policy: name } }
     await this.#client.create(NAMESPACES, { apiVersion: 'v1', kind: 'Namespace', metadata })

@@ -4,7 +4,7 @@
 // forgotten.
 
 import type { Prng } from '../../../lib/prng.ts'
-import type { ApiAnswer } from '../../support/api-server.ts'
+import type { ApiResponse } from '../../support/api-server.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -87,7 +87,7 @@ function words(text: string): readonly string[] {
 /** Returns a random spec that the API server accepts. `create` submits each attempt. */
 export async function acceptedSpec(
   schema: Schema,
-  options: { readonly prng: Prng; readonly create: (spec: Json) => Promise<ApiAnswer> },
+  options: { readonly prng: Prng; readonly create: (spec: Json) => Promise<ApiResponse> },
 ): Promise<Json> {
   const { prng, create } = options
   let spec = objectOf(schema, prng)
@@ -111,7 +111,7 @@ export async function acceptedSpec(
  * Returns the top-level spec fields that the response names. A rule about several fields names one
  * in its message.
  */
-function refusedParts({ body }: ApiAnswer): readonly string[] {
+function refusedParts({ body }: ApiResponse): readonly string[] {
   const { causes = [] } = (body['details'] ?? {}) as {
     readonly causes?: readonly { readonly field?: string; readonly message?: string }[]
   }

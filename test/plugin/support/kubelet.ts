@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
 import { type AddressInfo, connect } from 'node:net'
 import { type WebSocket, WebSocketServer } from 'ws'
-import { authority, leaf } from '../../support/certificates.ts'
+import { testCa, leaf } from '../../support/certificates.ts'
 
 const FOLLOW_EVERY_MS = 20
 
@@ -27,7 +27,7 @@ export class Kubelet {
   readonly #followers = new Set<ServerResponse>()
 
   private constructor() {
-    const { certificate: cert, key } = leaf(authority())
+    const { certificate: cert, key } = leaf(testCa())
     this.#server = createServer({ cert, key }, (request, response) => this.#log(request, response))
     this.#sockets = new WebSocketServer({ server: this.#server })
     this.#sockets.on('connection', (socket, request) => this.#forward(socket, request))

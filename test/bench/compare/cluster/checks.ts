@@ -1,7 +1,7 @@
 // The checks that a cluster must pass after a load for its figures to count.
 
 import { SpoiledRun, WrongResult } from '../errors.ts'
-import type { Status, Witness } from '../generator/client.ts'
+import type { Status, MemberReader } from '../generator/client.ts'
 import type { LoadResult } from '../generator/load.ts'
 
 /** Both arguments hold the statuses of all members, in the same order. */
@@ -35,7 +35,7 @@ export function checkRevision(
 
 /** Returns the status of each member once it has applied everything that was committed. */
 export function currentStatuses(
-  members: readonly { readonly client: Witness }[],
+  members: readonly { readonly client: MemberReader }[],
 ): Promise<readonly Status[]> {
   return Promise.all(
     members.map(async ({ client }) => {
@@ -45,7 +45,9 @@ export function currentStatuses(
   )
 }
 
-export async function checkHashes(members: readonly { readonly client: Witness }[]): Promise<void> {
+export async function checkHashes(
+  members: readonly { readonly client: MemberReader }[],
+): Promise<void> {
   const revision = Math.min(...(await currentStatuses(members)).map((status) => status.revision))
   const hashes = await Promise.all(members.map(({ client }) => client.hash(revision)))
   if (new Set(hashes).size === 1) return

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { authority, leaf } from '../../../support/certificates.ts'
+import { testCa, leaf } from '../../../support/certificates.ts'
 
 export interface Credentials {
   readonly caFile: string
@@ -13,7 +13,7 @@ export interface Credentials {
 }
 
 export function writeCredentials(directory: string): Credentials {
-  const ca = authority()
+  const ca = testCa()
   const { certificate, key } = leaf(ca)
   const write = (name: string, pem: string) => {
     writeFileSync(join(directory, name), pem, { mode: 0o600 })

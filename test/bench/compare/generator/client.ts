@@ -31,7 +31,7 @@ export interface Stored {
 }
 
 /** The calls that the checks make to a member. */
-export interface Witness {
+export interface MemberReader {
   status(): Promise<Status>
   /** Reads a key linearizably. */
   get(key: Buffer): Promise<Stored | undefined>
@@ -40,7 +40,7 @@ export interface Witness {
   close(): void
 }
 
-export class Client implements Witness {
+export class Client implements MemberReader {
   readonly #endpoint: Endpoint
   #connection: GrpcConnection | undefined
 

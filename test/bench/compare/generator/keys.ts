@@ -4,7 +4,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { WrongResult } from '../errors.ts'
-import type { Witness } from './client.ts'
+import type { MemberReader } from './client.ts'
 
 export const KEY_BYTES = 32
 const INDEX_DIGITS = 8
@@ -79,7 +79,7 @@ export class Keys {
   }
 
   /** Reads back keys from all over the range, and the one written last. */
-  async readBack(witness: Witness): Promise<void> {
+  async readBack(witness: MemberReader): Promise<void> {
     const written = Math.min(this.count, this.nextStamp)
     if (written === 0) return
     const stamps = Array.from({ length: SAMPLE_COUNT }, (_, i) => (i * written) / SAMPLE_COUNT)

@@ -17,7 +17,7 @@ import {
   vi,
 } from 'vitest'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
-import { authority, leaf } from '../../../support/certificates.ts'
+import { testCa, leaf } from '../../../support/certificates.ts'
 import {
   canMountSmallDisks,
   hasS3Server,
@@ -197,11 +197,11 @@ describe.skipIf(!hasS3Server('an archive in S3'))('in a bucket', () => {
   })
 
   test('rotated CAs and credentials are picked up, and a half-written file is not', async () => {
-    const ca = authority()
+    const ca = testCa()
     const secure = await startS3Server({ tls: leaf(ca) })
     onTestFinished(() => secure.stop())
     const file = join(temporaryFolder(), 'ca.crt')
-    writeFileSync(file, authority('another').certificate)
+    writeFileSync(file, testCa('another').certificate)
     const flags = [`--storage-cacert=${file}`]
     const { store, setSecret, warnings } = await open({ endpoint: secure.endpoint, flags })
     expect(await failureCode(store.list(''))).toBe('STORAGE_UNTRUSTED')

@@ -13,7 +13,7 @@ import {
 } from '../../../../member/src/sdk/index.ts'
 import { loadSnapshot } from '../../../../member/src/node/snapshots/restore.ts'
 import { DiskFileSystem } from '../../../../member/src/wal/disk.ts'
-import { authority, leaf } from '../../../support/certificates.ts'
+import { testCa, leaf } from '../../../support/certificates.ts'
 import { freePorts } from '../../../support/free-ports.ts'
 import { ROOT_LOGIN, UserAdmin } from '../../../support/user-admin.ts'
 import { settingsOf } from './support/embedded.ts'
@@ -91,7 +91,7 @@ test('a join continues after a crash, and a wiped voter returns only under a new
 test('with TLS and users, a program joins, moves the leader, saves a snapshot and leaves', async () => {
   const [first, second] = [await alone('n1'), await alone('n2')]
   const directory = dirname(first.dataDir!)
-  const ca = authority()
+  const ca = testCa()
   const { certificate, key } = leaf(ca)
   const [trustedCaFile, certFile, keyFile] = [ca.certificate, certificate, key].map((text, i) => {
     writeFileSync(join(directory, `${i}.pem`), text)

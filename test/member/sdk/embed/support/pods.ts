@@ -9,14 +9,14 @@ import {
   READINESS_CHECK_VARIABLE,
 } from '../../../../../lib/contracts/application.ts'
 import { BUNDLED_MEMBER } from '../../../../support/bundled-member.ts'
-import { Operated } from '../../../../support/operated-cluster.ts'
+import { OperatedCluster } from '../../../../support/operated-cluster.ts'
 import { freePorts, type MemberProcess } from '../../../../support/process-cluster.ts'
 import type { PodProgram } from './pod-program.ts'
 
 const bundle = join(BUNDLED_MEMBER, '../plain/bundle/embed.cjs')
 
 export async function scene(count: number) {
-  const operated = await Operated.create(count)
+  const operated = await OperatedCluster.create(count)
   const { cluster } = operated
   onTestFinished(() => cluster.destroy())
   cluster.program = join(import.meta.dirname, 'pod-program.ts')
