@@ -14,6 +14,14 @@ export function unchanged(key: Uint8Array, revision: number): Compare {
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.MOD, targetUnion })
 }
 
+/** Returns true if a compare from `unchanged` fails for the key as it was found. */
+export function hasChanged(
+  { targetUnion }: Compare,
+  found: { readonly modRevision: number } | undefined,
+): boolean {
+  return targetUnion?.value !== BigInt(found?.modRevision ?? 0)
+}
+
 export function heldBy({ key, token }: LockOwnership): Compare {
   const targetUnion = { type: 'createRevision', value: BigInt(token) } as const
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.CREATE, targetUnion })

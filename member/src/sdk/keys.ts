@@ -11,11 +11,13 @@ import {
   newTxnRequest,
   type RangeResponse,
   type RequestOp,
+  type TxnResponse,
 } from '../wire/kv.gen.ts'
 import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
-import { heldBy, type LockOwnership, unchanged } from './compares.ts'
+import { hasChanged, heldBy, type LockOwnership, unchanged } from './compares.ts'
+import { type ConflictQueues, Retries } from './conflicts.ts'
 import {
   Entry,
   type Key,
@@ -39,12 +41,10 @@ import {
   REVISION,
   seconds,
 } from './options.ts'
-import { Transaction } from './transaction.ts'
+import { type Read, Transaction } from './transaction.ts'
 
 /** A list fetches this many keys per request. */
 const PAGE_KEYS = 1000
-/** A transaction gives up after this many conflicts. */
-const ATTEMPTS_MAX = 100
 const FIRST_KEY = new Uint8Array(1)
 
 export interface ReadOptions extends CallOptions {
@@ -102,6 +102,7 @@ export interface Deleted extends Written {
 export class Keys {
   readonly #caller: Caller
   readonly #ownership: LockOwnership | undefined
+  readonly #conflictQueues: ConflictQueues = new Map()
 
   /** @internal With `ownership`, every write fails with LOCK_LOST once the lock is lost. */
   constructor(caller: Caller, ownership?: LockOwnership) {
@@ -195,7 +196,8 @@ export class Keys {
 
   /**
    * Commits the reads and writes of `work` atomically, and resolves with its result. If a key that
-   * it read changes before the commit, `work` runs again, so it must have no side effects.
+   * it read changes before the commit, `work` runs again, so it must have no side effects. If
+   * conflicts outlast the timeout, it rejects with CONDITION_FAILED.
    */
   async transaction<T>(
     work: (transaction: Transaction) => Promise<T> | T,
@@ -203,18 +205,27 @@ export class Keys {
   ): Promise<T> {
     checkArgument('kv.transaction', 'work', work, FUNCTION)
     checkOptions('kv.transaction', options, CALL_KINDS)
-    for (let attempt = 1; ; attempt++) {
-      const transaction = new Transaction((key, revision) => this.#read(key, revision, options))
-      const result = await work(transaction)
+    using retries = new Retries(this.#caller, this.#conflictQueues, options)
+    const read: Read = (key, revision) => this.#read(key, revision, options)
+    for (let nextRead = read; ; ) {
+      const transaction = new Transaction(nextRead)
+      nextRead = read
+      let result: T
+      try {
+        result = await retries.run(() => work(transaction))
+      } catch (error) {
+        if (!transaction.isOutdatedBy(error)) throw error
+        await retries.afterConflict(undefined)
+        continue
+      }
       const { compares, writes } = transaction.finish()
       if (writes.length === 0) return result
-      try {
-        await this.#writeIf(compares, writes, options)
-        return result
-      } catch (error) {
-        const isOutdated = error instanceof RaftbaseError && error.code === 'CONDITION_FAILED'
-        if (!isOutdated || attempt === ATTEMPTS_MAX) throw error
-      }
+      const reads = compares.map(({ key }) => readOf(key))
+      const response = await this.#commit(compares, { success: writes, failure: reads }, options)
+      if (response.succeeded) return result
+      const changed = compares.find((compare, i) => hasChanged(compare, foundAt(response, i)))
+      const retry = await retries.afterConflict(changed?.key)
+      if (retry === 'atOnce') nextRead = readAfter(response, compares, read)
     }
   }
 
@@ -237,24 +248,48 @@ export class Keys {
     success: readonly RequestOp[],
     options: CallOptions,
   ): Promise<Written & { readonly deleted: number }> {
-    const ownership = this.#ownership
-    const compare = ownership === undefined ? conditions : [heldBy(ownership), ...conditions]
-    const failure = ownership === undefined ? [] : [readOf(ownership.key)]
-    const response = await this.#caller.call(
-      TXN,
-      newTxnRequest({ compare, success, failure }),
-      options,
-    )
+    const response = await this.#commit(conditions, { success, failure: [] }, options)
     const first = response.responses[0]?.response
     if (response.succeeded) {
       const deleted = first?.type === 'responseDeleteRange' ? first.value.deleted : 0
       return { ...writtenAt(response), deleted }
     }
-    const holder = first?.type === 'responseRange' ? first.value.kvs[0] : undefined
-    if (ownership !== undefined && holder?.createRevision !== ownership.token) throw lockLost()
     throw new RaftbaseError('CONDITION_FAILED', "the key does not meet the write's condition", {
       details: { revision: response.header?.revision },
     })
+  }
+
+  /** Sends a conditional write. Under a lock, it rejects with LOCK_LOST if the lock is lost. */
+  async #commit(
+    conditions: readonly Compare[],
+    branches: { readonly success: readonly RequestOp[]; readonly failure: readonly RequestOp[] },
+    options: CallOptions,
+  ): Promise<TxnResponse> {
+    const ownership = this.#ownership
+    const compare = ownership === undefined ? conditions : [heldBy(ownership), ...conditions]
+    const failure = [...branches.failure, ...(ownership ? [readOf(ownership.key)] : [])]
+    const request = newTxnRequest({ compare, success: branches.success, failure })
+    const response = await this.#caller.call(TXN, request, options)
+    if (response.succeeded || ownership === undefined) return response
+    if (foundAt(response, failure.length - 1)?.createRevision !== ownership.token) throw lockLost()
+    return response
+  }
+}
+
+/** Returns the key that the read at this position of a branch found. */
+function foundAt({ responses }: TxnResponse, position: number) {
+  const response = responses[position]?.response
+  return response?.type === 'responseRange' ? response.value.kvs[0] : undefined
+}
+
+/** Reads at the revision of a failed commit, which has returned the keys that it compared. */
+function readAfter(failed: TxnResponse, compares: readonly Compare[], read: Read): Read {
+  const { revision } = writtenAt(failed)
+  return async (key) => {
+    const position = compares.findIndex((compare) => Buffer.compare(compare.key, key) === 0)
+    if (position < 0) return read(key, revision)
+    const found = foundAt(failed, position)
+    return { entry: found === undefined ? MISSING : new Entry(found), revision }
   }
 }
 

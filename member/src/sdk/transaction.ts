@@ -2,7 +2,7 @@
 // revision. Keys and values are copied, because the program may reuse a buffer before they are
 // sent.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import {
   type Compare,
   newDeleteRangeRequest,
@@ -12,7 +12,7 @@ import {
 import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } from './entry.ts'
 import { unchanged } from './compares.ts'
 
-type Read = (
+export type Read = (
   key: Uint8Array,
   revision: number | undefined,
 ) => Promise<{ readonly entry: Entry | Missing; readonly revision: number }>
@@ -23,6 +23,7 @@ export class Transaction {
   readonly #writes = new Map<string, RequestOp>()
   #revision: Promise<number> | undefined
   #hasEnded = false
+  readonly #compactedReads = new Set<unknown>()
 
   /** @internal */
   constructor(read: Read) {
@@ -33,7 +34,10 @@ export class Transaction {
   async get(key: Key): Promise<Entry | Missing> {
     this.#mustBeOpen()
     const bytes = Buffer.from(keyBytes(key))
-    const { entry } = await this.#readAtFixedRevision(bytes)
+    const { entry } = await this.#readAtFixedRevision(bytes).catch((error: unknown) => {
+      if (hasCode(error, 'REVISION_COMPACTED')) this.#compactedReads.add(error)
+      throw error
+    })
     this.#compares.set(nameOf(bytes), unchanged(bytes, entry.revision))
     return entry
   }
@@ -71,6 +75,11 @@ export class Transaction {
     // The caller of the first read receives its error.
     this.#revision.catch(() => undefined)
     return first
+  }
+
+  /** @internal Returns true if `error` says that this attempt's revision has been compacted. */
+  isOutdatedBy(error: unknown): boolean {
+    return this.#compactedReads.has(error)
   }
 
   /** @internal */

@@ -43,18 +43,6 @@ test('the number of waiting commands is limited, and failed commands free their 
   }
 })
 
-test('a transaction that always conflicts fails after a hundred attempts', async () => {
-  const { keys } = await connected()
-  let attempts = 0
-  const overtaken = keys.transaction(async (transaction) => {
-    await transaction.get('a')
-    await keys.put('a', String(++attempts))
-    transaction.put('a', 'mine')
-  })
-  await expect(overtaken).rejects.toMatchObject({ code: 'CONDITION_FAILED' })
-  expect((await keys.get('a')).value).toBe('100')
-})
-
 test('a snapshot that throws ends its machine, and not the program', async () => {
   const { caller, keys } = await connected()
   const cause = new Error('no snapshot today')
