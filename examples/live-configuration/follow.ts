@@ -8,7 +8,8 @@ using cluster = connect({
 })
 const settings = new Map<string, string>()
 
-for await (const change of cluster.watch({ prefix: 'config/', currentValuesFirst: true })) {
+const changes = cluster.watch({ prefix: 'config/', currentValuesFirst: true, missed: 'reload' })
+for await (const change of changes) {
   if (change.type === 'put') settings.set(change.key, change.entry.value)
   else settings.delete(change.key)
   console.log(Object.fromEntries(settings))

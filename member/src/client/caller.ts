@@ -7,6 +7,7 @@ import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
 import type { CallOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import { WriteGate, type WriteHold } from './write-gate.ts'
 
 /** The default timeout of a request. */
 export const TIMEOUT_MS = 10_000
@@ -43,10 +44,12 @@ export const SYSTEM_DEPENDENCIES: ClientDependencies = {
 export class Caller {
   readonly #channel: Channel
   readonly #dependencies: ClientDependencies
+  readonly #gate: WriteGate
 
   constructor(channel: Channel, dependencies: ClientDependencies) {
     this.#channel = channel
     this.#dependencies = dependencies
+    this.#gate = new WriteGate(dependencies.timers)
   }
 
   get clock(): Clock {
@@ -73,6 +76,7 @@ export class Caller {
   ): Promise<Response> {
     const deadlineMs = this.clock.monotonicMs() + timeoutMs
     const bytes = method.encode(request)
+    if (method.isRead !== true && !this.#gate.isOpen) await this.#gate.pass(timeoutMs, signal)
     let isInDoubt = false
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       signal?.throwIfAborted()
@@ -94,6 +98,11 @@ export class Caller {
       }
       await this.pause(pauseMs, signal)
     }
+  }
+
+  /** Delays every write that begins from now on, until the hold is released. */
+  holdWrites(): WriteHold {
+    return this.#gate.hold()
   }
 
   listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {

@@ -138,6 +138,11 @@ export function isRetryable({ code, details }: RaftbaseError, isIdempotent: bool
   return TRANSIENT_CODES.has(code) || (isIdempotent && code === 'OUTCOME_UNKNOWN')
 }
 
+/** Returns true if an idempotent request may succeed when it is retried. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof RaftbaseError && isRetryable(error, true)
+}
+
 export function mayHaveHappened({ code }: RaftbaseError): boolean {
   return code === 'OUTCOME_UNKNOWN' || code === 'INTERNAL'
 }

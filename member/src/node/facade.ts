@@ -101,7 +101,10 @@ export interface ServingMember {
     'enter' | 'abandon' | 'list' | 'listInSlices' | 'ttlSecondsMin' | 'freeQuestions'
   >
   readonly firstLevel: Pick<FirstLevel, 'wait'>
-  readonly watching: Pick<Watching, 'watch' | 'cancel' | 'resume' | 'isInStep' | 'before'>
+  readonly watching: Pick<
+    Watching,
+    'watch' | 'onCompaction' | 'cancel' | 'resume' | 'isInStep' | 'before'
+  >
 
   /**
    * Rejects with a RaftbaseError. After INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER,

@@ -1,29 +1,35 @@
-// Streams changes of keys, each once and in revision order, even when the connection fails over to
-// another member. A slow reader applies backpressure until it has caught up.
+// Yields the changes of keys, each once and in revision order. A watch starts when it is created,
+// and buffers a bounded amount until it is read. It can begin with the current values, and return
+// to them if it has missed changes.
 
+import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../lib/bytes.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
-import { status, type Status } from '../grpc/status.ts'
+import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
+import type { Caller } from '../client/caller.ts'
+import { isTransient } from '../client/failures.ts'
+import { RANGE } from '../client/methods.ts'
+import type { WriteHold } from '../client/write-gate.ts'
 import { newRangeRequest } from '../wire/kv.gen.ts'
-import { type Event, EventType } from '../wire/mvcc.gen.ts'
-import {
-  decodeWatchResponse,
-  encodeWatchRequest,
-  newWatchCreateRequest,
-  type WatchResponse,
-} from '../wire/watch.gen.ts'
-import { type Caller, closedError } from '../client/caller.ts'
-import type { StreamingCall } from '../client/channel.ts'
+import { EventType, type KeyValue, newKeyValue } from '../wire/mvcc.gen.ts'
 import { Entry, type Key, keyBytes } from './entry.ts'
-import { errorOf, isRetryable } from '../client/failures.ts'
 import type { Keys } from './keys.ts'
-import { RANGE, WATCH_PATH } from '../client/methods.ts'
-import { CALL_KINDS, FLAG, KEY, type Kinds, REVISION } from './options.ts'
+import {
+  absentBeside,
+  CALL_KINDS,
+  checkArgument,
+  checkOptions,
+  FLAG,
+  KEY,
+  type Kinds,
+  REVISION,
+} from './options.ts'
+import { type KeyRange, WatchStream } from './watch-stream.ts'
 
-/** The stream pauses when this many changes are buffered, and resumes below the low watermark. */
-const BUFFER_HIGH_WATERMARK = 1000
-const BUFFER_LOW_WATERMARK = 100
-const PAUSE_MS = 100
+/** The watch pauses when the buffer reaches either high watermark, and resumes at a tenth of both. */
+const HIGH_WATERMARK_CHANGES = 1000
+const HIGH_WATERMARK_BYTES = 4 * 1024 * 1024
+const LOW_WATERMARK_PART = 1 / 10
+const RELOAD_PAUSE_MS = 100
 const FIRST_KEY = new Uint8Array(1)
 
 export interface WatchOptions {
@@ -33,19 +39,29 @@ export interface WatchOptions {
   readonly prefix?: Key | undefined
   /** Starts after this revision. By default, the watch starts with the next change. */
   readonly since?: number | undefined
-  /** Yields the current value of each key as a put before any change. */
+  /** Yields the current value of each key as a put before any change. It excludes `since`. */
   readonly currentValuesFirst?: boolean | undefined
-  /** This is the older name of `currentValuesFirst`, which wins if both are given. */
+  /** This is the older name of `currentValuesFirst`. */
   readonly isComplete?: boolean | undefined
+  /**
+   * What the watch does if changes were compacted before it received them. By default it throws
+   * REVISION_COMPACTED. With 'reload', which requires `currentValuesFirst`, it yields a put for each
+   * key that has changed and a delete for each that has vanished, and then continues.
+   */
+  readonly missed?: 'throw' | 'reload' | undefined
   readonly signal?: AbortSignal | undefined
 }
 
-export const WATCH_KINDS: Kinds<WatchOptions> = {
+const WATCH_KINDS: Kinds<WatchOptions> = {
   key: KEY,
   prefix: KEY,
   since: REVISION,
   currentValuesFirst: FLAG,
   isComplete: FLAG,
+  missed: {
+    accepted: "'throw' or 'reload'",
+    isValid: (value) => value === 'throw' || value === 'reload',
+  },
   signal: CALL_KINDS.signal,
 }
 
@@ -53,168 +69,252 @@ export type Change =
   | { readonly type: 'put'; readonly key: string; readonly revision: number; readonly entry: Entry }
   | { readonly type: 'delete'; readonly key: string; readonly revision: number }
 
-interface Range {
-  readonly key: Uint8Array
-  readonly rangeEnd: Uint8Array
+/** Throws INVALID_ARGUMENT for a bad option, or for options that contradict each other. */
+export function checkWatchOptions(options: WatchOptions): void {
+  checkOptions('watch', options, WATCH_KINDS)
+  const { key, prefix, since, currentValuesFirst, isComplete, missed } = options
+  if (key !== undefined) checkArgument('watch', 'prefix', prefix, absentBeside('key'))
+  if (currentValuesFirst !== undefined && isComplete !== currentValuesFirst) {
+    checkArgument('watch', 'isComplete', isComplete, absentBeside('currentValuesFirst'))
+  }
+  if (startsWithValues(options)) {
+    checkArgument('watch', 'since', since, absentBeside('currentValuesFirst'))
+  } else {
+    checkArgument('watch', 'missed', missed, {
+      accepted: "'reload' only together with currentValuesFirst: true",
+      isValid: (value) => value !== 'reload',
+    })
+  }
 }
 
-export async function* changesOf(
+/** Closes the watches that a program has dropped without ending them. */
+const ABANDONED = new FinalizationRegistry<Watch>((watch) => watch.close())
+
+/** Starts a watch at once. Its errors are reported only to the reader. */
+export function changesOf(
   caller: Caller,
   keys: Keys,
   options: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
-  const range = rangeOf(options)
-  let { since } = options
-  if ((options.currentValuesFirst ?? options.isComplete) === true) {
-    const { signal } = options
-    // A single key is read by itself, because the user may lack permission for its prefix.
-    const pages =
-      options.key === undefined
-        ? keys.pages({ prefix: options.prefix, signal })
-        : [await caller.call(RANGE, newRangeRequest(range), { signal })]
-    for await (const page of pages) {
-      since ??= page.header?.revision
-      for (const kv of page.kvs) {
-        const entry = new Entry(kv)
-        yield { type: 'put', key: entry.key, revision: entry.revision, entry }
+  const watch = new Watch(caller, keys, options)
+  const changes = drain(watch)
+  // A generator runs no `finally` if it is ended before its first `next`, and none until a pending
+  // `next` has settled.
+  const [finish, fail] = [changes.return.bind(changes), changes.throw.bind(changes)]
+  changes.return = (value) => {
+    watch.close()
+    return finish(value)
+  }
+  changes.throw = (error) => {
+    watch.close()
+    return fail(error)
+  }
+  ABANDONED.register(changes, watch)
+  return changes
+}
+
+async function* drain(watch: Watch): AsyncGenerator<Change, void, void> {
+  for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) yield* taken
+}
+
+class Watch {
+  readonly #caller: Caller
+  readonly #keys: Keys
+  readonly #options: WatchOptions
+  readonly #range: KeyRange
+  readonly #closed = new AbortController()
+  /** It delays the client's writes until the start revision is fixed. */
+  readonly #hold: WriteHold | undefined
+  /** The revision of each key that the reader knows, by `idOf`. It is kept only for a reload. */
+  readonly #known: Map<string, number> | undefined
+  readonly #buffer: { readonly change: Change; readonly bytes: number }[] = []
+  #bufferBytes = 0
+  #stream: WatchStream | undefined
+  #failure: { readonly error: unknown } | undefined
+  #wakeReader: (() => void) | undefined
+  #wakeLoader: (() => void) | undefined
+  readonly #onAbort = (): void => this.#fail(this.#options.signal?.reason)
+
+  constructor(caller: Caller, keys: Keys, options: WatchOptions) {
+    this.#caller = caller
+    this.#keys = keys
+    this.#options = { ...options }
+    this.#range = rangeOf(options)
+    this.#known = options.missed === 'reload' ? new Map() : undefined
+    if (options.signal?.aborted === true) {
+      this.#onAbort()
+      return
+    }
+    options.signal?.addEventListener('abort', this.#onAbort)
+    this.#hold = options.since === undefined ? caller.holdWrites() : undefined
+    if (startsWithValues(options)) this.#followAfter(this.#load())
+    else this.#follow(options.since)
+  }
+
+  /**
+   * Returns the next changes, or none after `close`. After a failure, it rejects once the buffered
+   * changes are read.
+   */
+  async take(): Promise<readonly Change[]> {
+    while (this.#buffer.length === 0) {
+      if (this.#failure !== undefined) throw this.#failure.error
+      if (this.#closed.signal.aborted) return []
+      await new Promise<void>((resolve) => (this.#wakeReader = resolve))
+    }
+    const taken = this.#buffer.splice(0, LOW_WATERMARK_PART * HIGH_WATERMARK_CHANGES)
+    for (const { bytes } of taken) this.#bufferBytes -= bytes
+    if (this.#fullness < LOW_WATERMARK_PART) {
+      this.#stream?.flow(true)
+      this.#wakeLoader?.()
+    }
+    return taken.map(({ change }) => change)
+  }
+
+  close(): void {
+    this.#closed.abort()
+    this.#options.signal?.removeEventListener('abort', this.#onAbort)
+    this.#stream?.close()
+    this.#hold?.release()
+    this.#wakeReader?.()
+    this.#wakeLoader?.()
+  }
+
+  /** It is 1 at the high watermark. */
+  get #fullness(): number {
+    const changes = this.#buffer.length / HIGH_WATERMARK_CHANGES
+    return Math.max(changes, this.#bufferBytes / HIGH_WATERMARK_BYTES)
+  }
+
+  #fail(error: unknown): void {
+    if (this.#closed.signal.aborted) return
+    this.#failure = { error }
+    this.close()
+  }
+
+  #follow(since: number | undefined): void {
+    if (this.#closed.signal.aborted) return
+    const range = { ...this.#range, since }
+    this.#stream = new WatchStream(this.#caller, range, {
+      started: () => this.#hold?.release(),
+      received: (events) => {
+        for (const { type, kv } of events) this.#push(type === EventType.PUT, kv!)
+        if (this.#fullness >= 1) this.#stream?.flow(false)
+      },
+      interrupted: (error) => this.#interrupted(error),
+      failed: (error) => {
+        if (this.#known === undefined || error.code !== 'REVISION_COMPACTED') this.#fail(error)
+        else this.#followAfter(this.#reload())
+      },
+    })
+  }
+
+  #followAfter(reading: Promise<number>): void {
+    reading.then((revision) => this.#follow(revision)).catch((error: unknown) => this.#fail(error))
+  }
+
+  #interrupted(error: RaftbaseError): void {
+    if (this.#hold === undefined || this.#hold.isReleased) return
+    this.#hold.obstacle = error
+    if (error.code !== 'OVERLOADED') return
+    // A member without room for a watcher still takes writes, so a read fixes the start revision.
+    this.#stream?.close()
+    this.#followAfter(this.#readRevision())
+  }
+
+  async #readRevision(): Promise<number> {
+    const request = newRangeRequest({ key: this.#range.key, countOnly: true })
+    const { header } = await this.#caller.call(RANGE, request, { signal: this.#closed.signal })
+    this.#hold?.release()
+    return header?.revision ?? 0
+  }
+
+  /** Reads the current values for the first time, and returns their revision. */
+  async #load(): Promise<number> {
+    try {
+      return await this.#readValues()
+    } catch (error) {
+      if (this.#known === undefined || !hasCode(error, 'REVISION_COMPACTED')) throw error
+      return this.#reload()
+    }
+  }
+
+  /** Outlasts outages and further compactions. Each attempt skips what the reader already knows. */
+  async #reload(): Promise<number> {
+    for (;;) {
+      await this.#caller.pause(RELOAD_PAUSE_MS, this.#closed.signal)
+      try {
+        return await this.#readValues()
+      } catch (error) {
+        const mayRetry = hasCode(error, 'REVISION_COMPACTED') || isTransient(error)
+        if (!mayRetry || this.#caller.isClosed) throw error
       }
     }
   }
-  const reader = new ChangeReader(caller, range, since)
-  const onAbort = (): void => reader.fail(options.signal?.reason)
-  options.signal?.addEventListener('abort', onAbort, { once: true })
-  if (options.signal?.aborted === true) onAbort()
-  try {
-    for (;;) yield* await reader.next()
-  } finally {
-    options.signal?.removeEventListener('abort', onAbort)
-    reader.close()
+
+  /** Buffers the difference between the known keys and the store, and returns its revision. */
+  async #readValues(): Promise<number> {
+    const { signal } = this.#closed
+    const { key, prefix } = this.#options
+    const vanished = new Set(this.#known?.keys())
+    // A single key is read by itself, because the user may lack permission for its prefix.
+    const pages =
+      key === undefined
+        ? this.#keys.pages({ prefix, signal })
+        : [await this.#caller.call(RANGE, newRangeRequest(this.#range), { signal })]
+    let revision: number | undefined
+    for await (const { header, kvs } of pages) {
+      revision ??= header?.revision
+      this.#hold?.release()
+      await this.#waitForRoom()
+      for (const kv of kvs) {
+        const id = idOf(kv)
+        vanished.delete(id)
+        if (this.#known?.get(id) !== kv.modRevision) this.#push(true, kv)
+      }
+    }
+    const modRevision = revision ?? 0
+    for (const id of vanished) {
+      await this.#waitForRoom()
+      this.#push(false, newKeyValue({ key: Buffer.from(id, 'latin1'), modRevision }))
+    }
+    return modRevision
+  }
+
+  async #waitForRoom(): Promise<void> {
+    const { signal } = this.#closed
+    if (this.#fullness >= 1 && !signal.aborted) {
+      await new Promise<void>((resolve) => (this.#wakeLoader = resolve))
+    }
+    signal.throwIfAborted()
+  }
+
+  #push(isPut: boolean, kv: KeyValue): void {
+    const entry = new Entry(kv)
+    const { key, revision } = entry
+    const change: Change = isPut
+      ? { type: 'put', key, revision, entry }
+      : { type: 'delete', key, revision }
+    const bytes = kv.key.length + kv.value.length
+    this.#buffer.push({ change, bytes })
+    this.#bufferBytes += bytes
+    if (isPut) this.#known?.set(idOf(kv), revision)
+    else this.#known?.delete(idOf(kv))
+    this.#wakeReader?.()
   }
 }
 
-function rangeOf({ key, prefix }: WatchOptions): Range {
+function startsWithValues({ currentValuesFirst, isComplete }: WatchOptions): boolean {
+  return (currentValuesFirst ?? isComplete) === true
+}
+
+function rangeOf({ key, prefix }: WatchOptions): KeyRange {
   if (key !== undefined) return { key: keyBytes(key), rangeEnd: new Uint8Array(0) }
   if (prefix === undefined || prefix.length === 0) return { key: FIRST_KEY, rangeEnd: FIRST_KEY }
   const bytes = keyBytes(prefix)
   return { key: bytes, rangeEnd: prefixEnd(bytes) }
 }
 
-class ChangeReader {
-  readonly #caller: Caller
-  readonly #range: Range
-  /**
-   * All changes up to this revision have been received. It is undefined until a member has reported
-   * where the watch starts.
-   */
-  #since: number | undefined
-  #waiting: Change[] = []
-  #call: StreamingCall | undefined
-  #isFlowing = true
-  #isClosed = false
-  #failure: { readonly error: unknown } | undefined
-  #wake: (() => void) | undefined
-
-  constructor(caller: Caller, range: Range, since: number | undefined) {
-    this.#caller = caller
-    this.#range = range
-    this.#since = since
-    this.#begin()
-  }
-
-  /** Returns the next changes. After a failure, it rejects once the buffered changes are read. */
-  async next(): Promise<readonly Change[]> {
-    while (this.#waiting.length === 0) {
-      if (this.#failure !== undefined) throw this.#failure.error
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-      })
-    }
-    const taken = this.#waiting.splice(0, BUFFER_LOW_WATERMARK)
-    if (this.#waiting.length < BUFFER_LOW_WATERMARK) this.#flow(true)
-    return taken
-  }
-
-  fail(error: unknown): void {
-    if (this.#failure !== undefined) return
-    this.#failure = { error }
-    this.close()
-    this.#wake?.()
-  }
-
-  close(): void {
-    this.#isClosed = true
-    this.#call?.cancel()
-  }
-
-  #begin(): void {
-    const startRevision = this.#since === undefined ? 0n : BigInt(this.#since + 1)
-    const value = newWatchCreateRequest({ ...this.#range, startRevision })
-    const request = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
-    this.#isFlowing = true
-    this.#call = this.#caller.listen(WATCH_PATH, request, {
-      message: (bytes) => this.#receive(decodeWatchResponse(bytes)),
-      ended: (ending) => this.#ended(ending),
-    })
-  }
-
-  #receive(response: WatchResponse): void {
-    if (this.#isClosed) return
-    if (response.canceled) {
-      this.#cancelled(response)
-      return
-    }
-    const revision = response.header?.revision ?? 0
-    if (response.created) {
-      // The watch delivers every change after this revision.
-      this.#since ??= revision
-      return
-    }
-    for (const event of response.events) this.#waiting.push(changeOf(event))
-    this.#since = Math.max(this.#since ?? 0, this.#waiting.at(-1)?.revision ?? 0)
-    if (this.#waiting.length >= BUFFER_HIGH_WATERMARK) this.#flow(false)
-    this.#wake?.()
-  }
-
-  #cancelled(response: WatchResponse): void {
-    const call = this.#call!
-    const error = refusalOf(response)
-    if (call.maybeRenewToken?.(response.cancelReason) === true || isRetryable(error, false)) {
-      call.cancel()
-      void this.#restart()
-    } else this.fail(error)
-  }
-
-  #ended(ending: Status): void {
-    if (this.#isClosed) return
-    const error = errorOf({ status: ending })
-    if (this.#caller.isClosed) this.fail(closedError(this.#caller.failure))
-    else if (!isRetryable(error, true)) this.fail(error)
-    else void this.#restart()
-  }
-
-  async #restart(): Promise<void> {
-    await this.#caller.pause(PAUSE_MS)
-    if (!this.#isClosed) this.#begin()
-  }
-
-  #flow(isWanted: boolean): void {
-    if (this.#isFlowing === isWanted) return
-    this.#isFlowing = isWanted
-    this.#call?.flow(isWanted)
-  }
-}
-
-function changeOf({ type, kv }: Event): Change {
-  const entry = new Entry(kv!)
-  const { key, revision } = entry
-  return type === EventType.PUT
-    ? { type: 'put', key, revision, entry }
-    : { type: 'delete', key, revision }
-}
-
-function refusalOf({ compactRevision, cancelReason }: WatchResponse): RaftbaseError {
-  if (compactRevision === 0) return errorOf({ status: status('invalidArgument', cancelReason) })
-  return new RaftbaseError('REVISION_COMPACTED', 'changes since then have been compacted', {
-    details: { compactRevision },
-  })
+/** Latin-1 distinguishes keys that are not valid UTF-8. */
+function idOf({ key }: KeyValue): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 }

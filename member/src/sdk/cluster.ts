@@ -1,7 +1,7 @@
 // The API that a program uses on a cluster, whether it embeds a member or connects to one.
 
 import type { Caller } from '../client/caller.ts'
-import { type Change, changesOf, WATCH_KINDS, type WatchOptions } from './changes.ts'
+import { type Change, changesOf, checkWatchOptions, type WatchOptions } from './changes.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
 import { Keys, lockLost } from './keys.ts'
@@ -43,12 +43,11 @@ export class Cluster {
   }
 
   /**
-   * Yields each change once and in order. Throws REVISION_COMPACTED if the required history is
-   * gone, or the signal's reason if it aborts.
+   * Yields each change after this call, once and in order. Throws REVISION_COMPACTED if the
+   * required history is gone, or the signal's reason if it aborts.
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
-    checkOptions('watch', options, WATCH_KINDS)
-    if (options.key !== undefined) checkArgument('watch', 'prefix', options.prefix, NOT_BESIDE_KEY)
+    checkWatchOptions(options)
     return changesOf(this.#caller, this.kv, options)
   }
 
@@ -127,11 +126,6 @@ export class Cluster {
 }
 
 const MEMBER: Kind = { ...NAME, accepted: 'the name or id of a member' }
-
-const NOT_BESIDE_KEY: Kind = {
-  accepted: 'nothing where key is given',
-  isValid: (value) => value === undefined,
-}
 
 function checkLockArguments(
   call: 'lead' | 'lock',

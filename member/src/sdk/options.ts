@@ -55,6 +55,11 @@ export function seconds(min: number): Kind {
   return { accepted: `a whole number of seconds, at least ${min}`, isValid: isWhole(min) }
 }
 
+/** For an option that cannot be combined with `other`. */
+export function absentBeside(other: string): Kind {
+  return { accepted: `nothing where ${other} is given`, isValid: (value) => value === undefined }
+}
+
 export function isWhole(min: number): (value: unknown) => boolean {
   return (value) => Number.isSafeInteger(value) && (value as number) >= min
 }

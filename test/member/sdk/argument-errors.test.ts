@@ -81,6 +81,24 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     /\{ key, prefix,/,
   ],
   [
+    'a watch with two starts',
+    (cluster) => cluster.watch({ since: 5, currentValuesFirst: true }),
+    { field: 'since' },
+    /nothing where currentValuesFirst is given/,
+  ],
+  [
+    'a watch whose two names for one option disagree',
+    (cluster) => cluster.watch({ isComplete: true, currentValuesFirst: false }),
+    { field: 'isComplete' },
+    /nothing where currentValuesFirst is given/,
+  ],
+  [
+    'a watch that reloads values which it never loaded',
+    (cluster) => cluster.watch({ missed: 'reload' }),
+    { field: 'missed' },
+    /only together with currentValuesFirst: true/,
+  ],
+  [
     'a watch of two things',
     (cluster) => cluster.watch({ key: 'a', prefix: 'b' }),
     { field: 'prefix' },

@@ -1,17 +1,21 @@
-// Tests where a program's watch resumes after its connection is lost.
+// Tests where a program's watch starts, and where it resumes after its connection is lost.
 
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import type { Caller } from '../../../member/src/client/caller.ts'
-import { changesOf } from '../../../member/src/sdk/changes.ts'
+import { type Change, changesOf } from '../../../member/src/sdk/changes.ts'
 import type { Listener } from '../../../member/src/client/channel.ts'
 import type { Keys } from '../../../member/src/sdk/keys.ts'
-import { status } from '../../../member/src/grpc/status.ts'
+import { status, TOO_MANY_REQUESTS } from '../../../member/src/grpc/status.ts'
 import { newEvent, newKeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import {
   decodeWatchRequest,
   encodeWatchResponse,
   newWatchResponse,
 } from '../../../member/src/wire/watch.gen.ts'
+import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
+import { outcomeOf, pass, Program } from './program.ts'
 
 test("a watch resumes after the last change that it received, not at the store's revision", async () => {
   const calls: { readonly from: bigint; readonly listener: Listener }[] = []
@@ -41,30 +45,157 @@ test("a watch resumes after the last change that it received, not at the store's
   await expect(second).rejects.toBe(stop.signal.reason)
 })
 
-test('a slow reader applies backpressure to each new connection as it did to the last', async () => {
-  const calls: { readonly listener: Listener; readonly flows: boolean[] }[] = []
-  const caller = {
-    isClosed: false,
-    listen(_path: string, _request: Uint8Array, listener: Listener) {
-      const flows: boolean[] = []
-      calls.push({ listener, flows })
-      return { flow: (isWanted: boolean) => flows.push(isWanted), cancel() {} }
-    },
-    pause: () => Promise.resolve(),
-  } as unknown as Caller
-  const changes = changesOf(caller, {} as Keys, { since: 0 })
-  const first = changes.next()
-  let revision = 0
-  const next = () =>
-    newEvent({ kv: newKeyValue({ key: Buffer.from('a'), modRevision: ++revision }) })
-  for (let i = 0; i < 3; i++) {
-    const { listener, flows } = calls[i]!
-    const events = Array.from({ length: 1000 }, next)
-    listener.message(encodeWatchResponse(newWatchResponse({ events })))
-    expect(flows).toEqual([false])
-    listener.ended(status('unavailable', 'gone'))
-    await expect.poll(() => calls.length).toBe(i + 2)
+/** Collects the changes as `+key=value` and `-key`. */
+function collect(changes: AsyncIterable<Change>) {
+  const seen: string[] = []
+  const read = async (): Promise<void> => {
+    for await (const change of changes) {
+      seen.push(change.type === 'put' ? `+${change.key}=${change.entry.value}` : `-${change.key}`)
+    }
   }
-  await first
+  return { seen, outcome: outcomeOf(read()) }
+}
+
+test.each([
+  ['starts at once', undefined],
+  ['is refused at first', NO_LEADER],
+  ['finds no room on the member at first', TOO_MANY_REQUESTS],
+])('a watch that %s delivers the writes that follow its call', async (_, refusal) => {
+  const program = new Program()
+  const { cluster } = program
+  program.watchRefusal = refusal
+  const changes = cluster.watch()
+  const writes = outcomeOf(cluster.kv.put('a', '1').then(() => cluster.kv.delete('a')))
+  await program.pass(500)
+  // Only a member that can take no writes either delays them.
+  expect('value' in writes).toBe(refusal !== NO_LEADER)
+  program.watchRefusal = undefined
+  await program.pass(500)
+  const { seen } = collect(changes)
+  await program.pass(0)
+  expect(seen).toEqual(['+a=1', '-a'])
+})
+
+test('a write that waits for a watch to start keeps its timeout and signal, and reports the cause', async () => {
+  const program = new Program()
+  const { cluster, member } = program
+  program.watchRefusal = NO_LEADER
+  const changes = cluster.watch()
+  const aborter = new AbortController()
+  const late = cluster.kv.put('late', '', { timeoutMs: 300 }).catch(String)
+  const aborted = outcomeOf(cluster.kv.put('aborted', '', { signal: aborter.signal }))
+  const patient = outcomeOf(cluster.kv.put('patient', '', { timeoutMs: Infinity }))
+  aborter.abort('given up')
+  await program.pass(400)
+  expect(await late).toMatch(/was not sent.*no leader/)
+  expect([aborted, patient]).toEqual([{ error: 'given up' }, {}])
   await changes.return()
+  await program.pass(0)
+  expect([patient, member.timers.count]).toEqual([{ value: { revision: 2 } }, 0])
+})
+
+test('a watch that is not read stops receiving, even across connections, and is closed once it is dropped', async () => {
+  const program = new Program()
+  const { member } = program
+  const held = [program.cluster.watch()]
+  for (let i = 0; i < 1200; i++) {
+    member.put('a')
+    await program.pass(0)
+  }
+  const { events } = member.watching.counts
+  program.disconnect()
+  await program.pass(500)
+  expect([events < 1100, member.watching.counts.events]).toEqual([true, events])
+  held[0] = program.cluster.watch()
+  await program.pass(0)
+  expect(member.watching.count).toBe(1)
+  held.pop()
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc') as () => void
+  await expect.poll(() => (collectGarbage(), member.watching.count)).toBe(0)
+})
+
+test('a quiet watch survives a compaction that is followed at once by a lost connection', async () => {
+  const program = new Program()
+  const { member } = program
+  const { seen, outcome } = collect(program.cluster.watch({ prefix: 'quiet' }))
+  await program.pass(0)
+  for (let i = 0; i < 3; i++) member.put('busy')
+  member.compact()
+  await program.pass(0)
+  program.disconnect()
+  member.put('quiet', 'new')
+  await program.pass(200)
+  expect([seen, outcome]).toEqual([['+quiet=new'], {}])
+})
+
+test('a quiet watch over the network survives a compaction that happens while it is disconnected', async () => {
+  const { member, caller } = new Program()
+  const listeners: Listener[] = []
+  caller.listen = (path, request, listener) => {
+    const client = member.open(path)
+    client.messages.push = (bytes) => (queueMicrotask(() => listener.message(bytes)), 1)
+    client.handler.message(request)
+    listener.opened?.((next) => client.handler.message(next))
+    listeners.push(listener)
+    return { flow() {}, cancel: () => client.handler.closed() }
+  }
+  const changes = changesOf(caller, {} as Keys, { prefix: 'quiet' })
+  const { seen, outcome } = collect(changes)
+  for (let i = 0; i < 3; i++) member.put('busy')
+  await pass(member.timers, 1000)
+  listeners[0]!.ended(status('unavailable', 'gone'))
+  member.compact()
+  member.put('quiet', 'new')
+  await pass(member.timers, 300)
+  expect([seen, outcome]).toEqual([['+quiet=new'], {}])
+  await changes.return()
+  expect(member.timers.count).toBe(0)
+})
+
+test.each([
+  [{ prefix: 'p/' }, ['+p/changed=new', '+p/new=', '-p/gone', '-p/later', '+p/gone=back']],
+  [{ key: 'p/gone' }, ['-p/gone', '+p/gone=back']],
+])(
+  "a watch of %j with missed: 'reload' yields the difference and continues",
+  async (range, all) => {
+    const program = new Program()
+    const { member } = program
+    for (const key of ['p/changed', 'p/gone', 'p/same', 'p/seen']) member.put(key)
+    const options = { ...range, currentValuesFirst: true, missed: 'reload' } as const
+    const { seen, outcome } = collect(program.cluster.watch(options))
+    await program.pass(0)
+    member.put('p/later')
+    member.delete('p/seen')
+    await program.pass(0)
+    seen.length = 0
+    program.disconnect()
+    for (const key of ['p/gone', 'p/later']) member.delete(key)
+    member.put('p/changed', 'new')
+    member.put('p/new')
+    member.compact()
+    // The outage is longer than the timeout of a read.
+    const { intercept } = program
+    program.intercept = async () => ({ status: NO_LEADER })
+    await program.pass(11_000)
+    program.intercept = intercept
+    await program.pass(1000)
+    member.put('p/gone', 'back')
+    await program.pass(0)
+    expect([seen, outcome]).toEqual([all, {}])
+  },
+)
+
+test("a watch with missed: 'reload' finishes its first values although they are compacted meanwhile", async () => {
+  const program = new Program()
+  const { member } = program
+  for (let i = 0; i < 2500; i++) member.put(`k${1000 + i}`)
+  const changes = program.cluster.watch({ currentValuesFirst: true, missed: 'reload' })
+  await program.pass(0)
+  for (const key of ['k1000', 'k3499']) member.delete(key)
+  member.compact()
+  const { seen } = collect(changes)
+  await program.pass(500)
+  expect([seen.length, new Set(seen).size]).toEqual([2500, 2500])
+  expect(seen.slice(-2)).toEqual(['+k3498=', '-k1000'])
 })

@@ -9,7 +9,7 @@ import { Outbox } from '../../../member/src/sdk/embed/outbox.ts'
 import { PortCalls } from '../../../member/src/sdk/embed/port-calls.ts'
 import { PortChannel } from '../../../member/src/sdk/embed/port-channel.ts'
 import type { FromMember, ToMember } from '../../../member/src/sdk/embed/port-messages.ts'
-import { status } from '../../../member/src/grpc/status.ts'
+import { status, type Status } from '../../../member/src/grpc/status.ts'
 import type { ManualTimers } from '../../support/manual-timers.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
 
@@ -27,6 +27,8 @@ export class Program {
   intercept: Interceptor = (_method, send) => send()
   /** Watches receive this many more messages, and then none until `disconnect`. */
   messagesLeft = Infinity
+  /** New watches end with this status, and do not reach the member. */
+  watchRefusal: Status | undefined
   readonly #watches = new Map<Listener, () => void>()
 
   constructor(member = new ApplyingMember()) {
@@ -39,6 +41,11 @@ export class Program {
       call: (path, request, options) =>
         this.intercept(path.split('/').at(-1)!, () => port.call(path, request, options)),
       listen: (path, request, listener) => {
+        const { watchRefusal } = this
+        if (watchRefusal !== undefined) {
+          queueMicrotask(() => listener.ended(watchRefusal))
+          return { flow() {}, cancel() {} }
+        }
         const call = port.listen(path, request, {
           message: (bytes) => void (this.messagesLeft-- > 0 && listener.message(bytes)),
           ended: (ending) => listener.ended(ending),

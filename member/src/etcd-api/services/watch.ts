@@ -72,6 +72,7 @@ class WatchCall implements CallHandler, LongLivedCall {
   #owesProgress = false
   #isOver = false
   readonly #unsubscribe: (() => void) | undefined
+  readonly #ignoreCompactions: (() => void) | undefined
 
   constructor(call: Call, services: Services) {
     this.#call = call
@@ -84,6 +85,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     else this.#end(TOO_MANY_REQUESTS)
     if (!this.#isOver) services.longLived.add(this)
     this.#unsubscribe = this.#member?.access.onChange(() => this.#reauthorize())
+    this.#ignoreCompactions = this.#member?.watching.onCompaction(() => this.#sendResumePoints())
   }
 
   message(bytes: Uint8Array): void {
@@ -252,6 +254,11 @@ class WatchCall implements CallHandler, LongLivedCall {
     this.send(w)
   }
 
+  /** Without this, the client of a quiet watcher would reconnect from a compacted revision. */
+  #sendResumePoints(): void {
+    for (const one of this.#watches.values()) one.maybeSendProgress()
+  }
+
   get #revision(): number {
     return this.#member!.stateMachine.store.revision
   }
@@ -267,6 +274,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     if (this.#services.longLived.delete(this)) this.#release(CALL_BYTES)
     this.#call.account?.cancel(this)
     this.#unsubscribe?.()
+    this.#ignoreCompactions?.()
     for (const one of this.#watches.values()) one.end()
   }
 }
@@ -367,7 +375,11 @@ class ClientWatch implements WatchOwner {
   maybeNotifyProgress(): void {
     const hasSentEvents = this.#hasSentEvents
     this.#hasSentEvents = false
-    if (!this.#progressNotify || hasSentEvents || !this.isReady || !this.isInStep) return
+    if (!hasSentEvents) this.maybeSendProgress()
+  }
+
+  maybeSendProgress(): void {
+    if (!this.#progressNotify || !this.isReady || !this.isInStep) return
     const w = this.#call.responses.newResponse(this.#member.stateMachine.store.revision, this.id)
     this.#call.send(w)
   }

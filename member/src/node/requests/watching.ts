@@ -21,12 +21,17 @@ const SLICE: HistorySlice = { recordsMax: 500, bytesMax: 1024 * 1024 }
 export class Watching {
   readonly #timers: Timers
   readonly #watchers: Watchers
+  readonly #compactionListeners = new Set<() => void>()
+  #store: StateMachine['store']
+  #compactRevision: number
   #isScheduled = false
   #isStopped = false
 
   constructor(timers: Timers, store: StateMachine['store']) {
     this.#timers = timers
     this.#watchers = new Watchers(store)
+    this.#store = store
+    this.#compactRevision = store.compactRevision
   }
 
   get count(): number {
@@ -66,10 +71,20 @@ export class Watching {
   applied(): void {
     this.#watchers.changed()
     this.#schedule()
+    if (this.#store.compactRevision === this.#compactRevision) return
+    this.#compactRevision = this.#store.compactRevision
+    for (const listener of this.#compactionListeners) listener()
+  }
+
+  /** Calls `listener` after each compaction. Returns a function that removes the listener. */
+  onCompaction(listener: () => void): () => void {
+    this.#compactionListeners.add(listener)
+    return () => this.#compactionListeners.delete(listener)
   }
 
   /** Called when a snapshot has replaced the state. */
   installed(store: StateMachine['store']): void {
+    this.#store = store
     this.#watchers.install(store)
     this.#schedule()
   }

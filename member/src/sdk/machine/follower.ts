@@ -6,7 +6,7 @@ import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import type { Caller } from '../../client/caller.ts'
 import { type Change, changesOf } from '../changes.ts'
 import type { CallOptions } from '../../client/channel.ts'
-import { isRetryable } from '../../client/failures.ts'
+import { isTransient } from '../../client/failures.ts'
 import type { Keys } from '../keys.ts'
 import {
   type Head,
@@ -172,11 +172,6 @@ export class Follower {
       'it was deleted or replaced while this program had it open',
     )
   }
-}
-
-/** Returns true if an idempotent request may succeed when it is retried. */
-export function isTransient(error: unknown): boolean {
-  return error instanceof RaftbaseError && isRetryable(error, true)
 }
 
 function continues(known: KeyValue | undefined, found: KeyValue | undefined): boolean {

@@ -7,7 +7,8 @@
 // snapshot.
 
 import type { Checkpoints } from './checkpoints.ts'
-import { type Follower, isTransient, type MachineParts } from './follower.ts'
+import { isTransient } from '../../client/failures.ts'
+import type { Follower, MachineParts } from './follower.ts'
 import type { LogEntry } from './layout.ts'
 import type { Proposer } from './proposer.ts'
 

@@ -1,0 +1,162 @@
+// Receives the changes of a key range from a member. When the connection ends, it continues on the
+// next one from the last revision that it is known to have received completely.
+
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { type Caller, closedError } from '../client/caller.ts'
+import type { StreamingCall } from '../client/channel.ts'
+import { errorOf, isRetryable } from '../client/failures.ts'
+import { WATCH_PATH } from '../client/methods.ts'
+import { status, type Status } from '../grpc/status.ts'
+import type { Event } from '../wire/mvcc.gen.ts'
+import {
+  decodeWatchResponse,
+  encodeWatchRequest,
+  newWatchCreateRequest,
+  type WatchResponse,
+} from '../wire/watch.gen.ts'
+
+const RECONNECT_MS = 100
+/**
+ * A stream over the network requests its progress this often, so that a quiet one can resume after
+ * a compaction that happens while it is disconnected.
+ */
+const PROGRESS_MS = 1000
+const PROGRESS_REQUEST = encodeWatchRequest({
+  requestUnion: { type: 'progressRequest', value: {} },
+})
+
+export interface KeyRange {
+  readonly key: Uint8Array
+  readonly rangeEnd: Uint8Array
+}
+
+export interface StreamListener {
+  /** The start revision is fixed: every later change is delivered, or the stream fails. */
+  started(): void
+  received(events: readonly Event[]): void
+  /** The stream will reconnect after this error. */
+  interrupted(error: RaftbaseError): void
+  /** The stream has ended. */
+  failed(error: RaftbaseError): void
+}
+
+export class WatchStream {
+  readonly #caller: Caller
+  readonly #range: KeyRange
+  readonly #listener: StreamListener
+  /**
+   * All changes up to this revision have been received. It is undefined until a member has reported
+   * where the watch starts.
+   */
+  #since: number | undefined
+  #call: StreamingCall | undefined
+  /** It aborts when the current call ends. */
+  #callEnded = new AbortController()
+  readonly #closed = new AbortController()
+  #isFlowing = true
+  #onResumed: (() => void) | undefined
+
+  constructor(
+    caller: Caller,
+    { since, ...range }: KeyRange & { readonly since: number | undefined },
+    listener: StreamListener,
+  ) {
+    this.#caller = caller
+    this.#range = range
+    this.#since = since
+    this.#listener = listener
+    this.#connect()
+  }
+
+  /** Resumes or pauses the stream. A paused stream does not reconnect until it is resumed. */
+  flow(isWanted: boolean): void {
+    if (this.#isFlowing === isWanted) return
+    this.#isFlowing = isWanted
+    this.#call?.flow(isWanted)
+    if (isWanted) this.#onResumed?.()
+  }
+
+  close(): void {
+    this.#closed.abort()
+    this.#disconnect()
+  }
+
+  #connect(): void {
+    const startRevision = this.#since === undefined ? 0n : BigInt(this.#since + 1)
+    const value = newWatchCreateRequest({ ...this.#range, startRevision, progressNotify: true })
+    const request = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
+    this.#callEnded = new AbortController()
+    const { signal } = this.#callEnded
+    this.#call = this.#caller.listen(WATCH_PATH, request, {
+      opened: (send) => void this.#requestProgress(send, signal),
+      message: (bytes) => {
+        if (!signal.aborted) this.#receive(decodeWatchResponse(bytes))
+      },
+      ended: (ending) => {
+        if (!signal.aborted) this.#ended(ending)
+      },
+    })
+  }
+
+  #disconnect(): void {
+    this.#callEnded.abort()
+    this.#call?.cancel()
+    this.#call = undefined
+  }
+
+  async #requestProgress(send: (request: Uint8Array) => void, ended: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#caller.pause(PROGRESS_MS, ended)
+      if (ended.aborted) return
+      if (this.#isFlowing) send(PROGRESS_REQUEST)
+    }
+  }
+
+  #receive(response: WatchResponse): void {
+    const { canceled, created, events, header } = response
+    if (canceled) {
+      const error = refusalOf(response)
+      const hasOldToken = this.#call?.maybeRenewToken?.(response.cancelReason) === true
+      this.#interrupt(error, hasOldToken || isRetryable(error, false))
+    } else if (created) {
+      // The watch delivers every change after this revision.
+      this.#since ??= header?.revision ?? 0
+      this.#listener.started()
+    } else {
+      // A response without events reports progress. In any other, the header may be ahead.
+      const revision = events.length === 0 ? header?.revision : events.at(-1)?.kv?.modRevision
+      this.#since = Math.max(this.#since ?? 0, revision ?? 0)
+      if (events.length > 0) this.#listener.received(events)
+    }
+  }
+
+  #ended(ending: Status): void {
+    const { isClosed, failure } = this.#caller
+    const error = isClosed ? closedError(failure) : errorOf({ status: ending })
+    this.#interrupt(error, !isClosed && isRetryable(error, true))
+  }
+
+  #interrupt(error: RaftbaseError, mayRetry: boolean): void {
+    this.#disconnect()
+    if (!mayRetry) {
+      this.#listener.failed(error)
+      return
+    }
+    void this.#reconnect()
+    this.#listener.interrupted(error)
+  }
+
+  async #reconnect(): Promise<void> {
+    const { signal } = this.#closed
+    await this.#caller.pause(RECONNECT_MS, signal)
+    if (!this.#isFlowing) await new Promise<void>((resolve) => (this.#onResumed = resolve))
+    if (!signal.aborted) this.#connect()
+  }
+}
+
+function refusalOf({ compactRevision, cancelReason }: WatchResponse): RaftbaseError {
+  if (compactRevision === 0) return errorOf({ status: status('invalidArgument', cancelReason) })
+  const message =
+    "the changes that the watch needs next have been compacted: start again from the current values, which { currentValuesFirst: true, missed: 'reload' } does automatically"
+  return new RaftbaseError('REVISION_COMPACTED', message, { details: { compactRevision } })
+}
