@@ -30,7 +30,7 @@ export class UserAdmin {
     const add = { name: 'root', password: ROOT_LOGIN.password }
     let last: unknown
     const tryToAdd = (): Promise<true | undefined> =>
-      this.ask('user/add', add).then(
+      this.call('user/add', add).then(
         () => true,
         (error: unknown) => {
           last = error
@@ -39,22 +39,22 @@ export class UserAdmin {
       )
     const patience = { timeoutMs: 30_000, everyMs: 50, explain: () => String(last) }
     await eventually('a user root', tryToAdd, patience)
-    await this.ask('role/add', { name: 'root' })
-    await this.ask('user/grant', { user: 'root', role: 'root' })
+    await this.call('role/add', { name: 'root' })
+    await this.call('user/grant', { user: 'root', role: 'root' })
   }
 
   async turn(to: 'on' | 'off'): Promise<void> {
-    await this.ask(to === 'on' ? 'enable' : 'disable', {})
+    await this.call(to === 'on' ? 'enable' : 'disable', {})
     this.#isOn = to === 'on'
   }
 
   /** With a role of the same name. */
   async addUser(user: string, grants: readonly Grant[]): Promise<Login> {
     const password = `${user}: pä$$ word`
-    await this.ask('user/add', { name: user, password })
-    await this.ask('role/add', { name: user })
+    await this.call('user/add', { name: user, password })
+    await this.call('role/add', { name: user })
     for (const grant of grants) await this.grant(user, grant)
-    await this.ask('user/grant', { user, role: user })
+    await this.call('user/grant', { user, role: user })
     return { user, password }
   }
 
@@ -62,12 +62,12 @@ export class UserAdmin {
     const key = Buffer.from('key' in grant ? grant.key : grant.prefix)
     const end = Buffer.from('key' in grant ? [] : prefixEnd(key))
     const range = { key: key.toString('base64'), range_end: end.toString('base64') }
-    await this.ask('role/grant', { name: role, perm: { permType: grant.may, ...range } })
+    await this.call('role/grant', { name: role, perm: { permType: grant.may, ...range } })
   }
 
   /** Invalidates all of the user's tokens, even if the password stays the same. */
   async setPassword({ user, password }: Login): Promise<void> {
-    await this.ask('user/changepw', { name: user, password })
+    await this.call('user/changepw', { name: user, password })
   }
 
   async tokenOf({ user, password }: Login): Promise<string> {
@@ -78,7 +78,7 @@ export class UserAdmin {
   /**
    * Logs in again for each call, because the last change may have invalidated the previous token.
    */
-  async ask(path: string, body: object): Promise<unknown> {
+  async call(path: string, body: object): Promise<unknown> {
     const headers = this.#isOn ? { authorization: await this.tokenOf(ROOT_LOGIN) } : {}
     return this.#post(path, body, headers)
   }

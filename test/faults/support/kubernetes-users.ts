@@ -28,7 +28,7 @@ export class KubernetesUsers {
   listCount = 0
   #newest = 0
   readonly #making = new Set<Promise<void>>()
-  readonly #stopAsking = new AbortController()
+  readonly #stopRequests = new AbortController()
   readonly #stopWatching = new AbortController()
   readonly #asking: Promise<unknown>
   readonly #watching: Promise<unknown>
@@ -42,7 +42,7 @@ export class KubernetesUsers {
 
   /** Stops creating and listing objects. The watch continues. */
   async stopRequests(): Promise<void> {
-    this.#stopAsking.abort()
+    this.#stopRequests.abort()
     await this.#asking
     await Promise.all(this.#making)
   }
@@ -69,7 +69,7 @@ export class KubernetesUsers {
   }
 
   async #makeAll(from: string): Promise<void> {
-    for (let number = 0; !this.#stopAsking.signal.aborted; number++) {
+    for (let number = 0; !this.#stopRequests.signal.aborted; number++) {
       await sleep(MAKE_EVERY_MS)
       if (this.#making.size >= MAKING_MAX) continue
       const making = this.#noting(this.#make(`object-${from}-${number}`)).finally(() => {
@@ -90,7 +90,7 @@ export class KubernetesUsers {
   }
 
   async #listAll(): Promise<void> {
-    while (!this.#stopAsking.signal.aborted) {
+    while (!this.#stopRequests.signal.aborted) {
       await sleep(LIST_EVERY_MS)
       const [known, newest] = [[...this.made.keys()], this.#newest]
       const body = (await this.#ask('GET'))?.body

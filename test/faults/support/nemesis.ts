@@ -72,7 +72,7 @@ export class Nemesis {
   }
 
   /** Reserves a running member that has no other fault, until `free` is called. */
-  take(among: readonly MemberProcess[] = this.run.cluster.running): MemberProcess | undefined {
+  reserve(among: readonly MemberProcess[] = this.run.cluster.running): MemberProcess | undefined {
     const candidates = among.filter(
       (member) => member.child !== undefined && !this.#reserved.has(member),
     )
@@ -126,7 +126,7 @@ export class Nemesis {
 
 const FAULTS: Readonly<Record<string, Fault>> = {
   kill: async (nemesis) => {
-    const member = nemesis.take()
+    const member = nemesis.reserve()
     if (member === undefined) return ''
     await nemesis.run.cluster.kill(member)
     await nemesis.wait(0, 1500)
@@ -137,7 +137,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   killAll: async (nemesis) => {
     if (nemesis.prng.next(4) !== 0) return ''
     const members: MemberProcess[] = []
-    for (let m = nemesis.take(); m !== undefined; m = nemesis.take()) members.push(m)
+    for (let m = nemesis.reserve(); m !== undefined; m = nemesis.reserve()) members.push(m)
     await Promise.all(members.map((member) => nemesis.run.cluster.kill(member)))
     for (const member of members) {
       nemesis.run.cluster.start(member)
@@ -146,7 +146,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return 'killed all'
   },
   terminate: async (nemesis) => {
-    const member = nemesis.take()
+    const member = nemesis.reserve()
     if (member === undefined) return ''
     await nemesis.run.cluster.kill(member, 'SIGTERM')
     nemesis.run.cluster.start(member)
@@ -154,7 +154,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return 'terminated'
   },
   exit: async (nemesis) => {
-    const member = nemesis.take()
+    const member = nemesis.reserve()
     if (member === undefined) return ''
     const place = EXITS[nemesis.prng.next(EXITS.length)]!
     const { child } = member
@@ -165,7 +165,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return 'exit'
   },
   flushError: async (nemesis) => {
-    const member = nemesis.take()
+    const member = nemesis.reserve()
     if (member === undefined) return ''
     const { child } = member
     if (child?.connected === true) child.send({ failpoints: 'walBeforeWrite=error(DISK_FAILED)' })
@@ -174,7 +174,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return 'flush error'
   },
   freeze: async (nemesis) => {
-    const member = nemesis.take()
+    const member = nemesis.reserve()
     if (member === undefined) return ''
     const { child } = member
     child?.kill('SIGSTOP')
@@ -184,7 +184,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return 'frozen'
   },
   slowDisk: async (nemesis) => {
-    const member = nemesis.take()
+    const member = nemesis.reserve()
     if (member === undefined) return ''
     const { child } = member
     if (child?.connected === true) child.send({ failpoints: 'walBeforeWrite=sleep(0..400)' })

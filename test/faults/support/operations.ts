@@ -134,7 +134,7 @@ export class Operations {
     among: readonly MemberProcess[],
     act: (member: MemberProcess) => Promise<void>,
   ): Promise<boolean> {
-    const member = this.#nemesis.take(among)
+    const member = this.#nemesis.reserve(among)
     if (member === undefined) return false
     await act(member)
     this.#nemesis.free(member)

@@ -201,6 +201,6 @@ export class ArchiveRig {
  * cluster.
  */
 function blankState(): StateMachine {
-  const founders = initialMembershipOf('rig', [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
-  return new StateMachine({ ...founders, knownLevel: FEATURE_LEVEL + 1 })
+  const membership = initialMembershipOf('rig', [{ name: 'n1', peerUrls: ['http://n1:2380'] }])
+  return new StateMachine({ ...membership, knownLevel: FEATURE_LEVEL + 1 })
 }

@@ -109,7 +109,7 @@ test('a cluster comes back as it was before a mistake, and archives to its own t
   const good = await stateOf(source)
   const { window, timeline } = await archiver.reaches(revision)
 
-  await admin.ask('user/delete', { name: 'bob' })
+  await admin.call('user/delete', { name: 'bob' })
   await ask(source, 'lease/revoke', { ID: 2 })
   const mistake = await ask(source, 'kv/deleterange', EVERY_KEY)
   await archiver.reaches(mistake.revision)

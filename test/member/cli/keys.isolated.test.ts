@@ -39,13 +39,13 @@ describe('a write', () => {
         stdout: 'revision 7\n',
         stderr: '',
       })
-      for (const { asked } of [first, second]) {
-        expect(asked.map(({ method, path }) => [method, path])).toEqual([
+      for (const { requests } of [first, second]) {
+        expect(requests.map(({ method, path }) => [method, path])).toEqual([
           ['PUT', '/v1/kv/a%2Fb%20c'],
         ])
       }
       // Every endpoint but the last leaves most of the time to the others.
-      const timeouts = [first, second].map(({ asked }) => asked[0]!.query.get('timeout')!)
+      const timeouts = [first, second].map(({ requests }) => requests[0]!.query.get('timeout')!)
       expect(timeouts[0]).toBe('3000ms')
       expect(Number.parseInt(timeouts[1]!, 10)).toBeGreaterThan(3000)
     },
@@ -64,7 +64,7 @@ describe('a write', () => {
         1,
         expect.stringMatching(/read the key before you retry.*\(OUTCOME_UNKNOWN\)\n$/),
       ])
-      expect([first.asked.length, second.asked.length]).toEqual([1, 0])
+      expect([first.requests.length, second.requests.length]).toEqual([1, 0])
     },
   )
 
@@ -72,7 +72,7 @@ describe('a write', () => {
     const large = await fakeMember(() => problem(413, 'REQUEST_TOO_LARGE'))
     const other = await fakeMember(() => WRITTEN)
     const refused = await putAt(large.url, other.url)
-    expect([refused.code, refused.stderr, other.asked]).toEqual([
+    expect([refused.code, refused.stderr, other.requests]).toEqual([
       1,
       expect.stringContaining('(REQUEST_TOO_LARGE)'),
       [],
@@ -100,14 +100,14 @@ describe('a read', () => {
       stdout: '',
       stderr: 'raftbase get: there is no such key (NOT_FOUND)\n',
     })
-    expect([failing, missing, last].map(({ asked }) => asked.length)).toEqual([1, 1, 0])
+    expect([failing, missing, last].map(({ requests }) => requests.length)).toEqual([1, 1, 0])
     expect((await getAt(failing, last)).code).toBe(0)
   })
 
   test('of many keys says when there are more', async () => {
     const key = { key: 'a\n', value: 'x', modRevision: 3, createRevision: 3, version: 1 }
     const list = { revision: 9, keys: [key] }
-    const { url, asked } = await fakeMember(({ query }) => {
+    const { url, requests } = await fakeMember(({ query }) => {
       return { json: query.get('prefix') === 'a' ? { ...list, next: 'YQ' } : list }
     })
     const more = await command('get', 'a', '--prefix', '--endpoints', url)
@@ -115,7 +115,7 @@ describe('a read', () => {
       /^KEY .*\na\S* +3 +x\nThere are more keys: give a longer prefix\.\n$/,
     )
     expect((await command('get', 'b', '--prefix', '--endpoints', url)).stdout).not.toContain('more')
-    expect(asked[0]!.query.get('limit')).toBe('1000')
+    expect(requests[0]!.query.get('limit')).toBe('1000')
   })
 })
 

@@ -26,11 +26,11 @@ test('the leader that a member names is tried next, and again later although no 
   })
   let askedBefore: number | undefined
   const other = await fakeMember(() => {
-    askedBefore ??= leader.asked.length
+    askedBefore ??= leader.requests.length
     return problem(409, 'NOT_LEADER')
   })
   expect(await compact([follower, other])).toMatchObject({ code: 0 })
-  expect([askedBefore, leader.asked.length]).toEqual([1, 2])
+  expect([askedBefore, leader.requests.length]).toEqual([1, 2])
 })
 
 test('a member gets three seconds plus a margin to respond, and no member is tried after the deadline', async () => {
@@ -49,8 +49,8 @@ test('a member gets three seconds plus a margin to respond, and no member is tri
     stdout: '',
     stderr: 'raftbase compaction: why not (TIMEOUT)\n',
   })
-  expect([slow.asked.length, other.asked.length]).toEqual([1, 0])
-  expect(slow.asked[0]!.query.get('timeout')).toBe('3000ms')
+  expect([slow.requests.length, other.requests.length]).toEqual([1, 0])
+  expect(slow.requests[0]!.query.get('timeout')).toBe('3000ms')
   // The first timer bounds the response, and the second the connection.
   expect(patience.mock.calls.map(([delayMs]) => delayMs)).toEqual([3500, 2000])
 })

@@ -79,8 +79,8 @@ function cluster(
   })
 }
 
-function changes({ asked }: FakeMember): readonly string[] {
-  return asked
+function changes({ requests }: FakeMember): readonly string[] {
+  return requests
     .filter((one) => !isLookup(one))
     .map(({ method, path, query, body }) => {
       const epoch = query.has('expectedEpoch') ? ` at ${query.get('expectedEpoch')}` : ''

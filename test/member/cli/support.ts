@@ -69,7 +69,7 @@ export type Reply = { readonly status?: number; readonly json: object } | undefi
 
 export interface FakeMember {
   readonly url: string
-  readonly asked: readonly RecordedRequest[]
+  readonly requests: readonly RecordedRequest[]
   close(): Promise<void>
 }
 
@@ -107,5 +107,5 @@ export async function fakeMember(
     await new Promise<void>((resolve) => server.close(() => resolve()))
   }
   onTestFinished(close)
-  return { url: `http://127.0.0.1:${port}`, asked: requests, close }
+  return { url: `http://127.0.0.1:${port}`, requests, close }
 }

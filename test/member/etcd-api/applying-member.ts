@@ -185,7 +185,7 @@ export class ApplyingMember {
   }
 
   /** Sends one message and gives the member one event loop turn to handle it. */
-  async ask(path: string, request: Uint8Array, user?: string) {
+  async request(path: string, request: Uint8Array, user?: string) {
     const client = this.open(path, user === undefined ? {} : { user })
     client.handler.message(request)
     await setImmediate()

@@ -142,8 +142,8 @@ test('RangeStream returns the same as Range, with any limit and at any revision'
   for (const limit of [0n, 1n, 256n, 257n, 299n, 300n]) {
     for (const fields of [{}, { revision: old }, { revision: old, keysOnly: true }]) {
       const request = kv.encodeRangeRequest(kv.newRangeRequest({ ...KEYS, limit, ...fields }))
-      const [whole] = (await member.ask('/etcdserverpb.KV/Range', request)).messages
-      const { messages } = await member.ask('/etcdserverpb.KV/RangeStream', request)
+      const [whole] = (await member.request('/etcdserverpb.KV/Range', request)).messages
+      const { messages } = await member.request('/etcdserverpb.KV/RangeStream', request)
       const pieces = messages.map((message) => kv.decodeRangeStreamResponse(message).rangeResponse!)
       const kvs = pieces.flatMap((piece) => piece.kvs)
       const joined = kv.encodeRangeResponse({ ...pieces.at(-1)!, kvs })
@@ -160,7 +160,7 @@ describe('an election', () => {
     const member = new ApplyingMember()
     for (const number of [1, 2, 3]) member.grant(number)
     const campaign = (lease: bigint, value = '') =>
-      member.ask(
+      member.request(
         path('Campaign'),
         election.encodeCampaignRequest({ name, lease, value: Buffer.from(value) }),
       )
@@ -171,11 +171,13 @@ describe('an election', () => {
     const { member, campaign } = scene()
     const { leader } = election.decodeCampaignResponse((await campaign(1n)).messages[0]!)
     const resignation = election.encodeResignRequest({ leader })
-    await member.ask(path('Resign'), resignation)
+    await member.request(path('Resign'), resignation)
     await campaign(1n, 'second')
     const proclamation = election.encodeProclaimRequest({ leader, value: name })
-    expect((await member.ask(path('Proclaim'), proclamation)).ending).toBe('2 election: not leader')
-    await member.ask(path('Resign'), resignation)
+    expect((await member.request(path('Proclaim'), proclamation)).ending).toBe(
+      '2 election: not leader',
+    )
+    await member.request(path('Resign'), resignation)
     expect(text(member.store.get(leader!.key)!.value)).toBe('second')
   })
 

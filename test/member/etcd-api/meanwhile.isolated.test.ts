@@ -73,9 +73,9 @@ describe.each([
 ])('%s, while it waits for the leader', (_, path, request) => {
   test('is refused if its permission is revoked (X10)', async () => {
     const { member, revoke } = withUsers()
-    expect((await member.ask(path, request, 'shop')).messages).not.toEqual([])
+    expect((await member.request(path, request, 'shop')).messages).not.toEqual([])
     const confirm = member.holdReads()
-    const client = await member.ask(path, request, 'shop')
+    const client = await member.request(path, request, 'shop')
     revoke()
     confirm()
     await setImmediate()
@@ -85,7 +85,7 @@ describe.each([
   test('is refused if authentication is turned on (X1)', async () => {
     const { member } = withUsers({ isOn: false })
     const confirm = member.holdReads()
-    const client = await member.ask(path, request)
+    const client = await member.request(path, request)
     member.changeUsers({ action: 'enable' })
     confirm()
     await setImmediate()
@@ -100,7 +100,7 @@ test.each([
 ])('a list of %s is refused if authentication is turned on while it waits', async (_, path) => {
   const { member } = withUsers({ isOn: false })
   member.behind.push({ type: 'auth', change: { action: 'enable' } })
-  expect((await member.ask(path, NOTHING)).ending).toBe('3 etcdserver: user name is empty')
+  expect((await member.request(path, NOTHING)).ending).toBe('3 etcdserver: user name is empty')
 })
 
 test.each([
@@ -133,7 +133,7 @@ test('a streamed range ends when its permission is revoked', async () => {
 test('each renewal of a keep-alive call is authorized with the current permissions', async () => {
   const { member, revoke } = withUsers()
   const renewal = lease.encodeLeaseKeepAliveRequest({ ID: 7n })
-  const client = await member.ask(KEEP_ALIVE, renewal, 'shop')
+  const client = await member.request(KEEP_ALIVE, renewal, 'shop')
   revoke()
   client.handler.message(renewal)
   await setImmediate()
@@ -169,7 +169,7 @@ test.each([
     count++
     return () => void count--
   })
-  const client = await member.ask(path, request, 'shop')
+  const client = await member.request(path, request, 'shop')
   member.put('a/0', 'changed')
   await setImmediate()
   expect(count).toBe(1)
@@ -182,7 +182,7 @@ async function intercepted(path: string, request: Uint8Array) {
   const confirm = member.holdReads()
   // The call has no credentials, and is admitted once the member knows that authentication is
   // disabled.
-  const client = await member.ask(path, request)
+  const client = await member.request(path, request)
   member.behind.push({ type: 'auth', change: { action: 'disable' } })
   const catchUp = (): Promise<void> => {
     confirm()
@@ -244,9 +244,9 @@ test.each<[string, Uint8Array, RequestBody]>([
     const [lagging, current] = [new ApplyingMember(), new ApplyingMember()]
     lagging.behind.push(change)
     current.apply(change)
-    const { messages } = await current.ask(path, request)
+    const { messages } = await current.request(path, request)
     expect(messages).not.toEqual([])
-    expect((await lagging.ask(path, request)).messages).toEqual(messages)
+    expect((await lagging.request(path, request)).messages).toEqual(messages)
   },
 )
 
@@ -260,7 +260,7 @@ test.each([
     const member = new ApplyingMember({ level })
     const waiting: (() => void)[] = []
     member.firstLevel.wait = (then) => void waiting.push(then)
-    const client = await member.ask(path, request)
+    const client = await member.request(path, request)
     expect(client.ending).toBeUndefined()
     for (const then of waiting) then()
     await setImmediate()
@@ -292,7 +292,7 @@ test('each response carries the current term', async () => {
   const member = new ApplyingMember()
   for (const term of [1, 2, 300]) {
     member.term = term
-    const { messages } = await member.ask(RANGE, range())
+    const { messages } = await member.request(RANGE, range())
     expect(kv.decodeRangeResponse(messages[0]!).header?.raftTerm).toBe(term)
   }
 })

@@ -84,7 +84,7 @@ test('requests many times larger than the windows keep flowing, and their paddin
       windows[update.stream]! += update.payload.readUInt32BE(0)
     }
   }
-  expect(opened.map(({ told }) => told.join('').length)).toEqual([300 * 799, 300 * 799])
+  expect(opened.map(({ events }) => events.join('').length)).toEqual([300 * 799, 300 * 799])
 })
 
 test('a stream frees its slot however it ends, and a periodic check resets the count of SETTINGS frames', async () => {

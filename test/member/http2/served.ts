@@ -34,7 +34,7 @@ export interface Opened {
   readonly stream: Http2Stream
   readonly fields: readonly Field[]
   /** The callbacks that the stream's handler has received. */
-  readonly told: string[]
+  readonly events: string[]
 }
 
 export async function serve(limits: Partial<Http2Limits> = {}) {
@@ -45,7 +45,7 @@ export async function serve(limits: Partial<Http2Limits> = {}) {
     limits: { ...LIMITS, ...limits },
     accept(stream, fields) {
       const events: string[] = []
-      opened.push({ stream, fields, told: events })
+      opened.push({ stream, fields, events })
       return {
         data: (bytes) => void events.push(Buffer.from(bytes).toString('latin1')),
         halfClosed: () => void events.push('<end>'),

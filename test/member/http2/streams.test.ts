@@ -46,7 +46,7 @@ describe('a response', () => {
   test('is sent as far as the stream window allows, and its handler is notified when all is sent', async () => {
     const { client, opened } = await serve()
     await client.exchange(setting(STREAM_WINDOW, 10), open(1, END_STREAM))
-    const { stream, told } = opened[0]!
+    const { stream, events } = opened[0]!
     stream.headers(STATUS, false)
     expect(stream.send(Buffer.alloc(100))).toBe(false)
     const grow = (bytes: number) => client.exchange(frame(WINDOW_UPDATE, 0, 1, uint32(bytes)))
@@ -58,13 +58,13 @@ describe('a response', () => {
     expect(dataBytes(await grow(50))).toEqual([])
     stream.end(TRAILERS)
     expect(await client.exchange()).toEqual([])
-    expect(told).toEqual(['<end>'])
+    expect(events).toEqual(['<end>'])
     const last = await grow(20)
     expect(last.map(({ type, flags }) => [type, flags])).toEqual([
       [DATA, 0],
       [HEADERS, END_HEADERS | END_STREAM],
     ])
-    expect(told).toEqual(['<end>', '<closed>'])
+    expect(events).toEqual(['<end>', '<closed>'])
   })
 
   test('shares the connection window with the others, and continues when it grows', async () => {
@@ -75,9 +75,9 @@ describe('a response', () => {
       stream.send(Buffer.alloc(50_000))
     }
     expect(sum(await client.exchange())).toBe(65_535)
-    expect(opened[1]!.told).toEqual([])
+    expect(opened[1]!.events).toEqual([])
     expect(sum(await client.exchange(frame(WINDOW_UPDATE, 0, 0, uint32(50_000))))).toBe(34_465)
-    expect(opened[1]!.told).toEqual(['<drained>'])
+    expect(opened[1]!.events).toEqual(['<drained>'])
   })
 
   test('waits while the socket is full, and its handler is notified when it drains', async () => {
@@ -88,13 +88,13 @@ describe('a response', () => {
       frame(WINDOW_UPDATE, 0, 0, large),
       open(1),
     )
-    const { stream, told } = opened[0]!
+    const { stream, events } = opened[0]!
     stream.headers(STATUS, false)
     stream.send(Buffer.alloc(1_000_000))
     await Promise.resolve()
     expect(stream.send(Buffer.alloc(1))).toBe(false)
-    expect(told).toEqual([])
-    while (!told.includes('<drained>')) await client.exchange()
+    expect(events).toEqual([])
+    while (!events.includes('<drained>')) await client.exchange()
     expect(stream.send(Buffer.alloc(1))).toBe(true)
   })
 
@@ -116,7 +116,7 @@ describe('a response', () => {
       expect(client.server.writableLength).toBeLessThan(500_000)
     }
     let bytes = 0
-    while (!opened[0]!.told.includes('<closed>')) {
+    while (!opened[0]!.events.includes('<closed>')) {
       for (const length of dataBytes(await client.exchange())) bytes += length
     }
     expect([bytes, ends()]).toEqual([5_000_000, 0])
@@ -160,7 +160,7 @@ describe('a response', () => {
       }
     }
     expect(credit).toBeGreaterThanOrEqual(500_000 - LIMITS.windowBytes / 2)
-    expect(opened[0]!.told).toEqual(['<closed>'])
+    expect(opened[0]!.events).toEqual(['<closed>'])
   })
 })
 
@@ -183,7 +183,7 @@ describe('a request', () => {
       // Trailers end the request.
       frame(HEADERS, END_HEADERS | END_STREAM, 1, encodeLiterals([['late', 'x']])),
     )
-    expect(opened.map((one) => [one.fields, one.told])).toEqual([[fields, ['ab', '<end>']]])
+    expect(opened.map((one) => [one.fields, one.events])).toEqual([[fields, ['ab', '<end>']]])
   })
 
   test.each<[string, readonly Buffer[], readonly string[]]>([
@@ -217,7 +217,7 @@ describe('a request', () => {
     expect(endings(await client.exchange(...frames))).toEqual(expected)
     if (ends() > 0) return
     await client.exchange(open(5), frame(DATA, END_STREAM, 5, Buffer.from('a')))
-    expect(opened.at(-1)!.told).toEqual(['a', '<end>'])
+    expect(opened.at(-1)!.events).toEqual(['a', '<end>'])
   })
 })
 
@@ -253,7 +253,7 @@ describe('a malformed request reaches no handler', () => {
       frame(HEADERS, END_HEADERS, 1, head),
       frame(DATA, END_STREAM, 1, Buffer.from('abc')),
     )
-    expect([endings(said), opened[0]!.told]).toEqual([['1:1'], ['<closed>']])
+    expect([endings(said), opened[0]!.events]).toEqual([['1:1'], ['<closed>']])
   })
 })
 
@@ -371,7 +371,7 @@ describe('at the end', () => {
       opened[0]!.stream.headers(Buffer.concat([STATUS, TRAILERS]), true)
       const last = await client.exchange()
       expect(last.map(({ type, stream }) => [type, stream])).toEqual([[HEADERS, 1]])
-      expect([opened[0]!.told, ends()]).toEqual([['a', '<end>', '<closed>'], 1])
+      expect([opened[0]!.events, ends()]).toEqual([['a', '<end>', '<closed>'], 1])
     },
   )
 
@@ -388,7 +388,7 @@ describe('at the end', () => {
       opened[2]!.stream.headers(STATUS, true)
       leave(client)
       await client.exchange().catch(() => undefined)
-      expect(opened.map(({ told }) => told)).toEqual([
+      expect(opened.map(({ events }) => events)).toEqual([
         ['<closed>'],
         ['<end>', '<closed>'],
         ['<closed>'],

@@ -42,7 +42,7 @@ test("a program's calls are made as its user, and without a user are refused whi
   expect((await change).value).toMatchObject({ entry: { value: '3' } })
 
   const ended = changes.next().catch((error: unknown) => error)
-  await admin.ask('user/revoke', { name: 'shop', role: 'shop' })
+  await admin.call('user/revoke', { name: 'shop', role: 'shop' })
   expect(await ended).toMatchObject({ code: 'PERMISSION_DENIED' })
 })
 
