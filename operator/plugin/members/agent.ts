@@ -22,10 +22,10 @@ export class TunnelAgent extends Agent {
     _options: unknown,
     done?: (error: Error | null, stream: Duplex) => void,
   ): undefined {
-    const callback = done as (error: Error | null, stream?: Duplex) => void
+    const settle = done as (error: Error | null, stream?: Duplex) => void
     this.#open().then(
-      (stream) => callback(null, stream),
-      (error: Error) => callback(error),
+      (stream) => settle(null, stream),
+      (error: Error) => settle(error),
     )
   }
 }
