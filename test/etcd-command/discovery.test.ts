@@ -22,7 +22,7 @@ const dns: Dns = {
     const reason = service.includes('-failing.') ? 'ESERVFAIL' : 'ENOTFOUND'
     return value === undefined ? { ok: false, reason } : { ok: true, value }
   },
-  patienceMs: 0,
+  retryForMs: 0,
 }
 
 async function read(...flags: readonly string[]) {
@@ -75,7 +75,7 @@ test.each([
 
 test('a member that finds only itself queries again', async () => {
   onTestFinished(() => void vi.restoreAllMocks())
-  vi.spyOn(dns, 'patienceMs', 'get').mockReturnValue(600_000)
+  vi.spyOn(dns, 'retryForMs', 'get').mockReturnValue(600_000)
   const value = [{ name: 'a.test', port: 2380 }]
   vi.spyOn(dns, 'targets').mockResolvedValueOnce({ ok: true, value })
   expect((await read()).config?.initialCluster).toHaveLength(2)

@@ -181,7 +181,7 @@ export class MemberCluster<P extends Platform = VirtualPlatform> {
       log,
       membership,
       askPeers: (identity, peers) => Promise.resolve(answers ?? this.#askPeers(identity, peers)),
-      askForCluster: () => Promise.resolve([]),
+      findClusters: () => Promise.resolve([]),
       openMember: ({ plan, ...rest }) =>
         this.#open(host, {}, { initialMembers: plan.members, joinPeers: plan.peers, ...rest }),
       onFailure: (error) => this.#fail(host, error),

@@ -27,7 +27,7 @@ export function queryMembers(
 }
 
 /** Asks the peers for their cluster's membership. */
-export function askForCluster(
+export function findClusters(
   network: PeerNetwork,
   members: readonly Peer[],
 ): Promise<readonly ClusterQueryResponse[]> {

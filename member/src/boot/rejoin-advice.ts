@@ -6,7 +6,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { MemberConfig } from '../config/config.ts'
 import type { ClusterQueryResponse, PeerNetwork } from '../transport/peer-transport.ts'
 import type { DataLayout } from './data-layout.ts'
-import { askForCluster } from './peer-queries.ts'
+import { findClusters } from './peer-queries.ts'
 
 interface AdviceOptions {
   readonly config: MemberConfig
@@ -93,5 +93,5 @@ async function findCluster({
   network,
 }: AdviceOptions): Promise<ClusterQueryResponse | undefined> {
   const peers = config.initialCluster.filter(({ name }) => name !== config.name)
-  return (await askForCluster(network, peers)).toSorted((a, b) => b.epoch - a.epoch)[0]
+  return (await findClusters(network, peers)).toSorted((a, b) => b.epoch - a.epoch)[0]
 }

@@ -47,7 +47,7 @@ import { type OpenMemberOptions, Starter } from '../node/start/starter.ts'
 import { STATE_HASH_VERSION } from '../node/state-check/state-hash.ts'
 import { Survivor } from '../node/start/survivor.ts'
 import type { Application } from '../rest/application.ts'
-import { askForCluster, queryMembers } from './peer-queries.ts'
+import { findClusters, queryMembers } from './peer-queries.ts'
 import { type MemberSecurity, openSecurity } from './security.ts'
 import {
   DEFAULT_TRANSPORT_LIMITS,
@@ -317,7 +317,7 @@ function createStarter(
     membership,
     survivor,
     askPeers: (identity, members) => queryMembers(network, identity, members),
-    askForCluster: (members) => askForCluster(network, members),
+    findClusters: (members) => findClusters(network, members),
     openMember: async (opening) => {
       const member = await openMember({ ...options, ...opening, network })
       await layout.guard()

@@ -170,7 +170,7 @@ async function respondHttp2(
       if (stream.destroyed || stream.closed) return
       stream.respond({ ':status': status, ...common, ...fields })
     }
-    const exchange = { headers, account, commonName, body: stream, answer: stream, begin }
+    const exchange = { headers, account, commonName, body: stream, response: stream, begin }
     if (mayBeJson(method, options) && serveAsJson({ method, ...target }, exchange, options)) return
     stream.resume()
     send(await respond({ method, ...target }, options), common)
@@ -214,7 +214,7 @@ function serveHttp1(
   }
   const commonName = verifiedCommonName(socket)
   const account = options.grpc.budget.accountOf(socket)
-  const exchange = { headers, account, commonName, body: request, answer: response, begin }
+  const exchange = { headers, account, commonName, body: request, response, begin }
   if (!serveAsJson(target, exchange, options)) return false
   // A watch may be idle for hours, and a call may wait for a lock as long.
   if (!isWhole) socket.setTimeout(0)

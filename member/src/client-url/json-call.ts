@@ -36,7 +36,7 @@ export interface Exchange {
   readonly exposesCredentials?: boolean
   readonly account?: Account
   readonly body: Readable
-  readonly answer: Writable
+  readonly response: Writable
   readonly begin: (status: number, headers: Readonly<Record<string, string>>) => void
 }
 
@@ -83,15 +83,18 @@ const WHOLE_BYTES_MAX = 2 * 1024 * 1024
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 /** Responds with an error to a request that reaches no method. */
-export function respondWithError({ body, answer, begin, account }: Exchange, ending: Status): void {
+export function respondWithError(
+  { body, response, begin, account }: Exchange,
+  ending: Status,
+): void {
   body.resume()
   const text = errorJson(ending)
   begin(HTTP_STATUS[ending.code], {
     ...JSON_TYPE,
     'content-length': String(Buffer.byteLength(text)),
   })
-  answer.end(text)
-  account?.wrote(text.length, answer)
+  response.end(text)
+  account?.wrote(text.length, response)
 }
 
 function errorJson({ code, message, hint }: Status): string {
@@ -104,13 +107,13 @@ function errorJson({ code, message, hint }: Status): string {
 /** Serves the request to its end. */
 export function serveJson(exchange: Exchange, route: JsonRoute, options: JsonCallOptions): void {
   const call = new JsonCall(exchange, route, options)
-  const { body, answer } = exchange
+  const { body, response } = exchange
   body.on('data', (chunk: Buffer) => call.received(chunk))
   body.once('end', () => call.halfClosed())
-  answer.on('drain', () => call.drained())
-  answer.once('close', () => call.closed())
+  response.on('drain', () => call.drained())
+  response.once('close', () => call.closed())
   // The `close` event follows and cleans up. A client that disconnects is not the member's failure.
-  for (const stream of new Set([body, answer])) stream.on('error', () => undefined)
+  for (const stream of new Set([body, response])) stream.on('error', () => undefined)
 }
 
 export class JsonCall implements Call {
@@ -138,7 +141,7 @@ export class JsonCall implements Call {
     this.#options = options
     // Base64 makes bytes longer by a third.
     this.#objects = new JsonStream(2 * options.messageBytesMax)
-    this.#writer = new SlicedWriter(exchange.answer, exchange.account)
+    this.#writer = new SlicedWriter(exchange.response, exchange.account)
     this.#handler = options.accept(this)
   }
 
@@ -188,7 +191,7 @@ export class JsonCall implements Call {
       this.#release()
       // The HTTP status has been sent, so only an aborted response can signal a failure.
       if (ending === OK) this.#writer.end(this.#pieces.end())
-      else this.#exchange.answer.destroy()
+      else this.#exchange.response.destroy()
       return
     }
     if (ending === OK && message !== undefined && this.#route.givesMany) this.send(message)

@@ -47,7 +47,7 @@ export function admittedRoute(
     exchange.body.resume()
     const length = String(COMMON_NAME_IGNORED.length)
     exchange.begin(400, { 'content-type': 'text/plain; charset=utf-8', 'content-length': length })
-    exchange.answer.end(COMMON_NAME_IGNORED)
+    exchange.response.end(COMMON_NAME_IGNORED)
     return undefined
   }
   const route = routeOf(target)

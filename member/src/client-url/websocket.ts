@@ -63,13 +63,13 @@ export function serveWebSocket(
   })
   server.handleUpgrade(request, socket, head, (webSocket) => {
     const account = budget.accountOf(socket)
-    const answer = linesTo(webSocket)
+    const response = linesTo(webSocket)
     // The library has closed the WebSocket, with a code that tells the client its mistake.
-    webSocket.on('error', () => answer.destroy())
-    socket.once('close', () => answer.destroy())
-    const exchange = { headers: withToken(headers), account, answer, begin() {} }
+    webSocket.on('error', () => response.destroy())
+    socket.once('close', () => response.destroy())
+    const exchange = { headers: withToken(headers), account, response, begin() {} }
     const call = new JsonCall(exchange, route, callOptions(options))
-    answer.on('drain', () => call.drained()).once('close', () => call.closed())
+    response.on('drain', () => call.drained()).once('close', () => call.closed())
     webSocket.on('message', (message: Buffer) => call.receivedWhole(message.toString()))
     const timeoutMs = options.requestTimeoutMs
     boundInput(webSocket, { socket, budget, call, timeoutMs, needsMessage: !route.takesMany })
@@ -86,7 +86,7 @@ function handshake({ socket, headers }: IncomingMessage): Exchange {
     exposesCredentials:
       hasCertificate || 'cookie' in headers || BROWSER_LOGIN.test(headers.authorization ?? ''),
     body: socket,
-    answer: socket,
+    response: socket,
     begin(status, fields) {
       const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
       const first = `HTTP/1.1 ${status} ${STATUS_CODES[status]}`

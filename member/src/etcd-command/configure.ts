@@ -124,6 +124,6 @@ function describe(problem: ConfigProblem, given: Given): string {
  * Returns none if the name does not resolve in time. The caller then reports that two URLs differ.
  */
 export async function addressesOf(host: string, dns = systemDns): Promise<readonly string[]> {
-  const answer = await retry(() => dns.addresses(host), dns.patienceMs)
+  const answer = await retry(() => dns.addresses(host), dns.retryForMs)
   return answer.ok ? answer.value : []
 }

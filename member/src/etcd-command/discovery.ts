@@ -68,7 +68,7 @@ export async function discover(
   // appear.
   const members = await retry(
     () => findMembers(query, dns),
-    dns.patienceMs,
+    dns.retryForMs,
     ({ urls, failure }) => urls.length > 1 && failure === undefined,
   )
   if (!members.ok) {
@@ -118,7 +118,7 @@ async function refuseSplitRestore(query: Query, options: DiscoveryOptions): Prom
   if (force.ok && force.value) return
   const records = await retry(
     () => findRecords(query, dns),
-    dns.patienceMs,
+    dns.retryForMs,
     ({ urls }) => urls.length > 1,
   )
   if (!records.ok) {

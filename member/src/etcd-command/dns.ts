@@ -15,7 +15,7 @@ export interface Dns {
   addresses(host: string): Promise<Parsed<readonly string[]>>
   targets(service: string): Promise<Parsed<readonly SrvTarget[]>>
   /** How long a name may take to appear, as that of a new pod does. */
-  readonly patienceMs: number
+  readonly retryForMs: number
 }
 
 const RETRY_MS = 1000
@@ -25,7 +25,7 @@ export const systemDns: Dns = {
   addresses: (host) =>
     answerOf(async () => (await dns.lookup(host, { all: true })).map(({ address }) => address)),
   targets: (service) => answerOf(() => searchSrv(service)),
-  patienceMs: 30_000,
+  retryForMs: 30_000,
 }
 
 /**
@@ -38,10 +38,10 @@ export function isAbsence(reason: string): boolean {
 /** Repeats an attempt until its result is final or the time is up, and returns the last result. */
 export async function retry<T>(
   attempt: () => Promise<Parsed<T>>,
-  patienceMs: number,
+  retryForMs: number,
   isFinal: (value: T) => boolean = () => true,
 ): Promise<Parsed<T>> {
-  const deadlineMs = systemClock.monotonicMs() + patienceMs
+  const deadlineMs = systemClock.monotonicMs() + retryForMs
   for (;;) {
     const result = await attempt()
     if ((result.ok && isFinal(result.value)) || systemClock.monotonicMs() >= deadlineMs)

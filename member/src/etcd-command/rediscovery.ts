@@ -50,7 +50,7 @@ async function changedConfig(
   { given, place, log, signal }: StartContext & { readonly signal: AbortSignal },
 ): Promise<MemberConfig | undefined> {
   const members = describeInitialCluster(initialCluster)
-  const dns = { ...(place.dns ?? systemDns), patienceMs: 0 }
+  const dns = { ...(place.dns ?? systemDns), retryForMs: 0 }
   const isWaiting = (): boolean => !signal.aborted && !hasMemberData(dataDir)
   let lastError = ''
   for (let count = 1; isWaiting(); count++) {

@@ -102,7 +102,7 @@ export class Side {
     request: Request | ((attempt: number) => Request),
   ): Promise<Response> {
     const { signal, report } = this.#options
-    const patienceMs =
+    const retryForMs =
       this.#clusterId === undefined ? Math.min(FIRST_CONTACT_MS, this.timeoutMs) : this.timeoutMs
     let deadlineMs: number | undefined
     for (let attempt = 0; ; attempt++) {
@@ -113,7 +113,7 @@ export class Side {
       if (status.code === CODES.ok) return this.#accept(method.decode(message ?? new Uint8Array(0)))
       if (!isTransient(status)) throw this.#refusal(status)
       const reason = status.message.replaceAll('tls.ca', `${this.#flag}-cacert`)
-      deadlineMs ??= this.clock.monotonicMs() + patienceMs
+      deadlineMs ??= this.clock.monotonicMs() + retryForMs
       if (status.isLasting === true || this.clock.monotonicMs() >= deadlineMs) {
         const sentence = `the ${this.name} (${this.#flag}) does not answer: ${reason}`
         throw new RaftbaseError('PEER_UNREACHABLE', sentence)

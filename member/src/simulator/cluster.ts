@@ -285,7 +285,7 @@ export class SimCluster implements View {
           name: peer.identity.name,
           takenPart: peer.hasTakenPart(asking.id),
         })),
-      askForCluster: (asking, asked) =>
+      findClusters: (asking, asked) =>
         this.#queryPeers(asking, asked, ({ identity: { clusterId }, stateMachine }) => {
           const described = describeCluster(stateMachine)
           return described && { clusterId, ...described }

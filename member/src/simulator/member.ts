@@ -54,7 +54,7 @@ export interface SimMemberOptions {
     asked: readonly InitialMember[],
   ) => Promise<readonly PeerKnowledge[]>
   /** Asks the peers for the membership, as a member that joins by its settings does. */
-  readonly askForCluster: (
+  readonly findClusters: (
     asking: SimMember,
     asked: readonly InitialMember[],
   ) => Promise<readonly FoundCluster[]>
@@ -319,7 +319,7 @@ export class SimMember {
   }
 
   #createStarter(process: SimProcess, transport: SimTransport): Starter {
-    const { identity, initialMembers, joins, askPeers, askForCluster } = this.#options
+    const { identity, initialMembers, joins, askPeers, findClusters } = this.#options
     const { fs, root } = this.disk
     return new Starter({
       host: this.#observer(process),
@@ -336,7 +336,7 @@ export class SimMember {
       log: simLogger((level, fields, message) => this.#log(process, level, fields, message)),
       membership: this.#membershipSource(process),
       askPeers: (_identity, asked) => askPeers(this, asked),
-      askForCluster: (asked) => askForCluster(this, asked),
+      findClusters: (asked) => findClusters(this, asked),
       openMember: (opening) => this.#open(process, transport, opening),
       onFailure: (error) => this.#fails(process, error),
       graceMs: 200,

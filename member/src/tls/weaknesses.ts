@@ -21,11 +21,11 @@ export function weaknessesOf(material: TlsMaterial, options: WeaknessOptions): r
   const found: string[] = []
   if (server !== undefined) {
     const usages = ['serverAuth', ...(isMutual && client === server ? ['clientAuth'] : [])]
-    const about = { usages, trusted, authoritiesFile: files.authorities, nowMs }
+    const about = { usages, trusted, caFile: files.authorities, nowMs }
     found.push(...pairWeaknesses(server, about).map((reason) => `${files.certificate} ${reason}`))
   }
   if (client !== undefined && client !== server) {
-    const about = { usages: ['clientAuth'], trusted, authoritiesFile: files.authorities, nowMs }
+    const about = { usages: ['clientAuth'], trusted, caFile: files.authorities, nowMs }
     found.push(
       ...pairWeaknesses(client, about).map((reason) => `${files.clientCertificate} ${reason}`),
     )
@@ -48,11 +48,11 @@ function pairWeaknesses(
   about: {
     readonly usages: readonly string[]
     readonly trusted: readonly X509Certificate[] | undefined
-    readonly authoritiesFile: string | undefined
+    readonly caFile: string | undefined
     readonly nowMs: number
   },
 ): string[] {
-  const { usages, trusted, authoritiesFile, nowMs } = about
+  const { usages, trusted, caFile, nowMs } = about
   const found: string[] = []
   const dates = validityProblem(leaf, nowMs)
   if (dates !== undefined) found.push(dates)
@@ -70,7 +70,7 @@ function pairWeaknesses(
   if (isTrusted === false) {
     const issuer = chain.at(-1)!.issuer.replaceAll('\n', ', ')
     found.push(
-      `chains to the CA ${issuer}, which is not in ${authoritiesFile}: members that trust the same file refuse it`,
+      `chains to the CA ${issuer}, which is not in ${caFile}: members that trust the same file refuse it`,
     )
   }
   return found

@@ -38,7 +38,7 @@ export interface Written {
 /** The state at the time when the order is executed. */
 interface FoundSecrets {
   readonly cluster: RaftCluster
-  readonly authority: KubeObject | undefined
+  readonly caSecret: KubeObject | undefined
   /** The Secret provided by the user or by cert-manager. */
   readonly given: KubeObject | undefined
   readonly basis: KubeObject | undefined
@@ -77,7 +77,7 @@ export function isOutdated(action: CertificateAction, found: FoundSecrets): bool
 }
 
 export function contentOf({ order }: CertificateAction, found: FoundSecrets): Written {
-  const { cluster, authority, given, basis, nowMs } = found
+  const { cluster, caSecret, given, basis, nowMs } = found
   const { namespace, name, annotations: clusterAnnotations } = cluster.metadata
   const clusterName = `${namespace}/${name}`
   const since = {
@@ -98,7 +98,7 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
     const annotations = { ...since, ...markOf(order.given.secret) }
     return { data: { ...leaf, ...providedTrustOf(given, beside) }, annotations }
   }
-  if (authority === undefined || readCa(authority) === undefined) {
+  if (caSecret === undefined || readCa(caSecret) === undefined) {
     throw new KubeError('conflict', "the cluster's CA is missing")
   }
   switch (order.kind) {
@@ -111,17 +111,17 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
       }
     }
     case 'promoteAuthority':
-      return { data: promotedCa(authority), annotations: since }
+      return { data: promotedCa(caSecret), annotations: since }
     case 'forgetPrevious':
       return { data: withoutPrevious(), annotations: since }
     case 'redateAuthority':
-      return { data: redatedCa(authority, order.field, nowMs), annotations: since }
+      return { data: redatedCa(caSecret, order.field, nowMs), annotations: since }
     case 'leaf':
     case 'trust': {
-      const leaf = order.kind === 'leaf' ? newLeaf(authority, order.leaf, nowMs) : {}
+      const leaf = order.kind === 'leaf' ? newLeaf(caSecret, order.leaf, nowMs) : {}
       // The annotation stays until the provided CAs are no longer trusted.
       const annotations = { ...since, ...(isBeside ? {} : UNMARKED) }
-      return { data: { ...leaf, ...trustOf(authority, beside) }, annotations }
+      return { data: { ...leaf, ...trustOf(caSecret, beside) }, annotations }
     }
     default:
       return unreachable(order)

@@ -127,10 +127,10 @@ export class Certificates {
     const names = [caSecretName(name), sourceOf(action), basisOf(action)]
     const distinct = [...new Set(names)].filter((secret) => secret !== undefined)
     const secrets = await this.#readEach(namespace, distinct, signal)
-    const [authority, given, basis] = names.map((secret) =>
+    const [caSecret, given, basis] = names.map((secret) =>
       secret === undefined ? undefined : secrets.get(secret),
     )
-    const found = { cluster, authority, given, basis, nowMs: clock.wallMs() }
+    const found = { cluster, caSecret, given, basis, nowMs: clock.wallMs() }
     if (isOutdated(action, found)) {
       throw new KubeError('conflict', 'the certificates have changed in the meantime')
     }

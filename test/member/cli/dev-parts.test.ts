@@ -43,8 +43,8 @@ describe('the plan', () => {
   test("uses the ports of the original's example (design 6)", () => {
     const members = plan(3)
     expect(
-      members.map(({ name, clientUrl, peerUrl, apiUrl, shownDataDir }) => {
-        return [name, clientUrl, peerUrl, apiUrl, shownDataDir].join(' ')
+      members.map(({ name, clientUrl, peerUrl, apiUrl, displayDataDir }) => {
+        return [name, clientUrl, peerUrl, apiUrl, displayDataDir].join(' ')
       }),
     ).toEqual([
       'n1 http://127.0.0.1:2379 http://127.0.0.1:2380 http://127.0.0.1:8080 data/dev/n1',

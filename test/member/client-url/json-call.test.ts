@@ -8,10 +8,10 @@ import { routeOf } from '../../../member/src/client-url/json-routes.ts'
 import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 
 test('the handler is notified each time a slow reader catches up', () => {
-  const [body, answer] = [new PassThrough(), new PassThrough()]
+  const [body, response] = [new PassThrough(), new PassThrough()]
   let readyCount = 0
   serveJson(
-    { headers: {}, body, answer, begin: () => undefined },
+    { headers: {}, body, response, begin: () => undefined },
     routeOf({ method: 'POST', path: '/v3/watch' })!,
     {
       accept: () => ({
@@ -26,7 +26,7 @@ test('the handler is notified each time a slow reader catches up', () => {
       log: { error: () => undefined },
     },
   )
-  for (let i = 0; i < 3; i++) answer.emit('drain')
+  for (let i = 0; i < 3; i++) response.emit('drain')
   expect(readyCount).toBe(3)
 })
 
@@ -39,22 +39,22 @@ test('partial objects share one budget, and release it however their calls end (
     log: { error() {} },
   }
   const begin = (bytes: number) => {
-    const [body, answer] = [new PassThrough(), new PassThrough()]
+    const [body, response] = [new PassThrough(), new PassThrough()]
     const statuses: number[] = []
     const route = routeOf({ method: 'POST', path: '/v3/kv/put' })!
     serveJson(
-      { headers: {}, body, answer, begin: (status) => void statuses.push(status) },
+      { headers: {}, body, response, begin: (status) => void statuses.push(status) },
       route,
       options,
     )
     body.emit('data', Buffer.from('{'.padEnd(bytes)))
-    return { body, answer, statuses }
+    return { body, response, statuses }
   }
   const first = begin(10_000)
   expect(begin(5000).statuses).toEqual([429])
   first.body.emit('data', Buffer.from('}'))
   const second = begin(10_000)
-  second.answer.emit('close')
+  second.response.emit('close')
   // A small request is accepted although the budget is full.
   const taken = [first, second, begin(10_000), begin(100)]
   expect(taken.flatMap(({ statuses }) => statuses)).toEqual([])
@@ -74,10 +74,10 @@ test('watchers share the JSON of an event of 3 MiB', async () => {
   }
   const read = (): Buffer[] => {
     const slices: Buffer[] = []
-    const answer = Object.assign(new Writable(), {
+    const response = Object.assign(new Writable(), {
       write: (slice: Buffer) => slices.push(slice) > 0,
     })
-    serveJson({ headers: {}, body: new PassThrough(), answer, begin() {} }, route, {
+    serveJson({ headers: {}, body: new PassThrough(), response, begin() {} }, route, {
       ...options,
       accept(call) {
         call.send(message)

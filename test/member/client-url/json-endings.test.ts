@@ -11,7 +11,7 @@ import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 function begin(path: string) {
-  const [body, answer] = [new PassThrough(), new PassThrough()]
+  const [body, response] = [new PassThrough(), new PassThrough()]
   const heard: string[] = []
   const statuses: number[] = []
   const calls: Call[] = []
@@ -22,29 +22,34 @@ function begin(path: string) {
     ready() {},
     closed() {},
   }
-  const exchange = { headers: {}, body, answer, begin: (code: number) => void statuses.push(code) }
+  const exchange = {
+    headers: {},
+    body,
+    response,
+    begin: (code: number) => void statuses.push(code),
+  }
   serveJson(exchange, routeOf({ method: 'POST', path })!, {
     accept: (call) => (calls.push(call), handler),
     messageBytesMax: 1000,
     budget: new ByteBudget(),
     log: { error() {} },
   })
-  return { body, answer, heard, statuses, call: calls[0]! }
+  return { body, response, heard, statuses, call: calls[0]! }
 }
 
 test('a large response that fails is aborted, so it never looks complete', () => {
-  const { answer, call } = begin('/v3/kv/range')
+  const { response, call } = begin('/v3/kv/range')
   call.sendPiece!(new Uint8Array(5))
   call.end(NO_LEADER)
-  expect([answer.destroyed, answer.writableEnded]).toEqual([true, false])
+  expect([response.destroyed, response.writableEnded]).toEqual([true, false])
 })
 
 test('a stream that fails reports the error on a line of its own', async () => {
-  const { answer, call, statuses } = begin('/v3/watch')
+  const { response, call, statuses } = begin('/v3/watch')
   call.send(new Uint8Array(5))
   call.end(NO_LEADER)
   const lines = '{"result":{}}\n{"error":{"code":14,"message":"etcdserver: no leader"}}\n'
-  expect([statuses, (await answer.toArray()).join('')]).toEqual([[200], lines])
+  expect([statuses, (await response.toArray()).join('')]).toEqual([[200], lines])
 })
 
 test('a stream accepts requests whose total size far exceeds the limit for one', () => {
@@ -73,7 +78,7 @@ test.each([
     variables: () => ({}),
     healthTimeoutMs: 1,
   }
-  const answer = await serveEndpoint({ method: 'GET', path, query }, options)
+  const response = await serveEndpoint({ method: 'GET', path, query }, options)
   const code = ['"true"', 'ok'].includes(said) ? 200 : 503
-  expect(answer).toMatchObject({ status: code, body: expect.stringContaining(said) })
+  expect(response).toMatchObject({ status: code, body: expect.stringContaining(said) })
 })

@@ -29,14 +29,14 @@ test.each<[string, (exchange: Exchange) => void]>([
 ])(
   'the response to a request %s has the right length with non-ASCII characters',
   async (_what, answerTo) => {
-    const [body, answer] = [new PassThrough(), new PassThrough()]
+    const [body, response] = [new PassThrough(), new PassThrough()]
     const lengths: number[] = []
     const begin: Exchange['begin'] = (_status, headers) => {
       lengths.push(Number(headers['content-length']))
     }
-    answerTo({ headers: {}, body, answer, begin })
+    answerTo({ headers: {}, body, response, begin })
     body.end(`{"${TEXT}" 1}`)
-    const sent = await buffer(answer)
+    const sent = await buffer(response)
     expect(sent.toString()).toContain(TEXT)
     expect(lengths).toEqual([sent.length])
   },

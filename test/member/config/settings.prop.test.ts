@@ -65,7 +65,7 @@ function own(sources: Partial<ConfigSources>): Outcome {
 const nothing = async () => ({ ok: false, reason: 'ENOTFOUND' }) as const
 
 async function etcd(read: (found: Findings) => Given): Promise<Outcome> {
-  const dns = { addresses: nothing, targets: nothing, patienceMs: 0 }
+  const dns = { addresses: nothing, targets: nothing, retryForMs: 0 }
   const found: Findings = { notices: [], problems: [] }
   const { config } = await configure(read(found), { environment: {}, workingDirectory, dns }, found)
   return config ?? found.problems.join()

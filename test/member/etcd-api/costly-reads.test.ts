@@ -180,13 +180,13 @@ test.each([
 test('a large JSON response is sent one chunk per turn while its client reads, and its text is unchanged (X4)', () => {
   const { ask, turn, services } = served()
   const whole = ask(range, read())
-  const [body, answer] = [new PassThrough(), new PassThrough()]
+  const [body, response] = [new PassThrough(), new PassThrough()]
   const pieces: string[] = []
   // Only the first chunk meets backpressure.
   const write = (piece: string): boolean => pieces.push(piece) > 1
-  Object.assign(answer, { write, end: write })
+  Object.assign(response, { write, end: write })
   const route = routeOf({ method: 'POST', path: '/v3/kv/range' })!
-  serveJson({ headers: {}, body, answer, begin() {} }, route, {
+  serveJson({ headers: {}, body, response, begin() {} }, route, {
     accept: (call) => range(call, services),
     messageBytesMax: 1000,
     budget: new ByteBudget(),
@@ -195,7 +195,7 @@ test('a large JSON response is sent one chunk per turn while its client reads, a
   body.emit('data', Buffer.from(toJson(route.request, read())))
   turn(100)
   expect(pieces).toHaveLength(1)
-  answer.emit('drain')
+  response.emit('drain')
   turn(2)
   expect(pieces).toHaveLength(3)
   turn(100)

@@ -3,6 +3,7 @@
 import { X509Certificate } from 'node:crypto'
 import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import type { TlsMaterial } from '../../../lib/tls/material.ts'
 import { listening } from '../../../member/src/boot/listening.ts'
 import type { HostPort } from '../../../member/src/config/address.ts'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
@@ -25,7 +26,7 @@ export function secureServer(changed: Partial<SecureServerOptions> = {}, trusted
   const shown = new X509Certificate(own.certificate)
   const server = { pem: own.certificate, keyPem: own.key, leaf: shown, chain: [shown] }
   const authorities = { pem: trusted, certificates: [new X509Certificate(trusted)] }
-  const material = { server, client: server, authorities, revocations: undefined }
+  const material: TlsMaterial = { server, client: server, authorities, revocations: undefined }
   const refusals: string[] = []
   const tls = new SecureServer({
     protocols: ['http/1.1'],

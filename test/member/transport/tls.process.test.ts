@@ -60,7 +60,7 @@ function presented({ certificate, key }: CertificatePair) {
   return { server: pair, client: pair }
 }
 
-function trusted(...signers: readonly CertificatePair[]) {
+function trusted(...signers: readonly CertificatePair[]): Pick<TlsMaterial, 'authorities'> {
   const pem = signers.map(({ certificate }) => certificate).join('')
   const certificates = signers.map(({ certificate }) => new X509Certificate(certificate))
   return { authorities: { pem, certificates } }

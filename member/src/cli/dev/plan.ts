@@ -45,7 +45,7 @@ export interface PlannedMember {
   /** The absolute path. */
   readonly dataDir: string
   /** The path as a user would write it. */
-  readonly shownDataDir: string
+  readonly displayDataDir: string
   readonly argv: readonly string[]
   readonly program: PlannedProgram | undefined
 }
@@ -99,7 +99,7 @@ export function planMembers(options: {
       ],
       program,
       dataDir,
-      shownDataDir: shown.startsWith('..') ? dataDir : shown,
+      displayDataDir: shown.startsWith('..') ? dataDir : shown,
       argv: Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`),
     }
   })

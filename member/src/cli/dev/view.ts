@@ -43,9 +43,9 @@ export function renderViews(views: readonly MemberView[], leadership: Leadership
   const headings = 'NAME,ROLE,CLIENT URL,PEER URL,API URL,DATA DIRECTORY'.split(',')
   if (views[0]?.plan.program !== undefined) headings.splice(2, 0, 'PORT')
   const rows = views.map((view) => {
-    const { name, clientUrl, peerUrl, apiUrl, shownDataDir, program } = view.plan
+    const { name, clientUrl, peerUrl, apiUrl, displayDataDir, program } = view.plan
     const port = program === undefined ? [] : [String(program.port)]
-    return [name, roleOf(view, leadership), ...port, clientUrl, peerUrl, apiUrl, shownDataDir]
+    return [name, roleOf(view, leadership), ...port, clientUrl, peerUrl, apiUrl, displayDataDir]
   })
   return renderTable(headings, rows)
 }

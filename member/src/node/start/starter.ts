@@ -62,7 +62,7 @@ interface StarterOptions {
    * Asks these members for their cluster's membership, and returns the responses that arrive in
    * time.
    */
-  readonly askForCluster: (members: readonly InitialMember[]) => Promise<readonly FoundCluster[]>
+  readonly findClusters: (members: readonly InitialMember[]) => Promise<readonly FoundCluster[]>
   readonly openMember: (options: OpenMemberOptions) => Promise<Member>
   /**
    * Called when the member and the process must end: the disk failed, an invariant was violated, or
@@ -263,9 +263,9 @@ export class Starter {
   /** Resolves a `join` plan by asking the cluster. Any other plan is returned as it is. */
   async #resolveJoin(plan: StartPlan, path: string): Promise<Exclude<StartPlan, { type: 'join' }>> {
     if (plan.type !== 'join') return plan
-    const { configured, askForCluster } = this.#options
+    const { configured, findClusters } = this.#options
     this.#enter('askingPeers')
-    return planJoin(configured, await askForCluster(plan.peers), path)
+    return planJoin(configured, await findClusters(plan.peers), path)
   }
 
   /** A parked member that retries is reported as parked until it is about to start. */

@@ -111,7 +111,7 @@ function scene(changed: object = {}, survivor?: object) {
       survivor: { finish: () => Promise.resolve(), ...survivor } as unknown as Survivor,
     }),
     askPeers: () => Promise.resolve(world.answers),
-    askForCluster: () => Promise.resolve([]),
+    findClusters: () => Promise.resolve([]),
     openMember: (options) => openMember(world, options),
     onFailure: (error) => world.failures.push((error as RaftbaseError).code),
     graceMs: 0,

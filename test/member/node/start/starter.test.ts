@@ -55,7 +55,7 @@ async function setUp(options: {
     log,
     membership: undefined,
     askPeers: () => Promise.resolve(options.answers ?? []),
-    askForCluster: () => Promise.resolve(options.cluster === undefined ? [] : [options.cluster]),
+    findClusters: () => Promise.resolve(options.cluster === undefined ? [] : [options.cluster]),
     openMember: ({ directory, plan, ...callbacks }) =>
       Member.open({
         directory,

@@ -135,7 +135,7 @@ async function parkWith(fs: MemoryFileSystem, changed: object, later?: object) {
       log: { error: () => undefined },
     }),
     askPeers: () => Promise.resolve([]),
-    askForCluster: () => Promise.resolve([]),
+    findClusters: () => Promise.resolve([]),
     openMember: () => Promise.reject(new Error('it takes part')),
     onFailure: (error) => expect.fail(String(error)),
     graceMs: 0,
