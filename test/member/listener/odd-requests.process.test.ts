@@ -12,7 +12,7 @@ import { CHOSEN_SEED } from '../../support/seeds.ts'
 
 const SEED = CHOSEN_SEED ?? 15
 
-const PRELOAD = new URL('../../support/tell-held-objects.ts', import.meta.url)
+const PRELOAD = new URL('../../support/report-held-objects.ts', import.meta.url)
 
 test('a member outlives odd requests on each of its ports', async () => {
   const cluster = await ProcessCluster.create(1)
