@@ -196,7 +196,7 @@ test-soak test-clients test-node-http2: test-%: nightly-%
 # The variables that 0.3.0 documented, as SEED, SEEDS and UPDATE_GOLDEN. RAFTBASE_TRANSPORT_SEEDS is N or FIRST-LAST.
 SEED_RANGE := $(subst -, ,$(RAFTBASE_TRANSPORT_SEEDS))
 export SEED ?= $(firstword $(RAFTBASE_CHAOS_SEED) $(RAFTBASE_SPEC_SEED) $(SEED_RANGE))
-export SEEDS ?= $(or $(RAFTBASE_SEEDS),$(RAFTBASE_SPEC_SEEDS),$(if $(SEED_RANGE),$(shell expr $(lastword $(SEED_RANGE)) - $(firstword $(SEED_RANGE)) + 1)))
+export SEEDS ?= $(or $(RAFTBASE_SEEDS),$(RAFTBASE_SPEC_SEEDS),$(if $(RAFTBASE_SPEC_SEED),5),$(if $(SEED_RANGE),$(shell expr $(lastword $(SEED_RANGE)) - $(firstword $(SEED_RANGE)) + 1)))
 export UPDATE_GOLDEN ?= $(RAFTBASE_REWRITE)
 
 .PHONY: client-programs

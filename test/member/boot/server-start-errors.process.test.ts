@@ -1,5 +1,5 @@
 // Startup errors that etcd also has use etcd's wording, so that a search for the message finds it.
-// The cases that need a cluster are in node/join-plan, faults/start and faults/join.
+// The cases that need a cluster are in node/start/join-plan, faults/start and faults/join.
 
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'

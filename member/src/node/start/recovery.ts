@@ -62,7 +62,7 @@ export interface Recovered {
 
 /** Rejects with the errors of SnapshotStore and Wal, or METADATA_CORRUPT for a used log without an identity. */
 export async function recover(options: RecoverOptions): Promise<Recovered> {
-  const { directory, settings, clock, log } = options
+  const { directory, settings, origin: fresh, clock, log } = options
   const startMs = clock.monotonicMs()
   const yielder = new Yielder(clock, options.timers)
   const { clusterId, memberId } = directory.identity
@@ -106,12 +106,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     const isUsed = opened.hardState !== undefined || opened.lastIndex > begins
     refuseUsed(directory, isUsed || (snapshot !== undefined && !directory.isRestored))
   }
-  const directoryIds = await DirectoryIds.open({
-    fs,
-    directory: directory.path,
-    fresh: options.origin,
-    log,
-  })
+  const directoryIds = await DirectoryIds.open({ fs, directory: directory.path, fresh, log })
   if (options.isUnrecorded !== true) await recordIdentity(directory, directoryIds)
   if (opened.repaired !== undefined) log.warn({ ...opened.repaired }, 'torn log tail removed')
   const raftInitial = tail.initialState(opened.hardState)
