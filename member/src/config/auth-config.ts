@@ -1,7 +1,8 @@
 // The settings of logins, under etcd's names: the kind of token, how long one lasts, and the cost of a password hash.
 
 import { type Parsed, parseDuration, splitList } from '../../../lib/config/typed-text.ts'
-import { integerIn, parsePath, type SettingsReader } from './setting-values.ts'
+import { integerIn, parsePath } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 import {
   BCRYPT_COST_DEFAULT,
   BCRYPT_COST_MAX,

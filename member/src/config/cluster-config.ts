@@ -4,7 +4,8 @@ import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { type Parsed, parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
 import { parsePeerUrl } from './address.ts'
 import { CLUSTER_MEMBERS_MAX } from './limits.ts'
-import { integerIn, parseInitialCluster, parseName, type SettingsReader } from './setting-values.ts'
+import { integerIn, parseInitialCluster, parseName } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 
 export interface ClusterConfig {
   /** These two apply to the membership changes that etcd clients request. */

@@ -12,7 +12,7 @@ import {
   COMPACTION_RETENTION_MS_MIN,
   COMPACTION_RETENTION_REVISIONS_MAX,
 } from './limits.ts'
-import type { SettingsReader } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 
 /** How much history is kept. A retention of 0 keeps all of it. */
 export type AutoCompaction =

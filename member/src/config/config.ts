@@ -73,8 +73,8 @@ import {
   parseOrigins,
   parsePath,
   parseToken,
-  SettingsReader,
 } from './setting-values.ts'
+import { SettingsReader } from './settings-reader.ts'
 import {
   ENVIRONMENT_PREFIX,
   MEMBER_SETTINGS,

@@ -16,7 +16,8 @@ import {
   TXN_OPS_DEFAULT,
   TXN_OPS_MAX,
 } from './limits.ts'
-import { inRange, integerIn, type SettingsReader } from './setting-values.ts'
+import { inRange, integerIn } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 
 /** Zero turns each of these off. */
 export interface PingTimes {

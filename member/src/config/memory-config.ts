@@ -9,7 +9,8 @@ import {
   CLIENT_MEMORY_BYTES_MIN,
 } from './limits.ts'
 import { asLimit, cgroupLimitBytes } from './memory-limit.ts'
-import { bytesIn, type SettingsReader } from './setting-values.ts'
+import { bytesIn } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 
 export interface MemoryConfig {
   /** The memory that this member may use. Infinity means no limit. */

@@ -1,13 +1,10 @@
-// Turns the text of a setting into its value. The parsers explain what is wrong, and the reader
-// records each problem under the name that the user wrote.
+// Turns the text of a setting into its value. The parsers explain what is wrong with a text.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
-import type { ConfigProblem, GatheredSettings } from '../../../lib/config/config.ts'
 import {
-  parseLeniently,
   parseBytes,
   parseDuration,
   parseInteger,
@@ -19,74 +16,12 @@ import {
 } from '../../../lib/config/typed-text.ts'
 import { CLUSTER_MEMBERS_MAX, NAME_LENGTH_MAX, TOKEN_LENGTH_MAX, URLS_MAX } from './limits.ts'
 import { parsePeerUrl } from './address.ts'
-import { MEMBER_SETTINGS, type MemberSettingName } from './settings.ts'
 
 const NAME = new RegExp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,${NAME_LENGTH_MAX - 1}}$`)
 const TOKEN = new RegExp(`^[\\x21-\\x7e]{1,${TOKEN_LENGTH_MAX}}$`)
 const HOST_NAME =
   /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?)*$/
 const DATA_DIR_LENGTH_MAX = 1024
-/**
- * `-data-dir "$DIR"` is empty if DIR is unset, and falling back to the default would surprise the
- * user.
- */
-const EMPTY = 'is empty: give a value, or leave it out'
-
-/** Reads settings one by one, collecting problems. */
-export class SettingsReader {
-  readonly problems: ConfigProblem[] = []
-  readonly #gathered: GatheredSettings
-  readonly #unread = new Set<MemberSettingName>()
-
-  constructor(gathered: GatheredSettings) {
-    this.#gathered = gathered
-  }
-
-  /**
-   * Returns the given value, or `fallback` if none was given or it is invalid. An invalid value
-   * records a problem.
-   */
-  read<T>(name: MemberSettingName, fallback: T, parse: (text: string) => Parsed<T>): T {
-    const given = this.#gathered.values.get(name)
-    if (given === undefined) return fallback
-    const parsed = given.text === '' ? refused(EMPTY) : parseLeniently(given.text, parse)
-    if (parsed.ok) return parsed.value
-    this.refuse(name, parsed.reason)
-    return fallback
-  }
-
-  /** Records a problem with the setting, which is then left out of cross-field checks. */
-  refuse(name: MemberSettingName, reason: string): void {
-    const accepted = MEMBER_SETTINGS.find((setting) => setting.name === name)!.accepted
-    const { text, typed = text } = this.#gathered.values.get(name) ?? {}
-    const given = typed
-    this.problems.push({ kind: 'refused', field: this.field(name), given, reason, accepted })
-    this.#unread.add(name)
-  }
-
-  /** Returns the text as it was typed, if that differs from the text that was parsed. */
-  typed(name: MemberSettingName): string | undefined {
-    return this.#gathered.values.get(name)?.typed
-  }
-
-  /** True if the user gave the setting. */
-  isGiven(name: MemberSettingName): boolean {
-    return this.#gathered.values.has(name)
-  }
-
-  /**
-   * True if each of these settings has the user's value or its default, so that comparing them
-   * makes sense.
-   */
-  areValid(...names: readonly MemberSettingName[]): boolean {
-    return names.every((name) => !this.#unread.has(name))
-  }
-
-  /** Returns the name that the user wrote, or the flag's name if the default is in effect. */
-  field(name: MemberSettingName): string {
-    return this.#gathered.values.get(name)?.field ?? `-${name}`
-  }
-}
 
 export function parseName(text: string): Parsed<string> {
   return NAME.test(text) ? { ok: true, value: text } : refused('is not a member name')

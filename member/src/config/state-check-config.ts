@@ -1,7 +1,8 @@
 // Reads the settings that say when members compare their states. The names are etcd's.
 
 import { type Parsed, parseBoolean, parseDuration } from '../../../lib/config/typed-text.ts'
-import { inRange, type SettingsReader } from './setting-values.ts'
+import { inRange } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 
 export const STATE_CHECK_MS_MIN = 1000
 export const STATE_CHECK_MS_MAX = 8760 * 3_600_000

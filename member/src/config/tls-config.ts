@@ -9,7 +9,8 @@ import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
 import { parseBoolean, type Parsed, splitList } from '../../../lib/config/typed-text.ts'
 import { type FileContent, NOT_A_FILE } from '../../../lib/config/watched-files.ts'
 import { isLoopback, isSecureUrl, type ListenAddress } from './address.ts'
-import { integerIn, oneOf, parsePath, type SettingsReader } from './setting-values.ts'
+import { integerIn, oneOf, parsePath } from './setting-values.ts'
+import type { SettingsReader } from './settings-reader.ts'
 import {
   CIPHER_SUITES,
   SELF_SIGNED_YEARS_DEFAULT,
