@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import { camelCase, withoutFlags } from '../src/sdk/embed/setting-names.ts'
 import {
   acceptedOf,
+  EMBEDDED_SETTINGS,
   type EmbeddedSetting,
-  SETTING_TYPES,
-  type SettingType,
+  rowOf,
 } from '../src/sdk/embed/setting-types.ts'
-import { MEMBER_SETTINGS } from '../src/config/settings.ts'
+import type { SettingType } from '../src/config/setting-row.ts'
 
 export const SETTINGS_PATH = join(import.meta.dirname, '../src/sdk/embed/settings.gen.ts')
 
@@ -36,9 +36,9 @@ const FALLBACKS: Partial<Record<EmbeddedSetting, string>> = {
 }
 
 export function makeSettings(): string {
-  const fields = (Object.keys(SETTING_TYPES) as EmbeddedSetting[]).map((name) => {
-    const { help, fallback } = MEMBER_SETTINGS.find((setting) => setting.name === name)!
-    const type = typeOf(SETTING_TYPES[name])
+  const fields = EMBEDDED_SETTINGS.map((name) => {
+    const { help, fallback, embedded } = rowOf(name)
+    const type = typeOf(embedded)
     const sentences = [
       `${help[0]!.toUpperCase()}${withoutFlags(help.slice(1))}.`,
       ...(type === 'boolean' ? [] : [`Takes ${acceptedOf(name)}.`]),

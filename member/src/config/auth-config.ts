@@ -1,15 +1,9 @@
 // The settings of logins, under etcd's names: the kind of token, how long one lasts, and the cost of a password hash.
 
 import { type Parsed, parseDuration, splitList } from '../../../lib/config/typed-text.ts'
-import { integerIn, parsePath } from './setting-values.ts'
-import type { SettingsReader } from './settings-reader.ts'
-import {
-  BCRYPT_COST_DEFAULT,
-  BCRYPT_COST_MAX,
-  BCRYPT_COST_MIN,
-  TOKEN_TTL_SECONDS_DEFAULT,
-  TOKEN_TTL_SECONDS_MAX,
-} from './auth-settings.ts'
+import { parsePath } from './setting-values.ts'
+import type { Fields, SettingsReader } from './settings-reader.ts'
+import { TOKEN_TTL_SECONDS_DEFAULT } from './auth-settings.ts'
 
 const SIGN_METHODS = [
   ...['RS', 'PS', 'ES', 'HS'].flatMap((kind) => [256, 384, 512].map((bits) => `${kind}${bits}`)),
@@ -26,20 +20,15 @@ export interface JwtConfig {
   readonly ttlMs: number
 }
 
-export interface AuthConfig {
+export interface AuthConfig extends Fields<'config.auth'> {
   /** Undefined means simple tokens. */
   readonly jwt: JwtConfig | undefined
-  readonly tokenTtlSeconds: number
-  readonly bcryptCost: number
 }
 
 export function readAuth(reader: SettingsReader, workingDirectory: string): AuthConfig {
-  const parseTtl = integerIn(1, TOKEN_TTL_SECONDS_MAX)
-  const parseCost = integerIn(BCRYPT_COST_MIN, BCRYPT_COST_MAX)
   return {
     jwt: reader.read('auth-token', undefined, (text) => parseAuthToken(text, workingDirectory)),
-    tokenTtlSeconds: reader.read('auth-token-ttl', TOKEN_TTL_SECONDS_DEFAULT, parseTtl),
-    bcryptCost: reader.read('bcrypt-cost', BCRYPT_COST_DEFAULT, parseCost),
+    ...reader.fields('config.auth'),
   }
 }
 

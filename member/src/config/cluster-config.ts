@@ -1,10 +1,10 @@
-// The settings that control how a member joins its cluster and changes it, with their defaults.
+// The settings that control how a member joins its cluster and changes it.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
-import { type Parsed, parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
+import { type Parsed, splitList } from '../../../lib/config/typed-text.ts'
 import { parsePeerUrl } from './address.ts'
 import { CLUSTER_MEMBERS_MAX } from './limits.ts'
-import { integerIn, parseInitialCluster, parseName } from './setting-values.ts'
+import { parseInitialCluster, parseName } from './setting-values.ts'
 import type { SettingsReader } from './settings-reader.ts'
 
 export interface ClusterConfig {
@@ -19,9 +19,9 @@ export interface ClusterConfig {
 
 export function readCluster(reader: SettingsReader): ClusterConfig {
   return {
-    learnersMax: reader.read('max-learners', 1, integerIn(0, CLUSTER_MEMBERS_MAX)),
-    isStrict: reader.read('strict-reconfig-check', true, parseBoolean),
-    trustsDataDir: reader.read('trust-data-dir', false, parseBoolean),
+    learnersMax: reader.value('max-learners'),
+    isStrict: reader.value('strict-reconfig-check'),
+    trustsDataDir: reader.value('trust-data-dir'),
   }
 }
 

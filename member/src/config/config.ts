@@ -10,8 +10,7 @@ import {
   deepFreeze,
   gatherSettings,
 } from '../../../lib/config/config.ts'
-import { LOG_LEVELS, type LogLevel } from '../../../lib/telemetry/log-level.ts'
-import { parseBoolean, parseDuration } from '../../../lib/config/typed-text.ts'
+import type { LogLevel } from '../../../lib/telemetry/log-level.ts'
 import {
   type HostPort,
   hasSocket,
@@ -36,32 +35,17 @@ import { etcdVariables } from './etcd-variables.ts'
 import { isForeignVariable } from './foreign-variables.ts'
 import { type GrpcConfig, readGrpc } from './grpc-config.ts'
 import {
-  CLIENT_CONNECTIONS_MAX,
   ELECTION_HEARTBEATS_MIN,
   ELECTION_MS_DEFAULT,
   ELECTION_MS_MAX,
   HEARTBEAT_MS_DEFAULT,
   HEARTBEAT_MS_MAX,
   HEARTBEAT_MS_MIN,
-  PORT_CONNECTIONS_MIN,
-  REQUEST_BYTES_DEFAULT,
-  REQUEST_BYTES_MAX,
-  REQUEST_BYTES_MIN,
-  ARCHIVE_HOLD_BYTES_DEFAULT,
-  ARCHIVE_HOLD_BYTES_MAX,
-  SNAPSHOT_LOG_BYTES_DEFAULT,
-  SNAPSHOT_LOG_BYTES_MAX,
-  SNAPSHOT_LOG_BYTES_MIN,
-  WATCH_PROGRESS_MS_DEFAULT,
-  WATCH_PROGRESS_MS_MAX,
-  WATCH_PROGRESS_MS_MIN,
 } from './limits.ts'
 import { type MemoryConfig, readMemory } from './memory-config.ts'
 import { type AuthConfig, readAuth } from './auth-config.ts'
 import {
-  bytesIn,
   inRange,
-  integerIn,
   listOf,
   literalDataDir,
   oneOf,
@@ -74,23 +58,20 @@ import {
   parsePath,
   parseToken,
 } from './setting-values.ts'
-import { SettingsReader } from './settings-reader.ts'
+import { type Fields, SettingsReader } from './settings-reader.ts'
 import {
   ENVIRONMENT_PREFIX,
   MEMBER_SETTINGS,
   MEMBER_SWITCHES,
   UNSUPPORTED_ETCD_SETTINGS,
 } from './settings.ts'
-import { readStateCheck, type StateCheckConfig } from './state-check-config.ts'
 import { checkTlsFiles, checkTlsUrls, type MemberTls, readTls } from './tls-config.ts'
-
-const HTTP2_KINDS = ['node', 'own'] as const
 
 /**
  * The object is frozen. URLs are canonical: in lower case, always with a port, and without a
- * trailing slash.
+ * trailing slash. The rows of settings.ts declare further fields.
  */
-export interface MemberConfig extends MemoryConfig {
+export interface MemberConfig extends MemoryConfig, Fields<'config'> {
   readonly name: string
   /** An absolute path. */
   readonly dataDir: string
@@ -100,7 +81,7 @@ export interface MemberConfig extends MemoryConfig {
   /** True if etcd's services are also served as JSON. */
   readonly hasGateway: boolean
   readonly hasStickyAlarms: boolean
-  readonly stateCheck: StateCheckConfig
+  readonly stateCheck: Fields<'config.stateCheck'>
   readonly listenPeer: readonly ListenAddress[]
   readonly advertiseClientUrls: readonly string[]
   readonly advertisePeerUrls: readonly string[]
@@ -133,9 +114,6 @@ export interface MemberConfig extends MemoryConfig {
   readonly archiveHoldBytes: number
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
-  readonly watchProgressMs: number
-  /** The HTTP/2 implementation for clients without TLS. */
-  readonly clientHttp2: (typeof HTTP2_KINDS)[number]
   /** If it is undefined, the limit follows the file descriptors and the memory. */
   readonly clientConnectionsMax: number | undefined
   readonly grpc: GrpcConfig
@@ -231,6 +209,7 @@ export function loadMemberConfig(sources: ConfigSources): LoadedConfig {
   return { kind: 'config', config: deepFreeze(config), warnings, given, file, fileEpoch }
 }
 
+/** Problems are reported in the order in which the settings are read here. */
 function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfig {
   const { workingDirectory, isEtcd = false } = sources
   const name = reader.read('name', 'n1', parseName)
@@ -243,15 +222,15 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
   const state = reader.read('initial-cluster-state', 'new', parseClusterState)
   const parseNew = (text: string) => parseInitialCluster(text, { repeatsNames: isEtcd })
   const parseCluster = state === 'new' ? parseNew : parseExistingCluster
-  reader.read('log-format', 'json', oneOf(['json']))
+  reader.value('log-format')
   return {
     name,
     dataDir,
     listenClient: client.listen,
     listenClientHttp: reader.read('listen-client-http-urls', [], listOf(parseClientListenUrl)),
-    hasStickyAlarms: reader.read('sticky-alarms', false, parseBoolean),
-    stateCheck: readStateCheck(reader),
-    hasGateway: reader.read('enable-grpc-gateway', true, parseBoolean),
+    hasStickyAlarms: reader.value('sticky-alarms'),
+    stateCheck: reader.fields('config.stateCheck'),
+    hasGateway: reader.value('enable-grpc-gateway'),
     listenPeer: peer.listen,
     advertiseClientUrls: client.advertise,
     advertisePeerUrls: peer.advertise,
@@ -271,35 +250,20 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     ),
     heartbeatMs: reader.read('heartbeat-interval', HEARTBEAT_MS_DEFAULT, parseHeartbeat),
     electionMs: reader.read('election-timeout', ELECTION_MS_DEFAULT, parseMilliseconds),
-    archiveHoldBytes: reader.read('archive-hold-bytes', ARCHIVE_HOLD_BYTES_DEFAULT, parseHoldBytes),
-    snapshotLogBytes: reader.read(
-      'snapshot-log-bytes',
-      SNAPSHOT_LOG_BYTES_DEFAULT,
-      bytesIn(SNAPSHOT_LOG_BYTES_MIN, SNAPSHOT_LOG_BYTES_MAX),
-    ),
+    archiveHoldBytes: reader.value('archive-hold-bytes'),
+    snapshotLogBytes: reader.value('snapshot-log-bytes'),
     ...readMemory(reader, sources.memoryLimitBytes),
-    maxRequestBytes: reader.read(
-      'max-request-bytes',
-      REQUEST_BYTES_DEFAULT,
-      bytesIn(REQUEST_BYTES_MIN, REQUEST_BYTES_MAX),
-    ),
+    maxRequestBytes: reader.value('max-request-bytes'),
     autoCompaction: readAutoCompaction(reader),
-    watchProgressMs: reader.read(
-      'watch-progress-notify-interval',
-      WATCH_PROGRESS_MS_DEFAULT,
-      inRange(parseDuration, WATCH_PROGRESS_MS_MIN, WATCH_PROGRESS_MS_MAX),
-    ),
-    clientHttp2: reader.read('client-http2', 'own', oneOf(HTTP2_KINDS)),
-    clientConnectionsMax: reader.read('max-client-connections', undefined, parseConnections),
+    ...reader.fields('config'),
+    clientConnectionsMax: reader.value('max-client-connections'),
     grpc: readGrpc(reader),
     auth: readAuth(reader, workingDirectory),
-    logLevel: reader.read('log-level', 'info', oneOf(LOG_LEVELS)),
+    logLevel: reader.value('log-level'),
     tls,
     ...(isEtcd ? { isEtcd } : {}),
   }
 }
-
-const parseConnections = integerIn(PORT_CONNECTIONS_MIN, CLIENT_CONNECTIONS_MAX)
 
 function readApi(
   reader: SettingsReader,
@@ -488,8 +452,4 @@ function checkDataDir(config: MemberConfig, reader: SettingsReader): void {
   } catch {
     // The path does not exist yet or cannot be inspected. Opening it gives a better error.
   }
-}
-
-function parseHoldBytes(text: string) {
-  return bytesIn(0, ARCHIVE_HOLD_BYTES_MAX)(text)
 }

@@ -3,16 +3,14 @@
 // one, each with its data in an unintended place. This module does no I/O.
 
 import { type ConfigWarning, variable } from '../../../lib/config/config.ts'
-import { ENVIRONMENT_PREFIX, MEMBER_SETTINGS, type Setting } from './settings.ts'
-
-const SETTINGS: readonly Setting[] = MEMBER_SETTINGS
+import { ENVIRONMENT_PREFIX, SETTING_ROWS } from './settings.ts'
 
 /** Returns a warning for each etcd variable whose setting was not given in another way. */
 export function etcdVariables(
   environment: Readonly<Record<string, string | undefined>>,
   isGiven: (setting: string) => boolean,
 ): readonly ConfigWarning[] {
-  return SETTINGS.flatMap(({ name, aliases }) => {
+  return SETTING_ROWS.flatMap(({ name, aliases }) => {
     if (isGiven(name)) return []
     const fields = [name, ...aliases].map((spelling) => variable('ETCD_', spelling))
     const field = fields.find((one) => (environment[one] ?? '') !== '')

@@ -40,8 +40,6 @@ export const TXN_OPS_MAX = 65_536
 
 /** How many keys a writing transaction may examine, as mvcc/txn-work.ts counts them. */
 export const TXN_KEYS_DEFAULT = 1_000_000
-export const TXN_KEYS_MIN = 1000
-export const TXN_KEYS_MAX = 1_000_000_000_000
 
 /**
  * The limit on concurrent calls per connection. The maximum is the largest value that HTTP/2 can
@@ -101,6 +99,10 @@ export const WATCH_PROGRESS_MS_DEFAULT = 600_000
 /** A request that takes longer is logged. The default is etcd's. */
 export const SLOW_REQUEST_MS_DEFAULT = 300
 export const SLOW_REQUEST_MS_MAX = 86_400_000
+
+/** The interval at which members compare their states. */
+export const STATE_CHECK_MS_MIN = 1000
+export const STATE_CHECK_MS_MAX = 8760 * 3_600_000
 
 /** How long the leadership transfer at shutdown may take. */
 export const SHUTDOWN_TRANSFER_TIMEOUT_MS = 5000

@@ -3,7 +3,23 @@
 
 import type { ConfigProblem, GatheredSettings } from '../../../lib/config/config.ts'
 import { type Parsed, parseLeniently } from '../../../lib/config/typed-text.ts'
-import { MEMBER_SETTINGS, type MemberSettingName } from './settings.ts'
+import { MEMBER_SETTINGS, type MemberSettingName, SETTING_ROWS } from './settings.ts'
+
+/** The rows that have their own parser and default. */
+type ScalarRow = Extract<(typeof MEMBER_SETTINGS)[number], { readonly parse: unknown }>
+
+type ValueOf<Row extends ScalarRow> =
+  | Row['defaultValue']
+  | Extract<ReturnType<Row['parse']>, { readonly ok: true }>['value']
+
+type FieldName<Row, Path extends string> = Row extends { readonly field: `${Path}.${infer Name}` }
+  ? Exclude<Name, `${string}.${string}`>
+  : never
+
+/** The fields that the rows declare directly below a path such as `config.grpc`. */
+export type Fields<Path extends string> = {
+  readonly [Row in ScalarRow as FieldName<Row, Path>]: ValueOf<Row>
+}
 
 /**
  * `-data-dir "$DIR"` is empty if DIR is unset, and falling back to the default would surprise the
@@ -32,6 +48,23 @@ export class SettingsReader {
     if (parsed.ok) return parsed.value
     this.refuse(name, parsed.reason)
     return fallback
+  }
+
+  /** Reads a setting with the parser and the default of its row. */
+  value<Name extends ScalarRow['name']>(name: Name): ValueOf<Extract<ScalarRow, { name: Name }>>
+  value(name: MemberSettingName): unknown {
+    const { defaultValue, parse } = SETTING_ROWS.find((row) => row.name === name)!
+    return this.read(name, defaultValue, parse!)
+  }
+
+  /** Reads every setting whose row declares a field directly below `path`. */
+  fields<Path extends string>(path: Path): Fields<Path> {
+    const entries = SETTING_ROWS.flatMap(({ name, field, defaultValue, parse }) => {
+      const key = field?.split('.').at(-1)
+      if (parse === undefined || field !== `${path}.${key}`) return []
+      return [[key, this.read(name, defaultValue, parse)]]
+    })
+    return Object.fromEntries(entries) as Fields<Path>
   }
 
   /** Records a problem with the setting, which is then left out of cross-field checks. */

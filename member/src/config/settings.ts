@@ -1,8 +1,10 @@
-// The settings of a member as its user sees them: spellings, meaning, default, accepted range. `--help`,
-// docs/configuration.md and error messages are made from this table; `config.ts` gives the values their types.
+// The table of a member's settings. `--help`, docs/configuration.md, error messages, the options of
+// an embedded member and the additional flags of `raftbase etcd` are derived from it. config.ts
+// reads the settings that depend on each other.
 
 import type { SettingNames } from '../../../lib/config/config.ts'
 import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/contracts/default-quota.ts'
+import { LOG_LEVELS } from '../../../lib/telemetry/log-level.ts'
 import {
   CLIENT_CONNECTIONS_MAX,
   CLIENT_MEMORY_BYTES_MAX,
@@ -16,25 +18,44 @@ import {
   HEARTBEAT_MS_MAX,
   HEARTBEAT_MS_MIN,
   NAME_LENGTH_MAX,
+  PING_INTERVAL_MS_DEFAULT,
+  PING_MS_MAX,
+  PING_MS_MIN,
+  PING_TIMEOUT_MS_DEFAULT,
   PORT_CONNECTIONS_MIN,
   REQUEST_BYTES_DEFAULT,
   REQUEST_BYTES_MAX,
   REQUEST_BYTES_MIN,
   ARCHIVE_HOLD_BYTES_DEFAULT,
   ARCHIVE_HOLD_BYTES_MAX,
+  SLOW_REQUEST_MS_DEFAULT,
+  SLOW_REQUEST_MS_MAX,
   SNAPSHOT_LOG_BYTES_DEFAULT,
   SNAPSHOT_LOG_BYTES_MAX,
   SNAPSHOT_LOG_BYTES_MIN,
+  STATE_CHECK_MS_MAX,
+  STATE_CHECK_MS_MIN,
   STREAMS_DEFAULT,
   STREAMS_MAX,
   TOKEN_LENGTH_MAX,
   TXN_KEYS_DEFAULT,
-  TXN_KEYS_MAX,
-  TXN_KEYS_MIN,
   TXN_OPS_DEFAULT,
   TXN_OPS_MAX,
+  WATCH_PROGRESS_MS_DEFAULT,
+  WATCH_PROGRESS_MS_MAX,
+  WATCH_PROGRESS_MS_MIN,
 } from './limits.ts'
 import { AUTH_SETTINGS } from './auth-settings.ts'
+import {
+  choice,
+  count,
+  duration,
+  durationOrOff,
+  type SettingRow,
+  size,
+  toggle,
+} from './setting-row.ts'
+import { integerIn } from './setting-values.ts'
 import { TLS_SETTINGS } from './tls-settings.ts'
 
 export const ENVIRONMENT_PREFIX = 'RAFTBASE_'
@@ -47,11 +68,6 @@ export interface Setting extends SettingNames {
   readonly fallback: string | undefined
   /** The accepted range in words, as error messages give it. */
   readonly accepted: string
-  /**
-   * If set, a change in the file takes effect while the member runs (live-config.ts). Other
-   * settings need a restart.
-   */
-  readonly isDynamic?: true
 }
 
 const LISTEN_URLS =
@@ -60,7 +76,7 @@ const PLAIN_LISTEN_URLS =
   'http://IP:PORT, several separated by commas; localhost stands for 127.0.0.1'
 const ADVERTISE_URLS =
   'http://HOST:PORT or https://HOST:PORT with a name or an IP, several separated by commas'
-const PING_TIME = '0 (off), or 100ms to 24h'
+const PING_RANGE = { min: PING_MS_MIN, max: PING_MS_MAX }
 
 export const HELP_SWITCH: Setting = {
   name: 'help',
@@ -89,6 +105,7 @@ export const MEMBER_SETTINGS = [
     help: 'name of this member, unique in its cluster',
     fallback: 'n1',
     accepted: `1 to ${NAME_LENGTH_MAX} letters, digits, dots, dashes, underscores; first a letter or digit`,
+    embedded: 'text',
   },
   {
     name: 'data-dir',
@@ -96,6 +113,7 @@ export const MEMBER_SETTINGS = [
     help: "directory for this member's log and snapshots; members cannot share one",
     fallback: './data/<name>',
     accepted: 'a directory, or a path where one can be created',
+    embedded: 'text',
   },
   {
     name: 'client-url',
@@ -103,6 +121,7 @@ export const MEMBER_SETTINGS = [
     help: 'URLs to listen on for clients',
     fallback: 'http://127.0.0.1:2379',
     accepted: LISTEN_URLS,
+    embedded: 'texts',
   },
   {
     name: 'peer-url',
@@ -110,6 +129,7 @@ export const MEMBER_SETTINGS = [
     help: 'URLs to listen on for the other members',
     fallback: 'http://127.0.0.1:2380',
     accepted: LISTEN_URLS,
+    embedded: 'texts',
   },
   {
     name: 'advertise-client-url',
@@ -117,6 +137,7 @@ export const MEMBER_SETTINGS = [
     help: 'client URLs to advertise',
     fallback: '-client-url; required if that is a wildcard address',
     accepted: ADVERTISE_URLS,
+    embedded: 'texts',
   },
   {
     name: 'advertise-peer-url',
@@ -124,6 +145,7 @@ export const MEMBER_SETTINGS = [
     help: "peer URLs to advertise; they must match this member's entry in -initial-cluster",
     fallback: '-peer-url; required if that is a wildcard address',
     accepted: ADVERTISE_URLS,
+    embedded: 'texts',
   },
   {
     name: 'api-addr',
@@ -131,6 +153,8 @@ export const MEMBER_SETTINGS = [
     help: 'address of the REST API; it uses TLS if -cert-file or -auto-tls is set',
     fallback: ':8080 (every address)',
     accepted: 'IP:PORT, or :PORT for every address',
+    embedded: 'address',
+    extendsEtcd: true,
   },
   {
     name: 'listen-metrics-urls',
@@ -138,6 +162,7 @@ export const MEMBER_SETTINGS = [
     help: 'URLs to serve probes and metrics on, always without TLS; -api-addr serves them as well',
     fallback: 'none',
     accepted: PLAIN_LISTEN_URLS,
+    embedded: 'texts',
   },
   {
     name: 'advertise-api-url',
@@ -145,6 +170,8 @@ export const MEMBER_SETTINGS = [
     help: 'REST API URLs to advertise',
     fallback: '-api-addr; for a wildcard address, the host of the first advertised client URL',
     accepted: ADVERTISE_URLS,
+    embedded: 'texts',
+    extendsEtcd: true,
   },
   {
     name: 'cors',
@@ -152,6 +179,7 @@ export const MEMBER_SETTINGS = [
     help: 'origins that may send cross-origin (CORS) requests to the client URLs',
     fallback: 'none',
     accepted: '* for all, or origins like https://HOST:PORT, several separated by commas',
+    embedded: 'texts',
   },
   {
     name: 'host-whitelist',
@@ -159,6 +187,7 @@ export const MEMBER_SETTINGS = [
     help: 'host names accepted in the Host header of plain HTTP requests to the client URLs',
     fallback: '*',
     accepted: '* for all, or host names or IP addresses, several separated by commas',
+    embedded: 'texts',
   },
   {
     name: 'initial-cluster',
@@ -166,6 +195,7 @@ export const MEMBER_SETTINGS = [
     help: 'initial members of a new cluster',
     fallback: '<name>=<advertise-peer-url>: this member alone',
     accepted: `NAME=URL separated by commas, each name once, up to ${CLUSTER_MEMBERS_MAX} members`,
+    embedded: 'members',
   },
   {
     name: 'initial-cluster-state',
@@ -173,6 +203,7 @@ export const MEMBER_SETTINGS = [
     help: 'whether to bootstrap a new cluster or join an existing one',
     fallback: 'new',
     accepted: 'new or existing',
+    embedded: ['new', 'existing'],
   },
   {
     name: 'initial-cluster-token',
@@ -180,29 +211,25 @@ export const MEMBER_SETTINGS = [
     help: 'token that identifies the cluster; use a different one for each cluster',
     fallback: 'raftbase',
     accepted: `1 to ${TOKEN_LENGTH_MAX} printable ASCII characters without spaces`,
+    embedded: 'text',
   },
   {
     name: 'trust-data-dir',
     aliases: [],
-    isBoolean: true,
     help: 'like etcd, ignore -name, the -initial settings and a changed peer URL once the member has data',
-    fallback: 'false',
-    accepted: 'true or false',
+    ...toggle(false),
   },
   {
     name: 'max-learners',
     aliases: [],
     help: 'maximum number of learners that can be added through the etcd API',
-    fallback: '1',
-    accepted: `0 to ${CLUSTER_MEMBERS_MAX}`,
+    ...count(1, { min: 0, max: CLUSTER_MEMBERS_MAX }),
   },
   {
     name: 'strict-reconfig-check',
     aliases: [],
-    isBoolean: true,
     help: 'reject membership changes through the etcd API while too few members are healthy',
-    fallback: 'true',
-    accepted: 'true or false',
+    ...toggle(true),
   },
   {
     name: 'membership-file',
@@ -210,6 +237,7 @@ export const MEMBER_SETTINGS = [
     help: 'membership file written by the operator, used instead of -initial-cluster',
     fallback: 'none',
     accepted: 'a file; it is reloaded when it changes',
+    embedded: 'none',
   },
   {
     name: 'termination-log',
@@ -217,6 +245,8 @@ export const MEMBER_SETTINGS = [
     help: "file that receives the reason for the process's exit, as one line of JSON",
     fallback: '/dev/termination-log where it exists and can be written',
     accepted: 'a file',
+    embedded: 'none',
+    extendsEtcd: true,
   },
   {
     name: 'heartbeat-interval',
@@ -224,6 +254,7 @@ export const MEMBER_SETTINGS = [
     help: 'milliseconds between heartbeats of the leader',
     fallback: String(HEARTBEAT_MS_DEFAULT),
     accepted: `${HEARTBEAT_MS_MIN} to ${HEARTBEAT_MS_MAX} (milliseconds)`,
+    embedded: 'amount',
   },
   {
     name: 'election-timeout',
@@ -231,21 +262,25 @@ export const MEMBER_SETTINGS = [
     help: 'milliseconds without a leader before an election; the same on every member',
     fallback: String(ELECTION_MS_DEFAULT),
     accepted: `${ELECTION_HEARTBEATS_MIN} times -heartbeat-interval to ${ELECTION_MS_MAX} (milliseconds)`,
+    embedded: 'amount',
   },
   {
     name: 'snapshot-log-bytes',
     aliases: [],
     help: 'minimum growth of the log between two snapshots; a large state waits longer',
-    fallback: String(SNAPSHOT_LOG_BYTES_DEFAULT),
-    accepted: `${SNAPSHOT_LOG_BYTES_MIN} to ${SNAPSHOT_LOG_BYTES_MAX} (bytes)`,
+    ...size(SNAPSHOT_LOG_BYTES_DEFAULT, {
+      min: SNAPSHOT_LOG_BYTES_MIN,
+      max: SNAPSHOT_LOG_BYTES_MAX,
+    }),
     isDynamic: true,
+    extendsEtcd: true,
   },
   {
     name: 'archive-hold-bytes',
     aliases: [],
     help: 'maximum bytes of log retained for a lagging archiver; less if disk space is low',
-    fallback: String(ARCHIVE_HOLD_BYTES_DEFAULT),
-    accepted: `0 to ${ARCHIVE_HOLD_BYTES_MAX} (bytes)`,
+    ...size(ARCHIVE_HOLD_BYTES_DEFAULT, { min: 0, max: ARCHIVE_HOLD_BYTES_MAX }),
+    extendsEtcd: true,
   },
   {
     name: 'quota-backend-bytes',
@@ -253,6 +288,7 @@ export const MEMBER_SETTINGS = [
     help: 'size of the state in bytes above which writes are rejected; negative for no quota',
     fallback: `${QUOTA_BACKEND_BYTES_DEFAULT}; less under a memory limit`,
     accepted: '0 (the default), negative (off), or a number of bytes',
+    embedded: 'amount',
     isDynamic: true,
   },
   {
@@ -261,29 +297,30 @@ export const MEMBER_SETTINGS = [
     help: 'bytes of memory for the unread responses, queued requests and watchers of all clients',
     fallback: '1/16 of the memory limit, from 16 to 256 MiB',
     accepted: `${CLIENT_MEMORY_BYTES_MIN} to ${CLIENT_MEMORY_BYTES_MAX} (bytes)`,
+    embedded: 'amount',
+    isTunable: true,
+    extendsEtcd: true,
   },
   {
     name: 'sticky-alarms',
     aliases: [],
-    isBoolean: true,
     help: 'keep the NOSPACE alarm raised until it is disarmed',
-    fallback: 'false',
-    accepted: 'true or false',
+    ...toggle(false),
+    extendsEtcd: true,
   },
   {
     name: 'corrupt-check-time',
     aliases: ['experimental-corrupt-check-time'],
     help: 'how often members compare hashes of their states',
-    fallback: '5m',
-    accepted: '0 (off), or 1s to 8760h',
+    ...durationOrOff(300_000, { min: STATE_CHECK_MS_MIN, max: STATE_CHECK_MS_MAX }),
+    field: 'config.stateCheck.intervalMs',
   },
   {
     name: 'initial-corrupt-check',
     aliases: ['experimental-initial-corrupt-check'],
-    isBoolean: true,
     help: 'also compare states right after this member has started',
-    fallback: 'false',
-    accepted: 'true or false',
+    ...toggle(false),
+    field: 'config.stateCheck.checksAtStart',
   },
   {
     name: 'auto-compaction-mode',
@@ -291,6 +328,7 @@ export const MEMBER_SETTINGS = [
     help: 'what -auto-compaction-retention counts: time, or revisions',
     fallback: 'periodic',
     accepted: 'periodic or revision',
+    embedded: ['periodic', 'revision'],
     isDynamic: true,
   },
   {
@@ -299,43 +337,51 @@ export const MEMBER_SETTINGS = [
     help: 'how much history to keep; older revisions are compacted and can no longer be read',
     fallback: '0: keep all history',
     accepted: `0; hours, or a duration from 1s to 87600h (30m, 1h30m); with -auto-compaction-mode revision 1 to ${COMPACTION_RETENTION_REVISIONS_MAX} (revisions)`,
+    embedded: 'amount',
     isDynamic: true,
   },
   {
     name: 'max-request-bytes',
     aliases: [],
     help: 'largest request accepted from a client',
-    fallback: String(REQUEST_BYTES_DEFAULT),
-    accepted: `${REQUEST_BYTES_MIN} to ${REQUEST_BYTES_MAX} (bytes)`,
+    ...size(REQUEST_BYTES_DEFAULT, { min: REQUEST_BYTES_MIN, max: REQUEST_BYTES_MAX }),
     isDynamic: true,
+    isTunable: true,
   },
   {
     name: 'watch-progress-notify-interval',
     aliases: ['experimental-watch-progress-notify-interval'],
     help: 'interval of progress notifications for idle etcd watchers that request them',
-    fallback: '10m',
-    accepted: 'a duration from 100ms to 24h',
+    ...duration(WATCH_PROGRESS_MS_DEFAULT, {
+      min: WATCH_PROGRESS_MS_MIN,
+      max: WATCH_PROGRESS_MS_MAX,
+    }),
+    field: 'config.watchProgressMs',
+    isTunable: true,
   },
   {
     name: 'max-txn-ops',
     aliases: [],
     help: 'maximum number of operations in a transaction',
-    fallback: String(TXN_OPS_DEFAULT),
-    accepted: `1 to ${TXN_OPS_MAX}`,
+    ...count(TXN_OPS_DEFAULT, { min: 1, max: TXN_OPS_MAX }),
+    field: 'config.grpc.txnOpsMax',
+    isTunable: true,
   },
   {
     name: 'max-txn-keys',
     aliases: [],
     help: 'maximum number of keys that a write transaction may examine',
-    fallback: String(TXN_KEYS_DEFAULT),
-    accepted: `${TXN_KEYS_MIN} to ${TXN_KEYS_MAX}`,
+    ...count(TXN_KEYS_DEFAULT, { min: 1000, max: 1_000_000_000_000 }),
+    field: 'config.grpc.txnKeysMax',
+    isTunable: true,
+    extendsEtcd: true,
   },
   {
     name: 'max-concurrent-streams',
     aliases: [],
     help: 'maximum number of concurrent streams per client connection',
-    fallback: String(STREAMS_DEFAULT),
-    accepted: `1 to ${STREAMS_MAX}`,
+    ...count(STREAMS_DEFAULT, { min: 1, max: STREAMS_MAX }),
+    field: 'config.grpc.callsMax',
   },
   {
     name: 'max-client-connections',
@@ -343,27 +389,32 @@ export const MEMBER_SETTINGS = [
     help: 'maximum number of client connections across all ports',
     fallback: 'derived from the file descriptor and memory limits',
     accepted: `${PORT_CONNECTIONS_MIN} to ${CLIENT_CONNECTIONS_MAX}`,
+    embedded: 'amount',
+    parse: integerIn(PORT_CONNECTIONS_MIN, CLIENT_CONNECTIONS_MAX),
+    defaultValue: undefined,
+    extendsEtcd: true,
   },
   {
     name: 'grpc-keepalive-interval',
     aliases: [],
     help: 'idle time after which a client is sent a keepalive ping',
-    fallback: '2h',
-    accepted: PING_TIME,
+    ...durationOrOff(PING_INTERVAL_MS_DEFAULT, PING_RANGE),
+    field: 'config.grpc.pings.intervalMs',
   },
   {
     name: 'grpc-keepalive-timeout',
     aliases: [],
     help: 'how long to wait for the response to a keepalive ping',
-    fallback: '20s',
-    accepted: PING_TIME,
+    ...durationOrOff(PING_TIMEOUT_MS_DEFAULT, PING_RANGE),
+    field: 'config.grpc.pings.timeoutMs',
   },
   {
     name: 'grpc-keepalive-min-time',
     aliases: [],
     help: 'minimum interval allowed between a client’s keepalive pings',
-    fallback: '0',
-    accepted: PING_TIME,
+    // The default is not etcd's five seconds, because our own client pings every two.
+    ...durationOrOff(0, PING_RANGE),
+    field: 'config.grpc.pings.spacingMs',
   },
   {
     name: 'listen-client-http-urls',
@@ -371,43 +422,44 @@ export const MEMBER_SETTINGS = [
     help: 'separate URLs for HTTP; -client-url then serves only gRPC',
     fallback: 'none',
     accepted: LISTEN_URLS,
+    embedded: 'texts',
   },
   {
     name: 'enable-grpc-gateway',
     aliases: [],
-    isBoolean: true,
     help: 'serve the JSON gateway under /v3',
-    fallback: 'true',
-    accepted: 'true or false',
+    ...toggle(true),
   },
   {
     name: 'client-http2',
     aliases: [],
     help: 'HTTP/2 implementation for the client URLs: the built-in one, or that of Node.js, which uses more CPU',
-    fallback: 'own',
-    accepted: 'node or own',
+    ...choice('own', ['node', 'own']),
+    field: 'config.clientHttp2',
+    extendsEtcd: true,
   },
   {
     name: 'warning-unary-request-duration',
     aliases: [],
     help: 'log requests that take longer than this',
-    fallback: '300ms',
-    accepted: '0 (off), or a duration up to 24h',
+    ...durationOrOff(SLOW_REQUEST_MS_DEFAULT, { min: 0, max: SLOW_REQUEST_MS_MAX }),
+    field: 'config.grpc.slowRequestMs',
+    isTunable: true,
   },
   {
     name: 'log-level',
     aliases: [],
     help: 'minimum level of log messages',
-    fallback: 'info',
-    accepted: 'debug, info, warn, error or fatal',
+    ...choice('info', LOG_LEVELS),
     isDynamic: true,
+    isTunable: true,
   },
   {
     name: 'log-format',
     aliases: [],
     help: 'format of the log on standard error',
-    fallback: 'json',
-    accepted: 'json',
+    ...choice('json', ['json']),
+    embedded: 'none',
   },
   {
     name: 'config',
@@ -415,12 +467,17 @@ export const MEMBER_SETTINGS = [
     help: 'JSON file with settings; flags and environment variables override it',
     fallback: 'none',
     accepted: 'a file with one JSON object whose keys are the names of settings',
+    embedded: 'none',
   },
   ...AUTH_SETTINGS,
   ...TLS_SETTINGS,
-] as const satisfies readonly Setting[]
+] as const satisfies readonly SettingRow[]
 
 export type MemberSettingName = (typeof MEMBER_SETTINGS)[number]['name']
+
+/** The same table, in which every row has the optional properties. */
+export const SETTING_ROWS: readonly (SettingRow & { readonly name: MemberSettingName })[] =
+  MEMBER_SETTINGS
 
 /**
  * The etcd flags that are not implemented. Each is refused by name rather than accepted and

@@ -6,18 +6,12 @@ import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { REVOCATION_BYTES_MAX } from '../../../lib/pki/revocation.ts'
 import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
-import { parseBoolean, type Parsed, splitList } from '../../../lib/config/typed-text.ts'
+import { type Parsed, splitList } from '../../../lib/config/typed-text.ts'
 import { type FileContent, NOT_A_FILE } from '../../../lib/config/watched-files.ts'
 import { isLoopback, isSecureUrl, type ListenAddress } from './address.ts'
-import { integerIn, oneOf, parsePath } from './setting-values.ts'
+import { oneOf, parsePath } from './setting-values.ts'
 import type { SettingsReader } from './settings-reader.ts'
-import {
-  CIPHER_SUITES,
-  SELF_SIGNED_YEARS_DEFAULT,
-  SELF_SIGNED_YEARS_MAX,
-  TLS_VERSIONS,
-  type TlsSettingName,
-} from './tls-settings.ts'
+import { CIPHER_SUITES, TLS_VERSIONS, type TlsSettingName } from './tls-settings.ts'
 
 /** The TLS configuration for either clients or peers. */
 export interface TlsUse {
@@ -92,14 +86,13 @@ export function readTls(
   if (ciphers !== undefined && minVersion === 'TLS1.3') {
     reader.refuse('cipher-suites', 'cipher suites cannot be configured when only TLS1.3 is enabled')
   }
-  const years = integerIn(1, SELF_SIGNED_YEARS_MAX)
   const folders = { dataDir, workingDirectory }
   return {
     client: readUse(reader, 'client', folders),
     peer: readUse(reader, 'peer', folders),
-    checksPeerHosts: !reader.read('peer-skip-client-san-verification', false, parseBoolean),
+    checksPeerHosts: !reader.value('peer-skip-client-san-verification'),
     versions: { minVersion: openssl(minVersion), maxVersion: openssl(maxVersion), ciphers },
-    selfSignedYears: reader.read('self-signed-cert-validity', SELF_SIGNED_YEARS_DEFAULT, years),
+    selfSignedYears: reader.value('self-signed-cert-validity'),
   }
 }
 
@@ -121,12 +114,12 @@ function readUse(
     authorities: path(names.authorities),
     revocations: path(names.revocations),
   }
-  const demands = reader.read(names.demand, false, parseBoolean)
+  const demands = reader.value(names.demand)
   const allowed = {
     commonNames: reader.read(names.commonNames, [], parseNames),
     hostNames: reader.read(names.hostNames, [], parseNames),
   }
-  const isAuto = reader.read(names.auto, false, parseBoolean)
+  const isAuto = reader.value(names.auto)
   if (!isAuto || reader.isGiven(names.certificate) || reader.isGiven(names.key)) {
     checkUse(reader, kind, { files, demands, allowed })
     if (files.certificate === undefined) return undefined

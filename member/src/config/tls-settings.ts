@@ -1,10 +1,9 @@
 // The TLS settings of a member as its user sees them, under etcd's names. They are part of the
 // table in settings.ts, and tls-config.ts gives the values their types.
 
-import type { SettingNames } from '../../../lib/config/config.ts'
+import { count, type SettingRow, toggle } from './setting-row.ts'
 
 export const TLS_VERSIONS = ['TLS1.2', 'TLS1.3'] as const
-export const SELF_SIGNED_YEARS_DEFAULT = 1
 export const SELF_SIGNED_YEARS_MAX = 100
 
 /**
@@ -28,15 +27,8 @@ const PEM_CERTIFICATE = 'a PEM file with a certificate, followed by any intermed
 const PEM_KEY = 'a PEM file with the private key of the certificate'
 const PEM_CA_CERTIFICATES = 'a PEM file with one certificate or several'
 const REVOCATIONS = 'a file with revocation lists, PEM or DER'
-const BOOLEAN = 'true or false'
 const COMMON_NAMES = 'common names, several separated by commas'
 const HOST_NAMES = 'host names or IP addresses, several separated by commas'
-
-interface TlsSetting extends SettingNames {
-  readonly help: string
-  readonly fallback: string
-  readonly accepted: string
-}
 
 export const TLS_SETTINGS = [
   {
@@ -45,6 +37,7 @@ export const TLS_SETTINGS = [
     help: 'server certificate for https client URLs and the REST API',
     fallback: 'none',
     accepted: PEM_CERTIFICATE,
+    embedded: 'text',
   },
   {
     name: 'key-file',
@@ -52,6 +45,7 @@ export const TLS_SETTINGS = [
     help: 'private key of -cert-file',
     fallback: 'none',
     accepted: PEM_KEY,
+    embedded: 'text',
   },
   {
     name: 'trusted-ca-file',
@@ -59,14 +53,13 @@ export const TLS_SETTINGS = [
     help: 'CA certificates for verifying clients; if set, every client must present a certificate',
     fallback: 'none',
     accepted: PEM_CA_CERTIFICATES,
+    embedded: 'text',
   },
   {
     name: 'client-cert-auth',
     aliases: [],
-    isBoolean: true,
     help: 'require client certificates; needs -trusted-ca-file, which already implies it',
-    fallback: 'false',
-    accepted: BOOLEAN,
+    ...toggle(false),
   },
   {
     name: 'client-cert-allowed-cn',
@@ -74,6 +67,8 @@ export const TLS_SETTINGS = [
     help: 'accept only clients whose certificate has one of these common names',
     fallback: 'any',
     accepted: COMMON_NAMES,
+    embedded: 'texts',
+    extendsEtcd: true,
   },
   {
     name: 'client-cert-allowed-hostname',
@@ -81,6 +76,7 @@ export const TLS_SETTINGS = [
     help: 'accept only clients whose certificate is valid for one of these hosts',
     fallback: 'any',
     accepted: HOST_NAMES,
+    embedded: 'texts',
   },
   {
     name: 'client-crl-file',
@@ -88,14 +84,13 @@ export const TLS_SETTINGS = [
     help: 'certificate revocation list (CRL) for clients',
     fallback: 'none',
     accepted: REVOCATIONS,
+    embedded: 'text',
   },
   {
     name: 'auto-tls',
     aliases: [],
-    isBoolean: true,
     help: 'serve clients and the REST API with a self-signed certificate, created in -data-dir; clients are not verified',
-    fallback: 'false',
-    accepted: BOOLEAN,
+    ...toggle(false),
   },
   {
     name: 'peer-cert-file',
@@ -103,6 +98,7 @@ export const TLS_SETTINGS = [
     help: 'certificate presented to other members, on incoming and outgoing https connections',
     fallback: 'none',
     accepted: PEM_CERTIFICATE,
+    embedded: 'text',
   },
   {
     name: 'peer-key-file',
@@ -110,6 +106,7 @@ export const TLS_SETTINGS = [
     help: 'private key of -peer-cert-file',
     fallback: 'none',
     accepted: PEM_KEY,
+    embedded: 'text',
   },
   {
     name: 'peer-client-cert-file',
@@ -117,6 +114,7 @@ export const TLS_SETTINGS = [
     help: 'separate certificate to present on outgoing connections to other members',
     fallback: '-peer-cert-file',
     accepted: PEM_CERTIFICATE,
+    embedded: 'text',
   },
   {
     name: 'peer-client-key-file',
@@ -124,6 +122,7 @@ export const TLS_SETTINGS = [
     help: 'private key of -peer-client-cert-file',
     fallback: '-peer-key-file',
     accepted: PEM_KEY,
+    embedded: 'text',
   },
   {
     name: 'peer-trusted-ca-file',
@@ -131,14 +130,13 @@ export const TLS_SETTINGS = [
     help: 'CA certificates for verifying other members; required with -peer-cert-file',
     fallback: 'none',
     accepted: PEM_CA_CERTIFICATES,
+    embedded: 'text',
   },
   {
     name: 'peer-client-cert-auth',
     aliases: [],
-    isBoolean: true,
     help: 'require a certificate from each connecting member; -peer-trusted-ca-file already implies it',
-    fallback: 'false',
-    accepted: BOOLEAN,
+    ...toggle(false),
   },
   {
     name: 'peer-cert-allowed-cn',
@@ -146,6 +144,7 @@ export const TLS_SETTINGS = [
     help: 'accept only members whose certificate has one of these common names',
     fallback: 'any',
     accepted: COMMON_NAMES,
+    embedded: 'texts',
   },
   {
     name: 'peer-cert-allowed-hostname',
@@ -153,6 +152,7 @@ export const TLS_SETTINGS = [
     help: 'accept only members whose certificate is valid for one of these hosts',
     fallback: 'any',
     accepted: HOST_NAMES,
+    embedded: 'texts',
   },
   {
     name: 'peer-crl-file',
@@ -160,28 +160,25 @@ export const TLS_SETTINGS = [
     help: 'certificate revocation list (CRL) for members',
     fallback: 'none',
     accepted: REVOCATIONS,
+    embedded: 'text',
   },
   {
     name: 'peer-skip-client-san-verification',
     aliases: ['experimental-peer-skip-client-san-verification'],
-    isBoolean: true,
     help: 'accept a connecting member even if its certificate is not valid for the host of its peer URL',
-    fallback: 'false',
-    accepted: BOOLEAN,
+    ...toggle(false),
   },
   {
     name: 'peer-auto-tls',
     aliases: [],
-    isBoolean: true,
     help: 'encrypt peer traffic with self-signed certificates, created in -data-dir; peers are not verified',
-    fallback: 'false',
-    accepted: BOOLEAN,
+    ...toggle(false),
   },
   {
     name: 'self-signed-cert-validity',
     aliases: [],
     help: 'validity in years of the certificates that -auto-tls and -peer-auto-tls create',
-    fallback: String(SELF_SIGNED_YEARS_DEFAULT),
+    ...count(1, { min: 1, max: SELF_SIGNED_YEARS_MAX }),
     accepted: `1 to ${SELF_SIGNED_YEARS_MAX} (years)`,
   },
   {
@@ -190,6 +187,7 @@ export const TLS_SETTINGS = [
     help: 'minimum TLS version',
     fallback: 'TLS1.2',
     accepted: TLS_VERSIONS.join(' or '),
+    embedded: TLS_VERSIONS,
   },
   {
     name: 'tls-max-version',
@@ -197,6 +195,7 @@ export const TLS_SETTINGS = [
     help: 'maximum TLS version',
     fallback: 'the newest supported',
     accepted: TLS_VERSIONS.join(' or '),
+    embedded: TLS_VERSIONS,
   },
   {
     name: 'cipher-suites',
@@ -204,7 +203,8 @@ export const TLS_SETTINGS = [
     help: 'cipher suites of TLS 1.2',
     fallback: 'the defaults of Node.js',
     accepted: `${[...CIPHER_SUITES.keys()].filter((name) => !name.endsWith('1305')).join(', ')}; several separated by commas`,
+    embedded: 'texts',
   },
-] as const satisfies readonly TlsSetting[]
+] as const satisfies readonly SettingRow[]
 
 export type TlsSettingName = (typeof TLS_SETTINGS)[number]['name']

@@ -2,7 +2,7 @@
 // the one check that members have.
 
 import { parseBoolean, splitList } from '../../../lib/config/typed-text.ts'
-import { STATE_CHECK_MS_MAX, STATE_CHECK_MS_MIN } from '../config/state-check-config.ts'
+import { STATE_CHECK_MS_MAX, STATE_CHECK_MS_MIN } from '../config/limits.ts'
 import { durationMs, type Findings, type Given } from './given.ts'
 
 export const CORRUPTION_FLAGS: readonly string[] = [

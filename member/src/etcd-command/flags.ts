@@ -2,7 +2,7 @@
 // with a remedy. The help, docs/etcd-command.md and the tests follow this table. translation.ts
 // turns the flags into a member's settings.
 
-import { MEMBER_SETTINGS } from '../config/settings.ts'
+import { SETTING_ROWS } from '../config/settings.ts'
 
 /** The syntax of a flag's value. The member's setting validates its range. */
 export type FlagType =
@@ -50,10 +50,9 @@ const SERVED: Names = {
   gates: 'feature-gates',
 }
 
-const OWN: Names = {
-  text: 'api-addr advertise-api-url archive-hold-bytes client-cert-allowed-cn client-http2 client-memory-bytes max-client-connections max-txn-keys snapshot-log-bytes termination-log',
-  boolean: 'sticky-alarms',
-}
+const OWN = SETTING_ROWS.filter(({ extendsEtcd }) => extendsEtcd).map(
+  ({ name, isBoolean }): Flag => ({ name, type: isBoolean ? 'boolean' : 'text', fate: 'own' }),
+)
 
 const IGNORED: readonly (readonly [reason: string, Names])[] = [
   [
@@ -151,7 +150,7 @@ export const FEATURE_GATES: readonly string[] = words(`AllAlpha AllBeta CompactH
 
 export const FLAGS: readonly Flag[] = [
   ...typed(SERVED).map((flag): Flag => ({ ...flag, fate: 'served' })),
-  ...typed(OWN).map((flag): Flag => ({ ...flag, fate: 'own' })),
+  ...OWN,
   ...IGNORED.flatMap(([reason, names]) =>
     typed(names).map((flag): Flag => ({ ...flag, fate: 'ignored', reason })),
   ),
@@ -175,8 +174,7 @@ export function findFlag(name: string): Flag | undefined {
  * `peer-url`.
  */
 export function flagOfSetting(name: string): string {
-  const aliases: readonly string[] =
-    MEMBER_SETTINGS.find((setting) => setting.name === name)?.aliases ?? []
+  const aliases = SETTING_ROWS.find((setting) => setting.name === name)?.aliases ?? []
   return [name, ...aliases].find(isCurrentFlag) ?? name
 }
 

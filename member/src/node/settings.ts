@@ -3,7 +3,6 @@
 import { FEATURE_LEVEL } from '../apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
 import { ARCHIVE_HOLD_BYTES_DEFAULT, TXN_KEYS_DEFAULT } from '../config/limits.ts'
-import type { StateCheckConfig } from '../config/state-check-config.ts'
 import type { RaftConfig } from '../raft/config.ts'
 import type { ChangeSettings } from './cluster/change-rules.ts'
 import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
@@ -15,6 +14,12 @@ import { KEEP_EVERYTHING } from './cluster/compaction-schedule.ts'
 const TICKS_PER_HEARTBEAT = 10
 
 const MIB = 1024 * 1024
+
+interface StateCheckConfig {
+  /** With 0 this member schedules no comparisons. It still takes part in those of others. */
+  readonly intervalMs: number
+  readonly checksAtStart: boolean
+}
 
 export interface NodeSettings {
   readonly tickMs: number

@@ -2,10 +2,9 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { MEMBER_SETTINGS, type Setting } from '../../../member/src/config/settings.ts'
+import { SETTING_ROWS, type Setting } from '../../../member/src/config/settings.ts'
 
 const PATH = new URL('../../../docs/configuration.md', import.meta.url)
-const SETTINGS: readonly Setting[] = MEMBER_SETTINGS
 const TABLE = /(?<=\| Flag and aliases .*\n\| --- .*\n)(\|.*\n)+/
 
 /**
@@ -16,7 +15,7 @@ const REPEATED_FROM = 40
 
 function row(setting: Setting, position: number): string {
   const { name, aliases, fallback, accepted, help } = setting
-  const before = SETTINGS.slice(0, position).find((other) => other.accepted === accepted)
+  const before = SETTING_ROWS.slice(0, position).find((other) => other.accepted === accepted)
   const isRepeated = before !== undefined && accepted.length > REPEATED_FROM
   const cells = [
     [name, ...aliases].map((flag) => `\`-${flag}\``).join(', '),
@@ -28,7 +27,7 @@ function row(setting: Setting, position: number): string {
 }
 
 test('the table of docs/configuration.md is the table of settings', () => {
-  const table = SETTINGS.map((setting, position) => row(setting, position)).join('')
+  const table = SETTING_ROWS.map((setting, position) => row(setting, position)).join('')
   const text = readFileSync(PATH, 'utf8')
   if (process.env['UPDATE_GOLDEN'] === '1')
     writeFileSync(
@@ -44,6 +43,6 @@ test('docs/configuration.md names the settings that take effect immediately', ()
       readFileSync(PATH, 'utf8'),
     )?.[1] ?? ''
   const documented = [...sentence.matchAll(/`-([a-z-]+)`/g)].map(([, name]) => name)
-  const dynamic = SETTINGS.filter(({ isDynamic }) => isDynamic === true)
+  const dynamic = SETTING_ROWS.filter(({ isDynamic }) => isDynamic === true)
   expect(documented).toEqual(dynamic.map(({ name }) => name))
 })

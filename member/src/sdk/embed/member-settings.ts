@@ -10,12 +10,12 @@ import { loadMemberConfig, type MemberConfig } from '../../config/config.ts'
 import { systemMemoryLimitBytes } from '../../config/memory-config.ts'
 import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../../config/settings.ts'
 import { camelCase, fieldOf, withoutFlags } from './setting-names.ts'
-import { acceptedOf, type EmbeddedSetting, isOfType, SETTING_TYPES } from './setting-types.ts'
+import { acceptedOf, EMBEDDED_SETTINGS, type EmbeddedSetting, isOfType } from './setting-types.ts'
 import type { MemberSettings } from './settings.gen.ts'
 
 const LOCAL_API = '127.0.0.1:8080'
 const SETTINGS: ReadonlyMap<string, EmbeddedSetting> = new Map(
-  (Object.keys(SETTING_TYPES) as EmbeddedSetting[]).map((name) => [camelCase(name), name]),
+  EMBEDDED_SETTINGS.map((name) => [camelCase(name), name]),
 )
 
 /** Throws CONFIG_INVALID, which lists every problem. */

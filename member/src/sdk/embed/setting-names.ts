@@ -1,9 +1,9 @@
 // Translates the command-line flags in a member's messages into the option names of a program.
 
-import { MEMBER_SETTINGS, type Setting } from '../../config/settings.ts'
+import { SETTING_ROWS } from '../../config/settings.ts'
 
 const NAMES: ReadonlyMap<string, string> = new Map(
-  (MEMBER_SETTINGS as readonly Setting[]).flatMap(({ name, aliases }) =>
+  SETTING_ROWS.flatMap(({ name, aliases }) =>
     [name, ...aliases].map((spelled) => [spelled, camelCase(name)] as const),
   ),
 )

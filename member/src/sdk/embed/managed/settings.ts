@@ -13,6 +13,7 @@ import { recordFailure } from '../../../boot/process-duties.ts'
 import { type ConfigSources, type LoadedConfig, loadMemberConfig } from '../../../config/config.ts'
 import { etcdVersionProblems } from '../../../config/etcd-version.ts'
 import { CONFIG_BYTES_MAX } from '../../../config/limits.ts'
+import { SETTING_ROWS } from '../../../config/settings.ts'
 import { VERSION } from '../../../version.ts'
 import type { MemberLogger } from '../logger.ts'
 import { checkedFlagsOf, memberMemoryBytes } from '../member-settings.ts'
@@ -20,16 +21,9 @@ import { camelCase } from '../setting-names.ts'
 import type { MemberSettings } from '../settings.gen.ts'
 import { parseReadinessCheck, type ReadinessCheck } from './readiness-check.ts'
 
-/** No field of a RaftCluster governs these, and the operator does not depend on them. */
-const TUNABLE: ReadonlySet<string> = new Set<keyof MemberSettings>([
-  'logLevel',
-  'maxRequestBytes',
-  'maxTxnOps',
-  'maxTxnKeys',
-  'clientMemoryBytes',
-  'watchProgressNotifyInterval',
-  'warningUnaryRequestDuration',
-])
+const TUNABLE: ReadonlySet<string> = new Set(
+  SETTING_ROWS.filter(({ isTunable }) => isTunable).map(({ name }) => camelCase(name)),
+)
 
 const UNKNOWN_SETTING = /not defined|not support|not a setting/
 const TOO_OLD = `the raftbase ${VERSION} in this program is too old for the operator: build the image with the operator's version of raftbase`
