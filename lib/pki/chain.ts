@@ -12,7 +12,7 @@ type KeyMatch =
   /** The key matches none of the certificates. */
   | { readonly kind: 'none' }
   /** The key belongs to a CA that signed another of the certificates. */
-  | { readonly kind: 'authority'; readonly authority: X509Certificate }
+  | { readonly kind: 'authority'; readonly ca: X509Certificate }
 
 /**
  * Finds the key's certificate: the first in the list if that matches, or else the match that
@@ -26,7 +26,7 @@ export function certificateOf(key: KeyObject, certificates: readonly X509Certifi
     .toSorted((a, b) => b.validToDate.getTime() - a.validToDate.getTime())
   if (leaf === undefined) return { kind: 'none' }
   const isCa = certificates.some((one) => !one.checkPrivateKey(key) && hasSigned(leaf, one))
-  return isCa ? { kind: 'authority', authority: leaf } : { kind: 'found', leaf }
+  return isCa ? { kind: 'authority', ca: leaf } : { kind: 'found', leaf }
 }
 
 /**

@@ -48,7 +48,7 @@ export function readPair(
     )
   }
   if (found.kind === 'authority') {
-    const caName = nameOf(found.authority)
+    const caName = nameOf(found.ca)
     const reason = `is the key of the CA ${caName}, not of the certificate that it signed: use that certificate's key`
     return refused('key', reason)
   }

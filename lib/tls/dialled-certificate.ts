@@ -7,13 +7,13 @@ interface Dialler {
   /** Describes the trusted CAs. It follows the words "not signed by a CA". */
   readonly trusted: string
   /** The remedy: how to specify the right CA. */
-  readonly cure: string
+  readonly remedy: string
 }
 
 /** Returns text that follows the server's address. */
 export function whyUntrusted(
   { reason, detail, expected, got }: CertificateRefusal,
-  { nowMs, trusted, cure }: Dialler,
+  { nowMs, trusted, remedy }: Dialler,
 ): string {
   const clock = `by the clock of this machine (${new Date(nowMs).toISOString()})`
   switch (reason) {
@@ -24,7 +24,7 @@ export function whyUntrusted(
     case 'hostName':
       return `its certificate is for ${got}, not for ${expected}: use an address that it is for, or give the member one with this address`
     case 'authority':
-      return `its certificate is not signed by a CA ${trusted}: ${cure}`
+      return `its certificate is not signed by a CA ${trusted}: ${remedy}`
     default:
       return detail
   }

@@ -34,7 +34,7 @@ export interface CertificateWithKey {
 export interface TlsMaterial {
   readonly server: CertificateWithKey | undefined
   readonly client: CertificateWithKey | undefined
-  readonly authorities:
+  readonly trustedCas:
     | { readonly pem: string; readonly certificates: readonly X509Certificate[] }
     | undefined
   readonly revocations: RevocationList | undefined
@@ -65,10 +65,10 @@ export function readMaterial(
   const reader = new MaterialReader(files, contentOf)
   const server = reader.pair('certificate', 'key')
   const client = reader.pair('clientCertificate', 'clientKey') ?? server
-  const authorities = reader.authorities()
+  const trustedCas = reader.trustedCas()
   const revocations = reader.revocations()
   if (reader.problems.length > 0) return { ok: false, problems: reader.problems }
-  return { ok: true, material: { server, client, authorities, revocations } }
+  return { ok: true, material: { server, client, trustedCas, revocations } }
 }
 
 type Role = keyof TlsFiles
@@ -100,7 +100,7 @@ class MaterialReader {
     return { pem, keyPem, leaf: chain[0], chain }
   }
 
-  authorities(): TlsMaterial['authorities'] {
+  trustedCas(): TlsMaterial['trustedCas'] {
     const file = this.#open('authorities')
     if (file === undefined || !this.#has('certificate', file, 'authorities')) return undefined
     const { certificates } = file

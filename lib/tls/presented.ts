@@ -44,18 +44,18 @@ export function readPresented(
 export function pathToTrust(
   { leaf, issuers }: PresentedCertificates,
   options: {
-    readonly authorities: readonly X509Certificate[]
+    readonly trustedCas: readonly X509Certificate[]
     readonly isAllowed: (certificate: X509Certificate) => boolean
   },
 ): readonly X509Certificate[] | undefined {
-  const authorities = options.authorities.filter(options.isAllowed)
+  const trustedCas = options.trustedCas.filter(options.isAllowed)
   const left = new Set(issuers.filter(options.isAllowed))
   const isTrusted = ({ fingerprint256 }: X509Certificate): boolean =>
-    authorities.some((ca) => ca.fingerprint256 === fingerprint256)
+    trustedCas.some((ca) => ca.fingerprint256 === fingerprint256)
   const search = (path: readonly X509Certificate[]): readonly X509Certificate[] | undefined => {
     const last = path.at(-1)!
     if (isTrusted(last)) return path
-    const ca = authorities.find((one) => hasSigned(one, last))
+    const ca = trustedCas.find((one) => hasSigned(one, last))
     if (ca !== undefined) return [...path, ca]
     for (const one of left) {
       if (!hasSigned(one, last)) continue

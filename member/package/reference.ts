@@ -65,10 +65,10 @@ function importsOf(text: string, path: string, keyword: 'import' | 'export'): re
 }
 
 /** Returns this project's types that the declarations use, directly or indirectly. */
-function mentionedBy(shown: readonly Place[]): readonly Place[] {
-  const known = new Set(shown.map(({ name }) => name))
+function mentionedBy(documented: readonly Place[]): readonly Place[] {
+  const known = new Set(documented.map(({ name }) => name))
   const found: Place[] = []
-  const waiting = [...shown]
+  const waiting = [...documented]
   for (let place = waiting.shift(); place !== undefined; place = waiting.shift()) {
     const { path, name } = place
     const text = readFileSync(path, 'utf8')

@@ -18,8 +18,8 @@ export async function main(argv: readonly string[]): Promise<number> {
   collectBeforeExit()
   raiseAddressTimeout()
   if (!hasDirectory()) {
-    const cure = 'change to one that exists'
-    printError(`raftbase: the working directory was removed: ${cure}\n`)
+    const remedy = 'change to one that exists'
+    printError(`raftbase: the working directory was removed: ${remedy}\n`)
     return EXIT_FAILED
   }
   const [word] = plainArguments(argv)

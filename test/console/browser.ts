@@ -8,7 +8,7 @@ import { findProgram, unavailable } from '../support/tools.ts'
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome']
 /** The timeout of every wait. */
-export const PATIENCE_MS = 30_000
+export const WAIT_MS_MAX = 30_000
 
 export const CHROMIUM =
   process.env['RAFTBASE_CHROMIUM'] ?? NAMES.map(findProgram).find((path) => path !== undefined)
@@ -45,7 +45,7 @@ export async function openPage(
   options: BrowserContextOptions = {},
 ): Promise<Page> {
   const context = await browser.newContext({ viewport: { width: 1200, height: 860 }, ...options })
-  context.setDefaultTimeout(PATIENCE_MS)
+  context.setDefaultTimeout(WAIT_MS_MAX)
   const page = await context.newPage()
   const mishaps: string[] = []
   page.on('pageerror', (error) => mishaps.push(String(error)))
@@ -70,7 +70,7 @@ export async function openPage(
 /** Waits until the element's text matches. */
 export async function expectText(locator: Locator, text: string | RegExp): Promise<void> {
   const check = async () => expect((await locator.allInnerTexts()).join('\n')).toMatch(text)
-  await vi.waitFor(check, { timeout: PATIENCE_MS, interval: 50 })
+  await vi.waitFor(check, { timeout: WAIT_MS_MAX, interval: 50 })
 }
 
 export async function expectNoSidewaysScrolling(page: Page): Promise<void> {

@@ -14,17 +14,17 @@ import {
   expectText,
   launch,
   openPage,
-  PATIENCE_MS,
+  WAIT_MS_MAX,
   screenshot,
 } from './browser.ts'
 
 const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true }
-const WAIT = { timeout: PATIENCE_MS, interval: 50 }
+const WAIT = { timeout: WAIT_MS_MAX, interval: 50 }
 
 let cluster: ProcessCluster
 let browser: Browser
 
-const leader = () => cluster.agreedLeader({ timeoutMs: PATIENCE_MS })
+const leader = () => cluster.agreedLeader({ timeoutMs: WAIT_MS_MAX })
 const keyUrl = (path: string) => `${cluster.running[0]!.api}/v1/kv/${path}`
 const healthHeading = (page: Page) => page.getByRole('heading', { level: 1 })
 const card = (page: Page, name: string) => page.getByRole('region', { name, exact: true })

@@ -135,7 +135,7 @@ test.runIf(hasPrograms("etcd's flags", 'etcd'))(
     await run.ended
     const names = [...run.stdout.matchAll(/^ {2}--([a-z0-9-]+)/gm)].map(([, name]) => name!)
     expect(names.length).toBeGreaterThan(100)
-    expect(names.filter((name) => [undefined, 'own'].includes(findFlag(name)?.fate))).toEqual([])
+    expect(names.filter((name) => [undefined, 'own'].includes(findFlag(name)?.support))).toEqual([])
   },
 )
 

@@ -165,7 +165,7 @@ describe('flags', () => {
     const known = new Set<string>(
       MEMBER_SETTINGS.flatMap(({ name, aliases }) => [name, ...aliases]),
     )
-    const passed = FLAGS.filter(({ fate }) => fate === 'served' || fate === 'own')
+    const passed = FLAGS.filter(({ support }) => support === 'served' || support === 'own')
     expect(passed.map(({ name }) => name).filter((name) => !known.has(name))).toEqual([
       'log-outputs',
       'discovery-srv',
@@ -189,7 +189,7 @@ describe('flags', () => {
     )
     expect(helpText()).not.toMatch(/^.{101}/m)
     const page = readFileSync(join(import.meta.dirname, '../../docs/etcd-command.md'), 'utf8')
-    const told = FLAGS.filter(({ fate }) => fate === 'refused' || fate === 'own')
+    const told = FLAGS.filter(({ support }) => support === 'refused' || support === 'own')
     expect(told.filter(({ name }) => !page.includes(`\`--${name}\``))).toEqual([])
   })
 

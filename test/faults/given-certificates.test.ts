@@ -23,15 +23,15 @@ const SOURCE = { source: 'Secret', secretRef: { name: 'company' } }
 const HOSTS = [...SERVER_HOSTS, 'localhost', '127.0.0.1', '::1']
 const COPY = 'demo-peer-tls'
 
-function provide(scene: Scene, authority: CertificatePair): void {
-  const data = tlsSecretData(memberLeaf(authority, { hosts: HOSTS }), [authority])
+function provide(scene: Scene, ca: CertificatePair): void {
+  const data = tlsSecretData(memberLeaf(ca, { hosts: HOSTS }), [ca])
   const metadata = { name: 'company', namespace: 'prod', uid: 'uid-company' }
   scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })
   scene.nowMs += 31_000
 }
 
-function application(authority: CertificatePair): CertificatePair {
-  return memberLeaf(authority, { hosts: [], usages: ['client'] })
+function application(ca: CertificatePair): CertificatePair {
+  return memberLeaf(ca, { hosts: [], usages: ['client'] })
 }
 
 test('F44: provided certificates from another CA are adopted in phases without disruption', async () => {

@@ -22,7 +22,7 @@ import type { Archived } from './checkers/archived.ts'
 const CALL = { timeoutMs: 2000, caller: { user: 'root', revision: 0, isOwn: true } }
 const HEAD_ONLY = { after: undefined, keepAfter: undefined, bytesMax: 0 }
 const NOTIFY_MS = 2000
-const RETRY = { cure: 'try again' }
+const RETRY = { remedy: 'try again' }
 
 export type StorageState = 'healthy' | 'slow' | 'away' | 'full' | 'losesAnswers'
 

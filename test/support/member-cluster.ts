@@ -180,7 +180,8 @@ export class MemberCluster<P extends Platform = VirtualPlatform> {
       timers,
       log,
       membership,
-      askPeers: (identity, peers) => Promise.resolve(answers ?? this.#askPeers(identity, peers)),
+      queryPeers: (identity, peers) =>
+        Promise.resolve(answers ?? this.#queryPeers(identity, peers)),
       findClusters: () => Promise.resolve([]),
       openMember: ({ plan, ...rest }) =>
         this.#open(host, {}, { initialMembers: plan.members, joinPeers: plan.peers, ...rest }),
@@ -228,7 +229,7 @@ export class MemberCluster<P extends Platform = VirtualPlatform> {
     this.platform.onFailure?.(error)
   }
 
-  #askPeers({ memberId }: Identity, peers: readonly InitialMember[]): readonly PeerKnowledge[] {
+  #queryPeers({ memberId }: Identity, peers: readonly InitialMember[]): readonly PeerKnowledge[] {
     return peers.flatMap(({ name }) => {
       const member = this.hosts.find((host) => host.name === name)?.booted?.node.member
       if (member === undefined) return []

@@ -66,8 +66,8 @@ export class Archiver {
   }
 
   stop(): void {
-    const cure = 'start it again'
-    this.#stopping.abort(new BackupFailure('INTERRUPTED', 'the archiver stops', { cure }))
+    const remedy = 'start it again'
+    this.#stopping.abort(new BackupFailure('INTERRUPTED', 'the archiver stops', { remedy }))
   }
 
   report(): ArchiveReport {
@@ -192,7 +192,7 @@ export class Archiver {
     const isSame = follower.writer === writer && writer.name.startsWith(offer.head.lineage)
     if (isSame && follower.confirmedAtMs > capturedAtMs) return
     const detail = 'the cluster was lost or replaced while its base was taken'
-    throw new BackupFailure('INTERRUPTED', detail, { cure: 'the archiver takes another one' })
+    throw new BackupFailure('INTERRUPTED', detail, { remedy: 'the archiver takes another one' })
   }
 
   async #cleanUp(): Promise<number> {

@@ -48,7 +48,7 @@ export async function checkFile(
 
 export function tooNew(name: string): BackupFailure {
   return new BackupFailure('BACKUP_TOO_NEW', `${name} was written by a newer cluster`, {
-    cure: 'use the version of raftbase that the cluster ran',
+    remedy: 'use the version of raftbase that the cluster ran',
   })
 }
 

@@ -153,8 +153,8 @@ export class BucketStore implements ArchiveStore {
       if (page.IsTruncated === false) return { folders, files }
       if ([undefined, '', token].includes(page.NextContinuationToken)) {
         const detail = `${this.#client.server} gives no complete listing of ${this.location}`
-        const cure = 'check that the endpoint is that of an S3 API with ListObjectsV2'
-        throw new BackupFailure('STORAGE_FAILED', detail, { cure })
+        const remedy = 'check that the endpoint is that of an S3 API with ListObjectsV2'
+        throw new BackupFailure('STORAGE_FAILED', detail, { remedy })
       }
       token = page.NextContinuationToken
     }

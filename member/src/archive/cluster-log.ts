@@ -297,8 +297,8 @@ export class ClusterLog implements ArchiveSource {
     if (!this.#signal.aborted) return
     const cause: unknown = this.#signal.reason
     if (cause instanceof BackupFailure) throw cause
-    const cure = 'start the archiver again'
-    throw new BackupFailure('INTERRUPTED', 'the archiver is stopping', { cure, cause })
+    const remedy = 'start the archiver again'
+    throw new BackupFailure('INTERRUPTED', 'the archiver is stopping', { remedy, cause })
   }
 }
 

@@ -168,8 +168,8 @@ export class DirectoryStore implements ArchiveStore {
       if ((await statOf(folder)) !== undefined && wasDurable) return
       this.#durableFolder = undefined
       if (wasDurable) {
-        const cure = 'check that the volume is mounted, and that nothing else deletes files there'
-        throw new BackupFailure('BACKUP_NOT_FOUND', `${folder} has disappeared`, { cure })
+        const remedy = 'check that the volume is mounted, and that nothing else deletes files there'
+        throw new BackupFailure('BACKUP_NOT_FOUND', `${folder} has disappeared`, { remedy })
       }
       await this.#fs.makeDirectory(folder)
       this.#durableFolder = folder
@@ -181,8 +181,8 @@ export class DirectoryStore implements ArchiveStore {
   #failure(cause: unknown, path: string, why: (code: string | undefined) => string): unknown {
     if (codeOf(cause) !== 'ENOTDIR') return volumeFailure(cause, path, why)
     const detail = `${this.location} cannot hold an archive: it or a part of its path is a file`
-    const cure = 'give a directory; "raftbase backup" reads single backup files'
-    return new BackupFailure('CONFIG_INVALID', detail, { cure, cause })
+    const remedy = 'give a directory; "raftbase backup" reads single backup files'
+    return new BackupFailure('CONFIG_INVALID', detail, { remedy, cause })
   }
 }
 

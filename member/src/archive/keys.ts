@@ -86,6 +86,7 @@ function decodeKey(text: string): Uint8Array | undefined {
 
 function unusable(detail: string): BackupFailure {
   return new BackupFailure('KEY_MISSING', `-encryption-key-file ${detail}`, {
-    cure: 'give the path of a file with one key on each line, as "openssl rand -hex 32" prints it',
+    remedy:
+      'give the path of a file with one key on each line, as "openssl rand -hex 32" prints it',
   })
 }

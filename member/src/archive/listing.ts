@@ -10,12 +10,12 @@ export async function listTimelines(store: ArchiveStore, wanted?: string): Promi
   const timelines = timelinesOf(await store.list(prefix))
   if (timelines.length > 0) return timelines
   if (wanted === undefined) {
-    const cure =
+    const remedy =
       'give the location that "raftbase archive" writes to, without a timeline\'s directory'
-    throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no archive`, { cure })
+    throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no archive`, { remedy })
   }
   throw new BackupFailure('BACKUP_NOT_FOUND', `${store.location} has no timeline ${wanted}`, {
-    cure: 'correct the location, or give a -timeline that "raftbase archive status" shows',
+    remedy: 'correct the location, or give a -timeline that "raftbase archive status" shows',
   })
 }
 

@@ -93,7 +93,7 @@ export function* batchesOf(file: LogFile, content: Uint8Array): Generator<Batch,
 
 export function damaged(name: string, reason: string): BackupFailure {
   return new BackupFailure('BACKUP_DAMAGED', `${name} is damaged: ${reason}`, {
-    cure: 'put back a good copy of the file, or choose a point that does not need it',
+    remedy: 'put back a good copy of the file, or choose a point that does not need it',
   })
 }
 

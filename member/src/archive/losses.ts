@@ -41,8 +41,8 @@ export function findLoss(before: Timeline, after: Timeline, cutoffMs: number): L
   let timeline = after
   // The files on both sides of a hole show it, so only bases and the end can need a record.
   for (const position of [...before.lossRecords, ...files.filter(isBase), files.at(-1)!]) {
-    const isShown = timeline.gaps.some((gap) => gap.isLoss && isWithin(gap, position))
-    if (isShown || isRestorable(timeline, position)) continue
+    const isRecorded = timeline.gaps.some((gap) => gap.isLoss && isWithin(gap, position))
+    if (isRecorded || isRestorable(timeline, position)) continue
     records.push(lossRecordOf(after.name, position))
     timeline = timelineOf(after.name, after.files, [...after.lossRecords, ...records])
   }

@@ -63,8 +63,8 @@ export function whyNoPage(failed: readonly Failed[]): BackupFailure {
     return unreachable(failed.map(({ url, error }) => `${url}: ${reasonOf(error)}`).join('; '))
   }
   const detail = `the cluster of ${old.url} is below feature level 2, which an archive needs`
-  const cure = 'upgrade every member, then run "raftbase finalize"'
-  return new BackupFailure('CLUSTER_TOO_OLD', detail, { cure, cause: old.error })
+  const remedy = 'upgrade every member, then run "raftbase finalize"'
+  return new BackupFailure('CLUSTER_TOO_OLD', detail, { remedy, cause: old.error })
 }
 
 function isTooOld(error: unknown): boolean {

@@ -127,7 +127,10 @@ export class Replay {
       state === undefined
         ? describeReach([this.#timeline], point)
         : `the last point that can be reached is ${showPosition({ revision: state.store.revision, timeMs: Math.max(state.timeMs, this.#baseTimeMs) })}`
-    return new BackupFailure(cause.code, `${cause.message}; ${reach}`, { cure: cause.cure, cause })
+    return new BackupFailure(cause.code, `${cause.message}; ${reach}`, {
+      remedy: cause.remedy,
+      cause,
+    })
   }
 
   async #follow(plan: RestorePlan): Promise<StateMachine> {
@@ -147,7 +150,7 @@ export class Replay {
     if (point.kind === 'time') await this.#applyUpTo(state, last, { ...rest, ...point })
     if (point.kind === 'revision' && state.store.revision !== revision) {
       const detail = `revision ${revision} never existed: the cluster skipped to ${state.store.revision}`
-      throw new BackupFailure('POINT_UNAVAILABLE', detail, { cure: 'choose another revision' })
+      throw new BackupFailure('POINT_UNAVAILABLE', detail, { remedy: 'choose another revision' })
     }
     return state
   }
@@ -231,8 +234,8 @@ export class Replay {
 }
 
 export function differs(detail: string): BackupFailure {
-  const cure = 'restore from a later base, and report this as a bug in raftbase'
-  return new BackupFailure('VERIFY_FAILED', detail, { cure })
+  const remedy = 'restore from a later base, and report this as a bug in raftbase'
+  return new BackupFailure('VERIFY_FAILED', detail, { remedy })
 }
 
 function isUnusable(error: unknown): error is BackupFailure {

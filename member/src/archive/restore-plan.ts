@@ -17,7 +17,7 @@ import { DEFAULT_POLICY } from './policy.ts'
 export const STEP_BACK_MS = 1000
 /** After a step back of this size, the times are doubtful until they have caught up. */
 const CLOCK_RESET_MS = 3_600_000
-const SHOWN_MAX = 4
+const LISTED_MAX = 4
 
 export type ExactPoint = PointInTime | { readonly kind: 'index'; readonly index: number }
 export type RestorePoint = ExactPoint | { readonly kind: 'latest' }
@@ -49,17 +49,19 @@ export function planRestore(timelines: readonly Timeline[], wanted: RestorePoint
     const wait = isJustAfterEnd(timelines, point)
       ? ', or try again in a minute: that is how often an archiver extends the window of an idle cluster'
       : ''
-    const cure = `choose a point that "raftbase archive status" shows${wait}`
-    throw new BackupFailure('POINT_UNAVAILABLE', detail, { cure })
+    const remedy = `choose a point that "raftbase archive status" shows${wait}`
+    throw new BackupFailure('POINT_UNAVAILABLE', detail, { remedy })
   }
   mustBeOne(
     timelines.filter(({ name }) => plans.some(({ timeline }) => timeline === name)),
     wanted,
   )
   if (point.kind !== 'time' || plans.length === 1) return plan
-  const near = plans.slice(-SHOWN_MAX).map(({ crossing, base }) => (crossing ?? base).revision)
+  const near = plans.slice(-LISTED_MAX).map(({ crossing, base }) => (crossing ?? base).revision)
   const detail = `the cluster's clocks were set back, so they passed ${showPoint(point)} more than once: shortly before the revisions ${near.join(' and ')}`
-  throw new BackupFailure('POINT_AMBIGUOUS', detail, { cure: 'give a revision instead of a time' })
+  throw new BackupFailure('POINT_AMBIGUOUS', detail, {
+    remedy: 'give a revision instead of a time',
+  })
 }
 
 /** Returns, in order, log files that cover every entry after `after` up to `index`. */
@@ -80,7 +82,7 @@ export function logsBetween(
 
 /** Names the nearest points on both sides of one that cannot be restored. */
 export function describeReach(timelines: readonly Timeline[], point: ExactPoint): string {
-  const reaches = timelines.slice(-SHOWN_MAX).map(({ name, windows }) => {
+  const reaches = timelines.slice(-LISTED_MAX).map(({ name, windows }) => {
     const before = windows.findLast(({ to }) => isBefore(to, point))?.to
     const after = windows.find(({ from }) => !isBefore(from, point))?.from
     const next = after === undefined ? undefined : showPosition(after)
@@ -111,10 +113,10 @@ function isJustAfterEnd(timelines: readonly Timeline[], point: ExactPoint): bool
 function mustBeOne(timelines: readonly Timeline[], point: RestorePoint): void {
   if (timelines.length <= 1) return
   const names = timelines
-    .slice(-SHOWN_MAX)
+    .slice(-LISTED_MAX)
     .map(({ name, files }) => `${name}, which ends at ${showPosition(files.at(-1)!)}`)
   const detail = `${showPoint(point)} exists in ${timelines.length} timelines: ${names.join('; ')}`
-  throw new BackupFailure('POINT_AMBIGUOUS', detail, { cure: 'choose one with -timeline' })
+  throw new BackupFailure('POINT_AMBIGUOUS', detail, { remedy: 'choose one with -timeline' })
 }
 
 function routesTo(point: ExactPoint, window: Window): Route[] {

@@ -148,7 +148,7 @@ function checkHeader(header: Buffer, name: string): void {
   if (version > FORMAT_VERSION) {
     const detail = `${name} has format ${version}, and this version reads format ${FORMAT_VERSION}`
     throw new BackupFailure('BACKUP_TOO_NEW', detail, {
-      cure: 'use the version of raftbase that wrote the archive, or a later one',
+      remedy: 'use the version of raftbase that wrote the archive, or a later one',
     })
   }
 }
@@ -159,7 +159,8 @@ function findKey(header: Buffer, { name, keys }: SealOptions): ArchiveKey | unde
     if (keys.length === 0 || keys.allowsUnencrypted === true) return undefined
     const detail = `${name} is not encrypted, so the key does not prove who wrote it`
     throw new BackupFailure('KEY_MISSING', detail, {
-      cure: 'if the archive was begun without a key, add the line "unencrypted" at the end of the key file; otherwise find out who wrote this file',
+      remedy:
+        'if the archive was begun without a key, add the line "unencrypted" at the end of the key file; otherwise find out who wrote this file',
     })
   }
   const id = header.toString('hex', HEADER.keyId, HEADER.salt)
@@ -168,7 +169,7 @@ function findKey(header: Buffer, { name, keys }: SealOptions): ArchiveKey | unde
   const ids = keys.map((one) => one.id).join(', ')
   const given = keys.length === 0 ? 'no key is given' : `the key file has only ${ids}`
   throw new BackupFailure('KEY_MISSING', `${name} is encrypted with key id ${id}, but ${given}`, {
-    cure: 'give -encryption-key-file with every key that the archiver has used, one on each line',
+    remedy: 'give -encryption-key-file with every key that the archiver has used, one on each line',
   })
 }
 
@@ -252,6 +253,7 @@ function decompress(payload: Buffer, contentBytes: number): Buffer | undefined {
 
 function damaged(name: string, reason: string): BackupFailure {
   return new BackupFailure('BACKUP_DAMAGED', `${name} is damaged: ${reason}`, {
-    cure: 'put an intact copy back under its original name, or choose a point that does not need it',
+    remedy:
+      'put an intact copy back under its original name, or choose a point that does not need it',
   })
 }

@@ -77,7 +77,7 @@ export class StallGuard implements ArchiveStore {
   #stalled(): BackupFailure {
     const detail = `${this.location} has not answered for ${STALL_MS / 1000} s`
     return new BackupFailure('STORAGE_UNREACHABLE', detail, {
-      cure: 'check the volume and its mount',
+      remedy: 'check the volume and its mount',
     })
   }
 }

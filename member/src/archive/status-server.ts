@@ -54,7 +54,7 @@ export async function serveStatus(
     return server
   } catch (cause) {
     const { message } = listenError(cause, { ...address, field: 'status-addr' })
-    throw new BackupFailure('CONFIG_INVALID', message, { cure: 'correct -status-addr', cause })
+    throw new BackupFailure('CONFIG_INVALID', message, { remedy: 'correct -status-addr', cause })
   }
 }
 

@@ -206,7 +206,7 @@ export class TimelineWriter {
     const found = (await store.list(name)).find((file) => file.name === name)
     if (found !== undefined) return found.sizeBytes
     const detail = `${store.location} says that ${name} exists, but does not list it`
-    throw new BackupFailure('STORAGE_FAILED', detail, { cure: 'check the storage' })
+    throw new BackupFailure('STORAGE_FAILED', detail, { remedy: 'check the storage' })
   }
 }
 

@@ -8,25 +8,26 @@ import { checkFile } from './base-file.ts'
 import { type Gap, showPosition, sizeOf, type Timeline, type Window } from './catalog.ts'
 import { differs, Replay, type ReplayOptions } from './replay.ts'
 
-const SHOWN_MAX = 4
+const LISTED_MAX = 4
 
 /** A gap from an archiver that fell behind is no failure. Files that the storage lost are one. */
 export async function verifyTimeline(options: ReplayOptions, timeline: Timeline): Promise<void> {
   const { name, windows, gaps } = timeline
   const losses = gaps.filter(({ isLoss }) => isLoss)
   if (windows.length === 0 && losses.length === 0) {
-    const cure = 'let the archiver take one, or delete a timeline that was abandoned'
-    throw new BackupFailure('VERIFY_FAILED', `timeline ${name} has no base`, { cure })
+    const remedy = 'let the archiver take one, or delete a timeline that was abandoned'
+    throw new BackupFailure('VERIFY_FAILED', `timeline ${name} has no base`, { remedy })
   }
   const replay = new Replay(options, timeline)
   for (const window of windows) await verifyWindow(replay, window)
   if (replay.damage !== undefined) throw replay.damage
   if (losses.length > 0) {
-    const spans = losses.slice(0, SHOWN_MAX).map((loss) => describeLoss(timeline, loss))
-    const more = losses.length > SHOWN_MAX ? `, and in ${losses.length - SHOWN_MAX} more gaps` : ''
+    const spans = losses.slice(0, LISTED_MAX).map((loss) => describeLoss(timeline, loss))
+    const more =
+      losses.length > LISTED_MAX ? `, and in ${losses.length - LISTED_MAX} more gaps` : ''
     const detail = `timeline ${name} lacks files ${spans.join(', and ')}${more}`
-    const cure = 'put the files back, and check that nothing but the archiver deletes there'
-    throw new BackupFailure('BACKUP_NOT_FOUND', detail, { cure })
+    const remedy = 'put the files back, and check that nothing but the archiver deletes there'
+    throw new BackupFailure('BACKUP_NOT_FOUND', detail, { remedy })
   }
   const rest = windows
     .flatMap(({ bases, logs }) => [...bases, ...logs])

@@ -102,7 +102,7 @@ export function mustBeOneCluster(clusters: ReadonlyMap<string, string | undefine
     .map(([apiUrl, cluster]) => `${apiUrl} belongs to ${cluster}`)
     .join(', ')
   throw new BackupFailure('CONFIG_INVALID', `-endpoints names several clusters: ${each}`, {
-    cure: 'name the members of one cluster only',
+    remedy: 'name the members of one cluster only',
   })
 }
 
@@ -165,8 +165,8 @@ export async function* verifiedChunks(offer: Offer): AsyncGenerator<Uint8Array, 
   } catch (cause) {
     if (hasCode(cause, 'SNAPSHOT_CORRUPT')) throw unreachable(reasonOf(cause))
     if (!hasCode(cause, 'SNAPSHOT_REFUSED')) throw cause
-    const cure = `use raftbase ${offer.serverVersion}, as the member does`
-    throw new BackupFailure('BACKUP_TOO_NEW', reasonOf(cause), { cure, cause })
+    const remedy = `use raftbase ${offer.serverVersion}, as the member does`
+    throw new BackupFailure('BACKUP_TOO_NEW', reasonOf(cause), { remedy, cause })
   }
 }
 
@@ -186,13 +186,14 @@ export function denialOf(error: unknown): BackupFailure | undefined {
     error instanceof ProblemError && error.problem.code === 'CERTIFICATE_REFUSED'
   if (!isAuthRefusal(error) && !isOfCertificate) return undefined
   return new BackupFailure('CLUSTER_DENIED', `the cluster refuses the backup: ${reasonOf(error)}`, {
-    cure: 'give a certificate that the members trust and, with authentication, a user with the role root',
+    remedy:
+      'give a certificate that the members trust and, with authentication, a user with the role root',
     cause: error,
   })
 }
 
 export function unreachable(detail: string): BackupFailure {
   return new BackupFailure('CLUSTER_UNREACHABLE', detail, {
-    cure: 'check that the members can be reached and that a majority of them runs',
+    remedy: 'check that the members can be reached and that a majority of them runs',
   })
 }

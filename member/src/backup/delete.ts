@@ -63,6 +63,7 @@ async function checkChecksums(
 
 function foreign(detail: string): BackupFailure {
   return new BackupFailure('BACKUP_FOREIGN', detail, {
-    cure: 'it was not deleted: check the location, id and checksum, because it may be another backup',
+    remedy:
+      'it was not deleted: check the location, id and checksum, because it may be another backup',
   })
 }

@@ -18,21 +18,21 @@ import { refusalOf } from '../../../lib/tls/validation.ts'
 const DETAIL_BYTES_MAX = 1200
 
 interface FailureOptions {
-  readonly cure: string
+  readonly remedy: string
   readonly cause?: unknown
   readonly stored?: BackupTaken
 }
 
 export class BackupFailure extends Error {
   readonly code: BackupFailureCode
-  readonly cure: string
+  readonly remedy: string
   readonly stored: BackupTaken | undefined
 
-  constructor(code: BackupFailureCode, detail: string, { cure, cause, stored }: FailureOptions) {
+  constructor(code: BackupFailureCode, detail: string, { remedy, cause, stored }: FailureOptions) {
     super(detail, { cause })
     this.name = 'BackupFailure'
     this.code = code
-    this.cure = cure
+    this.remedy = remedy
     this.stored = stored
   }
 }
@@ -47,15 +47,21 @@ export function isFailure(
 /** Returns the error as a {@link BackupFailure}. Any other error at this point is a bug. */
 export function failureOf(error: unknown): BackupFailure {
   if (error instanceof BackupFailure) return error
-  const cure = 'this is a bug in raftbase: report it, with the log of the command'
-  return new BackupFailure('INTERNAL', String(error), { cure, cause: error })
+  const remedy = 'this is a bug in raftbase: report it, with the log of the command'
+  return new BackupFailure('INTERNAL', String(error), { remedy, cause: error })
 }
 
-export function describeFailure({ code, message, cure, stored }: BackupFailure): BackupFailed {
+export function describeFailure({ code, message, remedy, stored }: BackupFailure): BackupFailed {
   // The cause may quote what a server said.
   const line = message.replaceAll(/[\p{Cc}\\]+/gu, ' ').replaceAll('"', "'")
   const detail = Buffer.from(line).subarray(0, DETAIL_BYTES_MAX).toString()
-  const failed = { result: 'failed', code, detail, cure, retryable: BACKUP_FAILURES[code] } as const
+  const failed = {
+    result: 'failed',
+    code,
+    detail,
+    cure: remedy,
+    retryable: BACKUP_FAILURES[code],
+  } as const
   return stored === undefined ? failed : { ...failed, stored }
 }
 
@@ -64,14 +70,14 @@ export function exists(location: string): BackupFailure {
     'BACKUP_EXISTS',
     `${location} exists, and this backup did not create it`,
     {
-      cure: 'choose another name: nothing is ever overwritten',
+      remedy: 'choose another name: nothing is ever overwritten',
     },
   )
 }
 
 export function notFound(location: string): BackupFailure {
   return new BackupFailure('BACKUP_NOT_FOUND', `${location} does not exist`, {
-    cure: 'correct the location, or choose another backup',
+    remedy: 'correct the location, or choose another backup',
   })
 }
 
@@ -86,19 +92,19 @@ export function connectionFailure(cause: unknown, server: string, proxies = ''):
     const reason = isPlain ? 'it does not speak TLS' : reasonOf(cause)
     const ofProxies = proxies === '' ? '' : `; check NO_PROXY and ${proxies}`
     return new BackupFailure('STORAGE_UNREACHABLE', `${server}: ${reason}`, {
-      cure: `check the address and its scheme, that the server runs, and that no network policy is in the way${ofProxies}`,
+      remedy: `check the address and its scheme, that the server runs, and that no network policy is in the way${ofProxies}`,
       cause,
     })
   }
   const { reason, detail, got } = refusal
-  const cure =
+  const remedy =
     reason === 'hostName'
       ? `use an address that the certificate is for (${String(got).slice(0, 200)})`
       : reason === 'authority'
         ? 'give the certificate of the CA that signed it (-storage-cacert)'
         : 'give the server a valid certificate, or set the clock'
   return new BackupFailure('STORAGE_UNTRUSTED', `${server} is not trusted: ${detail}`, {
-    cure,
+    remedy,
     cause,
   })
 }
@@ -112,17 +118,17 @@ export function directoryFailure(cause: unknown, directory: string): unknown {
       typeof freeBytes === 'number' && typeof neededBytes === 'number'
         ? `${directory} has ${freeBytes} bytes free, and twice the backup takes ${neededBytes}`
         : `${directory} is full`
-    return new BackupFailure('NO_SPACE', detail, { cure: 'give it a larger volume', cause })
+    return new BackupFailure('NO_SPACE', detail, { remedy: 'give it a larger volume', cause })
   }
   if (Array.isArray(found)) {
     const detail = `${directory} is not empty: it has ${found.join(', ')}`
-    const cure = 'restore onto an empty volume: data that is there is never replaced'
-    return new BackupFailure('DATA_DIR_UNUSABLE', detail, { cure, cause })
+    const remedy = 'restore onto an empty volume: data that is there is never replaced'
+    return new BackupFailure('DATA_DIR_UNUSABLE', detail, { remedy, cause })
   }
   const why =
     typeof systemCode === 'string' ? ` ${whyUnwritable(systemCode)}` : `: ${cause.message}`
   return new BackupFailure('DATA_DIR_UNUSABLE', `${directory}${why}`, {
-    cure: 'give an empty directory that this user can write and no other process uses',
+    remedy: 'give an empty directory that this user can write and no other process uses',
     cause,
   })
 }

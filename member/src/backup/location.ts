@@ -14,7 +14,7 @@ export const ENCRYPTIONS = ['auto', 'none', 'AES256', 'aws:kms'] as const
 const NAME_BYTES_MAX = 1024
 /** This leaves space for the names of an archive's folders and files. */
 const PREFIX_BYTES_MAX = 800
-const SHOWN_URL_LENGTH_MAX = 512
+const DISPLAY_URL_LENGTH_MAX = 512
 
 const OR_LOCAL = 'begin it with ./ if it is a local path'
 /** A colon alone proves nothing, because file names often hold a time. */
@@ -110,7 +110,7 @@ function parseObject(text: string): Parsed<S3Location> {
 
 /** Formats a URL without its user, password and query, which may be secrets. */
 export function showUrl(url: URL): string {
-  return `${url.origin}${url.pathname}`.slice(0, SHOWN_URL_LENGTH_MAX)
+  return `${url.origin}${url.pathname}`.slice(0, DISPLAY_URL_LENGTH_MAX)
 }
 
 function refused(reason: string): Parsed<never> {

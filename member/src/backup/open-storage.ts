@@ -59,7 +59,7 @@ export async function openS3Client(opening: Opening): Promise<S3Client> {
     const code = codeOf(cause)
     if (code !== 'ERR_MODULE_NOT_FOUND' && code !== 'MODULE_NOT_FOUND') throw cause
     throw new BackupFailure('LIBRARY_MISSING', 'the library for S3 is not installed', {
-      cure: `use the member's image, or run "npm install @aws-sdk/client-s3" beside raftbase`,
+      remedy: `use the member's image, or run "npm install @aws-sdk/client-s3" beside raftbase`,
       cause,
     })
   })
@@ -102,7 +102,8 @@ function readIfPresent(path: string, piped: Map<string, string>): string | undef
 
 function missing(detail: string): BackupFailure {
   return new BackupFailure('CREDENTIALS_MISSING', detail, {
-    cure: 'give AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: as keys of the Secret, files in -s3-credentials-dir, or variables; for a web identity token or a role, give -s3-ambient-credentials',
+    remedy:
+      'give AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: as keys of the Secret, files in -s3-credentials-dir, or variables; for a web identity token or a role, give -s3-ambient-credentials',
   })
 }
 
@@ -111,12 +112,12 @@ async function readCa({ caFile }: StorageSettings): Promise<string | undefined> 
   const content = await readFileContent(caFile, REVOCATION_BYTES_MAX)
   const none = { certificate: undefined, key: undefined, revocations: undefined }
   const read = readMaterial({ ...none, authorities: caFile }, () => content)
-  if (read.ok) return read.material.authorities?.pem
+  if (read.ok) return read.material.trustedCas?.pem
   throw new BackupFailure(
     'CONFIG_INVALID',
     `-storage-cacert ${caFile} ${read.problems[0]!.reason}`,
     {
-      cure: 'give the CA certificate of the storage server, in PEM',
+      remedy: 'give the CA certificate of the storage server, in PEM',
     },
   )
 }

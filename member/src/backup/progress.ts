@@ -57,7 +57,10 @@ export class Progress {
       await once(this.#server.listen(port, listenHost(host)), 'listening')
     } catch (cause) {
       const { message } = listenError(cause, { host, port, field: 'progress-addr' })
-      throw new BackupFailure('CONFIG_INVALID', message, { cure: 'correct -progress-addr', cause })
+      throw new BackupFailure('CONFIG_INVALID', message, {
+        remedy: 'correct -progress-addr',
+        cause,
+      })
     }
   }
 

@@ -13,7 +13,7 @@ export interface Proxies {
   /** The option of that name for the agents of Node.js. */
   readonly proxyEnv: ProxyEnv
   /** The proxies as a message names them, without passwords. It is empty if none is set. */
-  readonly shown: string
+  readonly description: string
 }
 
 export function readProxies(environment: NodeJS.ProcessEnv): Proxies {
@@ -22,22 +22,22 @@ export function readProxies(environment: NodeJS.ProcessEnv): Proxies {
   const implied = environment['NODE_USE_ENV_PROXY'] === '1' ? [] : LOOPBACK
   const exempt = [...implied, ...read('NO_PROXY').split(/[\s,]+/)].filter((entry) => entry !== '')
   const proxyEnv: ProxyEnv = { NO_PROXY: exempt.flatMap(inNodeSyntax).join(',') }
-  const shown: string[] = []
+  const descriptions: string[] = []
   for (const name of ['HTTPS_PROXY', 'HTTP_PROXY'] as const) {
     const text = read(name)
     if (text === '') continue
     const url = URL.parse(text.includes('://') ? text : `http://${text}`)
     if (url === null) {
       throw new BackupFailure('CONFIG_INVALID', `${name} is not a URL`, {
-        cure: 'write it as http://[USER:PASSWORD@]HOST:PORT, and percent-encode the password',
+        remedy: 'write it as http://[USER:PASSWORD@]HOST:PORT, and percent-encode the password',
       })
     }
     // Node.js decodes the login, and throws on a percent sign that begins no escape.
     proxyEnv[name] = url.href.replaceAll(/%(?![0-9a-f]{2})/gi, '%25')
     const note = /^https?:$/.test(url.protocol) ? '' : ' (ignored: only HTTP proxies work)'
-    shown.push(`${name}=${url.protocol}//${url.host}${note}`)
+    descriptions.push(`${name}=${url.protocol}//${url.host}${note}`)
   }
-  return { proxyEnv, shown: shown.join(', ') }
+  return { proxyEnv, description: descriptions.join(', ') }
 }
 
 /** A domain also covers its subdomains, and a CIDR block becomes a range such as `A-B`. */

@@ -65,16 +65,16 @@ export class BackupChecker {
     } catch (cause) {
       if (hasCode(cause, 'SNAPSHOT_REFUSED')) {
         const detail = `${this.#location} was written by a newer version than ${VERSION}`
-        const cure = 'use the version that took the backup, or a later one'
-        throw new BackupFailure('BACKUP_TOO_NEW', detail, { cure, cause })
+        const remedy = 'use the version that took the backup, or a later one'
+        throw new BackupFailure('BACKUP_TOO_NEW', detail, { remedy, cause })
       }
       if (!hasCode(cause, 'SNAPSHOT_CORRUPT')) throw cause
       const { message, details } = cause as RaftbaseError
       const { offset } = details
       const where = typeof offset === 'number' ? ` at byte ${offset}` : ''
       const what = offset === 0 ? kindOf(this.#head) : `is damaged: ${message}${where}`
-      const cure = 'copy the backup again, byte for byte, or choose another one'
-      throw new BackupFailure('BACKUP_DAMAGED', `${this.#location} ${what}`, { cure, cause })
+      const remedy = 'copy the backup again, byte for byte, or choose another one'
+      throw new BackupFailure('BACKUP_DAMAGED', `${this.#location} ${what}`, { remedy, cause })
     }
   }
 }
@@ -192,6 +192,6 @@ function compareChecksum({ sha256 }: ReadOptions, facts: BackupFacts, digest: st
   const { location, sha256: found } = facts
   if (sha256 === undefined || sha256 === found || sha256 === digest) return
   const detail = `${location} is a complete backup, but its SHA-256 is ${found}, not ${sha256}`
-  const cure = 'this is not the expected backup: correct the location or the checksum'
-  throw new BackupFailure('CHECKSUM_MISMATCH', detail, { cure })
+  const remedy = 'this is not the expected backup: correct the location or the checksum'
+  throw new BackupFailure('CHECKSUM_MISMATCH', detail, { remedy })
 }

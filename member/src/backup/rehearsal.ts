@@ -33,8 +33,8 @@ export async function makeScratch(parent: string): Promise<Scratch> {
     return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) }
   } catch (cause) {
     const detail = `-verify-dir ${parent} ${whyUnwritable(codeOf(cause))}`
-    const cure = 'give a directory with space for twice the backup'
-    throw new BackupFailure('CONFIG_INVALID', detail, { cure, cause })
+    const remedy = 'give a directory with space for twice the backup'
+    throw new BackupFailure('CONFIG_INVALID', detail, { remedy, cause })
   }
 }
 
@@ -92,6 +92,6 @@ function describe({ revision, keyCount, hash }: Found): string {
 }
 
 function differs(detail: string): BackupFailure {
-  const cure = 'do not rely on this backup: take another one, and report a bug if that fails too'
-  return new BackupFailure('VERIFY_FAILED', detail, { cure })
+  const remedy = 'do not rely on this backup: take another one, and report a bug if that fails too'
+  return new BackupFailure('VERIFY_FAILED', detail, { remedy })
 }

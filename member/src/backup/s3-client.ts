@@ -101,7 +101,7 @@ export class S3Client {
       // The fault that silenced one connection has probably silenced the idle ones too.
       closeIdleSockets(this.#pool)
       const late = new Error('no answer in time')
-      giveUp(connectionFailure(late, this.server, this.#options.proxies.shown))
+      giveUp(connectionFailure(late, this.server, this.#options.proxies.description))
     })
     try {
       return await Promise.race([givenUp.promise, this.#send(request, location, controller.signal)])
@@ -117,7 +117,7 @@ export class S3Client {
   async #send<T>(request: S3Request<T>, location: string, abortSignal: AbortSignal): Promise<T> {
     await this.#maybeReload()
     const { s3 } = this.#pool
-    const proxies = this.#options.proxies.shown
+    const proxies = this.#options.proxies.description
     // The library caches credentials. Fetching them first separates their failures from those of
     // S3.
     await s3.config.credentials().catch((error: unknown) => {

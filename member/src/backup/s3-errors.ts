@@ -11,7 +11,7 @@ const PERMISSIONS =
 const KMS_PERMISSIONS = 'allow kms:GenerateDataKey and kms:Decrypt on the KMS key'
 const REGION = 'give the region of the bucket (-s3-region)'
 
-const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, cure: string]>> = {
+const KNOWN: Readonly<Record<string, readonly [BackupFailureCode, remedy: string]>> = {
   NoSuchBucket: ['BUCKET_NOT_FOUND', 'create the bucket, or correct its name'],
   InvalidBucketName: ['BUCKET_NOT_FOUND', 'correct the name of the bucket'],
   InvalidAccessKeyId: ['STORAGE_DENIED', 'correct AWS_ACCESS_KEY_ID'],
@@ -40,7 +40,8 @@ export function credentialsFailure(cause: unknown, proxies: string): BackupFailu
   const { name, message, syscall, code } = cause as NodeJS.ErrnoException
   if (name === 'CredentialsProviderError' || syscall === 'open' || code === 'EISDIR') {
     return new BackupFailure('CREDENTIALS_MISSING', `no ambient credentials: ${message}`, {
-      cure: 'give this pod or machine an identity, or give keys in place of -s3-ambient-credentials',
+      remedy:
+        'give this pod or machine an identity, or give keys in place of -s3-ambient-credentials',
       cause,
     })
   }
@@ -52,7 +53,8 @@ export function credentialsFailure(cause: unknown, proxies: string): BackupFailu
     isTransient ? 'STORAGE_FAILED' : 'STORAGE_DENIED',
     `STS answers HTTP ${status}: ${name}: ${message.split('\n')[0]}`,
     {
-      cure: "check AWS_ROLE_ARN, and that the role trusts the token's issuer, subject and audience",
+      remedy:
+        "check AWS_ROLE_ARN, and that the role trusts the token's issuer, subject and audience",
     },
   )
 }
@@ -65,15 +67,15 @@ export function s3Failure(
   const status = statusOf(cause)
   if (status === undefined) return connectionFailure(cause, server, proxies)
   if (name === 'NoSuchKey') return notFound(location)
-  const [code, cure] = classify(cause as Error, status)
+  const [code, remedy] = classify(cause as Error, status)
   const detail = `${server} answers HTTP ${status} for ${location}: ${name}: ${message.split('\n')[0]}`
-  return new BackupFailure(code, detail, { cure, cause })
+  return new BackupFailure(code, detail, { remedy, cause })
 }
 
 function classify(
   { name, message }: Error,
   status: number,
-): readonly [BackupFailureCode, cure: string] {
+): readonly [BackupFailureCode, remedy: string] {
   if (status === 507 || FULL.test(name)) {
     return ['STORAGE_FULL', 'raise the quota of the bucket or free space, or keep fewer backups']
   }
@@ -124,6 +126,6 @@ export function failsCondition(error: unknown): boolean {
 
 export function unencrypted(detail: string): BackupFailure {
   return new BackupFailure('ENCRYPTION_UNAVAILABLE', detail, {
-    cure: 'set this encryption up at the storage, or choose "auto", which takes what is offered',
+    remedy: 'set this encryption up at the storage, or choose "auto", which takes what is offered',
   })
 }

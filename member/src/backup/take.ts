@@ -38,12 +38,12 @@ export async function takeBackup(options: TakeOptions): Promise<BackupTaken> {
     const found = await rehearseRestore({ ...options, source: store, stored, scratch })
     return { ...stored, ...found, verified: true, durationMs: elapsedMs() }
   } catch (cause) {
-    const { code, message, cure } = failureOf(cause)
+    const { code, message, remedy } = failureOf(cause)
     if (!isFailure(cause, 'BACKUP_DAMAGED', 'CHECKSUM_MISMATCH', 'BACKUP_NOT_FOUND')) {
-      throw new BackupFailure(code, message, { cure, cause, stored })
+      throw new BackupFailure(code, message, { remedy, cause, stored })
     }
     const distrust = 'do not rely on this backup: check the storage, and take another one'
-    throw new BackupFailure('VERIFY_FAILED', message, { cure: distrust, cause, stored })
+    throw new BackupFailure('VERIFY_FAILED', message, { remedy: distrust, cause, stored })
   }
 }
 
@@ -81,7 +81,7 @@ async function upload({ store, id, progress }: TakeOptions, offer: Offer): Promi
   const stored = await store.inspect()
   if (facts === undefined || stored?.mark?.id !== id || stored.sizeBytes !== facts.sizeBytes) {
     const detail = `the storage accepted ${store.location}, but does not report the expected size and backup id for it`
-    throw new BackupFailure('STORAGE_FAILED', detail, { cure: 'check the storage' })
+    throw new BackupFailure('STORAGE_FAILED', detail, { remedy: 'check the storage' })
   }
   return { ...facts, revision, encryption: stored.encryption, reused: false, member, serverVersion }
 }

@@ -63,7 +63,7 @@ export class UrlSource implements BackupSource {
         stopWaiting()
         request.destroy()
         if (signal.aborted) reject(signal.reason as Error)
-        else reject(connectionFailure(cause, url.origin, proxies.shown))
+        else reject(connectionFailure(cause, url.origin, proxies.description))
       }
       const timer = systemTimers.after(STALL_TIMEOUT_MS, () => fail(new Error('no answer in time')))
       const stopWaiting = (): void => {
@@ -88,7 +88,7 @@ export class UrlSource implements BackupSource {
 
   #badRedirect(how: string): BackupFailure {
     return new BackupFailure('CONFIG_INVALID', `${this.location} redirects ${how}`, {
-      cure: 'give the direct URL of the file',
+      remedy: 'give the direct URL of the file',
     })
   }
 
@@ -96,11 +96,11 @@ export class UrlSource implements BackupSource {
     if (statusCode === 404 || statusCode === 410) return notFound(this.location)
     const detail = `${this.location} answers HTTP ${statusCode}`
     if (statusCode === 407)
-      return new BackupFailure('STORAGE_DENIED', detail, { cure: PROXY_LOGIN })
+      return new BackupFailure('STORAGE_DENIED', detail, { remedy: PROXY_LOGIN })
     if (statusCode === 401 || statusCode === 403) {
-      const cure = 'check the credentials in the URL; a presigned one may have expired'
-      return new BackupFailure('STORAGE_DENIED', detail, { cure })
+      const remedy = 'check the credentials in the URL; a presigned one may have expired'
+      return new BackupFailure('STORAGE_DENIED', detail, { remedy })
     }
-    return new BackupFailure('STORAGE_FAILED', detail, { cure: 'check the URL and its server' })
+    return new BackupFailure('STORAGE_FAILED', detail, { remedy: 'check the URL and its server' })
   }
 }

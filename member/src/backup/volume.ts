@@ -81,22 +81,22 @@ export function volumeFailure(
   if (system?.syscall === undefined) {
     if (!hasCode(cause, 'DISK_FAILED')) return cause
     return new BackupFailure('STORAGE_FAILED', (cause as Error).message, {
-      cure: CHECK_VOLUME,
+      remedy: CHECK_VOLUME,
       cause,
     })
   }
   const detail = `${path} ${why(system.code)}`
   if (system.code === 'ENOSPC' || system.code === 'EDQUOT') {
-    const cure = 'enlarge the volume, or keep fewer backups'
-    return new BackupFailure('STORAGE_FULL', detail, { cure, cause })
+    const remedy = 'enlarge the volume, or keep fewer backups'
+    return new BackupFailure('STORAGE_FULL', detail, { remedy, cause })
   }
   if (['EACCES', 'EPERM', 'EROFS'].includes(system.code ?? '')) {
-    const cure = 'mount the volume so that this user may use it (fsGroup, readOnly)'
-    return new BackupFailure('STORAGE_DENIED', detail, { cure, cause })
+    const remedy = 'mount the volume so that this user may use it (fsGroup, readOnly)'
+    return new BackupFailure('STORAGE_DENIED', detail, { remedy, cause })
   }
   const isOfPath = ['EISDIR', 'ENOTDIR', 'ENAMETOOLONG'].includes(system.code ?? '')
   return new BackupFailure(isOfPath ? 'CONFIG_INVALID' : 'STORAGE_FAILED', detail, {
-    cure: CHECK_VOLUME,
+    remedy: CHECK_VOLUME,
     cause,
   })
 }

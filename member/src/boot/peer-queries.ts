@@ -23,7 +23,7 @@ export function queryMembers(
   { memberId }: Pick<MemberQueryResponse, 'memberId'>,
   members: readonly Peer[],
 ): Promise<readonly MemberQueryResponse[]> {
-  return askAll(members, (url) => queryMember({ ...options(url, network), about: memberId }))
+  return queryAll(members, (url) => queryMember({ ...options(url, network), about: memberId }))
 }
 
 /** Asks the peers for their cluster's membership. */
@@ -31,14 +31,14 @@ export function findClusters(
   network: PeerNetwork,
   members: readonly Peer[],
 ): Promise<readonly ClusterQueryResponse[]> {
-  return askAll(members, (url) => queryCluster(options(url, network)))
+  return queryAll(members, (url) => queryCluster(options(url, network)))
 }
 
 function options(url: string, network: PeerNetwork) {
   return { url, network, timers: systemTimers, timeoutMs: QUERY_TIMEOUT_MS }
 }
 
-async function askAll<Answer>(
+async function queryAll<Answer>(
   members: readonly Peer[],
   ask: (url: string) => Promise<Answer | undefined>,
 ): Promise<readonly Answer[]> {

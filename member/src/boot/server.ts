@@ -316,7 +316,7 @@ function createStarter(
     log,
     membership,
     survivor,
-    askPeers: (identity, members) => queryMembers(network, identity, members),
+    queryPeers: (identity, members) => queryMembers(network, identity, members),
     findClusters: (members) => findClusters(network, members),
     openMember: async (opening) => {
       const member = await openMember({ ...options, ...opening, network })
@@ -382,7 +382,7 @@ async function openMember(
       ...identity,
       ...PEER_VERSIONS,
       peerUrls: config.advertisePeerUrls,
-      get life() {
+      get directoryId() {
         return member?.lostDiskDetector.directoryId
       },
     },

@@ -32,7 +32,7 @@ interface WebSocketOptions extends JsonGatewayOptions {
   readonly requestTimeoutMs: number
 }
 
-export function asksForWebSocket({ method, headers }: IncomingMessage): boolean {
+export function requestsWebSocket({ method, headers }: IncomingMessage): boolean {
   const hasBody = 'transfer-encoding' in headers || Number(headers['content-length'] ?? 0) > 0
   return method === 'GET' && !hasBody && headers.upgrade?.toLowerCase() === 'websocket'
 }

@@ -56,9 +56,9 @@ export function readTls(tls: ClientTls): Credentials {
     const field = FIELD_OF_ROLE[role]!
     throw invalid(field, whyPath(tls[field]!) ?? reason)
   }
-  const { client, authorities } = read.material
+  const { client, trustedCas } = read.material
   return {
-    ...(authorities === undefined ? {} : { ca: authorities.pem }),
+    ...(trustedCas === undefined ? {} : { ca: trustedCas.pem }),
     ...(client === undefined ? {} : { cert: client.pem, key: client.keyPem }),
   }
 }

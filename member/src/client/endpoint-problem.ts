@@ -51,11 +51,11 @@ function permanentProblemOf({
   if (goawayReason !== '') return goawayReason
   const refusal = refusalOf(error)
   if (refusal !== undefined) {
-    const [trusted, cure] =
+    const [trusted, remedy] =
       credentials.ca === undefined
         ? ['that Node.js trusts', 'pass the issuing CA as tls.ca']
         : ['in tls.ca', 'add the issuing CA']
-    return whyUntrusted(refusal, { nowMs, trusted, cure })
+    return whyUntrusted(refusal, { nowMs, trusted, remedy })
   }
   const handshake = dialProblem(error)
   if (handshake === SPEAKS_NO_TLS) return `${handshake} (try http://${new URL(endpoint).host})`

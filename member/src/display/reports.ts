@@ -5,7 +5,7 @@ import type { KeyHistory, KeyVersion, Usage } from '../rest/contract.ts'
 import { type Bytes, bytesOf, escapeKey } from './bytes.ts'
 import { formatBytes, formatCount, listed } from './format.ts'
 
-const USERS_SHOWN = 3
+const USERS_LISTED_MAX = 3
 
 export interface UsageRow {
   /** A prefix ends with `*`, and a single key does not. */
@@ -65,7 +65,7 @@ function largestTable({ largest, quotaBytes, quotaUsedBytes }: Usage): UsageTabl
 function busiestTable({ busiest, missingMembers }: Usage): UsageTable {
   const rows = rowsOf(busiest, (load) => {
     const users = load.users
-      .slice(0, USERS_SHOWN)
+      .slice(0, USERS_LISTED_MAX)
       .map((one) => `${one.user} ${formatShare(totalRate(one) / totalRate(load))}`)
     const rates = [load.readsPerSecond, load.writesPerSecond].map(formatCount)
     return { weight: totalRate(load), cells: [...rates, users.join(', ') || '-'] }

@@ -88,7 +88,7 @@ export function withEnvironment(flags: Given, environment: Environment, found: F
  * image sets. Every other source takes precedence over them.
  */
 export function withOwnVariables(given: Given, environment: Environment): Given {
-  const own = FLAGS.filter(({ name, fate }) => fate === 'own' || name === 'data-dir')
+  const own = FLAGS.filter(({ name, support }) => support === 'own' || name === 'data-dir')
   const set = own.flatMap((flag): [string, GivenFlag][] => {
     const field = variable(ENVIRONMENT_PREFIX, flag.name)
     const text = unwrap(environment[field] ?? '')

@@ -139,7 +139,7 @@ function checkFlags(options: { given: Given; knowsCluster: boolean; found: Findi
     if (knowsCluster) {
       const fields = { field, reason: 'the member knows its cluster already' }
       found.notices.push({ message: 'flag is ignored', fields })
-    } else if (flag.fate === 'refused') {
+    } else if (flag.support === 'refused') {
       found.problems.push(`${field} is not served by raftbase: ${flag.reason}`)
     } else if (!/^[\w.-]{1,254}$/.test(text)) {
       found.problems.push(invalidValue(text, field, 'write a DNS name'))

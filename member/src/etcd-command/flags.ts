@@ -17,12 +17,12 @@ export type FlagType =
   | 'obsolete'
 
 export type Flag = { readonly name: string; readonly type: FlagType } & (
-  | { readonly fate: 'served' }
+  | { readonly support: 'served' }
   /** A setting of raftbase that etcd does not have. */
-  | { readonly fate: 'own' }
-  | { readonly fate: 'ignored'; readonly reason: string }
+  | { readonly support: 'own' }
+  | { readonly support: 'ignored'; readonly reason: string }
   /** The flag is refused unless it is empty or false. */
-  | { readonly fate: 'refused'; readonly reason: string }
+  | { readonly support: 'refused'; readonly reason: string }
 )
 
 /** Space-separated names of flags, by type. */
@@ -51,7 +51,7 @@ const SERVED: Names = {
 }
 
 const OWN = SETTING_ROWS.filter(({ extendsEtcd }) => extendsEtcd).map(
-  ({ name, isBoolean }): Flag => ({ name, type: isBoolean ? 'boolean' : 'text', fate: 'own' }),
+  ({ name, isBoolean }): Flag => ({ name, type: isBoolean ? 'boolean' : 'text', support: 'own' }),
 )
 
 const IGNORED: readonly (readonly [reason: string, Names])[] = [
@@ -149,19 +149,19 @@ export const FEATURE_GATES: readonly string[] = words(`AllAlpha AllBeta CompactH
   SetMemberLocalAddr StopGRPCServiceOnDefrag TxnModeWriteWithSharedBuffer`)
 
 export const FLAGS: readonly Flag[] = [
-  ...typed(SERVED).map((flag): Flag => ({ ...flag, fate: 'served' })),
+  ...typed(SERVED).map((flag): Flag => ({ ...flag, support: 'served' })),
   ...OWN,
   ...IGNORED.flatMap(([reason, names]) =>
-    typed(names).map((flag): Flag => ({ ...flag, fate: 'ignored', reason })),
+    typed(names).map((flag): Flag => ({ ...flag, support: 'ignored', reason })),
   ),
   ...REFUSED.flatMap(([reason, names]) =>
-    typed(names).map((flag): Flag => ({ ...flag, fate: 'refused', reason })),
+    typed(names).map((flag): Flag => ({ ...flag, support: 'refused', reason })),
   ),
 ]
 
 /** These flags count only while the data directory is blank. */
 export const DISCOVERY_FLAGS: readonly string[] = FLAGS.filter(
-  ({ name, fate }) => name.startsWith('discovery') && fate !== 'ignored',
+  ({ name, support }) => name.startsWith('discovery') && support !== 'ignored',
 ).map(({ name }) => name)
 
 /** Also finds a flag by its name up to etcd 3.6, with the prefix `experimental-`. */

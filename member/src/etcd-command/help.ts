@@ -30,9 +30,9 @@ A link named etcd to raftbase does the same. Each flag has a variable: ETCD_DATA
 --data-dir. With a file, other flags and ETCD_ variables are ignored.
 
 Served:
-${names(FLAGS.filter(({ fate }) => fate === 'served'))}
+${names(FLAGS.filter(({ support }) => support === 'served'))}
 Additional flags, described in "raftbase --help". Only --api-addr opens the REST API:
-${names(FLAGS.filter(({ fate }) => fate === 'own'))}
+${names(FLAGS.filter(({ support }) => support === 'own'))}
 Ignored, with a line in the log:
 ${byReason('ignored')}
 Refused, unless empty or false:
@@ -42,8 +42,8 @@ signal that stopped it, as etcd does.
 `
 }
 
-function byReason(fate: 'ignored' | 'refused'): string {
-  const flags = FLAGS.flatMap((flag) => (flag.fate === fate ? [flag] : []))
+function byReason(support: 'ignored' | 'refused'): string {
+  const flags = FLAGS.flatMap((flag) => (flag.support === support ? [flag] : []))
   return [...Map.groupBy(flags, ({ reason }) => reason)]
     .map(([reason, group]) => names(group) + wrapped(reason.split(' '), '      '))
     .join('')

@@ -54,9 +54,9 @@ export function translate(given: Given, found: Findings): Settings {
     const { flag, text, field } = one
     if (text === '' || COMMAND_FLAGS.includes(flag.name)) continue
     if (CORRUPTION_FLAGS.includes(flag.name)) continue
-    if (flag.fate === 'ignored') {
+    if (flag.support === 'ignored') {
       found.notices.push({ message: 'flag is ignored', fields: { field, reason: flag.reason } })
-    } else if (flag.fate === 'refused') {
+    } else if (flag.support === 'refused') {
       if (!isOff(one)) found.problems.push(`${field} is not served by raftbase: ${flag.reason}`)
     } else {
       const value = valueOf(one, found)

@@ -67,7 +67,7 @@ const GAUGES: readonly StatusGauge[] = [
 ]
 
 export class EtcdMetrics {
-  readonly flushSeconds: Histogram
+  readonly fsyncSeconds: Histogram
   readonly snapshotSeconds: Histogram
   readonly events: Readonly<Record<CountedEvent, Counter>>
   readonly writtenBytes: Gauge
@@ -83,7 +83,7 @@ export class EtcdMetrics {
 
   constructor(registry: Registry) {
     this.#registry = registry
-    this.flushSeconds = registry.histogram({
+    this.fsyncSeconds = registry.histogram({
       name: 'etcd_disk_wal_fsync_duration_seconds',
       help: 'Duration of a log write, including its fsync.',
       bounds: DISK_BOUNDS,

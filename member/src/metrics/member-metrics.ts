@@ -10,7 +10,7 @@ import type { TransportMetrics } from '../transport/peer-transport.ts'
  * The buckets start at 0.1 ms and double, because an fsync takes between that and several seconds.
  * The unit is seconds.
  */
-const FLUSH_BOUNDS = [
+const FSYNC_BOUNDS = [
   0.0001, 0.0002, 0.0004, 0.0008, 0.0016, 0.0032, 0.0064, 0.0128, 0.0256, 0.1, 0.4, 1.6, 6.4,
 ]
 
@@ -27,7 +27,7 @@ export class NodeMetrics implements NodeObserver {
   readonly transport: TransportMetrics
   readonly #registry: Registry
   readonly #etcd: EtcdMetrics
-  readonly #flushSeconds: Histogram
+  readonly #fsyncSeconds: Histogram
   readonly #writtenBytes: Counter
   readonly #appliedEntries: Counter
   readonly #leaderChanges: Counter
@@ -36,10 +36,10 @@ export class NodeMetrics implements NodeObserver {
 
   constructor(registry: Registry) {
     this.#registry = registry
-    this.#flushSeconds = registry.histogram({
+    this.#fsyncSeconds = registry.histogram({
       name: 'raftbase_wal_flush_seconds',
       help: 'Duration of a log write, including its fsync.',
-      bounds: FLUSH_BOUNDS,
+      bounds: FSYNC_BOUNDS,
     })
     this.#writtenBytes = registry.counter({
       name: 'raftbase_wal_written_bytes_total',
@@ -75,8 +75,8 @@ export class NodeMetrics implements NodeObserver {
   }
 
   fsynced(durationMs: number, bytes: number): void {
-    this.#flushSeconds.observe(durationMs / 1000)
-    this.#etcd.flushSeconds.observe(durationMs / 1000)
+    this.#fsyncSeconds.observe(durationMs / 1000)
+    this.#etcd.fsyncSeconds.observe(durationMs / 1000)
     this.#writtenBytes.increment(bytes)
     this.#etcd.writtenBytes.inc(bytes)
   }

@@ -27,7 +27,7 @@ export interface MemberOptions {
    * must do so before it participates (bootstrap-decision.ts). Where disks are never lost, as in a
    * benchmark, this is absent and no peer is asked.
    */
-  readonly askInitialPeer?: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
+  readonly queryInitialPeer?: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
   /**
    * `initialMembers` comes from SRV records, so other initial members may have had a shorter list.
    */

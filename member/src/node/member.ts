@@ -14,7 +14,7 @@ import { ClusterChanges } from './cluster/cluster-changes.ts'
 import { Driver, type DriverOptions } from './loop/driver.ts'
 import { Exporter } from './snapshots/exporter.ts'
 import { LostDiskDetector } from './start/lost-disk-detector.ts'
-import { BootstrapGate, mustAskInitialPeers } from './start/bootstrap-gate.ts'
+import { BootstrapGate, mustQueryInitialPeers } from './start/bootstrap-gate.ts'
 import { FirstLevel } from './cluster/first-level.ts'
 import { LogFeed } from './feed/log-feed.ts'
 import type { LogPage, LogRequest } from './log-page.ts'
@@ -520,7 +520,7 @@ async function withRecovered<T>(
   try {
     const recovered = await recover({
       ...options,
-      isUnrecorded: mustAskInitialPeers(options),
+      isUnrecorded: mustQueryInitialPeers(options),
       onFsync: (durationMs, bytes) => options.metrics?.fsynced(durationMs, bytes),
     })
     return build({ ...options, directory: withSpaceReclaim(options, recovered) }, recovered)

@@ -35,11 +35,11 @@ export function explainTls(
     const problem = dialProblem(error)
     return problem === SPEAKS_NO_TLS ? `${problem} (try http://${url.host})` : problem
   }
-  const [trusted, cure] =
+  const [trusted, remedy] =
     tls?.ca === undefined
       ? ['that Node.js trusts', "pass the issuing CA's certificate with -cacert"]
       : ['in the file of -cacert', 'add the issuing CA to that file']
-  return whyUntrusted(refusal, { nowMs, trusted, cure })
+  return whyUntrusted(refusal, { nowMs, trusted, remedy })
 }
 
 const REMEDIES: Readonly<Record<string, string>> = {

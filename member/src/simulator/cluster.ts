@@ -277,7 +277,7 @@ export class SimCluster implements View {
       readMembership: plan.hasMembershipFile
         ? () => operator.fileVersion(this.fileLagMs).text
         : undefined,
-      askPeers: (asking, asked) =>
+      queryPeers: (asking, asked) =>
         this.#queryPeers(asking, asked, (peer) => ({
           clusterId: peer.identity.clusterId,
           memberId: peer.identity.memberId,

@@ -49,7 +49,7 @@ export interface SimMemberOptions {
   /** Returns the text of the membership file. Without one, the member has only its settings. */
   readonly readMembership: (() => string) | undefined
   /** Asks the peers whether they know this member, as a member with a blank disk does. */
-  readonly askPeers: (
+  readonly queryPeers: (
     asking: SimMember,
     asked: readonly InitialMember[],
   ) => Promise<readonly PeerKnowledge[]>
@@ -186,7 +186,7 @@ export class SimMember {
         ...identity,
         protocolVersion: PEER_PROTOCOL_VERSION,
         peerUrls: [this.listensAt],
-        get life() {
+        get directoryId() {
           return contacts()?.directoryId
         },
       },
@@ -319,7 +319,7 @@ export class SimMember {
   }
 
   #createStarter(process: SimProcess, transport: SimTransport): Starter {
-    const { identity, initialMembers, joins, askPeers, findClusters } = this.#options
+    const { identity, initialMembers, joins, queryPeers, findClusters } = this.#options
     const { fs, root } = this.disk
     return new Starter({
       host: this.#observer(process),
@@ -335,7 +335,7 @@ export class SimMember {
       timers: process,
       log: simLogger((level, fields, message) => this.#log(process, level, fields, message)),
       membership: this.#membershipSource(process),
-      askPeers: (_identity, asked) => askPeers(this, asked),
+      queryPeers: (_identity, asked) => queryPeers(this, asked),
       findClusters: (asked) => findClusters(this, asked),
       openMember: (opening) => this.#open(process, transport, opening),
       onFailure: (error) => this.#fails(process, error),

@@ -30,11 +30,11 @@ const CIPHERS_OF_TLS_13 = [
 
 /** Creating a context from these throws if OpenSSL rejects a short key or an old algorithm. */
 export function serverOptions(material: TlsMaterial, versions: TlsVersions): SecureContextOptions {
-  const { server, authorities } = material
+  const { server, trustedCas } = material
   return {
     ...common(versions),
     ...(server === undefined ? {} : { cert: server.pem, key: server.keyPem }),
-    ...(authorities === undefined ? {} : { ca: authorities.pem }),
+    ...(trustedCas === undefined ? {} : { ca: trustedCas.pem }),
     // A resumed session would skip validation under the current rules.
     secureOptions: constants.SSL_OP_NO_TICKET,
     honorCipherOrder: true,
@@ -42,11 +42,11 @@ export function serverOptions(material: TlsMaterial, versions: TlsVersions): Sec
 }
 
 export function clientContext(material: TlsMaterial, versions: TlsVersions): SecureContext {
-  const { client, authorities } = material
+  const { client, trustedCas } = material
   return createSecureContext({
     ...common(versions),
     ...(client === undefined ? {} : { cert: client.pem, key: client.keyPem }),
-    ...(authorities === undefined ? {} : { ca: authorities.pem }),
+    ...(trustedCas === undefined ? {} : { ca: trustedCas.pem }),
   })
 }
 

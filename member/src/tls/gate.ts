@@ -45,12 +45,12 @@ export class CertificateGate {
    */
   validate(socket: TLSSocket, presented: PresentedCertificates): CertificateRefusal | undefined {
     const { holder, allowed } = this.#options
-    const { revocations, authorities } = holder.material
+    const { revocations, trustedCas } = holder.material
     // The settings decide whether revocation lists are used, so none can appear later.
     if (revocations === undefined) return validateNames(presented.leaf, allowed)
-    const trusted = authorities?.certificates ?? []
-    const path = this.#validPath(presented, { revocations, authorities: trusted })
-    if (path === undefined) return refusalOf(presented, { revocations, authorities: trusted })
+    const trusted = trustedCas?.certificates ?? []
+    const path = this.#validPath(presented, { revocations, trustedCas: trusted })
+    if (path === undefined) return refusalOf(presented, { revocations, trustedCas: trusted })
     this.#open.set(socket, path)
     socket.once('close', () => this.#open.delete(socket))
     return validateNames(presented.leaf, allowed)
@@ -59,14 +59,14 @@ export class CertificateGate {
   /** Also checks dates, so that a CA's expired certificate cannot stand in for its revoked one. */
   #validPath(
     presented: PresentedCertificates,
-    { revocations, authorities }: Trust,
+    { revocations, trustedCas }: Trust,
   ): Path | undefined {
     const nowMs = this.#options.clock.wallMs()
     const isAllowed = (one: X509Certificate): boolean =>
       !revocations.isRevoked(one) &&
       one.validFromDate.getTime() <= nowMs &&
       nowMs < one.validToDate.getTime()
-    return pathToTrust(presented, { authorities, isAllowed })
+    return pathToTrust(presented, { trustedCas, isAllowed })
   }
 
   /** Closes the revoked connections, and logs one line per certificate. */
@@ -93,14 +93,14 @@ const LOGGED_ADDRESSES_MAX = 8
 
 interface Trust {
   readonly revocations: RevocationList
-  readonly authorities: readonly X509Certificate[]
+  readonly trustedCas: readonly X509Certificate[]
 }
 
 function refusalOf(
   presented: PresentedCertificates,
-  { revocations, authorities }: Trust,
+  { revocations, trustedCas }: Trust,
 ): CertificateRefusal {
-  const path = pathToTrust(presented, { authorities, isAllowed: () => true })
+  const path = pathToTrust(presented, { trustedCas, isAllowed: () => true })
   const revoked = path?.find((one) => revocations.isRevoked(one))
   if (revoked === undefined) {
     const detail =

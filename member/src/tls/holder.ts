@@ -82,10 +82,10 @@ export class TlsHolder {
   }
 
   get status(): TlsStatus {
-    const { server, authorities } = this.#material
+    const { server, trustedCas } = this.#material
     const problem = this.#problem === undefined ? {} : { problem: this.#problem }
     const trusts =
-      authorities === undefined ? {} : { trusts: authorities.certificates.map(fingerprintOf) }
+      trustedCas === undefined ? {} : { trusts: trustedCas.certificates.map(fingerprintOf) }
     if (server === undefined) return { ...trusts, ...problem }
     const notAfter = server.leaf.validToDate.toISOString()
     const certificate = { sha256: fingerprintOf(server.leaf), notAfter }
@@ -120,14 +120,14 @@ export class TlsHolder {
 
   #report(message: string): void {
     const { log, use, files, isMutual, clock } = this.#options
-    const { server, client, authorities, revocations } = this.#material
+    const { server, client, trustedCas, revocations } = this.#material
     log.info(
       {
         use,
         certificate: server === undefined ? undefined : summaryOf(server),
         clientCertificate:
           client === undefined || client === server ? undefined : summaryOf(client),
-        authorities: authorities?.certificates.map(({ subject }) => subject),
+        authorities: trustedCas?.certificates.map(({ subject }) => subject),
         revoked: revocations?.size,
       },
       message,
@@ -141,7 +141,7 @@ export class TlsHolder {
 const NOTHING: TlsMaterial = {
   server: undefined,
   client: undefined,
-  authorities: undefined,
+  trustedCas: undefined,
   revocations: undefined,
 }
 

@@ -16,8 +16,8 @@ const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2
 
 export function weaknessesOf(material: TlsMaterial, options: WeaknessOptions): readonly string[] {
   const { files, isMutual, nowMs } = options
-  const { server, client, authorities, revocations } = material
-  const trusted = isMutual ? authorities?.certificates : undefined
+  const { server, client, trustedCas, revocations } = material
+  const trusted = isMutual ? trustedCas?.certificates : undefined
   const found: string[] = []
   if (server !== undefined) {
     const usages = ['serverAuth', ...(isMutual && client === server ? ['clientAuth'] : [])]
@@ -30,7 +30,7 @@ export function weaknessesOf(material: TlsMaterial, options: WeaknessOptions): r
       ...pairWeaknesses(client, about).map((reason) => `${files.clientCertificate} ${reason}`),
     )
   }
-  for (const ca of authorities?.certificates ?? []) {
+  for (const ca of trustedCas?.certificates ?? []) {
     const reason = validityProblem(ca, nowMs)
     if (reason === undefined) continue
     found.push(`${files.authorities} has the CA ${nameOf(ca)}, which ${reason}`)

@@ -5,7 +5,7 @@
 /** A peer's record of a member. Each value was on that member's disk before a peer could see it. */
 export interface Evidence {
   /** The member's data directory ID, or absent if it never sent one. */
-  readonly life?: string
+  readonly directoryId?: string
   /** The highest term in which the member has sent a binding message, or 0. */
   readonly term: number
   /** The highest committed index that the member has acknowledged, or 0. */
@@ -14,8 +14,8 @@ export interface Evidence {
 
 const FORM = /^([0-9a-f]{16}|-) (0|[1-9][0-9]{0,14}) (0|[1-9][0-9]{0,14})$/
 
-export function encodeEvidence({ life = '-', term, index }: Evidence): string {
-  return `${life} ${term} ${index}`
+export function encodeEvidence({ directoryId = '-', term, index }: Evidence): string {
+  return `${directoryId} ${term} ${index}`
 }
 
 /** Returns undefined for a missing or malformed header, which proves nothing. */
@@ -23,5 +23,5 @@ export function decodeEvidence(text: string | undefined): Evidence | undefined {
   const match = FORM.exec(text ?? '')
   if (match === null) return undefined
   const position = { term: Number(match[2]), index: Number(match[3]) }
-  return match[1] === '-' ? position : { life: match[1]!, ...position }
+  return match[1] === '-' ? position : { directoryId: match[1]!, ...position }
 }

@@ -25,7 +25,7 @@ const FIELD = {
   incarnation: 'raftbase-incarnation',
   initialCluster: 'raftbase-initial-cluster',
   peerUrls: 'raftbase-peer-urls',
-  life: 'raftbase-life',
+  directoryId: 'raftbase-life',
   hashScheme: 'raftbase-hash-scheme',
   evidence: 'raftbase-evidence',
 } as const
@@ -115,7 +115,7 @@ export function welcomeFields(self: PeerIdentity, evidence?: Evidence): Record<s
   if (initialCluster !== undefined && initialCluster.length <= INITIAL_CLUSTER_CHARACTERS_MAX) {
     fields[wireName(FIELD.initialCluster)] = encodeURI(initialCluster)
   }
-  if (self.life !== undefined) fields[wireName(FIELD.life)] = self.life
+  if (self.directoryId !== undefined) fields[wireName(FIELD.directoryId)] = self.directoryId
   if (self.hashScheme !== undefined) fields[wireName(FIELD.hashScheme)] = self.hashScheme
   if (evidence !== undefined) fields[wireName(FIELD.evidence)] = encodeEvidence(evidence)
   return fields
@@ -206,14 +206,14 @@ function readIdentity(fields: Fields): PeerIdentity | undefined {
   const peerUrls = readPeerUrls(fields[FIELD.peerUrls])
   if (name === undefined || incarnation === undefined || peerUrls === undefined) return undefined
   const identity = { clusterId, memberId: memberId as MemberId, name, incarnation, peerUrls }
-  const life = identifier(one(fields[FIELD.life]))
+  const directoryId = identifier(one(fields[FIELD.directoryId]))
   const hashScheme = one(fields[FIELD.hashScheme])
   const evidence = decodeEvidence(one(fields[FIELD.evidence]))
   return {
     ...identity,
     protocolVersion: version,
     ...(initialCluster === undefined ? {} : { initialCluster }),
-    ...(life === undefined ? {} : { life }),
+    ...(directoryId === undefined ? {} : { directoryId }),
     ...(hashScheme === undefined ? {} : { hashScheme }),
     ...(evidence === undefined ? {} : { evidence }),
   }

@@ -18,7 +18,7 @@ export interface PeerIdentity {
   /** The URLs that the member advertises, if any. */
   readonly peerUrls?: readonly string[]
   /** The member's data directory ID, as 16 hex digits. Members of 0.1.0 have none. */
-  readonly life?: string | undefined
+  readonly directoryId?: string | undefined
   /** Members compare state hashes only if this is equal. Releases up to 0.2.0 have none. */
   readonly hashScheme?: string
   /** The member's record of the other side's disk. */

@@ -105,7 +105,7 @@ export class Peer {
     return {
       connected: this.#up,
       upSinceMs,
-      life: this.#directoryId,
+      directoryId: this.#directoryId,
       lastHeardMs,
       problem,
       backlogBytes,
@@ -198,7 +198,7 @@ export class Peer {
       opened.socket.destroySoon()
       return
     }
-    this.#directoryId = opened.identity.life
+    this.#directoryId = opened.identity.directoryId
     this.#accepted?.destroy()
     this.#incarnation = opened.identity.incarnation
     this.#statedUrls = opened.identity.peerUrls ?? []
@@ -285,7 +285,7 @@ export class Peer {
       opened.socket.destroy()
       return this.#dialLater()
     }
-    this.#directoryId = opened.identity.life
+    this.#directoryId = opened.identity.directoryId
     this.#dialledUrl = url
     this.#dialledHashScheme = opened.identity.hashScheme
     this.#incarnation = opened.identity.incarnation

@@ -160,7 +160,7 @@ export interface PeerConnectionStatus {
   /** The bytes for this peer that have not left the process, if the transport has a queue. */
   readonly backlogBytes?: number | undefined
   /** The peer's data directory ID, if it has sent one. */
-  readonly life?: string | undefined
+  readonly directoryId?: string | undefined
   /** Why the last dial failed, for display. It is undefined while the outgoing link is open. */
   readonly problem?: string | undefined
 }

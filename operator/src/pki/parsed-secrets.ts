@@ -14,17 +14,17 @@ export class ParsedSecrets {
   /** Keyed by Secret name. A cluster has at most four. */
   readonly #leaves = new Map<string, LastResult<LeafFacts>>()
 
-  authority(secret: KubeObject): CaFacts | undefined {
+  ca(secret: KubeObject): CaFacts | undefined {
     return this.#ca.of([secret], () => readCa(secret))
   }
 
-  /** `authority` is the Secret of the CA that may have signed the certificate. */
-  leaf(secret: KubeObject, authority: KubeObject | undefined): LeafFacts {
+  /** `caSecret` is the Secret of the CA that may have signed the certificate. */
+  leaf(secret: KubeObject, caSecret: KubeObject | undefined): LeafFacts {
     const last = this.#leaves.get(secret.metadata.name) ?? new LastResult<LeafFacts>()
     this.#leaves.set(secret.metadata.name, last)
-    if (authority === undefined) return last.of([secret], () => readLeaf(secret, []))
-    const signers = this.#signers.of([authority], () => trustedBy(authority))
-    return last.of([secret, authority], () => readLeaf(secret, signers))
+    if (caSecret === undefined) return last.of([secret], () => readLeaf(secret, []))
+    const signers = this.#signers.of([caSecret], () => trustedBy(caSecret))
+    return last.of([secret, caSecret], () => readLeaf(secret, signers))
   }
 
   credentials(secret: KubeObject): ReturnType<typeof connectWith> {

@@ -22,7 +22,7 @@ interface ProvidedCa {
 
 export interface Provided {
   /** The result of reading the Secret as a CA. */
-  readonly authority: ProvidedCa
+  readonly ca: ProvidedCa
   /** Present if the Secrets hold member certificates. */
   readonly leaves?: Readonly<Partial<Record<'peer' | 'server', ProvidedLeafFacts>>>
 }
@@ -50,14 +50,14 @@ export function readProvidedSecrets(secrets: readonly ProvidedSecret[], nowMs: n
   const cas = secrets.map(({ need, secret }) => readProvidedCa(need.secret, secret))
   if (kinds.includes('leaf')) {
     const leaves = secrets.map((one) => [one.need.use, readProvidedLeaf(one, nowMs)] as const)
-    return { authority: cas[0]!, leaves: Object.fromEntries(leaves) }
+    return { ca: cas[0]!, leaves: Object.fromEntries(leaves) }
   }
   const [one, other] = cas
   if (other !== undefined && one!.secret !== other.secret && kinds.every(isCa)) {
     const problem = `it holds a CA, and so does ${other.secret}: name one of them for both`
-    return { authority: { secret: one!.secret, problem } }
+    return { ca: { secret: one!.secret, problem } }
   }
-  return { authority: cas.find(({ problem }) => problem !== undefined) ?? one! }
+  return { ca: cas.find(({ problem }) => problem !== undefined) ?? one! }
 }
 
 type Kind = 'authority' | 'leaf' | 'unknown'

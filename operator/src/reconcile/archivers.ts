@@ -26,7 +26,7 @@ interface Contact {
   /** When the archiver last responded, or when it was first observed. */
   respondedAtMs: number
   request?: Promise<void> | undefined
-  last?: { readonly podUid: string | undefined; readonly answer: ArchiverResponse }
+  last?: { readonly podUid: string | undefined; readonly response: ArchiverResponse }
 }
 
 interface Deployment {
@@ -98,13 +98,13 @@ export class Archivers {
     if (pod === undefined) return { ...found, problem: whyNoPod(deployment as Deployment) }
     const problem = await podProblemOf(pod, query)
     if (problem !== undefined) return { ...found, problem }
-    const answer = contact.last?.podUid === pod.metadata.uid ? contact.last?.answer : undefined
+    const response = contact.last?.podUid === pod.metadata.uid ? contact.last?.response : undefined
     this.#requestReport(pod, contact)
-    if (answer?.kind === 'silent') {
+    if (response?.kind === 'silent') {
       const remedy = `network policies must let the operator reach its port ${ARCHIVER_PORT}`
-      return { ...found, problem: `its pod does not answer (${answer.detail}), and ${remedy}` }
+      return { ...found, problem: `its pod does not answer (${response.detail}), and ${remedy}` }
     }
-    return silentMs > RESPONSE_AGE_MS_MAX ? found : defined({ ...found, report: answer?.report })
+    return silentMs > RESPONSE_AGE_MS_MAX ? found : defined({ ...found, report: response?.report })
   }
 
   forget(uid: string): void {
@@ -117,9 +117,9 @@ export class Archivers {
     const url = memberBaseUrl({ ...defined({ ip }), container: 'running' }, ARCHIVER_PORT)
     if (url === undefined) return
     const ask = async () => {
-      const answer = await this.#client.archive(url)
-      contact.last = { podUid: pod.metadata.uid, answer }
-      if (answer.kind === 'answered') contact.respondedAtMs = this.#clock.monotonicMs()
+      const response = await this.#client.archive(url)
+      contact.last = { podUid: pod.metadata.uid, response }
+      if (response.kind === 'answered') contact.respondedAtMs = this.#clock.monotonicMs()
       contact.request = undefined
     }
     contact.request ??= ask()

@@ -54,12 +54,12 @@ export async function observeRequest(
  */
 export async function observeFormerRequest(
   cluster: RaftCluster,
-  authority: KubeObject | undefined,
+  caSecret: KubeObject | undefined,
   { api, signal }: ReadContext,
 ): Promise<RequestFacts['live']> {
   const { namespace, name, uid } = cluster.metadata
   const request = requestName(name)
-  const takenFrom = authority?.metadata.annotations?.[TAKEN_FROM_ANNOTATION]
+  const takenFrom = caSecret?.metadata.annotations?.[TAKEN_FROM_ANNOTATION]
   if (takenFrom !== request || providedCaSecret(cluster) === request) return undefined
   try {
     const live = await api.get(CERTIFICATES, { namespace, name: request }, { signal })

@@ -199,14 +199,14 @@ export class Certificates {
     const get = (secret: string) => this.#get(namespace, secret, signal)
     const needs = providedNeeds(cluster)
     const wanted = issuerOf(cluster) === undefined ? undefined : providedCaSecret(cluster)
-    const [request, authority, issued, secrets, ...leaves] = await Promise.all([
+    const [request, caSecret, issued, secrets, ...leaves] = await Promise.all([
       observeRequest(cluster, { api, signal }),
       get(caSecretName(name)),
       wanted === undefined ? undefined : get(wanted),
       this.#readEach(namespace, [...new Set(needs.map(({ secret }) => secret))], signal),
       ...uses.map(async (use) => [use, await get(leafName(name, use))] as const),
     ])
-    const former = await observeFormerRequest(cluster, authority, { api, signal })
+    const former = await observeFormerRequest(cluster, caSecret, { api, signal })
     const given =
       needs.length === 0
         ? undefined
@@ -214,7 +214,7 @@ export class Certificates {
             needs.map((need) => ({ need, secret: secrets.get(need.secret) })),
             clock.wallMs(),
           )
-    const providedCa = wanted === undefined ? given?.authority : readProvidedCa(wanted, issued)
+    const providedCa = wanted === undefined ? given?.ca : readProvidedCa(wanted, issued)
     const existing = leaves.flatMap(([use, secret]) =>
       secret === undefined ? [] : [[use, secret] as const],
     )
@@ -223,7 +223,7 @@ export class Certificates {
     this.#parsed.set(uid, parsed)
     return {
       facts: {
-        ...(authority === undefined ? {} : { authority: caFactsOf(authority, cluster, parsed) }),
+        ...(caSecret === undefined ? {} : { ca: caFactsOf(caSecret, cluster, parsed) }),
         ...defined({ request, formerRequest: former, given: providedCa }),
         ...(given?.leaves === undefined ? {} : { givenLeaves: given.leaves }),
         leaves: Object.fromEntries(
@@ -232,7 +232,7 @@ export class Certificates {
             {
               ...headOf(secret, cluster),
               ...takenFrom(secret),
-              facts: parsed.leaf(secret, authority),
+              facts: parsed.leaf(secret, caSecret),
             },
           ]),
         ),
@@ -285,8 +285,8 @@ function caFactsOf(
   secret: KubeObject,
   cluster: RaftCluster,
   parsed: ParsedSecrets,
-): NonNullable<TlsObserved['authority']> {
-  const facts = parsed.authority(secret)
+): NonNullable<TlsObserved['ca']> {
+  const facts = parsed.ca(secret)
   const { annotations } = secret.metadata
   const rotatedFor = annotations?.[ROTATE_ANNOTATION]
   return {

@@ -275,7 +275,7 @@ export interface Refusal {
 
 /** The Secrets with certificates. Only a cluster with TLS has these. */
 export interface TlsObserved {
-  readonly authority?: SecretFacts & {
+  readonly ca?: SecretFacts & {
     readonly facts?: CaFacts
     /** The value of the user's rotation annotation for which the CA was last rotated. */
     readonly rotatedFor?: string

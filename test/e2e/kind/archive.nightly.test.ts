@@ -48,13 +48,13 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     })
     plugin = await Plugin.build()
     vi.stubEnv('PATH', plugin.env['PATH'])
-    const { endpoint, authority } = await startS3Pod(NAMESPACE, S3_SERVER!)
+    const { endpoint, caCertificate } = await startS3Pod(NAMESPACE, S3_SERVER!)
     await secret('root', { password: 'a-long-password' })
     await secret('archive-key', { key: randomBytes(32).toString('base64') })
     await secret('s3', {
       AWS_ACCESS_KEY_ID: S3_KEYS.accessKeyId,
       AWS_SECRET_ACCESS_KEY: S3_KEYS.secretAccessKey,
-      'ca.crt': authority,
+      'ca.crt': caCertificate,
     })
     const keys = { name: 's3' }
     const s3 = { endpoint, bucket: S3_BUCKET, credentialsSecretRef: keys, caSecretRef: keys }

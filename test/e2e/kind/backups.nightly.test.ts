@@ -25,7 +25,7 @@ const OLD = 'nightly-20200101-0130'
 
 const cluster = RaftCluster.named(NAMESPACE, 'demo', 3)
 let writer: ClusterWriter
-let storage: { readonly endpoint: string; readonly authority: string }
+let storage: { readonly endpoint: string; readonly caCertificate: string }
 
 function backUp(metadata: object, spec: object = {}): Promise<void> {
   const head = { apiVersion: 'raftbase.io/v1alpha1', kind: 'RaftBackup', metadata }
@@ -96,7 +96,7 @@ describe.runIf(hasS3Server('backups to S3'))('backups to a bucket', { timeout: 4
   test('a backup is taken from a follower, and the bucket has what its status says', async (context) => {
     const directory = mkdtempSync(join(tmpdir(), 'raftbase-storage-ca-'))
     context.onTestFinished(() => rmSync(directory, { recursive: true }))
-    writeFileSync(join(directory, 'ca.crt'), storage.authority)
+    writeFileSync(join(directory, 'ca.crt'), storage.caCertificate)
     const others = {
       'YOUR-KEY': S3_KEYS.accessKeyId,
       'YOUR-SECRET': S3_KEYS.secretAccessKey,

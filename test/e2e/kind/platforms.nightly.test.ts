@@ -98,7 +98,7 @@ describe.runIf(hasS3Server('the platforms'))('a cluster on every platform', () =
     await run(
       `create configmap network --from-literal=HTTPS_PROXY=${url} --from-literal=AWS_ENDPOINT_URL_STS=${url}`,
     )
-    const stringData = { 'ca.crt': storage.authority }
+    const stringData = { 'ca.crt': storage.caCertificate }
     await apply(NAMESPACE, {
       apiVersion: 'v1',
       kind: 'Secret',

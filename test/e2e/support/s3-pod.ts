@@ -30,13 +30,13 @@ http.createServer((_request, answer) => {
 export async function startS3Pod(
   namespace: string,
   program: string,
-): Promise<{ readonly endpoint: string; readonly authority: string }> {
+): Promise<{ readonly endpoint: string; readonly caCertificate: string }> {
   await bringImage(program)
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + DAY_MS }
-  const authority = createCa({ commonName: 'storage authority', ...validity })
+  const ca = createCa({ commonName: 'storage authority', ...validity })
   const host = `${NAME}.${namespace}.svc`
   const request = { commonName: NAME, usages: ['server'], hosts: [host], ...validity } as const
-  const { certificate, key } = issueCertificate(request, authority)
+  const { certificate, key } = issueCertificate(request, ca)
   const head = { apiVersion: 'v1', metadata: { name: NAME, labels: { app: NAME } } }
   // The Service is headless, because a cluster IP would route to the pod only some seconds later.
   const items = [
@@ -51,7 +51,7 @@ export async function startS3Pod(
   await apply(namespace, { apiVersion: 'v1', kind: 'List', items })
   const wait = ['wait', 'pod', NAME, '-n', namespace, '--for=condition=Ready', '--timeout=90s']
   await kubectl(wait, { timeoutMs: 100_000 })
-  return { endpoint: `https://${host}:${S3_PORT}`, authority: authority.certificate }
+  return { endpoint: `https://${host}:${S3_PORT}`, caCertificate: ca.certificate }
 }
 
 /** The SHA-256 of each backup in the bucket, by its key. */

@@ -78,8 +78,8 @@ test('among several certificates, the one that matches the key is presented', ()
 test('every CA in a file is passed to OpenSSL, or the file is rejected', () => {
   const second = testCa('second').certificate
   const joined = ca.certificate.trimEnd() + second
-  const { authorities } = mustRead({ ...pairFiles(own), 'ca.crt': joined })
-  expect(subjectsIn(authorities!.pem)).toEqual(['CN=test authority', 'CN=second'])
+  const { trustedCas } = mustRead({ ...pairFiles(own), 'ca.crt': joined })
+  expect(subjectsIn(trustedCas!.pem)).toEqual(['CN=test authority', 'CN=second'])
   const damaged = ca.certificate + second.replace(/\n.*\n/, '\n')
   expect(readAll({ ...pairFiles(own), 'ca.crt': damaged }).read).toMatchObject({
     problems: [{ role: 'authorities', reason: expect.stringContaining('damaged part') }],

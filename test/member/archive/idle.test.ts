@@ -27,8 +27,8 @@ test('an idle hour takes at most a file and a listing a minute, and is no lag', 
   for (const timeMs of [startMs, startMs + HOUR_MS / 2, endMs]) {
     expect(await rig.hashAt(atTime(timeMs))).toBe(rig.hashes.get(2))
   }
-  const cure = expect.stringContaining('try again in a minute')
-  await expect(rig.load(atTime(endMs + 1))).rejects.toMatchObject({ cure })
+  const remedy = expect.stringContaining('try again in a minute')
+  await expect(rig.load(atTime(endMs + 1))).rejects.toMatchObject({ remedy })
 })
 
 test('the first change after a pause is stored at once, with the times before it', async () => {
@@ -52,7 +52,7 @@ test('a time that an idle cluster passed twice between two files is refused', as
 
 test('the lag of an idle cluster survives a restart only if its files cannot be stored', async () => {
   const rig = await ArchiveRig.started(DEFAULT_POLICY)
-  rig.store.write = () => Promise.reject(new BackupFailure('STORAGE_FULL', 'full', { cure: '' }))
+  rig.store.write = () => Promise.reject(new BackupFailure('STORAGE_FULL', 'full', { remedy: '' }))
   for (const [passMs, lagSeconds] of [
     [50_000, 1],
     [50_000, 42],

@@ -119,7 +119,7 @@ test('a lost end of the log is reported while the cluster is unreachable, and th
   const rig = await ArchiveRig.started()
   await rig.write(3)
   rig.cluster.readLog = () =>
-    Promise.reject(new BackupFailure('CLUSTER_UNREACHABLE', 'no', { cure: '' }))
+    Promise.reject(new BackupFailure('CLUSTER_UNREACHABLE', 'no', { remedy: '' }))
   await rig.pass(1000)
   lose(rig, ({ revision }) => revision > 2)
   await rig.pass(2000)
@@ -153,7 +153,7 @@ test('a loss is reported while the storage is full, and recorded once it has fre
   const rig = await ArchiveRig.started()
   await rig.write(2)
   const write = rig.store.write.bind(rig.store)
-  rig.store.write = () => Promise.reject(new BackupFailure('STORAGE_FULL', 'full', { cure: '' }))
+  rig.store.write = () => Promise.reject(new BackupFailure('STORAGE_FULL', 'full', { remedy: '' }))
   lose(rig, isBase)
   await rig.pass(5000)
   expect(rig.archiver.report()).toMatchObject({ gapCount: 1, needsBase: true })

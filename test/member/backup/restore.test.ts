@@ -144,7 +144,7 @@ test('with --if-blank a member is restored once, and then no longer needs the ba
 })
 
 test("a failure fits into a termination message, whatever the server's message was", () => {
-  const failure = new BackupFailure('STORAGE_FAILED', '"\\\n\0€'.repeat(5000), { cure: 'look' })
+  const failure = new BackupFailure('STORAGE_FAILED', '"\\\n\0€'.repeat(5000), { remedy: 'look' })
   const text = JSON.stringify(describeFailure(failure))
   expect(Buffer.byteLength(text)).toBeLessThan(1400)
   expect(parseBackupMessage(text)).toMatchObject({ code: 'STORAGE_FAILED' })

@@ -25,8 +25,8 @@ export async function listenOnLoopback(service: Service, changed: Partial<HostPo
 export function secureServer(changed: Partial<SecureServerOptions> = {}, trusted = ca.certificate) {
   const shown = new X509Certificate(own.certificate)
   const server = { pem: own.certificate, keyPem: own.key, leaf: shown, chain: [shown] }
-  const authorities = { pem: trusted, certificates: [new X509Certificate(trusted)] }
-  const material: TlsMaterial = { server, client: server, authorities, revocations: undefined }
+  const trustedCas = { pem: trusted, certificates: [new X509Certificate(trusted)] }
+  const material: TlsMaterial = { server, client: server, trustedCas, revocations: undefined }
   const refusals: string[] = []
   const tls = new SecureServer({
     protocols: ['http/1.1'],

@@ -19,8 +19,8 @@ function newMaterial(): TlsMaterial {
   const own = new X509Certificate(certificate)
   const pair = { pem: certificate, keyPem: key, leaf: own, chain: [own] }
   const certificates = [new X509Certificate(signer.certificate)]
-  const authorities = { pem: signer.certificate, certificates }
-  return { server: pair, client: pair, authorities, revocations: undefined }
+  const trustedCas = { pem: signer.certificate, certificates }
+  return { server: pair, client: pair, trustedCas, revocations: undefined }
 }
 
 test('every renewal reaches all listeners and the dials', async () => {

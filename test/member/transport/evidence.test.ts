@@ -12,14 +12,15 @@ import { eventually } from '../../support/eventually.ts'
 import { heartbeat, introduce, memberId, startMember } from './harness.ts'
 import { identityOf, rawHello } from './raw-peer.ts'
 
-const SEEN: Evidence = { life: '00000000000000aa', term: 7, index: 41 }
+const SEEN: Evidence = { directoryId: '00000000000000aa', term: 7, index: 41 }
 
-test.each<Evidence>([SEEN, { term: 7, index: 0 }, { life: '00000000000000aa', term: 0, index: 0 }])(
-  'evidence survives encoding and decoding: %j',
-  (evidence) => {
-    expect(decodeEvidence(encodeEvidence(evidence))).toEqual(evidence)
-  },
-)
+test.each<Evidence>([
+  SEEN,
+  { term: 7, index: 0 },
+  { directoryId: '00000000000000aa', term: 0, index: 0 },
+])('evidence survives encoding and decoding: %j', (evidence) => {
+  expect(decodeEvidence(encodeEvidence(evidence))).toEqual(evidence)
+})
 
 test.each([undefined, '', '- 1', '- -1 2', '- 1 2 3', 'AA 1 2', `- 1 ${'9'.repeat(16)}`])(
   'missing or malformed evidence decodes to undefined: %s',
@@ -33,7 +34,7 @@ test("dialler and acceptor receive each other's evidence before any message", as
   const start = (number: 1 | 2): ReturnType<typeof startMember> =>
     startMember({
       number,
-      identity: { life: `000000000000000${number}` },
+      identity: { directoryId: `000000000000000${number}` },
       evidenceOf: (member) => ({ ...SEEN, index: Number.parseInt(member, 16) }),
       onContact: (peer) => met[number - 1]!.push(peer) > 0,
     })
@@ -41,10 +42,10 @@ test("dialler and acceptor receive each other's evidence before any message", as
   introduce([a, b])
   await eventually('both connections', () => met.every((contacts) => contacts.length === 2))
   for (const peer of met[0]!) {
-    expect(peer).toMatchObject({ life: '0000000000000002', evidence: { ...SEEN, index: 1 } })
+    expect(peer).toMatchObject({ directoryId: '0000000000000002', evidence: { ...SEEN, index: 1 } })
   }
   await eventually('up', () => a.handler.events.length > 0)
-  expect(a.transport.peerStatus(b.id).life).toBe('0000000000000002')
+  expect(a.transport.peerStatus(b.id).directoryId).toBe('0000000000000002')
 })
 
 test('no message passes while one side rejects the contact', async () => {

@@ -247,18 +247,18 @@ describe('a caller', () => {
   })
 
   test('whose disk is rejected does not affect the open connection', async () => {
-    const [life, other] = ['00000000000000a1', '00000000000000a2']
-    const a = await start(1, { onContact: (peer) => peer.life !== other })
+    const [directoryId, other] = ['00000000000000a1', '00000000000000a2']
+    const a = await start(1, { onContact: (peer) => peer.directoryId !== other })
     a.know(2)
     const answers: string[] = []
-    const { socket } = await rawHello(a, identityOf(2, { life }))
+    const { socket } = await rawHello(a, identityOf(2, { directoryId }))
     socket.on('data', () => answers.push('pong'))
-    await closed((await rawHello(a, identityOf(2, { life: other }))).socket)
+    await closed((await rawHello(a, identityOf(2, { directoryId: other }))).socket)
     socket.resume().write(rawFrame(FRAME_TYPE.ping, Buffer.alloc(4)))
     await wait(() => answers.length > 0 || socket.destroyed, 'the pong')
-    expect([answers, a.transport.peerStatus(TWO).life]).toEqual([['pong'], life])
-    await rawHello(a, identityOf(2, { life: '00000000000000a3' }))
-    expect(a.transport.peerStatus(TWO).life).toBe('00000000000000a3')
+    expect([answers, a.transport.peerStatus(TWO).directoryId]).toEqual([['pong'], directoryId])
+    await rawHello(a, identityOf(2, { directoryId: '00000000000000a3' }))
+    expect(a.transport.peerStatus(TWO).directoryId).toBe('00000000000000a3')
   })
 
   test('of another origin is reported only if it is a peer with the same initial cluster', async () => {

@@ -60,10 +60,10 @@ function presented({ certificate, key }: CertificatePair) {
   return { server: pair, client: pair }
 }
 
-function trusted(...signers: readonly CertificatePair[]): Pick<TlsMaterial, 'authorities'> {
+function trusted(...signers: readonly CertificatePair[]): Pick<TlsMaterial, 'trustedCas'> {
   const pem = signers.map(({ certificate }) => certificate).join('')
   const certificates = signers.map(({ certificate }) => new X509Certificate(certificate))
-  return { authorities: { pem, certificates } }
+  return { trustedCas: { pem, certificates } }
 }
 
 function revokedBy(signer: CertificatePair, ...revoked: readonly CertificatePair[]) {

@@ -46,8 +46,8 @@ function problemOf(
   need: ProvidedNeed = needOf('peer'),
 ): string | undefined {
   const secret = data === undefined ? undefined : secretOf(data)
-  const { leaves, authority } = readProvidedSecrets([{ need, secret }], Date.now())
-  return (leaves?.[need.use] ?? authority).problem
+  const { leaves, ca } = readProvidedSecrets([{ need, secret }], Date.now())
+  return (leaves?.[need.use] ?? ca).problem
 }
 
 /**
@@ -298,9 +298,9 @@ describe('two Secrets', () => {
       { need: peer, secret: secretOf(tlsSecretData(CA, [CA])) },
       { need: server, secret: secretOf(tlsSecretData(OTHER, [OTHER])) },
     ]
-    const { authority, leaves } = readProvidedSecrets(secrets, Date.now())
+    const { ca, leaves } = readProvidedSecrets(secrets, Date.now())
     expect(leaves).toBeUndefined()
-    expect(authority.problem).toMatch(/it holds a CA, and so does servers/)
+    expect(ca.problem).toMatch(/it holds a CA, and so does servers/)
   })
 })
 

@@ -52,12 +52,12 @@ describe('a new cluster', () => {
 
   test('gets certificates from its CA with the names and usages that they need, and none of them can sign', async () => {
     const { secrets } = await Scene.issued()
-    const authority = secrets.certificate('demo-ca')
+    const ca = secrets.certificate('demo-ca')
     for (const use of ['peer', 'server', 'client', 'operator']) {
       const leaf = secrets.certificate(`demo-${use}-tls`)
-      expect(leaf.verify(authority.publicKey)).toBe(true)
+      expect(leaf.verify(ca.publicKey)).toBe(true)
       expect(leaf.ca).toBe(false)
-      expect(secrets.trusts(`demo-${use}-tls`)).toEqual([fingerprint(authority)])
+      expect(secrets.trusts(`demo-${use}-tls`)).toEqual([fingerprint(ca)])
     }
     const peer = secrets.certificate('demo-peer-tls')
     const host = 'demo-1.demo-peer.prod.svc.cluster.local'
@@ -220,9 +220,9 @@ describe('a CA rotation', () => {
       'write promoteAuthority into Secret demo-ca: every member trusts the new CA',
     )
     expect(reissued.slice(1)).toHaveLength(4)
-    const authority = scene.secrets.certificate('demo-ca')
-    expect(fingerprint(authority)).toBe(next)
-    expect(scene.secrets.certificate('demo-peer-tls').verify(authority.publicKey)).toBe(true)
+    const ca = scene.secrets.certificate('demo-ca')
+    expect(fingerprint(ca)).toBe(next)
+    expect(scene.secrets.certificate('demo-peer-tls').verify(ca.publicKey)).toBe(true)
     expect(scene.secrets.trusts('demo-peer-tls').toSorted()).toEqual([first, next].toSorted())
     // The old CA is dropped only after every member presents a new certificate, and after a delay.
     scene.deliver()
@@ -311,13 +311,13 @@ describe('a CA rotation', () => {
     for (let i = 0; i < 12; i++) {
       await scene.reconcile()
       scene.nowMs += PHASE_MS
-      const [certificate, authorities] = [
+      const [certificate, caBundle] = [
         scene.secrets.certificate('demo-peer-tls'),
         scene.secrets.pem('demo-peer-tls', 'ca.crt'),
       ]
       // One member has the current files and the other has the previous ones.
-      expect(isTrustedBy(certificate, trusted) && isTrustedBy(shown, authorities)).toBe(true)
-      ;[shown, trusted] = [certificate, authorities]
+      expect(isTrustedBy(certificate, trusted) && isTrustedBy(shown, caBundle)).toBe(true)
+      ;[shown, trusted] = [certificate, caBundle]
       scene.deliver()
     }
     expect(await scene.condition()).toMatch(/^True Issued/)

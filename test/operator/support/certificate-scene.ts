@@ -126,8 +126,8 @@ export function appliedBy(observed: Observed): string {
     .join('---\n')
 }
 
-export function isTrustedBy(certificate: X509Certificate, authorities: string): boolean {
-  const blocks = authorities.match(/-----BEGIN[^-]*-----[^-]*-----END[^-]*-----/g) ?? []
+export function isTrustedBy(certificate: X509Certificate, caBundle: string): boolean {
+  const blocks = caBundle.match(/-----BEGIN[^-]*-----[^-]*-----END[^-]*-----/g) ?? []
   return blocks.some((pem) => certificate.verify(new X509Certificate(pem).publicKey))
 }
 

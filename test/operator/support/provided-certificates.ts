@@ -40,8 +40,8 @@ export function tlsSecretData(
   { certificate, key }: CertificatePair,
   trusted: readonly CertificatePair[],
 ): Record<string, string> {
-  const authorities = trusted.map((one) => one.certificate).join('')
-  return { 'tls.crt': encode(certificate), 'tls.key': encode(key), 'ca.crt': encode(authorities) }
+  const caBundle = trusted.map((one) => one.certificate).join('')
+  return { 'tls.crt': encode(certificate), 'tls.key': encode(key), 'ca.crt': encode(caBundle) }
 }
 
 export function encode(text: string): string {

@@ -50,18 +50,18 @@ function failTemporary(cause: unknown): never {
   const code = codeOf(cause)
   const isFull = code === 'ENOSPC' || code === 'EDQUOT'
   const detail = `a file of etcd needs a temporary copy, and ${tmpdir()} ${whyUnwritable(code)}`
-  const cure = 'set TMPDIR to a writable directory with space for the file'
-  throw new BackupFailure(isFull ? 'NO_SPACE' : 'CONFIG_INVALID', detail, { cure, cause })
+  const remedy = 'set TMPDIR to a writable directory with space for the file'
+  throw new BackupFailure(isFull ? 'NO_SPACE' : 'CONFIG_INVALID', detail, { remedy, cause })
 }
 
 function failureOf(cause: RaftbaseError, location: string): BackupFailure {
   const detail = `${location} ${cause.message}`
-  const cure =
+  const remedy =
     cause.details['lacksHash'] === true
       ? 'if it is a copy of member/snap/db, give its sha256sum in --sha256 or spec.bootstrap.restore.sha256'
       : remedyFor(cause)
   if (cause.code === 'DISK_FAILED')
-    return new BackupFailure('STORAGE_FAILED', detail, { cure, cause })
+    return new BackupFailure('STORAGE_FAILED', detail, { remedy, cause })
   const code = cause.code === 'SNAPSHOT_REFUSED' ? 'BACKUP_TOO_NEW' : 'BACKUP_DAMAGED'
-  return new BackupFailure(code, detail, { cure, cause })
+  return new BackupFailure(code, detail, { remedy, cause })
 }

@@ -23,7 +23,7 @@ import { type EtcdDatabase, parseRevision, unsupported } from './database.ts'
 const IMPORT_LEVEL = 2
 const RECORDS_PER_TURN = 4096
 const CORRUPT_ALARM = 2
-const MEMBERS_SHOWN_MAX = 100
+const MEMBERS_LISTED_MAX = 100
 
 export interface ImportOptions {
   /** True if the file has a matching hash, which proves that etcd wrote exactly these bytes. */
@@ -63,7 +63,7 @@ export async function importState(
 export function memberNames(database: EtcdDatabase): readonly string[] {
   const names: string[] = []
   for (const { key, value } of database.entries('members')) {
-    if (names.length === MEMBERS_SHOWN_MAX) break
+    if (names.length === MEMBERS_LISTED_MAX) break
     names.push(/"name":"([\w.-]{1,253})"/.exec(value.toString())?.[1] ?? key.toString())
   }
   return sorted(names)

@@ -76,8 +76,8 @@ export function runDelete(command: Command, argv: readonly string[]): Promise<nu
         const { name, files, lossRecords } = found
         const waitSeconds = Math.ceil(remainingUseMs(found, systemClock.wallMs()) / 1000)
         if (waitSeconds > 0) {
-          const cure = `if you mean this timeline, stop its archiver; it can be deleted if it gets no new file for another ${waitSeconds} s`
-          throw new BackupFailure('CONFIG_INVALID', `timeline ${name} is being written`, { cure })
+          const remedy = `if you mean this timeline, stop its archiver; it can be deleted if it gets no new file for another ${waitSeconds} s`
+          throw new BackupFailure('CONFIG_INVALID', `timeline ${name} is being written`, { remedy })
         }
         context.progress.begin('deleting')
         await store.removeLeftovers(name)

@@ -25,12 +25,16 @@ export async function guardRetention(
   const given = flags.given('retention')
   const count = /^(\d+) ?m$/.exec(given?.text ?? '')?.[1]
   if (given === undefined || count === undefined) return policy
-  const cure = `write ${30 * Number(count)}d for months, or ${count}min for minutes`
+  const remedy = `write ${30 * Number(count)}d for months, or ${count}min for minutes`
   const meaning = `${given.field} ${given.text} means minutes, not months`
-  log.warn({ detail: meaning, cure }, 'check the command line')
+  log.warn({ detail: meaning, cure: remedy }, 'check the command line')
   const keepMonths = (why: string): ArchivePolicy => {
     const retentionMs = Number(count) * MONTH_MS
-    const facts = { detail: `${meaning}, and ${why}`, cure, retentionSeconds: retentionMs / 1000 }
+    const facts = {
+      detail: `${meaning}, and ${why}`,
+      cure: remedy,
+      retentionSeconds: retentionMs / 1000,
+    }
     log.error(facts, 'keeping months of the archive')
     return { ...policy, retentionMs }
   }

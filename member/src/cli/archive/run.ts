@@ -74,8 +74,8 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
     let grace: TimerHandle | undefined
     let exit: TimerHandle | undefined
     const end = (): void => {
-      const cure = 'start it again: it continues where the archive ends'
-      ended.abort(new BackupFailure('INTERRUPTED', 'the archiver was stopped', { cure }))
+      const remedy = 'start it again: it continues where the archive ends'
+      ended.abort(new BackupFailure('INTERRUPTED', 'the archiver was stopped', { remedy }))
     }
     const onSignal = (): void => {
       archiver.stop()

@@ -52,8 +52,8 @@ export async function runStorageCommand<Result extends CommandResult>(
   // A signal aborts the work instead of the process, so that the work can clean up.
   const interrupted = new AbortController()
   const onSignal = (name: string): void => {
-    const cure = 'run it again; if the deadline of a Job ended it, allow more time'
-    interrupted.abort(new BackupFailure('INTERRUPTED', `stopped by ${name}`, { cure }))
+    const remedy = 'run it again; if the deadline of a Job ended it, allow more time'
+    interrupted.abort(new BackupFailure('INTERRUPTED', `stopped by ${name}`, { remedy }))
   }
   process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
   try {
@@ -95,8 +95,8 @@ export class Reporter {
 
   /** Returns the exit code. */
   refuse(flags: CommandFlags): number {
-    const cure = `correct the command line: see raftbase help ${this.#command.name}`
-    const failure = new BackupFailure('CONFIG_INVALID', flags.problems.join('; '), { cure })
+    const remedy = `correct the command line: see raftbase help ${this.#command.name}`
+    const failure = new BackupFailure('CONFIG_INVALID', flags.problems.join('; '), { remedy })
     if (this.#isText) flags.refusal()
     this.finish(describeFailure(failure))
     return EXIT_USAGE

@@ -62,7 +62,7 @@ export function readClientTls(flags: CommandFlags, prefix = ''): ClientTls {
     }
     return { ca: undefined, cert: undefined, key: undefined }
   }
-  const { client, authorities: trusted } = read.material
+  const { client, trustedCas: trusted } = read.material
   return {
     ca: bytesOf(trusted?.pem),
     cert: bytesOf(client?.pem),

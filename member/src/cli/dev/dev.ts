@@ -23,7 +23,7 @@ import { lifelineCut } from '../member/lifeline.ts'
 import { type LogLine, parseLogLine, renderLogLine } from '../output/log-line.ts'
 import { isAuthRefusal, MemberClient } from '../../rest-client/member-client.ts'
 
-const SHOWN_LEVELS = new Set(['warn', 'error', 'fatal'])
+const PRINTED_LEVELS = new Set(['warn', 'error', 'fatal'])
 const RESPONSE_TIMEOUT_MS = 500
 /** The delay between polls while there is no agreed leader, and while the cluster is stable. */
 const POLL_MS = 50
@@ -86,7 +86,7 @@ class DevCluster {
   readonly #certificates: DevCertificates | undefined
   readonly #allEnded = Promise.withResolvers<undefined>()
   #stopping = false
-  #shownLeader: string | undefined
+  #printedLeader: string | undefined
   #wasRefused = false
   /**
    * The leader at the last poll, or undefined if there was none, and since when that has been so.
@@ -138,7 +138,7 @@ class DevCluster {
   #onLogLine(member: PlannedMember, line: LogLine): void {
     // Stopping members lose their connections to each other, which is expected during a requested
     // stop.
-    if (SHOWN_LEVELS.has(line.level) && !(this.#stopping && line.level === 'warn')) {
+    if (PRINTED_LEVELS.has(line.level) && !(this.#stopping && line.level === 'warn')) {
       printError(`${member.name}  ${line.level}  ${renderLogLine(line)}\n`)
     }
     this.#wake.resolve()
@@ -225,16 +225,16 @@ class DevCluster {
       }
       return false
     }
-    if (leadership.leader === this.#shownLeader) return true
-    const waitMs = this.#shownLeader === undefined ? FIRST_AGREEMENT_MS : AGREEMENT_MS
+    if (leadership.leader === this.#printedLeader) return true
+    const waitMs = this.#printedLeader === undefined ? FIRST_AGREEMENT_MS : AGREEMENT_MS
     if (!leadership.isAgreed && sinceMs < waitMs) return false
-    const separator = this.#shownLeader === undefined ? '' : '\n'
+    const separator = this.#printedLeader === undefined ? '' : '\n'
     printOut(separator + renderViews(views, leadership))
     printOut(`\n${renderConsoleLink(views, leadership)}\n`)
-    if (this.#certificates !== undefined && this.#shownLeader === undefined) {
+    if (this.#certificates !== undefined && this.#printedLeader === undefined) {
       printOut(`\n${howToConnect(this.#certificates, this.#plan[0]!.apiUrl)}\n`)
     }
-    this.#shownLeader = leadership.leader
+    this.#printedLeader = leadership.leader
     return true
   }
 }
@@ -246,8 +246,8 @@ function clientTls({ caFile, client }: DevCertificates): ClientTls {
 
 function howToConnect({ caFile, client }: DevCertificates, apiUrl: string): string {
   const [ca, cert, key] = [caFile, client.certificate, client.key].map((path) => {
-    const shown = relative(process.cwd(), path)
-    return shown.startsWith('..') ? path : shown
+    const relativePath = relative(process.cwd(), path)
+    return relativePath.startsWith('..') ? path : relativePath
   })
   return `curl --cacert ${ca} --cert ${cert} --key ${key} ${apiUrl}/cluster/nodes`
 }

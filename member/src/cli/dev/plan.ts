@@ -75,7 +75,7 @@ export function planMembers(options: {
     const port = PROGRAM_PORT + portOffset + i
     const program = command === undefined ? undefined : { command, args, port }
     const dataDir = join(options.dataDir, name)
-    const shown = relative(options.workingDirectory, dataDir)
+    const relativePath = relative(options.workingDirectory, dataDir)
     const flags = {
       name,
       'data-dir': dataDir,
@@ -99,7 +99,7 @@ export function planMembers(options: {
       ],
       program,
       dataDir,
-      displayDataDir: shown.startsWith('..') ? dataDir : shown,
+      displayDataDir: relativePath.startsWith('..') ? dataDir : relativePath,
       argv: Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`),
     }
   })

@@ -8,7 +8,7 @@ import { changeOf, compactionNote } from '../../display/reports.ts'
 import type { KeyHistory, KeyVersion } from '../../rest/contract.ts'
 import { CommandError, runClientCommand } from '../client/command.ts'
 import type { Command } from '../command.ts'
-import { shown } from './key-text.ts'
+import { displayValue } from './key-text.ts'
 import { readKey, readNewRoute } from './keys.ts'
 import { renderTable } from '../output/table.ts'
 
@@ -59,7 +59,7 @@ function cellsOf(version: KeyVersion): readonly string[] {
   const { revision, type, time = '-', user = '-', value, valueBase64 } = version
   const about = [String(revision), time, user, changeOf(version)]
   if (type === 'delete') return [...about, '-', '']
-  const text = shown(version)
+  const text = displayValue(version)
   const beginning = text.slice(0, VALUE_LENGTH_MAX).toWellFormed()
   const size = formatBytes(bytesOf(value, valueBase64).length)
   return [...about, size, text.length > VALUE_LENGTH_MAX ? `${beginning}…` : text]

@@ -2,10 +2,13 @@
 
 import type { KeyEntry } from '../../rest/contract.ts'
 
-export function shownKey({ key, keyBase64 }: Pick<KeyEntry, 'key' | 'keyBase64'>): string {
+export function displayKey({ key, keyBase64 }: Pick<KeyEntry, 'key' | 'keyBase64'>): string {
   return key ?? `base64:${keyBase64}`
 }
 
-export function shown({ value, valueBase64 }: Pick<KeyEntry, 'value' | 'valueBase64'>): string {
+export function displayValue({
+  value,
+  valueBase64,
+}: Pick<KeyEntry, 'value' | 'valueBase64'>): string {
   return value ?? `base64:${valueBase64}`
 }

@@ -13,7 +13,7 @@ import {
 } from '../../rest-client/cluster-client.ts'
 import type { Command } from '../command.ts'
 import type { CommandFlags } from '../command-flags.ts'
-import { shown, shownKey } from './key-text.ts'
+import { displayValue, displayKey } from './key-text.ts'
 import {
   lacksRoute,
   type MemberRequest,
@@ -112,7 +112,7 @@ async function get(cluster: ClusterClient, key: string): Promise<Printed> {
     version: count('version'),
   }
   if (!process.stdout.isTTY) return { json, text: bytes }
-  const text = shown(json)
+  const text = displayValue(json)
   return { json, text: text.endsWith('\n') ? text : `${text}\n` }
 }
 
@@ -120,7 +120,11 @@ async function list(cluster: ClusterClient, prefix: string): Promise<Printed> {
   const path = `/v1/kv?prefix=${encodeURIComponent(prefix)}&limit=${LIST_LIMIT}`
   const { bytes } = await read(cluster, path)
   const found = JSON.parse(bytes.toString('utf8')) as KeyList
-  const rows = found.keys.map((entry) => [shownKey(entry), String(entry.modRevision), shown(entry)])
+  const rows = found.keys.map((entry) => [
+    displayKey(entry),
+    String(entry.modRevision),
+    displayValue(entry),
+  ])
   const more = found.next === undefined ? '' : 'There are more keys: give a longer prefix.\n'
   return { json: found, text: renderTable(['KEY', 'REVISION', 'VALUE'], rows) + more }
 }

@@ -10,7 +10,7 @@ import { readClientFlags } from '../client/settings.ts'
 import { ClusterClient } from '../../rest-client/cluster-client.ts'
 import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
-import { shown, shownKey } from './key-text.ts'
+import { displayValue, displayKey } from './key-text.ts'
 import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../rest-client/events.ts'
 import { isAuthRefusal, ProblemError } from '../../rest-client/member-client.ts'
 
@@ -56,7 +56,7 @@ function printJson(type: string, data: string): void {
 
 function printText(type: string, data: string): void {
   const entry = JSON.parse(data) as KeyEntry
-  const words = [type, shownKey(entry), ...(type === 'put' ? [shown(entry)] : [])]
+  const words = [type, displayKey(entry), ...(type === 'put' ? [displayValue(entry)] : [])]
   printOut(`${words.map(escapeControls).join(' ')}\n`)
 }
 

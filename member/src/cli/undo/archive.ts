@@ -13,7 +13,7 @@ import { CommandError } from '../client/command.ts'
 import type { CommandFlags } from '../command-flags.ts'
 
 const PROGRESS_MS = 5000
-const SHOWN_MAX = 4
+const LISTED_MAX = 4
 
 export function readUndoArchive(
   flags: CommandFlags,
@@ -40,10 +40,10 @@ export function readUndoArchive(
       if (!(error instanceof BackupFailure)) throw error
       const isMissing = isFailure(error, 'POINT_UNAVAILABLE', 'BACKUP_NOT_FOUND')
       const names = opened && isMissing ? await timelinesWith(opened, point, context) : []
-      const others = names.filter((name) => name !== timeline).slice(-SHOWN_MAX)
+      const others = names.filter((name) => name !== timeline).slice(-LISTED_MAX)
       const choice = others.map((name) => `--timeline ${name}`).join(' or ')
       const hint = `if --to means a point in the past of another cluster, give ${choice}; otherwise `
-      throw new CommandError(`${error.message}; ${choice && hint}${error.cure}`, error.code)
+      throw new CommandError(`${error.message}; ${choice && hint}${error.remedy}`, error.code)
     } finally {
       timer.cancel()
     }

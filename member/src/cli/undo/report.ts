@@ -12,7 +12,7 @@ import {
   unpack,
 } from '../../undo/change.ts'
 import type { Plan } from '../../undo/plan.ts'
-import { shownKey } from '../keys/key-text.ts'
+import { displayKey } from '../keys/key-text.ts'
 import { counted } from '../migrate/progress.ts'
 
 const LISTED_KEYS_MAX = 10
@@ -95,14 +95,14 @@ function* groupLines(
   yield `${counted(group.length, 'key')} ${title}`
   const listed = listsAll ? group : group.slice(0, LISTED_KEYS_MAX)
   for (const { key } of listed) {
-    const text = escapeControls(shownKey(keyFields(key)))
+    const text = escapeControls(displayKey(keyFields(key)))
     yield `  ${listsAll || text.length <= LISTED_LENGTH_MAX ? text : `${text.slice(0, LISTED_LENGTH_MAX)}…`}`
   }
   if (listed.length < group.length)
     yield `  ... and ${group.length - listed.length} more (--list-all shows them)`
 }
 
-function keyFields(key: string): Parameters<typeof shownKey>[0] {
+function keyFields(key: string): Parameters<typeof displayKey>[0] {
   const bytes = unpack(key)
   return isUtf8(bytes) ? { key: bytes.toString() } : { keyBase64: bytes.toString('base64') }
 }

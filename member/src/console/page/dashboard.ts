@@ -59,13 +59,13 @@ export class Dashboard {
   /** Shows the view that the address names. */
   followAddress(): void {
     const views = { overview: this.#overview, keys: this.keys.element, usage: this.#usage.element }
-    const shown = VIEWS.find((name) => location.hash === `#${name}`) ?? 'overview'
+    const selected = VIEWS.find((name) => location.hash === `#${name}`) ?? 'overview'
     for (const name of VIEWS) {
-      views[name].hidden = name !== shown
-      this.#links[name].ariaCurrent = name === shown ? 'page' : null
+      views[name].hidden = name !== selected
+      this.#links[name].ariaCurrent = name === selected ? 'page' : null
     }
-    if (shown === 'keys') this.keys.refresh()
-    if (shown === 'usage') void this.#usage.refresh()
+    if (selected === 'keys') this.keys.refresh()
+    if (selected === 'usage') void this.#usage.refresh()
   }
 
   show(state: ConsoleState): void {

@@ -13,7 +13,7 @@ class Page {
   readonly #api = new Api()
   readonly #main = document.querySelector('main')!
   readonly #bar = document.querySelector('#bar')!
-  #shown: Dashboard | LoginForm | undefined
+  #screen: Dashboard | LoginForm | undefined
   /** Ends the pause between two requests. */
   #wake = (): void => {}
 
@@ -37,7 +37,7 @@ class Page {
   }
 
   get #dashboard(): Dashboard | undefined {
-    return this.#shown instanceof Dashboard ? this.#shown : undefined
+    return this.#screen instanceof Dashboard ? this.#screen : undefined
   }
 
   #showState(state: ConsoleState): void {
@@ -52,7 +52,7 @@ class Page {
         html('span', {}, login.user),
         button('Log out', () => this.#logOut(), 'quiet'),
       )
-    this.#shown = dashboard
+    this.#screen = dashboard
     setChildren(this.#bar, dashboard.navigation, user)
     setChildren(this.#main, dashboard.element)
   }
@@ -63,22 +63,22 @@ class Page {
       this.#api.login = undefined
       const form = this.#showLogin()
       if (hadLogin) form.refuse(message)
-    } else if (this.#shown instanceof Dashboard) {
-      this.#shown.showSilence(code === undefined ? undefined : message)
-    } else if (this.#shown === undefined) {
+    } else if (this.#screen instanceof Dashboard) {
+      this.#screen.showSilence(code === undefined ? undefined : message)
+    } else if (this.#screen === undefined) {
       setChildren(
         this.#main,
         html('p', { class: 'notice bad', role: 'status' }, `${message} This page tries again.`),
       )
     } else if (hadLogin) {
-      this.#shown.refuse(`${message} This page tries again.`)
+      this.#screen.refuse(`${message} This page tries again.`)
     }
   }
 
   #showLogin(): LoginForm {
-    if (this.#shown instanceof LoginForm) return this.#shown
+    if (this.#screen instanceof LoginForm) return this.#screen
     const form = new LoginForm((login) => this.#pollAs(login))
-    this.#shown = form
+    this.#screen = form
     document.title = 'Log in · raftbase'
     setChildren(this.#bar)
     setChildren(this.#main, form.element)

@@ -27,7 +27,7 @@ import type { Ticker } from '../loop/ticker.ts'
  * The interval between two queries to a peer that has not responded, or whose response was not
  * enough.
  */
-const ASK_AGAIN_MS = 500
+const QUERY_RETRY_MS = 500
 /** A new cluster normally forms faster, so only a member that waits longer logs a warning. */
 const WARN_AFTER_MS = 3000
 
@@ -47,9 +47,9 @@ interface BootstrapGateOptions {
  * False if the member has its identity on disk, joins an existing cluster, or is the only initial
  * member.
  */
-export function mustAskInitialPeers(options: MemberOptions): boolean {
-  const { directory, initialMembers, askInitialPeer } = options
-  return askInitialPeer !== undefined && !directory.isInitialized && initialMembers.length > 1
+export function mustQueryInitialPeers(options: MemberOptions): boolean {
+  const { directory, initialMembers, queryInitialPeer } = options
+  return queryInitialPeer !== undefined && !directory.isInitialized && initialMembers.length > 1
 }
 
 export class BootstrapGate implements TransportHandler {
@@ -80,19 +80,19 @@ export class BootstrapGate implements TransportHandler {
   constructor(options: BootstrapGateOptions) {
     this.#options = options
     const { member, ticker } = options
-    const asks = mustAskInitialPeers(member)
-    this.#others = asks ? initialPeersOf(member.directory.identity, member.initialMembers) : []
-    this.#state = asks ? 'asking' : 'open'
-    this.#mayElectAtOnce = asks && member.electsAtOnce === true
-    if (asks) ticker.hold(member.settings.raft.electionTicks)
+    const mustQuery = mustQueryInitialPeers(member)
+    this.#others = mustQuery ? initialPeersOf(member.directory.identity, member.initialMembers) : []
+    this.#state = mustQuery ? 'asking' : 'open'
+    this.#mayElectAtOnce = mustQuery && member.electsAtOnce === true
+    if (mustQuery) ticker.hold(member.settings.raft.electionTicks)
   }
 
   start(): void {
     if (this.#state !== 'asking') return
     const { timers } = this.#options.member
-    this.#askAll()
+    this.#queryAll()
     this.#timers = [
-      timers.every(ASK_AGAIN_MS, () => this.#askAll()),
+      timers.every(QUERY_RETRY_MS, () => this.#queryAll()),
       timers.after(WARN_AFTER_MS, () => this.#warnWaiting()),
     ]
   }
@@ -207,19 +207,19 @@ export class BootstrapGate implements TransportHandler {
     const peer = this.#others.find((other) => other.id === id)
     if (peer === undefined) return
     if (this.#asked.has(id)) this.#asked.set(id, true)
-    else void this.#ask(peer)
+    else void this.#query(peer)
   }
 
-  #askAll(): void {
-    for (const peer of this.#others) if (!this.#asked.has(peer.id)) void this.#ask(peer)
+  #queryAll(): void {
+    for (const peer of this.#others) if (!this.#asked.has(peer.id)) void this.#query(peer)
   }
 
-  async #ask(peer: InitialPeer): Promise<void> {
-    const { askInitialPeer, directory } = this.#options.member
+  async #query(peer: InitialPeer): Promise<void> {
+    const { queryInitialPeer, directory } = this.#options.member
     const { id } = peer
     this.#asked.set(id, false)
-    const response = await askInitialPeer!(peer)
-    const asksAgain = this.#asked.get(id) === true
+    const response = await queryInitialPeer!(peer)
+    const mustRepeat = this.#asked.get(id) === true
     this.#asked.delete(id)
     if (this.#state !== 'asking') return
     // Another member may respond at this peer's address, and no member must count twice.
@@ -227,7 +227,7 @@ export class BootstrapGate implements TransportHandler {
       this.#responses.set(id, response)
       if (response.isBlank !== true) this.#mayElectAtOnce = false
       this.#decide()
-    } else if (asksAgain) await this.#ask(peer)
+    } else if (mustRepeat) await this.#query(peer)
   }
 
   get #decision(): BootstrapDecision {

@@ -72,7 +72,7 @@ export class LostDiskDetector {
     if (this.#heard.has(member)) return
     const { directoryIds, transport } = this.#options
     this.#heard.add(member)
-    directoryIds.recordPeer(member, transport.peerStatus(member).life)
+    directoryIds.recordPeer(member, transport.peerStatus(member).directoryId)
   }
 
   hasHeard(member: MemberId): boolean {
@@ -85,7 +85,7 @@ export class LostDiskDetector {
   evidenceOf(member: MemberId): Evidence | undefined {
     const directoryId = this.#options.directoryIds.of(member) ?? ''
     const watermark = this.#watermarkOf(member)
-    if (directoryId !== '') return { life: directoryId, ...watermark }
+    if (directoryId !== '') return { directoryId, ...watermark }
     return watermark.term > 0 ? watermark : undefined
   }
 
@@ -95,7 +95,7 @@ export class LostDiskDetector {
   }
 
   /** Returns true if messages may pass on a new connection to this peer. */
-  admits({ memberId, name, life: directoryId, evidence }: PeerIdentity): boolean {
+  admits({ memberId, name, directoryId, evidence }: PeerIdentity): boolean {
     const { directoryIds, log } = this.#options
     if (evidence !== undefined && !this.#matchesEvidence(evidence, name)) return false
     const known = directoryIds.of(memberId)
@@ -139,7 +139,7 @@ export class LostDiskDetector {
    */
   #matchesEvidence(evidence: Evidence, knownBy: string): boolean {
     const { directoryIds, raft, onDiskLost, onFailure } = this.#options
-    const { life: directoryId, term, index } = evidence
+    const { directoryId, term, index } = evidence
     const own = raft.status()
     const isAnother =
       directoryId !== undefined &&

@@ -54,7 +54,7 @@ interface StarterOptions {
    * Asks these members what they know about this one, and returns the responses that arrive in
    * time.
    */
-  readonly askPeers: (
+  readonly queryPeers: (
     identity: Identity,
     members: readonly InitialMember[],
   ) => Promise<readonly PeerKnowledge[]>
@@ -76,12 +76,12 @@ interface StarterOptions {
 type Startable = Extract<StartPlan, { type: 'start' }>
 
 /** How long a blank member that has too few responses waits before it asks its peers again. */
-const ASK_AGAIN_MS = 2000
+const QUERY_RETRY_MS = 2000
 
 export interface OpenMemberOptions {
   readonly directory: DataDirectory
   readonly plan: Startable
-  readonly askInitialPeer: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
+  readonly queryInitialPeer: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
   /** Called when the peer `knownBy` knows this member from another disk. */
   readonly onDiskLost: (knownBy: string) => void
   readonly onRemoved: () => void
@@ -163,7 +163,7 @@ export class Starter {
   async #waitForRetry(changed: Promise<void>): Promise<void> {
     const { timers } = this.#options
     const again = Promise.withResolvers<void>()
-    const timer = this.#retriesOnTimer ? timers.after(ASK_AGAIN_MS, again.resolve) : undefined
+    const timer = this.#retriesOnTimer ? timers.after(QUERY_RETRY_MS, again.resolve) : undefined
     await Promise.race([changed, again.promise])
     timer?.cancel()
   }
@@ -280,11 +280,11 @@ export class Starter {
     { identity, voters, asks }: Startable,
     isRestored: boolean,
   ): Promise<DataDirectoryStatus | undefined> {
-    const { askPeers, configured } = this.#options
+    const { queryPeers, configured } = this.#options
     const others = voters.filter(({ name }) => name !== (configured.discoveredAs ?? identity.name))
     if (others.length === 0) return undefined
     this.#enter('askingPeers')
-    const responses = (await askPeers(identity, others)).filter(
+    const responses = (await queryPeers(identity, others)).filter(
       (response) => response.clusterId === identity.clusterId,
     )
     // A member responds at each of its URLs, but counts once.
@@ -311,7 +311,7 @@ export class Starter {
       member = await openMember({
         directory,
         plan,
-        askInitialPeer: (peer) => this.#askInitialPeer(plan, peer),
+        queryInitialPeer: (peer) => this.#queryInitialPeer(plan, peer),
         onDiskLost: (knownBy) => this.#onDiskLost(knownBy, kind),
         onRemoved: () => this.#onRemoved(),
         onFailure: (error) => this.#onFailure(error),
@@ -348,13 +348,13 @@ export class Starter {
    * DNS may give the initial members different lists, each with a majority of its own. So no
    * response counts while any initial member from DNS responds for another cluster.
    */
-  async #askInitialPeer(
+  async #queryInitialPeer(
     { identity, members }: Startable,
     peer: InitialPeer,
   ): Promise<PeerKnowledge | undefined> {
-    const { askPeers, configured } = this.#options
-    if (configured.discoveredAs === undefined) return (await askPeers(identity, [peer]))[0]
-    const responses = await askPeers(identity, initialPeersOf(identity, members))
+    const { queryPeers, configured } = this.#options
+    if (configured.discoveredAs === undefined) return (await queryPeers(identity, [peer]))[0]
+    const responses = await queryPeers(identity, initialPeersOf(identity, members))
     if (responses.some(({ clusterId }) => clusterId !== identity.clusterId)) return undefined
     return responses.find(({ memberId }) => memberId === peer.id)
   }

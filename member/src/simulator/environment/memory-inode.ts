@@ -127,11 +127,11 @@ export class MemoryInode {
 
   #survive(change: PendingChange, survival: Survival): void {
     if (survival === 'none') return
-    const fate = survival === 'all' ? 0 : survival.next(4)
-    if (fate === 0) this.#apply(change)
-    if (fate < 2 || survival === 'all' || change.type === 'truncate') return
+    const outcome = survival === 'all' ? 0 : survival.next(4)
+    if (outcome === 0) this.#apply(change)
+    if (outcome < 2 || survival === 'all' || change.type === 'truncate') return
     const { bytes, position } = change
-    if (fate === 2) {
+    if (outcome === 2) {
       this.#durable.write(within(bytes, 0, survival.next(bytes.length + 1)), position)
       return
     }

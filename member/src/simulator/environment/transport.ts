@@ -145,9 +145,9 @@ export class SimTransport implements Transport, Endpoint {
 
   peerStatus(peer: MemberId): PeerConnectionStatus {
     const connected = this.#peers.has(peer) && this.#network.isUp(this.id, peer)
-    const life = this.#directoryIds.get(peer)
+    const directoryId = this.#directoryIds.get(peer)
     const backlogBytes = this.#network.backlogBytes(this.id, peer)
-    return { connected, lastHeardMs: this.#lastHeardMs.get(peer), life, backlogBytes }
+    return { connected, lastHeardMs: this.#lastHeardMs.get(peer), directoryId, backlogBytes }
   }
 
   // For the network
@@ -179,7 +179,7 @@ export class SimTransport implements Transport, Endpoint {
   }
 
   acceptsContact(peer: PeerIdentity): boolean {
-    this.#directoryIds.set(peer.memberId, peer.life)
+    this.#directoryIds.set(peer.memberId, peer.directoryId)
     return this.#onContact(peer)
   }
 

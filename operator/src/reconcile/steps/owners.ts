@@ -56,9 +56,9 @@ export function ownUnowned(model: Model): readonly Action[] {
 
 function secretsOf({ cluster, observed }: Model): readonly (readonly [string, SecretFacts])[] {
   const { name } = cluster.metadata
-  const { authority, leaves = {} } = observed.tls ?? {}
+  const { ca, leaves = {} } = observed.tls ?? {}
   const known: readonly (readonly [string, SecretFacts | undefined])[] = [
-    [caSecretName(name), authority],
+    [caSecretName(name), ca],
     [authRecordName(name), observed.auth?.record],
     ...Object.entries(leaves).map(([use, leaf]) => [leafName(name, use as LeafUse), leaf] as const),
   ]

@@ -64,9 +64,9 @@ function activeCertificates(model: Model): readonly ActiveCertificate[] {
     const certificate = tls?.leaves[role]?.facts.certificate
     return certificate === undefined ? [] : [{ role, secret: leafName(name, role), certificate }]
   })
-  const authority = areLeavesProvided(model) ? undefined : tls?.authority?.facts?.current
-  if (authority === undefined) return leaves
-  return [...leaves, { role: 'authority', secret: caSecretName(name), certificate: authority }]
+  const ca = areLeavesProvided(model) ? undefined : tls?.ca?.facts?.current
+  if (ca === undefined) return leaves
+  return [...leaves, { role: 'authority', secret: caSecretName(name), certificate: ca }]
 }
 
 function no(reason: TlsFinding['reason'], message: string): TlsFinding {
@@ -90,11 +90,7 @@ function obstacle(model: Model): TlsFinding | undefined {
       'its chart)'
     return no('Forbidden', message)
   }
-  if (
-    !areLeavesProvided(model) &&
-    tls?.authority !== undefined &&
-    tls.authority.facts === undefined
-  ) {
+  if (!areLeavesProvided(model) && tls?.ca !== undefined && tls.ca.facts === undefined) {
     const message = `Secret ${caSecretName(name)} no longer holds a CA certificate and its key: restore it`
     return no('AuthorityDamaged', message)
   }
@@ -128,15 +124,15 @@ function underWay(model: Model): TlsFinding | undefined {
   const { cluster, members, observed } = model
   const tls = observed.tls!
   const areGiven = areLeavesProvided(model)
-  const authority = tls.authority?.facts
+  const ca = tls.ca?.facts
   const missing = maintainedUses(model).filter(
     (use) => tls.leaves[use]?.facts.certificate === undefined,
   )
-  if (missing.length > 0 || (authority === undefined && !areGiven)) {
+  if (missing.length > 0 || (ca === undefined && !areGiven)) {
     const names = missing.map((use) => leafName(cluster.metadata.name, use)).join(', ')
     return no('Issuing', `being issued: ${names}`)
   }
-  const rotation = areGiven ? providedRotation(model) : caRotation(model, authority!)
+  const rotation = areGiven ? providedRotation(model) : caRotation(model, ca!)
   if (rotation !== undefined) return no('RotationInProgress', rotation)
   const behind = members.filter(
     (member) => member.isFresh && !(presentsNewest(member, model) && trustsNewest(member, model)),
@@ -149,27 +145,27 @@ function underWay(model: Model): TlsFinding | undefined {
 /** Returns the Secrets whose trust bundle is about to be updated. */
 function staleSecrets(model: Model): readonly string[] {
   const { tls } = model.observed
-  const authority = tls?.authority?.facts
-  if (authority === undefined || areLeavesProvided(model)) return []
+  const ca = tls?.ca?.facts
+  if (ca === undefined || areLeavesProvided(model)) return []
   return maintainedUses(model)
-    .filter((use) => !isSameSet(tls?.leaves[use]?.facts.trusts ?? [], trustedOf(authority)))
+    .filter((use) => !isSameSet(tls?.leaves[use]?.facts.trusts ?? [], trustedOf(ca)))
     .map((use) => leafName(model.cluster.metadata.name, use))
 }
 
-function caRotation(model: Model, authority: CaFacts): string | undefined {
+function caRotation(model: Model, ca: CaFacts): string | undefined {
   const leaves = Object.entries(model.observed.tls?.leaves ?? {})
   const given = leaves.filter(([, { takenFrom }]) => takenFrom !== undefined)
   if (given.length > 0) {
-    const isOurs = ({ signer }: LeafFacts): boolean => signer === authority.current.sha256
+    const isOurs = ({ signer }: LeafFacts): boolean => signer === ca.current.sha256
     const waiting = given.flatMap(([use]) => notYetPresenting(use as LeafUse, isOurs, model))
     const rest = waiting.length === 0 ? '' : `; waiting for ${[...new Set(waiting)].join(', ')}`
     return `certificates from the cluster's CA are replacing the provided ones${rest}`
   }
-  if (authority.next === undefined && authority.previous === undefined) return undefined
+  if (ca.next === undefined && ca.previous === undefined) return undefined
   const what =
-    authority.next === undefined
+    ca.next === undefined
       ? 'certificates from the new CA are being distributed'
       : 'the new CA is being added to the trust bundle'
-  const waiting = waitingFor(model, authority)
+  const waiting = waitingFor(model, ca)
   return waiting.length === 0 ? what : `${what}; waiting for ${waiting.join(', ')}`
 }

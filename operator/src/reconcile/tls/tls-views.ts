@@ -48,7 +48,7 @@ export function foreignSecrets(model: Model): readonly string[] {
   if (tls === undefined) return []
   const { name } = model.cluster.metadata
   const known: (readonly [string, SecretFacts | undefined])[] = [
-    ...(areLeavesProvided(model) ? [] : [[caSecretName(name), tls.authority] as const]),
+    ...(areLeavesProvided(model) ? [] : [[caSecretName(name), tls.ca] as const]),
     ...maintainedUses(model).map((use) => [leafName(name, use), tls.leaves[use]] as const),
   ]
   return known.filter(([, secret]) => secret?.isOurs === false).map(([secretName]) => secretName)

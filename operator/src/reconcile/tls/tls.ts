@@ -76,8 +76,8 @@ function certificateActions(model: Model): readonly CertificateAction[] {
       ...leafActions(model, (use) => keepsOwnCertificate(use, model)),
     ]
   }
-  const authority = caAction(model)
-  return authority === undefined ? leafActions(model) : [authority]
+  const ca = caAction(model)
+  return ca === undefined ? leafActions(model) : [ca]
 }
 
 /** Deletes a cert-manager Certificate that is no longer needed. Nothing waits for that. */
@@ -115,7 +115,7 @@ function requestAction({ observed, cluster }: Model): Action | undefined {
  */
 function caAction(model: Model): CertificateAction | undefined {
   const { observed, cluster } = model
-  const known = observed.tls?.authority
+  const known = observed.tls?.ca
   const secret = caSecretName(cluster.metadata.name)
   const write = (order: CertificateAction['order'], why: string): CertificateAction => ({
     type: 'writeCertificate',
@@ -171,7 +171,7 @@ function caAction(model: Model): CertificateAction | undefined {
 function hasLasted({ observed: { tls, now } }: Model): boolean {
   const written = Object.values(tls?.leaves ?? {}).flatMap(({ since }) => since ?? [])
   // An older operator recorded the time only on the CA's Secret.
-  return [tls?.authority?.since, ...written].every(
+  return [tls?.ca?.since, ...written].every(
     (since) => secondsSince(since, now) >= PHASE_SECONDS_MIN,
   )
 }
@@ -207,8 +207,8 @@ function leafActions(
   isOurs: (use: LeafUse) => boolean = () => true,
 ): readonly CertificateAction[] {
   const { observed, cluster } = model
-  const authority = observed.tls?.authority?.facts
-  if (authority === undefined) return []
+  const ca = observed.tls?.ca?.facts
+  if (ca === undefined) return []
   return leavesOf(cluster).flatMap((order): readonly CertificateAction[] => {
     if (!isOurs(order.use)) return []
     const known = observed.tls?.leaves[order.use]
@@ -216,13 +216,13 @@ function leafActions(
     const over = known === undefined ? {} : { over: overOf(known) }
     const write = { type: 'writeCertificate', secret, ...over } as const
     if (known?.takenFrom !== undefined) {
-      const back = replaceProvided(order, known, { authority, model })
+      const back = replaceProvided(order, known, { ca, model })
       return back === undefined ? [] : [{ ...write, ...back }]
     }
-    const why = whyIssue(order, known?.facts, { authority, now: observed.now })
+    const why = whyIssue(order, known?.facts, { ca, now: observed.now })
     const leaf = outlasting(order, known?.facts, observed.now)
     if (why !== undefined) return [{ ...write, order: { kind: 'leaf', leaf }, why }]
-    if (isSameSet(known!.facts.trusts, trustedOf(authority))) return []
+    if (isSameSet(known!.facts.trusts, trustedOf(ca))) return []
     return [{ ...write, order: { kind: 'trust' }, why: 'the trusted CAs have changed' }]
   })
 }
@@ -234,21 +234,21 @@ function leafActions(
 function replaceProvided(
   order: LeafOrder,
   { facts }: LeafSecretFacts,
-  { authority, model }: { readonly authority: CaFacts; readonly model: Model },
+  { ca, model }: { readonly ca: CaFacts; readonly model: Model },
 ): Pick<CertificateAction, 'order' | 'why'> | undefined {
   const { use } = order
   const secret = leafName(model.cluster.metadata.name, use)
-  const wanted = trustedOf(authority)
+  const wanted = trustedOf(ca)
   if (wanted.some((one) => !facts.trusts.includes(one))) {
     const why = "adding the cluster's CA to the trust bundle"
     return { order: { kind: 'trust', beside: secret }, why }
   }
-  const isSigned = facts.signer === authority.current.sha256
+  const isSigned = facts.signer === ca.current.sha256
   if (!isSigned && notYetTrusting(use, wanted, model).length > 0) return undefined
-  const why = whyIssue(order, facts, { authority, now: model.observed.now })
+  const why = whyIssue(order, facts, { ca, now: model.observed.now })
   const leaf = outlasting(order, facts, model.observed.now)
   if (why !== undefined) return { order: { kind: 'leaf', leaf, beside: secret }, why }
-  const isOurs = ({ signer }: LeafFacts): boolean => signer === authority.current.sha256
+  const isOurs = ({ signer }: LeafFacts): boolean => signer === ca.current.sha256
   if (notYetPresenting(use, isOurs, model).length > 0) return undefined
   return { order: { kind: 'trust' }, why: 'no member presents a provided certificate' }
 }
@@ -257,13 +257,13 @@ function replaceProvided(
 function whyIssue(
   { hosts, lifetimeMs }: LeafOrder,
   leaf: LeafFacts | undefined,
-  { authority, now }: { readonly authority: CaFacts; readonly now: string },
+  { ca, now }: { readonly ca: CaFacts; readonly now: string },
 ): string | undefined {
   if (leaf === undefined) return 'there is none'
   const { certificate, signer, problem } = leaf
   if (certificate === undefined) return problem ?? 'it cannot be read'
   // The current CA keeps signing until every member trusts the next one.
-  if (signer !== authority.current.sha256) return 'the signing CA has changed'
+  if (signer !== ca.current.sha256) return 'the signing CA has changed'
   const missing = hosts.filter((host) => !leaf.hosts.includes(canonical(host)))
   if (missing.length > 0) return `it is not valid for ${missing.join(', ')}`
   const wanted = new Set(hosts.map(canonical))

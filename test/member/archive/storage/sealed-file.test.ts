@@ -111,7 +111,7 @@ test.each([[[]], [[OTHER_KEY]]])(
 test('with a key, a file without encryption is refused', async () => {
   await expect(unseal([PLAIN], { name, keys: [KEY] }).next()).rejects.toMatchObject({
     code: 'KEY_MISSING',
-    cure: expect.stringContaining('"unencrypted"'),
+    remedy: expect.stringContaining('"unencrypted"'),
   })
 })
 

@@ -91,7 +91,7 @@ export function testStore(open: () => ReturnType<typeof openArchive>, largeBytes
     const { store, controller } = await open()
     function* endless() {
       yield Buffer.alloc(largeBytes)
-      controller.abort(new BackupFailure('INTERRUPTED', 'stopped', { cure: '' }))
+      controller.abort(new BackupFailure('INTERRUPTED', 'stopped', { remedy: '' }))
       for (;;) yield Buffer.alloc(MIB)
     }
     const source = endless()

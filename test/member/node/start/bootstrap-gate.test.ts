@@ -20,7 +20,7 @@ const TOKEN = 'gate'
 const MEMBERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
 const IDENTITY = identityOf({ token: TOKEN, name: 'a', members: MEMBERS })
 const idOf = (name: string) => memberIdOf(TOKEN, name, 1)
-const ASK_AGAIN_MS = 500
+const QUERY_RETRY_MS = 500
 
 function setUp({ isRestored = false, electsAtOnce = false } = {}) {
   const warnings: string[] = []
@@ -46,7 +46,7 @@ function setUp({ isRestored = false, electsAtOnce = false } = {}) {
         send: (messages: readonly PeerMessage[]) =>
           void events.push(`greets ${messages.map(({ to }) => nameOf(to)).join()}`),
       },
-      askInitialPeer: (initialPeer: InitialPeer) =>
+      queryInitialPeer: (initialPeer: InitialPeer) =>
         new Promise<PeerKnowledge | undefined>((resolve) => {
           const answer = async (changes?: Partial<PeerKnowledge>): Promise<void> => {
             const { clusterId } = IDENTITY
@@ -112,13 +112,13 @@ test("the core gets nothing until the identity is stored, and then each peer's n
 test('each peer has one query at a time, which is repeated after a while and at once when the peer connects', async () => {
   const { timers, asked, askedNames, gate } = setUp()
   gate.start()
-  timers.advance(10 * ASK_AGAIN_MS)
+  timers.advance(10 * QUERY_RETRY_MS)
   expect(askedNames()).toBe('bc')
   await asked[0]!.answer(undefined)
   gate.onPeerUp(idOf('c'))
   await asked[1]!.answer(undefined)
   expect(askedNames()).toBe('bcc')
-  timers.advance(ASK_AGAIN_MS)
+  timers.advance(QUERY_RETRY_MS)
   expect(askedNames()).toBe('bccb')
   gate.onPeerUp(idOf('b'))
   expect(askedNames()).toBe('bccb')

@@ -37,14 +37,14 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
     DirectoryIds.open({ fs, directory: '/data', fresh: OWN, log })
   const directoryIds = await open()
   await directoryIds.store()
-  const world = { life: THEIRS as string | undefined, hasKeys: false }
+  const world = { directoryId: THEIRS as string | undefined, hasKeys: false }
   const forgotten: string[] = []
   const failures: RaftbaseError[] = []
   const { node } = lone({ terms })
   const contacts = new LostDiskDetector({
     directoryIds,
     raft: node,
-    transport: { peerStatus: () => ({ life: world.life }) } as unknown as Transport,
+    transport: { peerStatus: () => ({ directoryId: world.directoryId }) } as unknown as Transport,
     timers,
     log,
     directory: { path: '/data', identity } as DataDirectory,
@@ -52,8 +52,8 @@ async function setUp(terms: readonly number[] = [3, 3], identity = IDENTITY) {
     onDiskLost: (knownBy) => forgotten.push(knownBy),
     onFailure: (error) => failures.push(error),
   })
-  const admits = (life: string | undefined, evidence?: object): boolean =>
-    contacts.admits({ memberId: PEER, name: 'b', life, evidence } as never)
+  const admits = (directoryId: string | undefined, evidence?: object): boolean =>
+    contacts.admits({ memberId: PEER, name: 'b', directoryId, evidence } as never)
   return { timers, directoryIds, open, world, forgotten, failures, node, contacts, admits, lines }
 }
 
@@ -78,24 +78,30 @@ test('a peer that is known with one disk is refused with another, and that is lo
 
 test('a peer of version 0.1.0 is known by its disk as soon as it sends a directory ID', () => {
   const { contacts, admits, world } = scene
-  world.life = undefined
+  world.directoryId = undefined
   contacts.recordContact(PEER)
   expect([contacts.hasHeard(PEER), admits(undefined)]).toEqual([true, true])
   // The peer has been upgraded.
-  world.life = THEIRS
+  world.directoryId = THEIRS
   expect(admits(THEIRS)).toBe(true)
   contacts.recordContact(PEER)
   expect([admits(OTHER), admits(THEIRS)]).toEqual([false, true])
 })
 
 test.each([
-  ['this disk, and no more than it holds', { life: OWN, term: 3, index: 2 }, true, [], []],
+  ['this disk, and no more than it holds', { directoryId: OWN, term: 3, index: 2 }, true, [], []],
   ['a disk without a directory ID', { term: 3, index: 1 }, true, [], []],
-  ['another disk', { life: OTHER, term: 1, index: 0 }, false, ['b'], []],
-  ['more entries than there are', { life: OWN, term: 3, index: 3 }, false, [], ['WAL_CORRUPT']],
+  ['another disk', { directoryId: OTHER, term: 1, index: 0 }, false, ['b'], []],
+  [
+    'more entries than there are',
+    { directoryId: OWN, term: 3, index: 3 },
+    false,
+    [],
+    ['WAL_CORRUPT'],
+  ],
   [
     'a term that this disk has not seen',
-    { life: OWN, term: 4, index: 2 },
+    { directoryId: OWN, term: 4, index: 2 },
     false,
     [],
     ['WAL_CORRUPT'],
@@ -121,7 +127,7 @@ test('a peer is sent the highest watermark of its disk, which also survives a re
   contacts.recordContact(PEER)
   const entries = append({ from: 2, term: 5, prev: [2, 3], terms: [5] })
   node.step({ ...entries, from: PEER })
-  expect(contacts.evidenceOf(PEER)).toEqual({ life: THEIRS, term: 5, index: 0 })
+  expect(contacts.evidenceOf(PEER)).toEqual({ directoryId: THEIRS, term: 5, index: 0 })
   timers.advance(SAVE_WATERMARKS_MS)
   await directoryIds.settled()
   expect((await open()).watermarkOf(PEER)).toEqual({ term: 5, index: 0 })

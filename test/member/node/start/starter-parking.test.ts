@@ -110,7 +110,7 @@ function scene(changed: object = {}, survivor?: object) {
     ...(survivor && {
       survivor: { finish: () => Promise.resolve(), ...survivor } as unknown as Survivor,
     }),
-    askPeers: () => Promise.resolve(world.answers),
+    queryPeers: () => Promise.resolve(world.answers),
     findClusters: () => Promise.resolve([]),
     openMember: (options) => openMember(world, options),
     onFailure: (error) => world.failures.push((error as RaftbaseError).code),

@@ -54,7 +54,7 @@ async function setUp(options: {
     timers,
     log,
     membership: undefined,
-    askPeers: () => Promise.resolve(options.answers ?? []),
+    queryPeers: () => Promise.resolve(options.answers ?? []),
     findClusters: () => Promise.resolve(options.cluster === undefined ? [] : [options.cluster]),
     openMember: ({ directory, plan, ...callbacks }) =>
       Member.open({

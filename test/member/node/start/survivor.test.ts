@@ -134,7 +134,7 @@ async function parkWith(fs: MemoryFileSystem, changed: object, later?: object) {
       segmentBytes,
       log: { error: () => undefined },
     }),
-    askPeers: () => Promise.resolve([]),
+    queryPeers: () => Promise.resolve([]),
     findClusters: () => Promise.resolve([]),
     openMember: () => Promise.reject(new Error('it takes part')),
     onFailure: (error) => expect.fail(String(error)),
