@@ -1,11 +1,11 @@
-# Everything a contributor or CI does with this repository; `make help` lists it. All of it runs on the Node.js that
-# package.json pins and npm brings: nothing but make, git and npm has to be there before.
+# The targets for contributors and CI; `make help` lists them. They run on the Node.js that package.json pins and
+# npm installs, so only make, git and npm must be installed beforehand.
 
 .DEFAULT_GOAL := help
 SHELL := /bin/sh
 MAKEFLAGS += --no-print-directory
 
-# Tests run on another Node.js, which npm brings as well: NODE=24.0.0 is the oldest that raftbase supports, and NODE=26 the newest.
+# Tests can run on another Node.js, which npm also installs: NODE=24.0.0 is the oldest that raftbase supports, and NODE=26 the newest.
 LOCKED_NODE := node_modules/.bin/node
 NODE := 24
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
@@ -22,13 +22,13 @@ export NODE_OPTIONS := --disable-warning=ExperimentalWarning
 endif
 
 MEMBERS ?= 3
-# Where what is built for others goes.
+# The directory for build artifacts.
 DIST ?= dist
-# The version of this release, as package.json has it: the images' tag, which the chart and spec.version name.
+# The version in package.json. It is the images' tag, which the chart and spec.version refer to.
 VERSION := $(shell sed -n 's/^  "version": "\(.*\)",/\1/p' package.json)
 MEMBER_IMAGE ?= raftbase/member:$(VERSION)
 OPERATOR_IMAGE ?= raftbase/operator:$(VERSION)
-# Newer than package-lock.json exactly when node_modules is what the lock file says.
+# This stamp is newer than package-lock.json exactly when node_modules matches the lock file.
 INSTALLED := node_modules/.install-stamp
 # Clients in other languages, prepared for their test.
 CLIENTS := node_modules/.cache/raftbase-clients
@@ -39,7 +39,7 @@ OLDEST_KUBERNETES := $(shell sed -n 's/^kubeVersion: ">=\(1\.[0-9]*\).*/\1/p' ch
 API_SERVER_TESTS = $(shell git grep -l hasApiServer -- $(foreach folder,chart operator plugin,'test/$(folder)/*.process.test.ts') \
   ':!*/definition-upgrade.*')
 
-# Refused before anything is installed or started.
+# Invalid arguments of `make run` are refused before anything is installed or started.
 ifneq ($(filter run,$(MAKECMDGOALS)),)
 ifeq ($(filter $(MEMBERS),1 3 5),)
 $(error MEMBERS=$(MEMBERS) is not a number of members: use 1, 3 or 5)
@@ -187,7 +187,7 @@ nightly-oldest-kubernetes:
 nightly-kind:
 	@RAFTBASE_TEST_TIER=nightly $(MAKE) test-e2e-kind
 
-# The names of 0.2.0.
+# These are the target names of 0.2.0.
 .PHONY: test-unit test-faults test-soak test-clients test-node-http2
 test-unit: test
 test-faults: nightly-faults nightly-failpoints nightly-memory nightly-crash-points nightly-mutants
@@ -295,7 +295,7 @@ example-image: package ## build examples/job-queue with this checkout's package,
 plugin: $(INSTALLED) ## write dist/kubectl-raftbase, its archive and its krew manifest; PLUGIN_URL is where the archive will lie
 	@$(LOCKED_NODE) operator/plugin/build.ts '$(DIST)' '$(PLUGIN_URL)'
 
-# From a copy without the tools: npm leaves out a package that runs with ours if a tool uses it too.
+# This works on a copy without the development tools, because npm omits a runtime dependency that a tool also uses.
 .PHONY: sbom
 sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a CycloneDX bill of materials
 	@command -v npm >/dev/null || { echo 'make $@: npm is missing' >&2; exit 1; }

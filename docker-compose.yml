@@ -3,10 +3,10 @@
 #   docker compose up --wait                       builds the image; returns once all three are ready
 #   curl -s localhost:8080/cluster/nodes | jq      one "leader", two "follower"; the same at :8081 and :8082
 #   docker compose kill -s KILL n1                 a failover, if n1 leads; `docker compose start n1` brings it back
-#   docker compose down -v                         stops them and forgets their data
+#   docker compose down -v                         stops them and deletes their data
 #
-# Ports are published on loopback only: nothing here asks for a password yet. There is no restart policy on purpose: a
-# member that was killed stays down until it is started again, so that the failover can be watched. Host ports move with
+# Ports are published on loopback only, because authentication is off. There is no restart policy on purpose: a killed
+# member stays down until you start it again, so that you can watch the failover. To change the host ports, set
 # RAFTBASE_API_PORT_1 … 3 and RAFTBASE_CLIENT_PORT_1 … 3.
 
 name: raftbase
@@ -17,7 +17,7 @@ x-member: &member
   build:
     context: .
     dockerfile: member/Dockerfile
-  # A process with number 1 ignores a SIGTERM that comes before it has asked for it, in its first few hundred milliseconds.
+  # PID 1 ignores SIGTERM until it has installed a handler, which takes a member a few hundred milliseconds.
   init: true
   read_only: true
   cap_drop: [ALL]

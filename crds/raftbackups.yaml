@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: raftbackups.raftbase.io
   annotations:
-    # Deleting the definition deletes every object of its kind: an uninstall leaves it.
+    # Deleting the CRD deletes every object of its kind, so an uninstall keeps it.
     helm.sh/resource-policy: keep
 spec:
   group: raftbase.io

@@ -1,5 +1,5 @@
-# The RaftCluster resource, written by hand. What it accepts is applied, or shown as pending (condition UpToDate,
-# status.updatedReplicas); a field enters with the code that serves it. docs/operator.md explains the fields,
+# The RaftCluster resource, written by hand. An accepted spec is applied, or reported as pending (condition UpToDate,
+# status.updatedReplicas). A field is added together with the code that implements it. docs/operator.md explains the fields, and
 # test/operator/crd.process.test.ts tries every rule on a real API server.
 #
 # Before Kubernetes 1.34, the estimate of a rule's cost ignores maxLength on an int-or-string field and assumes 3 MB. Each
@@ -10,7 +10,7 @@ kind: CustomResourceDefinition
 metadata:
   name: raftclusters.raftbase.io
   annotations:
-    # Deleting the definition deletes every cluster: an uninstall leaves it.
+    # Deleting the CRD deletes every cluster, so an uninstall keeps it.
     helm.sh/resource-policy: keep
 spec:
   group: raftbase.io
@@ -122,7 +122,7 @@ spec:
                 || (has(oldSelf.status.rollbackVersion) && v == oldSelf.status.rollbackVersion)))
               fieldPath: .spec.image.digests
               message: keep the digests of status.version and status.rollbackVersion until the upgrade is final
-            # What is no version is refused where it stands, and by nothing else.
+            # This rule skips a malformed version, so that only the field's own validation reports it.
             - rule: >-
                 !self.spec.version.matches('^[0-9]{1,18}[.][0-9]{1,18}[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                 || self.spec.version == oldSelf.spec.version || !has(oldSelf.status) || !has(oldSelf.status.clusterId)

@@ -15,7 +15,7 @@ COPY member member
 RUN node member/package/bundle.ts dist \
  && for name in raftbase etcd etcdutl; do install -D -m 0755 member/image-command.js /commands/$name || exit 1; done
 
-# The packages of both images are locked in one file; those of the operator's package.json stay out. member/s3 brings the
+# One lock file covers both images; the dependencies in the operator's package.json are left out. member/s3 provides the
 # S3 library, which only `raftbase backup` loads; Node.js runs its dist-cjs.
 # The other packages are in the bundle too. They stay so that image scanners see their versions.
 FROM --platform=${BUILDPLATFORM:-linux} node:24-trixie-slim AS dependencies
@@ -51,7 +51,7 @@ USER 65532:65532
 VOLUME /data
 EXPOSE 2379 2380 8080
 STOPSIGNAL SIGTERM
-# Ready, not merely alive: it knows a leader and can serve. Docker only reports this; nothing is restarted for it.
+# This checks readiness: the member knows a leader and can serve. Docker only reports the result and restarts nothing.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s --retries=3 \
   CMD ["/nodejs/bin/node", "-e", "fetch(process.env.RAFTBASE_READY_URL ?? 'http://127.0.0.1:8080/readyz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
 ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "--no-allocation-site-pretenuring", "--heap-growing-percent=100", "--external-memory-accounted-in-global-limit", "--expose-gc", "/app/member/src/entry.js"]

@@ -1,4 +1,4 @@
-# What every change must pass: the targets of `make list-ci`, a smoke test on Windows and macOS,
+# Every change must pass the targets of `make list-ci`, a smoke test on Windows and macOS,
 # and the images on arm64. A release runs all of it first.
 name: ci
 

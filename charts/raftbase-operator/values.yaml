@@ -57,8 +57,8 @@ admissionPolicies:
   # spec.serviceAccount to users who may create pods.
   enabled: true
 
-# Where the documents are published, such as https://git.example.org/raftbase/docs: messages of conditions and events, and the
-# runbook_url of alerts, point into it. The folder docs of the sources when empty.
+# The URL of the published manual, such as https://git.example.org/raftbase/docs. Conditions, events and the runbook_url of
+# alerts link to it. If empty, they refer to the docs folder of the sources.
 docsUrl: ""
 
 # The minimum level of log messages: debug, info, warn, error or fatal.

@@ -1,6 +1,6 @@
-# Alerts on the metrics of docs/metrics.md, as they are when the PodMonitors of this chart scrape them: `namespace` and `name`
-# are a RaftCluster's in what the operator says, `namespace`, `pod` and `raftbase_cluster` a member's in what it says itself. The
-# chart puts its docsUrl in the place of `docs` in each runbook_url.
+# Alerts on the metrics of docs/metrics.md, with the labels that this chart's PodMonitors give them. In the operator's metrics,
+# `namespace` and `name` identify a RaftCluster. In a member's metrics, `namespace`, `pod` and `raftbase_cluster` identify it.
+# The chart replaces `docs` in each runbook_url with its docsUrl.
 - name: raftbase.clusters
   rules:
     - alert: RaftbaseNoQuorum
@@ -13,7 +13,7 @@
         description: Writes and linearizable reads have stopped. Nothing is lost; bring members back.
         runbook_url: docs/alerts.md#raftbasenoquorum
     - alert: RaftbaseQuorumMarginZero
-      # Of clusters that can lose a member: one of a single member has no margin by its nature.
+      # This applies only to clusters that can lose a member. A single-member cluster never has a margin.
       expr: >-
         max by (namespace, name) (raftbase_operator_cluster_quorum_margin) == 0
         and on (namespace, name)
@@ -75,8 +75,8 @@
         description: The current certificates work until they expire. The condition TLSReady names the cause.
         runbook_url: docs/alerts.md#raftbasecertificatesnotrenewed
     - alert: RaftbaseClusterCertificateExpiring
-      # Everything is renewed at two thirds of its life, however long that is. What is in force is told of by its own dates,
-      # so that it also tells while nobody looks at the cluster.
+      # Every certificate is renewed at two thirds of its lifetime. The rule uses the dates of the certificate in use,
+      # so it also fires while the operator is not reconciling the cluster.
       expr: >-
         (
           min by (namespace, name, role) (raftbase_operator_cluster_certificate_expiry_timestamp_seconds) - time()
@@ -104,7 +104,7 @@
         description: The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the remedy.
         runbook_url: docs/alerts.md#raftbasebackupfailed
     - alert: RaftbaseBackupLate
-      # The second part tells of a schedule that nobody serves: its status stands still.
+      # The second part detects a schedule that the operator does not run, and whose status therefore never changes.
       expr: >-
         max by (namespace, name) (raftbase_operator_cluster_backup_health_info{reason="Overdue"}) > 0
         or
@@ -209,8 +209,8 @@
         description: The 99th percentile of fsync latency is {{ $value | humanizeDuration }}.
         runbook_url: docs/alerts.md#raftbasediskfsyncslow
     - alert: RaftbaseCertificateExpiring
-      # The operator renews a certificate of 90 days after 60: below 14 something keeps it from that. Certificates that never
-      # live much longer than that are told of by RaftbaseClusterCertificateExpiring alone.
+      # The operator renews a 90-day certificate after 60 days, so fewer than 14 days left means that renewal is blocked.
+      # Only RaftbaseClusterCertificateExpiring covers certificates whose whole lifetime is not much longer than that.
       expr: >-
         min by (namespace, raftbase_cluster, pod, use) (raftbase_tls_certificate_expiry_seconds) - time() < 1209600
         unless on (namespace, raftbase_cluster)
@@ -227,8 +227,8 @@
         description: It is valid for {{ $value | humanizeDuration }} more, and should have been renewed by now.
         runbook_url: docs/alerts.md#raftbasecertificateexpiring
     - alert: RaftbaseBackupOverdue
-      # Of clusters that are backed up at all: a snapshot was read within the last week, and none for a day. A schedule has its
-      # own times, and RaftbaseBackupLate.
+      # This applies only to clusters that are backed up: a snapshot was read within the last week, but none for a day.
+      # A schedule has its own times, and RaftbaseBackupLate covers it.
       expr: >-
         sum by (namespace, raftbase_cluster) (
           increase(raftbase_rest_requests_total{route="/v1/snapshot",result="2xx"}[25h])

@@ -1,6 +1,6 @@
-// What `helm test` runs in a pod: a RaftCluster of one member is created and becomes ready, a value is written and read
-// through its client Service, and the cluster is deleted with its volume. One line for each step; the first that fails
-// ends it, after telling what the operator said, and the cluster is deleted all the same.
+// `helm test` runs this in a pod. It creates a single-member RaftCluster, waits until it is ready, writes and reads a value
+// through the client Service, and deletes the cluster with its volume. It prints one line for each step. At the first failure
+// it prints what the operator reported and stops, but still deletes the cluster.
 
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -20,7 +20,7 @@ function say(text) {
   console.log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(6)} s  ${text}`)
 }
 
-/** A request to the API server; undefined for 404, an error for every other refusal. */
+/** Sends a request to the API server. Returns undefined for 404, and throws for any other error. */
 async function kube(method, path, body) {
   const response = await fetch(`https://kubernetes.default.svc${path}`, {
     method,
@@ -38,7 +38,7 @@ async function kube(method, path, body) {
   return JSON.parse(text)
 }
 
-/** Repeats `probe` until it says `done`; what it says instead is printed whenever it changes. */
+/** Repeats `probe` until it returns `done`, and prints any other result when it changes. */
 async function until(what, probe) {
   const deadlineMs = performance.now() + stepTimeoutMs
   let seen
@@ -89,11 +89,11 @@ async function ready() {
   return `${condition.reason}: ${condition.message}`
 }
 
-/** Whether the client Service answered with `expected`, whatever member it chose. */
+/** Checks that the client Service responds with `expected`, whichever member it chooses. */
 async function value(method, body, expected) {
   const response = await fetch(`http://${name}-client.${namespace}.svc:8080/v1/kv/helm-test`, {
     method,
-    // Each attempt finds its way anew: a connection made before the Service was known leads elsewhere for as long as it lives.
+    // Each attempt opens a new connection, because one made before the node knew the Service keeps its wrong destination.
     headers: { connection: 'close' },
     signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     ...(body === undefined ? {} : { body }),

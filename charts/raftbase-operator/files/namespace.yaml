@@ -1,4 +1,4 @@
-# In front of install.yaml; Helm makes the namespace of a release itself.
+# install.yaml starts with this namespace. Helm creates the namespace of a release itself.
 apiVersion: v1
 kind: Namespace
 metadata:

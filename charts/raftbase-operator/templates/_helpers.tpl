@@ -1,4 +1,4 @@
-{{/* Name of everything in the release's namespace: raftbase -> raftbase-operator. */}}
+{{/* The name of the objects in the release's namespace: raftbase -> raftbase-operator. */}}
 {{- define "operator.name" -}}
 {{- if hasSuffix "operator" .Release.Name -}}
 {{- .Release.Name | trunc 52 | trimSuffix "-" -}}
@@ -43,8 +43,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
 {{/*
-Name of what is not in a namespace. Fixed for an operator of the whole cluster, so that a second one collides at install;
-otherwise as unique as the release.
+The name of cluster-scoped objects. It is fixed for a cluster-wide operator, so that installing a second one fails.
+Otherwise it is unique to the release.
 */}}
 {{- define "operator.clusterWideName" -}}
 {{- if eq .Values.rbac.scope "Cluster" -}}
@@ -69,8 +69,8 @@ the one that OpenShift assigns.
 {{- end -}}
 
 {{/*
-How long an operator stays on a node that does not answer: Kubernetes' default is five minutes, in which nobody may act. A
-toleration of the values for the same taint counts instead.
+Limits how long an operator stays on an unreachable node. Kubernetes' default is five minutes, during which no operator may
+be running. A toleration in the values for the same taint takes precedence.
 */}}
 {{- define "operator.moveTolerations" -}}
 {{- $given := list -}}
@@ -94,14 +94,14 @@ toleration of the values for the same taint counts instead.
 {{- end -}}
 {{- end -}}
 
-{{/* Certificates lie in Secrets; by name only: nobody lists them. */}}
+{{/* Certificates are stored in Secrets. The operator accesses them by name and never lists them. */}}
 {{- define "operator.secretRules" -}}
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch]
 {{- end -}}
 
-{{/* What it asks cert-manager for; whose issuers are in no namespace, it can see only with rights for the whole cluster. */}}
+{{/* The rules for requesting certificates from cert-manager. Reading ClusterIssuers needs cluster-wide permissions. */}}
 {{- define "operator.certManagerRules" -}}
 - apiGroups: [cert-manager.io]
   resources: [certificates]
@@ -111,12 +111,12 @@ toleration of the values for the same taint counts instead.
   verbs: [get]
 {{- end -}}
 
-{{/* Rules for everything the operator touches in a namespace that it watches; docs/operator-install.md says why for each. */}}
-{{- /* Nodes belong to no namespace. */}}
+{{/* Nodes are cluster-scoped, so only a cluster-wide operator can read them. */}}
 {{- define "operator.readsNodes" -}}
 {{- and .Values.rbac.nodes (eq .Values.rbac.scope "Cluster") -}}
 {{- end -}}
 
+{{/* The operator's permissions in a namespace that it watches. docs/operator-install.md gives the reason for each. */}}
 {{- define "operator.rules" -}}
 - apiGroups: [raftbase.io]
   resources: [raftclusters]

@@ -1,4 +1,4 @@
-{{- /* What others may not do to a cluster's objects. Everything else they do is put right by the operator; this cannot be. */}}
+{{- /* These policies forbid the changes to a cluster's objects that the operator cannot undo. It reverts all others. */}}
 {{- if .Values.admissionPolicies.enabled }}
 {{- $name := include "operator.clusterWideName" . }}
 {{- $operator := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "operator.serviceAccountName" .) }}
@@ -18,7 +18,7 @@ spec:
         resources: [raftclusters]
         operations: [DELETE]
   matchConditions:
-    # A namespace that goes takes everything else with it: holding this back would only make it hang.
+    # Deleting a namespace deletes everything else in it, so a refusal here would only make that deletion hang.
     - name: not-with-its-namespace
       expression: >-
         !(request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
@@ -76,7 +76,7 @@ spec:
   matchConditions:
     - name: not-the-operator
       expression: request.userInfo.username != {{ $operator | squote }}
-    # A Scale has no labels; its selector tells whose it is.
+    # A Scale has no labels, so its selector identifies the owner.
     - name: ours
       expression: >-
         object.?status.?selector.orValue('').contains('raftbase.io/cluster=')
@@ -106,7 +106,7 @@ spec:
   matchConditions:
     - name: not-the-operator
       expression: request.userInfo.username != {{ $operator | squote }}
-    # Whoever collects what belongs to something deleted; the last where controllers have no accounts of their own.
+    # These users delete the dependents of deleted objects. The last applies where controllers have no accounts of their own.
     - name: not-a-collector
       expression: >-
         !(request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
@@ -118,7 +118,7 @@ spec:
         oldObject.metadata.name + ' belongs to RaftCluster ' + oldObject.metadata.labels['raftbase.io/cluster']
         + ' and may hold its data; if it is to be lost, annotate it with raftbase.io/allow=true first'
 ---
-# These fields reach every Secret and ServiceAccount of the namespace, as the author of a pod does.
+# These fields give access to every Secret and ServiceAccount in the namespace, as creating a pod does.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -139,7 +139,7 @@ spec:
         has(object.spec.pod) || has(object.spec.serviceAccount)
         || object.spec.?tls.?client.?dnsNames.hasValue() || object.spec.?tls.?client.?ipAddresses.hasValue()
   variables:
-    # Another image would run with the access that somebody else has granted.
+    # A different image would run with the access that another user has granted.
     - name: changed
       expression: >-
         ['pod', 'serviceAccount', 'tls', 'image', 'application', 'podMetadata'].filter(field, field in object.spec

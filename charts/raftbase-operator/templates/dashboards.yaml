@@ -1,4 +1,4 @@
-{{- /* For Grafana's sidecar, which loads what carries its label. */}}
+{{- /* Grafana's sidecar loads the ConfigMaps that have its label. */}}
 {{- if .Values.monitoring.dashboards.enabled }}
 {{- $root := . }}
 {{- range $name := list "cluster" "fleet" }}

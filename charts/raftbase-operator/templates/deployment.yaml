@@ -33,7 +33,7 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      # Long enough to end a pass, give the Lease back and close the watches.
+      # This is long enough to finish a reconcile, release the Lease and close the watches.
       terminationGracePeriodSeconds: 30
       securityContext:
         {{- include "operator.podSecurityContext" . | nindent 8 }}
@@ -134,7 +134,7 @@ spec:
         {{- if .Values.topologySpreadConstraints }}
         {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
         {{- else }}
-        # Where only one node can take them, they share it: the one that acts moves the others once there is another node.
+        # The replicas share a node if only one is available. The leader moves the others once there is another node.
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway

@@ -1,5 +1,5 @@
-{{- /* Nothing is rendered here: what must not be installed is refused, in words. `lookup` sees the cluster at install and
-  upgrade; when templates are only rendered it returns nothing. */}}
+{{- /* This file renders nothing. It refuses invalid installations with a message. `lookup` sees the cluster at install and
+  upgrade, and returns nothing when the templates are only rendered. */}}
 {{- $me := printf "%s/%s" .Release.Namespace .Release.Name }}
 {{- if and (eq .Values.rbac.scope "Namespaces") (not .Values.rbac.namespaces) }}
 {{- fail "rbac.scope=Namespaces needs at least one namespace in rbac.namespaces" }}

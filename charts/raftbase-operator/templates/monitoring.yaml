@@ -1,4 +1,4 @@
-{{- /* For the Prometheus operator: what to scrape, and when to call somebody. The rules are files/alerts.yaml. */}}
+{{- /* The scrape targets and alerts for the Prometheus operator. The rules are in files/alerts.yaml. */}}
 {{- $monitoring := .Values.monitoring }}
 {{- if $monitoring.podMonitors.enabled }}
 apiVersion: monitoring.coreos.com/v1

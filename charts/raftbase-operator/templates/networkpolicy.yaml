@@ -1,7 +1,7 @@
 {{- /*
-Who may reach whom, for networks that enforce it. The operator: figures to the monitoring; out to names, the API server and
-members. Members, in namespaces that are listed: peers only from members, clients only from pods with the label, figures only to the
-monitoring. Probes come from the node itself, which no policy keeps out.
+These policies need a network plugin that enforces them. The operator accepts metrics scrapes, and may connect to DNS, the API
+server and members. In the listed namespaces, members accept peer traffic only from members, client traffic only from pods with
+the label, and scrapes only from the monitoring sources. Probes come from the node itself, which no policy blocks.
 */}}
 {{- $policy := .Values.networkPolicy }}
 {{- if $policy.enabled }}
@@ -30,7 +30,7 @@ spec:
     - ports:
         - { port: 53, protocol: UDP }
         - { port: 53, protocol: TCP }
-    # The API server: no selector names it.
+    # No selector can match the API server, so this rule names only its ports.
     - ports:
         {{- range $policy.apiServerPorts }}
         - { port: {{ . }}, protocol: TCP }
@@ -42,7 +42,7 @@ spec:
               app.kubernetes.io/name: raftbase
       ports:
         - { port: api, protocol: TCP }
-        # For the users of spec.auth.
+        # The operator manages the users of spec.auth through this port.
         - { port: client, protocol: TCP }
     - to:
         - namespaceSelector: {}
@@ -73,7 +73,7 @@ spec:
       - { key: raftbase.io/cluster, operator: Exists }
   policyTypes: [Ingress]
   ingress:
-    # Members of another cluster of the namespace get as far as the handshake, which refuses them.
+    # Members of another cluster in the namespace can connect, but the handshake refuses them.
     - from:
         - podSelector:
             matchLabels:

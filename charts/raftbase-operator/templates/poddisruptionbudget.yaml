@@ -8,7 +8,7 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
-  # An operator that is not ready protects nothing by staying where it is.
+  # Evicting an operator that is not ready costs no availability.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

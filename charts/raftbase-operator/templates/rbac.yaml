@@ -57,7 +57,7 @@ subjects:
 {{- if .Values.rbac.secrets.enabled }}
 {{- range .Values.rbac.secrets.namespaces }}
 ---
-# Secrets here, and nowhere else.
+# The operator may access Secrets only in the listed namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -87,9 +87,9 @@ subjects:
 {{- end }}
 {{- if eq .Values.rbac.scope "Namespaces" }}
 ---
-# A namespace that is deleted takes the Role above with it, before the operator could let its RaftClusters go: without this
-# right, the only one outside of its namespaces, their finalizer would hold the namespace for ever. An operator that has just
-# started has to find them first.
+# Deleting a namespace deletes the Role above before the operator can remove the finalizers of its RaftClusters. Without this
+# permission, the only one outside the operator's namespaces, the finalizers would block the deletion forever. An operator that
+# has just started must also be able to find those RaftClusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -120,7 +120,7 @@ subjects:
     namespace: {{ .Release.Namespace }}
 {{- end }}
 ---
-# Which of the operators acts: a Lease in their own namespace, and nothing else there.
+# Leader election needs a Lease in the operator's own namespace, and nothing else there.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

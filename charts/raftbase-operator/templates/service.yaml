@@ -10,7 +10,7 @@ metadata:
     {{- end }}
     {{- include "operator.labels" . | nindent 4 }}
 spec:
-  # Headless: each replica has figures of its own.
+  # The Service is headless, because each replica has its own metrics.
   clusterIP: None
   selector:
     {{- include "operator.selectorLabels" . | nindent 4 }}

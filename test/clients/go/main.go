@@ -1,5 +1,5 @@
-// What a program with etcd's own Go client meets while members come and go: its balancer and retries must carry it over, its
-// watch must hear of every write once, and its session must keep a lock. Arguments: client URLs, and for how many seconds.
+// Tests etcd's own Go client while members stop and start. Its balancer and retries must hide the outages, its watch must
+// receive every write once, and its session must keep a lock. The arguments are the client URLs and a duration in seconds.
 // CERTIFICATES names a folder with ca.crt, client.crt and client.key.
 package main
 
@@ -44,7 +44,7 @@ func main() {
 	// WithRequireLeader is left out: on an overloaded machine an election can take longer than such a watch waits.
 	watched := client.Watch(ctx, "go/counter", clientv3.WithRev(first.Header.Revision+1))
 
-	// A put whose answer was lost may have happened: each writes its number on the condition that the one before is there.
+	// A put whose response was lost may have been applied, so each writes its number only if the previous number is stored.
 	end := time.Now().Add(time.Duration(seconds) * time.Second)
 	written, lost := 0, 0
 	for time.Now().Before(end) {

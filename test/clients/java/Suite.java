@@ -1,5 +1,5 @@
-// What a program in Java does with jetcd, against the client URL that is given. CERTIFICATES names a folder with ca.crt,
-// client.crt and client.key. It ends with 1 at the first surprise.
+// Tests jetcd, the Java client, against the given client URL. CERTIFICATES names a folder with ca.crt,
+// client.crt and client.key. It exits with 1 at the first unexpected result.
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.TimeUnit.SECONDS;

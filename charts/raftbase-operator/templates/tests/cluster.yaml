@@ -1,5 +1,5 @@
 {{- /*
-`helm test`: a cluster of one member is created, written, read and deleted, by files/helm-test.mjs. Its pod runs in the
+For `helm test`, files/helm-test.mjs creates, writes, reads and deletes a single-member cluster. The test pod runs in the
 release's namespace, where Helm looks for its output; the cluster may be in another one.
 */}}
 {{- $name := printf "%s-test" (include "operator.name" .) }}
@@ -81,7 +81,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     app.kubernetes.io/part-of: raftbase
-    # Members that a NetworkPolicy fences let it in.
+    # This label lets the pod through the members' NetworkPolicy.
     raftbase.io/client: "true"
     {{- with .Values.test.podLabels }}
     {{- toYaml . | nindent 4 }}
@@ -91,7 +91,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
     helm.sh/hook: test
-    # It stays until the next test: `helm test --logs` reads its output after its end.
+    # The pod stays until the next test, because `helm test --logs` reads its output after it has ended.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never
@@ -107,7 +107,7 @@ spec:
     {{- include "operator.podSecurityContext" . | nindent 4 }}
   containers:
     - name: test
-      # The operator's image, for its Node.js: nothing of the operator runs in it.
+      # The test uses the operator's image only for its Node.js.
       image: {{ include "operator.image" . | quote }}
       imagePullPolicy: {{ include "operator.pullPolicy" . }}
       command: [/nodejs/bin/node, /test/helm-test.mjs]

@@ -15,7 +15,7 @@ metadata:
     helm.sh/chart: raftbase-operator-(version)
 spec:
   maxUnavailable: 1
-  # An operator that is not ready protects nothing by staying where it is.
+  # Evicting an operator that is not ready costs no availability.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -199,7 +199,7 @@ subjects:
 
 ---
 # Source: raftbase-operator/templates/rbac.yaml
-# Which of the operators acts: a Lease in their own namespace, and nothing else there.
+# Leader election needs a Lease in the operator's own namespace, and nothing else there.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -258,7 +258,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: raftbase-operator-(version)
 spec:
-  # Headless: each replica has figures of its own.
+  # The Service is headless, because each replica has its own metrics.
   clusterIP: None
   selector:
     app.kubernetes.io/name: raftbase-operator
@@ -305,7 +305,7 @@ spec:
       serviceAccountName: raftbase-operator
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # Long enough to end a pass, give the Lease back and close the watches.
+      # This is long enough to finish a reconcile, release the Lease and close the watches.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
@@ -378,7 +378,7 @@ spec:
                     app.kubernetes.io/name: raftbase-operator
                     app.kubernetes.io/instance: raftbase
       topologySpreadConstraints:
-        # Where only one node can take them, they share it: the one that acts moves the others once there is another node.
+        # The replicas share a node if only one is available. The leader moves the others once there is another node.
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
@@ -412,7 +412,7 @@ spec:
         resources: [raftclusters]
         operations: [DELETE]
   matchConditions:
-    # A namespace that goes takes everything else with it: holding this back would only make it hang.
+    # Deleting a namespace deletes everything else in it, so a refusal here would only make that deletion hang.
     - name: not-with-its-namespace
       expression: >-
         !(request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
@@ -486,7 +486,7 @@ spec:
   matchConditions:
     - name: not-the-operator
       expression: request.userInfo.username != 'system:serviceaccount:raftbase-system:raftbase-operator'
-    # A Scale has no labels; its selector tells whose it is.
+    # A Scale has no labels, so its selector identifies the owner.
     - name: ours
       expression: >-
         object.?status.?selector.orValue('').contains('raftbase.io/cluster=')
@@ -524,7 +524,7 @@ spec:
   matchConditions:
     - name: not-the-operator
       expression: request.userInfo.username != 'system:serviceaccount:raftbase-system:raftbase-operator'
-    # Whoever collects what belongs to something deleted; the last where controllers have no accounts of their own.
+    # These users delete the dependents of deleted objects. The last applies where controllers have no accounts of their own.
     - name: not-a-collector
       expression: >-
         !(request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
@@ -538,7 +538,7 @@ spec:
 
 ---
 # Source: raftbase-operator/templates/admissionpolicies.yaml
-# These fields reach every Secret and ServiceAccount of the namespace, as the author of a pod does.
+# These fields give access to every Secret and ServiceAccount in the namespace, as creating a pod does.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -565,7 +565,7 @@ spec:
         has(object.spec.pod) || has(object.spec.serviceAccount)
         || object.spec.?tls.?client.?dnsNames.hasValue() || object.spec.?tls.?client.?ipAddresses.hasValue()
   variables:
-    # Another image would run with the access that somebody else has granted.
+    # A different image would run with the access that another user has granted.
     - name: changed
       expression: >-
         ['pod', 'serviceAccount', 'tls', 'image', 'application', 'podMetadata'].filter(field, field in object.spec
@@ -755,11 +755,11 @@ metadata:
   namespace: raftbase-system
   labels:
     app.kubernetes.io/part-of: raftbase
-    # Members that a NetworkPolicy fences let it in.
+    # This label lets the pod through the members' NetworkPolicy.
     raftbase.io/client: "true"
   annotations:
     helm.sh/hook: test
-    # It stays until the next test: `helm test --logs` reads its output after its end.
+    # The pod stays until the next test, because `helm test --logs` reads its output after it has ended.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never
@@ -773,7 +773,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      # The operator's image, for its Node.js: nothing of the operator runs in it.
+      # The test uses the operator's image only for its Node.js.
       image: "raftbase/operator:(version)"
       imagePullPolicy: Never
       command: [/nodejs/bin/node, /test/helm-test.mjs]

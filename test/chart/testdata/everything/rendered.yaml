@@ -25,7 +25,7 @@ spec:
     - ports:
         - { port: 53, protocol: UDP }
         - { port: 53, protocol: TCP }
-    # The API server: no selector names it.
+    # No selector can match the API server, so this rule names only its ports.
     - ports:
         - { port: 8443, protocol: TCP }
     - to:
@@ -35,7 +35,7 @@ spec:
               app.kubernetes.io/name: raftbase
       ports:
         - { port: api, protocol: TCP }
-        # For the users of spec.auth.
+        # The operator manages the users of spec.auth through this port.
         - { port: client, protocol: TCP }
     - to:
         - namespaceSelector: {}
@@ -68,7 +68,7 @@ spec:
       - { key: raftbase.io/cluster, operator: Exists }
   policyTypes: [Ingress]
   ingress:
-    # Members of another cluster of the namespace get as far as the handshake, which refuses them.
+    # Members of another cluster in the namespace can connect, but the handshake refuses them.
     - from:
         - podSelector:
             matchLabels:
@@ -175,9 +175,9 @@ data:
     (files/dashboards)
 ---
 # Source: raftbase-operator/templates/rbac.yaml
-# A namespace that is deleted takes the Role above with it, before the operator could let its RaftClusters go: without this
-# right, the only one outside of its namespaces, their finalizer would hold the namespace for ever. An operator that has just
-# started has to find them first.
+# Deleting a namespace deletes the Role above before the operator can remove the finalizers of its RaftClusters. Without this
+# permission, the only one outside the operator's namespaces, the finalizers would block the deletion forever. An operator that
+# has just started must also be able to find those RaftClusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -355,7 +355,7 @@ rules:
 
 ---
 # Source: raftbase-operator/templates/rbac.yaml
-# Secrets here, and nowhere else.
+# The operator may access Secrets only in the listed namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -376,7 +376,7 @@ rules:
 
 ---
 # Source: raftbase-operator/templates/rbac.yaml
-# Which of the operators acts: a Lease in their own namespace, and nothing else there.
+# Leader election needs a Lease in the operator's own namespace, and nothing else there.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -484,7 +484,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: raftbase-operator-(version)
 spec:
-  # Headless: each replica has figures of its own.
+  # The Service is headless, because each replica has its own metrics.
   clusterIP: None
   selector:
     app.kubernetes.io/name: raftbase-operator
@@ -536,7 +536,7 @@ spec:
       imagePullSecrets:
         - name: pull
       priorityClassName: system-cluster-critical
-      # Long enough to end a pass, give the Lease back and close the watches.
+      # This is long enough to finish a reconcile, release the Lease and close the watches.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
@@ -704,9 +704,9 @@ metadata:
     release: prometheus
 spec:
   groups:
-    # Alerts on the metrics of docs/metrics.md, as they are when the PodMonitors of this chart scrape them: `namespace` and `name`
-    # are a RaftCluster's in what the operator says, `namespace`, `pod` and `raftbase_cluster` a member's in what it says itself. The
-    # chart puts its docsUrl in the place of `docs` in each runbook_url.
+    # Alerts on the metrics of docs/metrics.md, with the labels that this chart's PodMonitors give them. In the operator's metrics,
+    # `namespace` and `name` identify a RaftCluster. In a member's metrics, `namespace`, `pod` and `raftbase_cluster` identify it.
+    # The chart replaces `docs` in each runbook_url with its docsUrl.
     - name: raftbase.clusters
       rules:
         - alert: RaftbaseNoQuorum
@@ -719,7 +719,7 @@ spec:
             description: Writes and linearizable reads have stopped. Nothing is lost; bring members back.
             runbook_url: docs/alerts.md#raftbasenoquorum
         - alert: RaftbaseQuorumMarginZero
-          # Of clusters that can lose a member: one of a single member has no margin by its nature.
+          # This applies only to clusters that can lose a member. A single-member cluster never has a margin.
           expr: >-
             max by (namespace, name) (raftbase_operator_cluster_quorum_margin) == 0
             and on (namespace, name)
@@ -781,8 +781,8 @@ spec:
             description: The current certificates work until they expire. The condition TLSReady names the cause.
             runbook_url: docs/alerts.md#raftbasecertificatesnotrenewed
         - alert: RaftbaseClusterCertificateExpiring
-          # Everything is renewed at two thirds of its life, however long that is. What is in force is told of by its own dates,
-          # so that it also tells while nobody looks at the cluster.
+          # Every certificate is renewed at two thirds of its lifetime. The rule uses the dates of the certificate in use,
+          # so it also fires while the operator is not reconciling the cluster.
           expr: >-
             (
               min by (namespace, name, role) (raftbase_operator_cluster_certificate_expiry_timestamp_seconds) - time()
@@ -810,7 +810,7 @@ spec:
             description: The reason is {{ $labels.reason }}. The condition BackupHealthy names the cause and the remedy.
             runbook_url: docs/alerts.md#raftbasebackupfailed
         - alert: RaftbaseBackupLate
-          # The second part tells of a schedule that nobody serves: its status stands still.
+          # The second part detects a schedule that the operator does not run, and whose status therefore never changes.
           expr: >-
             max by (namespace, name) (raftbase_operator_cluster_backup_health_info{reason="Overdue"}) > 0
             or
@@ -915,8 +915,8 @@ spec:
             description: The 99th percentile of fsync latency is {{ $value | humanizeDuration }}.
             runbook_url: docs/alerts.md#raftbasediskfsyncslow
         - alert: RaftbaseCertificateExpiring
-          # The operator renews a certificate of 90 days after 60: below 14 something keeps it from that. Certificates that never
-          # live much longer than that are told of by RaftbaseClusterCertificateExpiring alone.
+          # The operator renews a 90-day certificate after 60 days, so fewer than 14 days left means that renewal is blocked.
+          # Only RaftbaseClusterCertificateExpiring covers certificates whose whole lifetime is not much longer than that.
           expr: >-
             min by (namespace, raftbase_cluster, pod, use) (raftbase_tls_certificate_expiry_seconds) - time() < 1209600
             unless on (namespace, raftbase_cluster)
@@ -933,8 +933,8 @@ spec:
             description: It is valid for {{ $value | humanizeDuration }} more, and should have been renewed by now.
             runbook_url: docs/alerts.md#raftbasecertificateexpiring
         - alert: RaftbaseBackupOverdue
-          # Of clusters that are backed up at all: a snapshot was read within the last week, and none for a day. A schedule has its
-          # own times, and RaftbaseBackupLate.
+          # This applies only to clusters that are backed up: a snapshot was read within the last week, but none for a day.
+          # A schedule has its own times, and RaftbaseBackupLate covers it.
           expr: >-
             sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{route="/v1/snapshot",result="2xx"}[25h])
@@ -997,7 +997,7 @@ spec:
         resources: [raftclusters]
         operations: [DELETE]
   matchConditions:
-    # A namespace that goes takes everything else with it: holding this back would only make it hang.
+    # Deleting a namespace deletes everything else in it, so a refusal here would only make that deletion hang.
     - name: not-with-its-namespace
       expression: >-
         !(request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
@@ -1071,7 +1071,7 @@ spec:
   matchConditions:
     - name: not-the-operator
       expression: request.userInfo.username != 'system:serviceaccount:raftbase-system:existing'
-    # A Scale has no labels; its selector tells whose it is.
+    # A Scale has no labels, so its selector identifies the owner.
     - name: ours
       expression: >-
         object.?status.?selector.orValue('').contains('raftbase.io/cluster=')
@@ -1109,7 +1109,7 @@ spec:
   matchConditions:
     - name: not-the-operator
       expression: request.userInfo.username != 'system:serviceaccount:raftbase-system:existing'
-    # Whoever collects what belongs to something deleted; the last where controllers have no accounts of their own.
+    # These users delete the dependents of deleted objects. The last applies where controllers have no accounts of their own.
     - name: not-a-collector
       expression: >-
         !(request.userInfo.username in ['system:serviceaccount:kube-system:namespace-controller',
@@ -1123,7 +1123,7 @@ spec:
 
 ---
 # Source: raftbase-operator/templates/admissionpolicies.yaml
-# These fields reach every Secret and ServiceAccount of the namespace, as the author of a pod does.
+# These fields give access to every Secret and ServiceAccount in the namespace, as creating a pod does.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1150,7 +1150,7 @@ spec:
         has(object.spec.pod) || has(object.spec.serviceAccount)
         || object.spec.?tls.?client.?dnsNames.hasValue() || object.spec.?tls.?client.?ipAddresses.hasValue()
   variables:
-    # Another image would run with the access that somebody else has granted.
+    # A different image would run with the access that another user has granted.
     - name: changed
       expression: >-
         ['pod', 'serviceAccount', 'tls', 'image', 'application', 'podMetadata'].filter(field, field in object.spec
@@ -1375,13 +1375,13 @@ metadata:
   namespace: raftbase-system
   labels:
     app.kubernetes.io/part-of: raftbase
-    # Members that a NetworkPolicy fences let it in.
+    # This label lets the pod through the members' NetworkPolicy.
     raftbase.io/client: "true"
     sidecar.istio.io/inject: "false"
   annotations:
     linkerd.io/inject: disabled
     helm.sh/hook: test
-    # It stays until the next test: `helm test --logs` reads its output after its end.
+    # The pod stays until the next test, because `helm test --logs` reads its output after it has ended.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never
@@ -1398,7 +1398,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      # The operator's image, for its Node.js: nothing of the operator runs in it.
+      # The test uses the operator's image only for its Node.js.
       image: "example.org/team/raftbase-operator@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [/nodejs/bin/node, /test/helm-test.mjs]

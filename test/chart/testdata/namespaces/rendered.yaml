@@ -18,9 +18,9 @@ automountServiceAccountToken: false
 
 ---
 # Source: raftbase-operator/templates/rbac.yaml
-# A namespace that is deleted takes the Role above with it, before the operator could let its RaftClusters go: without this
-# right, the only one outside of its namespaces, their finalizer would hold the namespace for ever. An operator that has just
-# started has to find them first.
+# Deleting a namespace deletes the Role above before the operator can remove the finalizers of its RaftClusters. Without this
+# permission, the only one outside the operator's namespaces, the finalizers would block the deletion forever. An operator that
+# has just started must also be able to find those RaftClusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -190,7 +190,7 @@ rules:
 
 ---
 # Source: raftbase-operator/templates/rbac.yaml
-# Which of the operators acts: a Lease in their own namespace, and nothing else there.
+# Leader election needs a Lease in the operator's own namespace, and nothing else there.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -318,7 +318,7 @@ spec:
       serviceAccountName: raftbase-operator
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # Long enough to end a pass, give the Lease back and close the watches.
+      # This is long enough to finish a reconcile, release the Lease and close the watches.
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
@@ -391,7 +391,7 @@ spec:
                     app.kubernetes.io/name: raftbase-operator
                     app.kubernetes.io/instance: raftbase
       topologySpreadConstraints:
-        # Where only one node can take them, they share it: the one that acts moves the others once there is another node.
+        # The replicas share a node if only one is available. The leader moves the others once there is another node.
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
@@ -487,11 +487,11 @@ metadata:
   namespace: raftbase-system
   labels:
     app.kubernetes.io/part-of: raftbase
-    # Members that a NetworkPolicy fences let it in.
+    # This label lets the pod through the members' NetworkPolicy.
     raftbase.io/client: "true"
   annotations:
     helm.sh/hook: test
-    # It stays until the next test: `helm test --logs` reads its output after its end.
+    # The pod stays until the next test, because `helm test --logs` reads its output after it has ended.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   restartPolicy: Never
@@ -505,7 +505,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      # The operator's image, for its Node.js: nothing of the operator runs in it.
+      # The test uses the operator's image only for its Node.js.
       image: "raftbase/operator:(version)"
       imagePullPolicy: Never
       command: [/nodejs/bin/node, /test/helm-test.mjs]
