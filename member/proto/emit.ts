@@ -1,5 +1,6 @@
-// Turns a parsed .proto file into TypeScript: for each message an interface and straight-line functions that write, read
-// and build it over member/src/wire/{writer,reader}.ts. Deterministic: the same files give the same text.
+// Turns a parsed .proto file into TypeScript. Each message gets an interface, and straight-line
+// functions that write, read and build it with member/src/wire/{writer,reader}.ts. The output is
+// deterministic.
 
 import { basename } from 'node:path'
 import {
@@ -11,16 +12,16 @@ import {
   resolve,
 } from './parse.ts'
 
-/** Files whose codec is written by hand, the module of that codec and the module of its types. */
+/** The files whose codec is written by hand, each with the modules of its codec and its types. */
 const HAND_WRITTEN: ReadonlyMap<string, { readonly codec: string; readonly types: string }> =
   new Map([['raft.proto', { codec: './raft-codec.ts', types: '../raft/types.ts' }]])
 
-/** What a field is in TypeScript and on the wire. */
+/** The representation of a field in TypeScript and on the wire. */
 interface Shape {
   /** The TypeScript type of one value. */
   readonly type: string
   readonly kind: 'scalar' | 'message'
-  /** The method of Reader and Writer, or the name that read… and write… end in. */
+  /** The method of Reader and Writer, or the suffix of the message's read… and write… functions. */
   readonly method: string
   readonly wireType: 0 | 1 | 2
   /** The proto3 default as an expression; undefined for a message. */
@@ -30,7 +31,7 @@ interface Shape {
 class Emitter {
   readonly #files: ReadonlyMap<string, ProtoFile>
   readonly #file: ProtoFile
-  /** Module → names, `type `-prefixed where only the type is needed. */
+  /** The imported names by module. A name has the prefix `type ` if only its type is needed. */
   readonly #imports = new Map<string, Set<string>>()
 
   constructor(files: ReadonlyMap<string, ProtoFile>, file: ProtoFile) {
@@ -211,7 +212,10 @@ type Member =
   | { readonly kind: 'field'; readonly name: string; readonly field: Field }
   | { readonly kind: 'oneof'; readonly name: string; readonly fields: readonly Field[] }
 
-/** What the interface lists: fields, and each oneof where its first member is declared. */
+/**
+ * Returns the members of a message's interface: its fields, and each oneof at the position of its
+ * first field.
+ */
 function membersOf(message: MessageType): Member[] {
   const members: Member[] = []
   for (const field of message.fields) {
@@ -355,7 +359,10 @@ function emptyNew(name: string): string[] {
   return [`export function new${name}(): ${name} {`, '  return {}', '}']
 }
 
-/** Values a later version adds are kept as numbers: whoever switches over them says what they mean. */
+/**
+ * Emits an enum. Values that a later version adds are kept as numbers, and the code that switches
+ * over them decides how to treat them.
+ */
 function emitEnum(type: EnumType): string {
   const name = typeName(type.name)
   const lines = [...docComment(type.comment, ''), `export const ${name} = {`]
@@ -392,7 +399,10 @@ function indent(lines: readonly string[], margin: string): string[] {
   return lines.map((line) => margin + line)
 }
 
-/** The TypeScript of one file; `files` holds every file by path. Undefined where the codec is written by hand. */
+/**
+ * Returns the TypeScript for one file, or undefined if its codec is written by hand. `files` holds
+ * every file by path.
+ */
 export function emitFile(
   files: ReadonlyMap<string, ProtoFile>,
   file: ProtoFile,

@@ -1,5 +1,5 @@
-// Writes member/src/wire/*.gen.ts from member/proto/*.proto. `make generate` runs it; a test holds the committed files to
-// what it returns.
+// Writes member/src/wire/*.gen.ts from member/proto/*.proto. `make generate` runs it, and a test
+// checks that the committed files match its output.
 
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { type ProtoFile, parseProto } from './parse.ts'
 const PROTO_DIRECTORY = import.meta.dirname
 const OUTPUT_DIRECTORY = join(import.meta.dirname, '../src/wire')
 
-/** Every .proto file here, parsed, by its name. */
+/** Parses every .proto file in this directory, and returns them by name. */
 export function loadProtos(): ReadonlyMap<string, ProtoFile> {
   const paths = readdirSync(PROTO_DIRECTORY).filter((name) => name.endsWith('.proto'))
   return new Map(
@@ -20,7 +20,7 @@ export function loadProtos(): ReadonlyMap<string, ProtoFile> {
   )
 }
 
-/** The generated files: absolute path → text. */
+/** Returns the text of each generated file by its absolute path. */
 export function generate(): ReadonlyMap<string, string> {
   const files = loadProtos()
   const outputs = new Map<string, string>()

@@ -1,5 +1,6 @@
-// A parser for the part of proto3 that our .proto files use: scalars, enums, nested messages, oneofs, `repeated`,
-// `optional`, imports and the `jstype` option; services are passed over. Anything else is an error that names its line.
+// Parses the subset of proto3 that our .proto files use: scalars, enums, nested messages, oneofs,
+// `repeated`, `optional`, imports and the `jstype` option. Services are skipped. Anything else is
+// an error that names its line.
 
 export const SCALARS = [
   'int32',
@@ -14,24 +15,24 @@ export const SCALARS = [
 
 export type Scalar = (typeof SCALARS)[number]
 
-/** How a 64-bit field looks in TypeScript: bigint unless said otherwise. */
+/** The TypeScript type of a 64-bit field. The default is bigint. */
 export type JsType = 'JS_NORMAL' | 'JS_NUMBER' | 'JS_STRING'
 
 export interface Field {
   readonly name: string
   readonly number: number
   readonly label: 'single' | 'optional' | 'repeated'
-  /** A scalar, or a name as written: resolved by `resolve`. */
+  /** A scalar, or a type name as written, which `resolve` looks up. */
   readonly type: string
   readonly jsType: JsType
-  /** The oneof it belongs to. */
+  /** The oneof that the field belongs to. */
   readonly oneof: string | undefined
   readonly comment: string
 }
 
 export interface EnumType {
   readonly kind: 'enum'
-  /** With the messages around it, such as `RangeRequest.SortOrder`. */
+  /** The name, qualified by the enclosing messages, such as `RangeRequest.SortOrder`. */
   readonly name: string
   readonly values: readonly { readonly name: string; readonly number: number }[]
   readonly comment: string
@@ -40,7 +41,7 @@ export interface EnumType {
 export interface MessageType {
   readonly kind: 'message'
   readonly name: string
-  /** In order of declaration, members of oneofs included. */
+  /** The fields in order of declaration, including the members of oneofs. */
   readonly fields: readonly Field[]
   readonly oneofs: readonly string[]
   readonly comment: string
@@ -57,7 +58,7 @@ export interface ProtoFile {
 interface Token {
   readonly text: string
   readonly line: number
-  /** The comment lines right above it, without their slashes. */
+  /** The comment lines directly above the declaration, without their slashes. */
   readonly comment: string
 }
 
@@ -231,7 +232,10 @@ export function isScalar(type: string): type is Scalar {
   return (SCALARS as readonly string[]).includes(type)
 }
 
-/** Finds what `reference` means inside the message `scope` of `file`: the innermost declaration, as protobuf says. */
+/**
+ * Resolves `reference` inside the message `scope` of `file`. As in protobuf, the innermost
+ * declaration wins.
+ */
 export function resolve(
   files: ReadonlyMap<string, ProtoFile>,
   file: ProtoFile,
