@@ -7,8 +7,8 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
     name: 'asked-once',
     what: 'an initial member learns of its lost disk at startup or never (F60)',
     file: 'member/src/node/start/bootstrap-gate.ts',
-    from: 'return askInitialPeer !== undefined && !directory.isInitialized',
-    to: 'return askInitialPeer === undefined && !directory.isInitialized',
+    from: 'return queryInitialPeer !== undefined && !directory.isInitialized',
+    to: 'return queryInitialPeer === undefined && !directory.isInitialized',
     also: [
       {
         file: 'member/src/node/start/lost-disk-detector.ts',

@@ -1,4 +1,4 @@
-// The failures of the backup commands. Each has a code, a cause and a remedy (the field `cure`).
+// The failures of the backup commands. Each has a code, a cause and a remedy (`cure` in JSON).
 // This module also translates the errors of lower layers.
 
 import {

@@ -137,7 +137,7 @@ const IGNORED: readonly (readonly [reason: string, Names])[] = [
   ],
 ]
 
-const REFUSED: readonly (readonly [cure: string, Names])[] = [
+const REFUSED: readonly (readonly [remedy: string, Names])[] = [
   [
     'name the members in --initial-cluster, or in DNS with --discovery-srv',
     { text: 'discovery discovery-endpoints discovery-token' },

@@ -41,7 +41,7 @@ const PAUSE_MS_MAX = 1000
 const TRANSIENT = /too many requests|context (deadline exceeded|canceled)/
 
 /** etcd's refusals differ only in their messages. FLAG stands for `--from` or `--to`. */
-const REFUSALS: readonly (readonly [RegExp, ErrorCode, cure?: string])[] = [
+const REFUSALS: readonly (readonly [RegExp, ErrorCode, remedy?: string])[] = [
   [/revision has been compacted/, 'REVISION_COMPACTED'],
   [/too many operations|request is too large|message larger than max/, 'REQUEST_TOO_LARGE'],
   [/lease not found/, 'NOT_FOUND'],

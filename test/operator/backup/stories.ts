@@ -56,7 +56,7 @@ const BACKUPS: readonly Story[] = [
   },
   {
     name: 'failures',
-    title: 'a failed Job gives its cause and its cure',
+    title: 'a failed Job gives its cause and its remedy',
     leaves: ['damaged VerifyFailed', 'full StorageFull', 'oom OOMKilled'],
     async play(world) {
       for (const take of ['full', 'damaged', 'oom'] as const) {
