@@ -167,7 +167,10 @@ const isSeconds: Check = (value) =>
 const isPoint = recordOf({ revision: isCount, time: isWord })
 const isSpan = recordOf({ from: isPoint, to: isPoint })
 
-/** A value that the CRD refuses would block every write of the cluster's status. */
+/**
+ * The fields of an archiver's report. They are validated because a value that the CRD refuses would
+ * block every write of the cluster's status.
+ */
 const ARCHIVE_FIELDS: typeof FIELDS = {
   timeline: optional(isWord),
   window: optional(isSpan),

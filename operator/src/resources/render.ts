@@ -18,7 +18,7 @@ export interface RenderOptions {
    */
   readonly docsUrl?: string
   /**
-   * The newest revision that this operator knows, which new clusters use: {@link
+   * The newest renderer revision that this operator knows, which new clusters use. See {@link
    * RENDERER_REVISION}.
    */
   readonly newestRenderer: number
@@ -58,7 +58,10 @@ export interface RenderContext {
   readonly membership: {
     readonly epoch: number
     readonly entries: readonly MembershipEntry[]
-    /** This is an order in phase Recovering, and a record afterwards. */
+    /**
+     * In phase Recovering, this tells the members how to recover. Afterwards it records that
+     * recovery.
+     */
     readonly recovery?: RecoveryOrder
   }
   /** The renderer revision for the pods. */

@@ -62,7 +62,10 @@ function isProven(
   return mayDisrupt(facts, { voters, isPlanned: true, healthySeconds }) === undefined
 }
 
-/** Machines begin with rules 1. A cluster that has just begun empty has nothing to roll back to. */
+/**
+ * True if the cluster has just started empty and still runs its first release, so it has nothing to
+ * roll back to. Its state machines start at version 1 of their rules.
+ */
 function isFirstRelease({ cluster, observed }: Facts, { releases }: Versions): boolean {
   const { spec, status } = cluster
   if (releases === undefined || spec.bootstrap !== undefined) return false
@@ -83,7 +86,10 @@ function pendingLevel({ members, electorate }: Facts): number | undefined {
   return level > inForce ? level : undefined
 }
 
-/** The level comes first, because a machine's new rules may need it. */
+/**
+ * Returns the next change that finalizes the upgrade. The feature level comes first, because a
+ * state machine's new rules may need it.
+ */
 function pendingChange(facts: Facts): MembershipChange | undefined {
   const level = pendingLevel(facts)
   if (level !== undefined) return { type: 'finalize', level }
@@ -92,8 +98,8 @@ function pendingChange(facts: Facts): MembershipChange | undefined {
 }
 
 /**
- * The reconcile that closes the rollback window writes the status first. If it ends there, the next
- * one continues.
+ * Requests the pending change once the rollback window is closed. The reconcile that closes the
+ * window writes the status first. If it is interrupted there, the next reconcile continues.
  */
 export function planFinalize(
   model: Facts & { readonly work: Work; readonly versions: Versions },

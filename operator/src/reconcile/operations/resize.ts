@@ -64,8 +64,8 @@ export function planRecreation(model: Planned): StepResult {
 }
 
 /**
- * Recreates claims that never got a volume from the new template, along with their pods. This is
- * never decided from cached objects.
+ * Deletes a claim that never got a volume, and its pod, so that both are recreated from the new
+ * template. This is never decided from cached objects.
  */
 export function planUnboundClaims(model: Facts): StepResult {
   const { cluster, observed } = model

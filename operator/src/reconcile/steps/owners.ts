@@ -21,7 +21,10 @@ import type { Model } from './model.ts'
 
 const SOON_SECONDS = 1
 
-/** Secrets are patched field by field, which does not update their owner. */
+/**
+ * Makes the Secrets' owner match `spec.deletionProtection`. Secrets are patched field by field,
+ * which does not update their owner.
+ */
 export function planOwners(model: Model): StepResult {
   if (isHeld(model.observed, SECRET_OWNERS)) return NOTHING
   const actions = secretsOf(model).flatMap(([name, secret]): Action[] => {
