@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import { Cluster } from '../../member/src/sdk/cluster.ts'
-import type { Held } from '../../member/src/sdk/locks.ts'
+import type { Held } from '../../member/src/sdk/held-lock.ts'
 import { Programs } from '../../member/src/simulator/programs.ts'
 
 const PROGRAMS = 3

@@ -15,12 +15,6 @@ import {
   type MemberRemoveResponse,
 } from '../wire/cluster.gen.ts'
 import {
-  decodeCampaignResponse,
-  encodeCampaignRequest,
-  type CampaignRequest,
-  type CampaignResponse,
-} from '../wire/election.gen.ts'
-import {
   decodeDeleteRangeResponse,
   decodePutResponse,
   decodeRangeResponse,
@@ -124,14 +118,6 @@ export const LEASE_REVOKE: Method<LeaseRevokeRequest, LeaseRevokeResponse> = {
   path: '/etcdserverpb.Lease/LeaseRevoke',
   encode: encodeLeaseRevokeRequest,
   decode: decodeLeaseRevokeResponse,
-  isIdempotent: true,
-}
-
-/** A retry keeps its position in the queue, because the position belongs to the lease. */
-export const CAMPAIGN: Method<CampaignRequest, CampaignResponse> = {
-  path: '/v3electionpb.Election/Campaign',
-  encode: encodeCampaignRequest,
-  decode: decodeCampaignResponse,
   isIdempotent: true,
 }
 

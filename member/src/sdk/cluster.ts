@@ -1,10 +1,12 @@
 // The API that a program uses on a cluster, whether it embeds a member or connects to one.
 
-import type { Caller } from '../client/caller.ts'
+import { type Caller, TIMEOUT_MS } from '../client/caller.ts'
 import { type Change, changesOf, checkWatchOptions, type WatchOptions } from './changes.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
-import { Keys, lockLost } from './keys.ts'
+import type { HeldLock } from './held-lock.ts'
+import { Keys } from './keys.ts'
+import { mayFollowFromLoss } from './lock-loss.ts'
 import { Machine } from './machine/machine.ts'
 import type { MachineDefinition } from './machine/definition.ts'
 import {
@@ -15,15 +17,25 @@ import {
   moveLeader,
   removeById,
 } from './membership.ts'
-import { CALL_KINDS, checkArgument, checkOptions, FUNCTION, type Kind, NAME } from './options.ts'
+import {
+  CALL_KINDS,
+  checkArgument,
+  checkOptions,
+  FUNCTION,
+  isWhole,
+  type Kind,
+  NAME,
+} from './options.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
 import {
-  isCausedByLockLoss,
+  type Claim,
   LOCK_KINDS,
   type LockOptions,
   HOLD_KINDS,
   type TenureOptions,
   LockManager,
+  LockTaken,
+  type TryLockResult,
   type Work,
 } from './locks.ts'
 
@@ -57,10 +69,18 @@ export class Cluster {
    */
   async lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
     checkLockArguments('lead', name, work, options)
+    const claim = { path: `lead/${name}`, subject: `the leadership of ${JSON.stringify(name)}` }
+    const isCancelled = (): boolean => options.signal?.aborted === true
+    const term = async (lock: HeldLock): Promise<T> => {
+      const value = await work(lock.held)
+      if (!isCancelled()) await lock.confirm()
+      return value
+    }
     for (;;) {
-      const { wasLost, result } = await this.locks.hold(`lead/${name}`, work, options)
-      if ('value' in result && (!wasLost || options.signal?.aborted === true)) return result.value
-      if ('error' in result && !isCausedByLockLoss(result.error, wasLost)) throw result.error
+      const { loss, result } = await this.locks.hold(claim, term, options)
+      if ('value' in result) {
+        if (loss === undefined || isCancelled()) return result.value
+      } else if (loss === undefined || !mayFollowFromLoss(result.error)) throw result.error
       options.signal?.throwIfAborted()
     }
   }
@@ -71,10 +91,45 @@ export class Cluster {
    */
   async lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
     checkLockArguments('lock', name, work, options)
-    const { wasLost, result } = await this.locks.hold(`lock/${name}`, work, options)
-    if ('error' in result && !isCausedByLockLoss(result.error, wasLost)) throw result.error
-    if ('error' in result || wasLost) throw lockLost()
-    return result.value
+    return this.#runOnce(lockClaim(name), work, options)
+  }
+
+  /**
+   * Acts as `lock` if the lock is free, and otherwise resolves with `acquired: false` without
+   * running `work`. `timeoutMs` limits the wait for the cluster's response, and is 10,000 by
+   * default.
+   */
+  async tryLock<T>(
+    name: string,
+    work: Work<T>,
+    options: LockOptions = {},
+  ): Promise<TryLockResult<T>> {
+    checkLockArguments('tryLock', name, work, options)
+    const { signal, ttlSeconds, holder, timeoutMs = TIMEOUT_MS } = options
+    const claim = { ...lockClaim(name), isTry: true } as const
+    try {
+      const value = await this.#runOnce(claim, work, { signal, ttlSeconds, holder, timeoutMs })
+      return { acquired: true, value }
+    } catch (error) {
+      if (error instanceof LockTaken) return { acquired: false }
+      throw error
+    }
+  }
+
+  /**
+   * Acts as `lock`, but up to `permits` calls run their work at once, in order of arrival. Every
+   * program should pass the same number. Each holder has its own token.
+   */
+  async semaphore<T>(
+    name: string,
+    permits: number,
+    work: Work<T>,
+    options: LockOptions = {},
+  ): Promise<T> {
+    checkArgument('semaphore', 'permits', permits, PERMITS)
+    checkLockArguments('semaphore', name, work, options)
+    const subject = `a permit of the semaphore ${JSON.stringify(name)}`
+    return this.#runOnce({ path: `semaphore/${name}`, subject, permits }, work, options)
   }
 
   /**
@@ -123,17 +178,37 @@ export class Cluster {
   protected remove(id: string, deadline: Deadline): Promise<void> {
     return removeById(this.#caller, id, deadline)
   }
+
+  async #runOnce<T>(claim: Claim, work: Work<T>, options: LockOptions): Promise<T> {
+    const confirmed = async (lock: HeldLock): Promise<T> => {
+      const value = await work(lock.held)
+      await lock.confirm()
+      return value
+    }
+    const { loss, result } = await this.locks.hold(claim, confirmed, options)
+    if ('error' in result) {
+      throw loss !== undefined && mayFollowFromLoss(result.error) ? loss : result.error
+    }
+    if (loss !== undefined) throw loss
+    return result.value
+  }
 }
 
 const MEMBER: Kind = { ...NAME, accepted: 'the name or id of a member' }
 
+const PERMITS: Kind = { accepted: 'a whole number, at least 1', isValid: isWhole(1) }
+
+function lockClaim(name: string): Claim {
+  return { path: `lock/${name}`, subject: `the lock ${JSON.stringify(name)}` }
+}
+
 function checkLockArguments(
-  call: 'lead' | 'lock',
+  call: 'lead' | 'lock' | 'tryLock' | 'semaphore',
   name: unknown,
   work: unknown,
   options: unknown,
 ): void {
   checkArgument(call, 'name', name, NAME)
   checkArgument(call, 'work', work, FUNCTION)
-  checkOptions(call, options, call === 'lock' ? LOCK_KINDS : HOLD_KINDS)
+  checkOptions(call, options, call === 'lead' ? HOLD_KINDS : LOCK_KINDS)
 }

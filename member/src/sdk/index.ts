@@ -27,7 +27,8 @@ export type { AppliedCommand, SubscribeOptions } from './machine/subscriptions.t
 export type { MachineContext, MachineDefinition } from './machine/definition.ts'
 export type { ClusterMember } from './membership.ts'
 export type { ScheduleOptions, Tick } from './schedule.ts'
-export type { Held, LockOptions, TenureOptions, Work } from './locks.ts'
+export type { Held } from './held-lock.ts'
+export type { LockOptions, TenureOptions, TryLockResult, Work } from './locks.ts'
 export type { Transaction } from './transaction.ts'
 export type { NodeInfo, NodeStatus } from '../node/types.ts'
 export {

@@ -18,14 +18,9 @@ import {
   type Kinds,
   NAME,
 } from './options.ts'
-import {
-  type Held,
-  isLockLost,
-  isCausedByLockLoss,
-  HOLD_KINDS,
-  type TenureOptions,
-  type LockManager,
-} from './locks.ts'
+import type { Held, HeldLock } from './held-lock.ts'
+import { isLockLost, mayFollowFromLoss } from './lock-loss.ts'
+import { HOLD_KINDS, type LockManager, type TenureOptions } from './locks.ts'
 
 /** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
 const SLEEP_MS_MAX = 10_000
@@ -115,12 +110,14 @@ export class Schedule {
     if (locks.closed.aborted) throw closedError()
     const { name, options } = this.#definition
     const stopped = AbortSignal.any([locks.closed, options.signal ?? locks.closed])
+    const subject = `the leadership of the schedule ${JSON.stringify(name)}`
+    const claim = { path: `schedule/${name}/leader`, subject }
     while (!stopped.aborted) {
-      const { wasLost, result } = await locks
-        .hold(`schedule/${name}/leader`, (held) => this.#lead(held), options)
-        .catch((error: unknown) => ({ wasLost: false, result: { error } }))
+      const { loss, result } = await locks
+        .hold(claim, (lock) => this.#lead(lock), options)
+        .catch((error: unknown) => ({ loss: undefined, result: { error } }))
       if ('value' in result) throw result.value.error
-      if (stopped.aborted || isCausedByLockLoss(result.error, wasLost)) continue
+      if (stopped.aborted || (loss !== undefined && mayFollowFromLoss(result.error))) continue
       if (!hasCode(result.error, 'NO_SPACE')) throw result.error
       options.onError?.(result.error, undefined)
       await this.#caller.pause(NO_SPACE_RETRY_MS, stopped)
@@ -130,7 +127,8 @@ export class Schedule {
   /**
    * Returns an error of the work if there is no `onError`. Errors of its own requests are thrown.
    */
-  async #lead(held: Held): Promise<{ readonly error: unknown }> {
+  async #lead(lock: HeldLock): Promise<{ readonly error: unknown }> {
+    const { held } = lock
     const { kv, signal } = held
     for (;;) {
       const { value, revision } = await this.#retry(signal, () => kv.get(this.#key, { signal }))
@@ -147,7 +145,7 @@ export class Schedule {
         continue
       }
       const token = await this.#write(held, next, revision)
-      if (token === undefined || isLockLost(signal.reason)) continue
+      if (token === undefined || lock.checkLoss() !== undefined) continue
       const failure = await this.#runTick(held, next, token)
       if (failure !== undefined) return failure
     }
@@ -177,8 +175,7 @@ export class Schedule {
     try {
       await work(tick)
     } catch (error) {
-      if (signal.aborted && (error === signal.reason || isCausedByLockLoss(error, true)))
-        return undefined
+      if (signal.aborted && (error === signal.reason || mayFollowFromLoss(error))) return undefined
       // LOCK_LOST may come from another lock. This write fails if it means the schedule's own.
       if (isLockLost(error)) await finish()
       // If the write fails, the tick counts as interrupted. The work's error matters more.

@@ -112,6 +112,18 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     /at least 2/,
   ],
   [
+    'a time that members refuse',
+    (cluster) => cluster.tryLock('a', () => undefined, { ttlSeconds: 1e10 }),
+    { field: 'ttlSeconds' },
+    /at most 9000000000/,
+  ],
+  [
+    'a semaphore without permits',
+    (cluster) => cluster.semaphore('a', () => undefined),
+    { field: 'permits' },
+    /permits of semaphore takes a whole number, at least 1/,
+  ],
+  [
     'an async apply',
     (cluster) => cluster.machine({ ...definition, apply: async () => 0 }),
     { field: 'apply' },

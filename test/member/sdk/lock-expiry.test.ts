@@ -6,10 +6,14 @@ import { expect, test } from 'vitest'
 import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import type { Channel } from '../../../member/src/client/channel.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
-import { CAMPAIGN, LEASE_GRANT } from '../../../member/src/client/methods.ts'
-import type { Held } from '../../../member/src/sdk/locks.ts'
+import { LEASE_GRANT, TXN } from '../../../member/src/client/methods.ts'
+import type { Held } from '../../../member/src/sdk/held-lock.ts'
 import { OK } from '../../../member/src/grpc/status.ts'
-import { encodeCampaignResponse, newLeaderKey } from '../../../member/src/wire/election.gen.ts'
+import {
+  encodeTxnResponse,
+  newRangeResponse,
+  newResponseHeader,
+} from '../../../member/src/wire/kv.gen.ts'
 import {
   encodeLeaseGrantResponse,
   newLeaseGrantResponse,
@@ -28,10 +32,11 @@ const SILENT: Channel = {
         encodeLeaseGrantResponse(newLeaseGrantResponse({ ID: 1n, TTL: BigInt(TTL_SECONDS) })),
       ],
       [
-        CAMPAIGN.path,
-        encodeCampaignResponse({
-          header: undefined,
-          leader: newLeaderKey({ key: Buffer.from('lock/one/1'), rev: 5n }),
+        TXN.path,
+        encodeTxnResponse({
+          header: newResponseHeader({ revision: 5 }),
+          succeeded: true,
+          responses: [{ response: { type: 'responseRange', value: newRangeResponse() } }],
         }),
       ],
     ])

@@ -24,6 +24,8 @@ export class Program {
   readonly cluster: ConnectedCluster
   /** The program's wall clock is this far ahead of the test's time. */
   skewMs = 0
+  /** The program's clocks have advanced this far while its event loop was blocked. */
+  blockedMs = 0
   intercept: Interceptor = (_method, send) => send()
   /** Watches receive this many more messages, and then none until `disconnect`. */
   messagesLeft = Infinity
@@ -59,8 +61,8 @@ export class Program {
     // Later IDs sort first, so that code which relies on their order fails.
     const newId = (): string => `${1e6 - member.store.revision}-${crypto.randomUUID()}`
     const clock = {
-      monotonicMs: () => timers.monotonicMs(),
-      wallMs: () => timers.wallMs() + this.skewMs,
+      monotonicMs: () => timers.monotonicMs() + this.blockedMs,
+      wallMs: () => timers.wallMs() + this.skewMs + this.blockedMs,
     }
     this.caller = new Caller(channel, { clock, timers, newId })
     this.cluster = new ConnectedCluster(this.caller, {})

@@ -1,0 +1,161 @@
+// The lease that keeps a contender's key in a lock's queue. The program counts the TTL from when it
+// sent a request, so it treats the lease as lost before the cluster can expire it.
+
+import type { Caller } from '../client/caller.ts'
+import { isTransient } from '../client/failures.ts'
+import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../client/methods.ts'
+import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
+import type { Loss } from './lock-loss.ts'
+import { abortWith, longPause, unlessAborted } from './signals.ts'
+
+/** A lease is renewed this many times per TTL. */
+const RENEWALS = 3
+/** The timeout for revoking a lease. If the revocation fails, the lease expires by itself. */
+const RELEASE_MS = 2000
+const RETRY_MS_MIN = 20
+const RETRY_MS_MAX = 200
+const ATTEMPT_MS_MAX = 10_000
+/**
+ * Renewals are retried here, because the TTL counts from the attempt that succeeded. They change no
+ * key, so they need not wait for a watch to start as writes do.
+ */
+const RENEWAL = { ...LEASE_KEEP_ALIVE, isSentOnce: true, isRead: true } as const
+
+export class Lease {
+  readonly #caller: Caller
+  readonly #stopRequests = new AbortController()
+  readonly #stopRenewal = new AbortController()
+  #id: bigint | undefined
+  #ttlMs = 0
+  /** The time at which the last successful grant or renewal was sent. */
+  #renewedMs = 0
+  #nextRenewal = Promise.withResolvers<void>()
+  #isRenewing = false
+  #loss: Loss | undefined
+  #revoked: Promise<void> | undefined
+  /** Resolves with the ID of the lease. */
+  readonly granted: Promise<bigint>
+  onLost: (loss: Loss) => void = () => undefined
+
+  constructor(caller: Caller, ttlSeconds: number) {
+    this.#caller = caller
+    this.granted = this.#grant(ttlSeconds)
+  }
+
+  /** True if the cluster has granted the lease, and has not left a renewal unanswered for long. */
+  get isAnswered(): boolean {
+    return this.#id !== undefined && this.#ageMs < (2 * this.#ttlMs) / RENEWALS
+  }
+
+  /** Reads the clock, because timers do not fire while the event loop is blocked. */
+  checkLoss(): Loss | undefined {
+    if (this.#id !== undefined && this.#isExpired) {
+      this.lose({ reason: this.#isRenewing ? 'expired' : 'blocked' })
+    }
+    return this.#loss
+  }
+
+  /** Stops the renewals and notifies the holder. Only the first loss counts. */
+  lose(loss: Loss): void {
+    if (this.#loss !== undefined) return
+    this.#loss = loss
+    this.#stopRenewal.abort()
+    this.onLost(loss)
+  }
+
+  /**
+   * Waits for a renewal that is due, so that work does not start on the remainder of a TTL. After
+   * an outage this can take two, because the first may have waited in a member. More would never
+   * end on a link that is always slow.
+   */
+  async refresh(signal: AbortSignal): Promise<void> {
+    for (let left = 2; left > 0 && this.#ageMs >= this.#ttlMs / RENEWALS; left--) {
+      await unlessAborted(this.#nextRenewal.promise, signal)
+    }
+  }
+
+  /** This is idempotent and never rejects. */
+  revoke(): Promise<void> {
+    this.#revoked ??= this.#revoke()
+    return this.#revoked
+  }
+
+  get #ageMs(): number {
+    return this.#caller.clock.monotonicMs() - this.#renewedMs
+  }
+
+  /** The last millisecond does not count, because it is too short for a timer. */
+  get #isExpired(): boolean {
+    return this.#ttlMs - this.#ageMs < 1
+  }
+
+  async #grant(ttlSeconds: number): Promise<bigint> {
+    this.#renewedMs = this.#caller.clock.monotonicMs()
+    const request = newLeaseGrantRequest({ TTL: BigInt(ttlSeconds) })
+    const { signal } = this.#stopRequests
+    const { ID, TTL } = await this.#caller.call(LEASE_GRANT, request, { signal })
+    this.#id = ID
+    this.#ttlMs = Number(TTL) * 1000
+    void this.#keepAlive(ID)
+    return ID
+  }
+
+  async #revoke(): Promise<void> {
+    this.#stopRenewal.abort()
+    const done = new AbortController()
+    void this.#caller.pause(RELEASE_MS, done.signal).then(() => this.#stopRequests.abort())
+    try {
+      // A grant in flight may still succeed, and its lease would stay for a whole TTL.
+      const ID = this.#id ?? (await this.granted)
+      if (this.#caller.isClosed) return
+      const options = { timeoutMs: RELEASE_MS, signal: this.#stopRequests.signal }
+      await this.#caller.call(LEASE_REVOKE, { ID }, options)
+    } catch {
+      // The lease does not exist, or expires by itself.
+    } finally {
+      done.abort()
+    }
+  }
+
+  async #keepAlive(id: bigint): Promise<void> {
+    const { signal } = this.#stopRenewal
+    // A grant that was retried through an outage may already count as expired.
+    this.#isRenewing = this.#isExpired
+    while (!signal.aborted) {
+      await longPause(this.#caller, this.#ttlMs / RENEWALS - this.#ageMs, signal)
+      for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
+        if (signal.aborted || this.checkLoss() !== undefined) return
+        this.#isRenewing = true
+        if (await this.#renew(id)) break
+        await longPause(this.#caller, Math.min(retryMs, this.#ttlMs - this.#ageMs), signal)
+      }
+      this.#isRenewing = false
+      this.#nextRenewal.resolve()
+      this.#nextRenewal = Promise.withResolvers()
+    }
+  }
+
+  /** Makes one attempt, which ends with the TTL at the latest, even if the member hangs. */
+  async #renew(ID: bigint): Promise<boolean> {
+    const sentMs = this.#caller.clock.monotonicMs()
+    const timeoutMs = Math.min(this.#ttlMs - this.#ageMs, ATTEMPT_MS_MAX)
+    const attempt = new AbortController()
+    const { signal } = attempt
+    abortWith(attempt, this.#stopRenewal.signal)
+    void this.#caller.pause(timeoutMs, signal).then(() => attempt.abort())
+    try {
+      const renewal = this.#caller.call(RENEWAL, { ID }, { timeoutMs, signal })
+      const { TTL } = await unlessAborted(renewal, signal)
+      if (TTL > 0n) this.#renewedMs = sentMs
+      else this.lose({ reason: 'deleted' })
+      return TTL > 0n
+    } catch (cause) {
+      if (!signal.aborted && (this.#caller.isClosed || !isTransient(cause))) {
+        this.lose({ reason: 'unconfirmed', cause })
+      }
+      return false
+    } finally {
+      attempt.abort()
+    }
+  }
+}
