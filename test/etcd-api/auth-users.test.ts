@@ -25,7 +25,7 @@ const SECRET_HASH = '$2a$04$raftbaseraftbaseraftbeCpSBEzImbC8OC6hWZCPQe66c2uMtH1
 
 const OPEN = ['Auth/AuthStatus', 'Auth/Authenticate', 'Health/Check', 'Health/Watch']
 const FOR_USERS =
-  /^(KV\/(?!Compact)|Lease\/|Lock\/|Election\/|Machines\/|Watch\/|Cluster\/MemberList|Maintenance\/(Status|Alarm))/
+  /^(KV\/(?!Compact)|Lease\/|Lock\/|Election\/|Keys\/|Machines\/|Watch\/|Cluster\/MemberList|Maintenance\/(Status|Alarm))/
 const KEY = [10, 1, 0x6b]
 const LEADER = [10, 8, ...KEY, 18, 1, 0x6b, 24, 1]
 /**

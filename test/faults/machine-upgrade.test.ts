@@ -1,6 +1,7 @@
 // A state machine from the released 0.2.0 to this version, with the released member and library.
 
 import { expect, onTestFinished, test } from 'vitest'
+import { FEATURE_LEVEL } from '../../member/src/apply/request.ts'
 import * as library from '../../member/src/sdk/index.ts'
 import { COUNTER, load, PADDING } from '../member/sdk/machine/machine-load.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
@@ -52,7 +53,7 @@ test('programs of 0.2.0 take part until the upgrade, which frees the store that 
   await cluster.kill(first)
   first.program = undefined
   cluster.start(first)
-  await finalized(2)
+  await finalized(FEATURE_LEVEL)
   const before = await old.read(({ count }) => count, PATIENT)
   await recent.upgrade(PATIENT)
   const stopped = { code: 'LEVEL_UNSUPPORTED', message: expect.stringContaining('newer raftbase') }

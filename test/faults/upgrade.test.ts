@@ -6,6 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { connect, type ConnectedCluster, type Entry } from '../../member/src/sdk/index.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
 import { endpointsOf, hashOf, TestArchive } from '../support/archive.ts'
@@ -16,7 +17,7 @@ import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
-const VERSIONS = ['0.1.0', '0.2.0'] as const
+const VERSIONS = ['0.1.0', '0.2.0', '0.3.0'] as const
 
 async function switchVersion(
   run: FaultRun,
@@ -50,6 +51,31 @@ async function expectNoArchiveYet(archive: TestArchive, run: FaultRun): Promise<
   expect(archive.files()).toEqual([])
 }
 
+function clientOf({ clientPort }: MemberProcess): ConnectedCluster {
+  return connect({ endpoints: `http://127.0.0.1:${clientPort}` })
+}
+
+/** Writes a session and increments a counter through `member`, and describes the result. */
+async function writeExpiring(member: MemberProcess) {
+  using client = clientOf(member)
+  const options = { ttlSeconds: 600, timeoutMs: 30_000 }
+  await client.kv.put('session', 'data', options)
+  const { value } = await client.kv.increment('hits', options)
+  const { lease } = ((await client.kv.get('session')) as Entry).raw
+  return {
+    value,
+    isLeased: lease !== 0n,
+    expires: (await client.kv.expiry('session')) !== undefined,
+  }
+}
+
+/** Neither a released member nor a new one may drop a TTL before the upgrade is finalized. */
+async function expectLeases(members: readonly MemberProcess[]): Promise<void> {
+  for (const [i, member] of members.entries()) {
+    expect(await writeExpiring(member)).toEqual({ value: i + 1, isLeased: true, expires: true })
+  }
+}
+
 test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (version, { skip }) => {
   const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')
   onTestFinished(() => released.remove())
@@ -58,12 +84,15 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
   const archive = new TestArchive(join(directory, 'archive'))
   await FaultRun.scenario(`F55 from ${version}`, { members: 3, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
-    await expectNoArchiveYet(archive, run)
+    // A cluster that 0.3.0 created can be archived from its start.
+    const awaitsArchive = version !== '0.3.0'
+    if (awaitsArchive) await expectNoArchiveYet(archive, run)
     await switchVersion(run, n1, { program: undefined, signal: 'SIGTERM' })
     await command(program, run, ['leader', 'transfer', 'n1'])
     await run.waitForAcknowledged(50)
     await switchVersion(run, n2, { program: undefined, signal: 'SIGKILL' })
-    await expectNoArchiveYet(archive, run)
+    if (awaitsArchive) await expectNoArchiveYet(archive, run)
+    else await expectLeases([n3, n1])
     await switchVersion(run, n2, { program, signal: 'SIGTERM' })
     await switchVersion(run, n2, { program: undefined, signal: 'SIGTERM' })
     await switchVersion(run, n3, { program: undefined, signal: 'SIGKILL' })
@@ -86,9 +115,11 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
       await granting().toMatch(/^9 etcdserver: not capable: .*`raftbase finalize`/)
     }
     const archiver = await archive.follow(run.cluster, ['--interval=50ms'])
-    await archiver.failsWith('CLUSTER_TOO_OLD')
+    if (awaitsArchive) await archiver.failsWith('CLUSTER_TOO_OLD')
     await command(program, run, ['finalize'])
     await granting().toBe('accepted')
+    const value = awaitsArchive ? 1 : 3
+    expect(await writeExpiring(n2)).toEqual({ value, isLeased: false, expires: true })
     await archiver.reaches(1)
     await run.waitForAcknowledged(50)
     await run.load.stop()

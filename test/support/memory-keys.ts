@@ -46,6 +46,14 @@ export class MemoryKeys implements KeyNode {
     return this.#node.put(request, options)
   }
 
+  touch(): ReturnType<KeyNode['touch']> {
+    return Promise.reject(new Error('MemoryKeys has no deadlines: use a real member'))
+  }
+
+  increment(): ReturnType<KeyNode['increment']> {
+    return Promise.reject(new Error('MemoryKeys has no counters: use a real member'))
+  }
+
   async deleteIf(
     ...[request, options]: Parameters<KeyNode['deleteIf']>
   ): ReturnType<KeyNode['deleteIf']> {

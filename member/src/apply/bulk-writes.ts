@@ -3,8 +3,9 @@
 // the one that the state machine gives in one go.
 
 import { intervalKind, type Refusal, type Slices, type Store } from '../mvcc/store.ts'
-import { LEASE_LEVEL, type RequestBody } from './operations.ts'
+import { DEADLINE_LEVEL, LEASE_LEVEL, type RequestBody } from './operations.ts'
 import type { ApplyOutcome } from './outcome.ts'
+import { withDeadlines } from './put-expiries.ts'
 import type { DecodedRequest } from './request.ts'
 
 export interface BulkRequest extends DecodedRequest {
@@ -25,7 +26,7 @@ export function isBulk(
 export function* executeInSlices(
   { store, leases }: { readonly store: Store; readonly leases: Map<string, number> },
   { request, level }: BulkRequest,
-  options: { readonly skipsRanges: boolean },
+  { timeMs, ...options }: { readonly skipsRanges: boolean; readonly timeMs: number },
 ): Slices<ApplyOutcome | Refusal> {
   if (request.type === 'deleteRange') {
     const deleted = yield* store.deleteInSlices(request)
@@ -33,7 +34,8 @@ export function* executeInSlices(
   }
   if (request.type === 'txn') {
     const leaseExists = (lease: string): boolean => level < LEASE_LEVEL || leases.has(lease)
-    const txn = yield* store.txnInSlices(request, { ...options, leaseExists })
+    const timed = level < DEADLINE_LEVEL ? request : withDeadlines(request, timeMs)
+    const txn = yield* store.txnInSlices(timed, { ...options, leaseExists })
     return txn.ok ? { type: 'txn', txn } : txn
   }
   const { id } = request

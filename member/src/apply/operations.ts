@@ -7,6 +7,7 @@ import type { AuthChange, KeyRange } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
+import { COUNTER_BYTES_MAX } from '../wire/counter.ts'
 import type { AlarmChange } from './alarms.ts'
 
 /** Leases need this level, and so do puts that attach a key to one. */
@@ -15,6 +16,8 @@ export const ALARM_LEVEL = 1
 export const AUTH_LEVEL = 1
 export const RAISE_LEVEL = 1
 export const TRIM_LEVEL = 2
+/** Deadlines and counters need this level. */
+export const DEADLINE_LEVEL = 3
 
 /** A lease counts as this many bytes against the quota. */
 export const LEASE_COST_BYTES = 64
@@ -55,6 +58,27 @@ export interface Login {
   readonly ttlSeconds: number
 }
 
+/** A request with a fence is refused unless this key exists with this create revision. */
+export interface Fence {
+  readonly key: Uint8Array
+  readonly createRevision: number
+}
+
+export interface TouchRequest {
+  readonly key: Uint8Array
+  readonly ttlMs: number
+  readonly fence?: Fence | undefined
+}
+
+export interface IncrementRequest {
+  readonly key: Uint8Array
+  /** This must be a safe integer. */
+  readonly by: number
+  /** This applies only if the increment starts the counter. With 0, the counter never expires. */
+  readonly ttlMs: number
+  readonly fence?: Fence | undefined
+}
+
 export type PutBody = { readonly type: 'put' } & PutRequest
 export type TxnBody = { readonly type: 'txn' } & TxnRequest
 
@@ -62,6 +86,9 @@ export type RequestBody =
   | PutBody
   | ({ readonly type: 'deleteRange' } & DeleteRequest)
   | TxnBody
+  | ({ readonly type: 'touch' } & TouchRequest)
+  | ({ readonly type: 'increment' } & IncrementRequest)
+  | { readonly type: 'expire' }
   | ({ readonly type: 'compaction' } & CompactionRequest)
   | { readonly type: 'trimHistory'; readonly prefix: Uint8Array; readonly revision: number }
   | { readonly type: 'raiseRevision'; readonly revision: number }
@@ -101,7 +128,7 @@ const OPERATIONS: {
   readonly [Type in RequestBody['type']]: Operation<Extract<RequestBody, { type: Type }>>
 } = {
   put: {
-    level: (put) => (hasLease(put) ? LEASE_LEVEL : 0),
+    level: (put) => (expires(put) ? DEADLINE_LEVEL : hasLease(put) ? LEASE_LEVEL : 0),
     whenCorrupt: 'refused',
     costBytes: putCost,
     need: (put) => needOfOne({ type: 'put', put }),
@@ -113,10 +140,31 @@ const OPERATIONS: {
     need: (range) => needOfOne({ type: 'delete', delete: range }),
   },
   txn: {
-    level: (txn) => (putsWithLease(txn) ? LEASE_LEVEL : 0),
+    level: (txn) =>
+      somePut(txn, expires) ? DEADLINE_LEVEL : somePut(txn, hasLease) ? LEASE_LEVEL : 0,
     whenCorrupt: 'refused',
     costBytes: txnCost,
     need: (txn) => ({ type: 'txn', txn }),
+  },
+  touch: {
+    level: () => DEADLINE_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: () => 0,
+    need: ({ key, fence }) => needOfFenced({ key }, fence),
+  },
+  increment: {
+    level: () => DEADLINE_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: ({ key }) => PUT_COST_BYTES + key.length + COUNTER_BYTES_MAX,
+    // The result reveals the previous value, so the caller must be allowed to read it.
+    need: ({ key, fence }) => needOfFenced({ key, prevKv: true }, fence),
+  },
+  expire: {
+    level: () => DEADLINE_LEVEL,
+    whenCorrupt: 'refused',
+    costBytes: () => 0,
+    // Only leaders propose these entries, and they delete only keys that are due.
+    need: () => 'nothing',
   },
   compaction: { level: () => 0, whenCorrupt: 'refused', costBytes: () => 0, need: () => ROOT },
   trimHistory: {
@@ -181,15 +229,20 @@ function hasLease({ lease }: PutRequest): boolean {
   return lease !== undefined && lease !== ''
 }
 
-function putsWithLease({ success, failure }: TxnRequest): boolean {
-  return branchPutsWithLease(success) || branchPutsWithLease(failure)
+export function expires({ ttlMs = 0, deadlineMs = 0 }: PutRequest): boolean {
+  return ttlMs !== 0 || deadlineMs !== 0
 }
 
-function branchPutsWithLease(ops: TxnRequest['success']): boolean {
-  return ops.some((op) => {
-    if (op.type === 'txn') return putsWithLease(op.txn)
-    return op.type === 'put' && hasLease(op.put)
-  })
+/** Returns true if `holds` is true for a put in any branch, at any depth. */
+export function somePut(txn: TxnRequest, holds: (put: PutRequest) => boolean): boolean {
+  return someInBranch(txn.success, holds) || someInBranch(txn.failure, holds)
+}
+
+function someInBranch(ops: readonly TxnOp[], holds: (put: PutRequest) => boolean): boolean {
+  for (const op of ops) {
+    if (op.type === 'put' ? holds(op.put) : op.type === 'txn' && somePut(op.txn, holds)) return true
+  }
+  return false
 }
 
 function putCost(put: PutRequest): number {
@@ -212,4 +265,11 @@ function branchCost(ops: TxnRequest['success']): number {
 
 function needOfOne(op: TxnOp): Need {
   return { type: 'txn', txn: { compares: [], success: [op], failure: [] } }
+}
+
+/** Returns the permissions to make this write and to read the key of the fence. */
+function needOfFenced(write: DeleteRequest, fence: Fence | undefined): Need {
+  const reads: TxnOp[] = fence === undefined ? [] : [{ type: 'range', range: { key: fence.key } }]
+  const success: TxnOp[] = [{ type: 'delete', delete: write }, ...reads]
+  return { type: 'txn', txn: { compares: [], success, failure: [] } }
 }

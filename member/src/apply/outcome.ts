@@ -28,16 +28,46 @@ export type ApplyRefusal =
   /** The alarm NOSPACE is raised. */
   | 'spaceAlarm'
   | 'tooManyAlarms'
+  /** A TTL or deadline is out of range, or a put has both. */
+  | 'invalidTtl'
+  /** The key of the request's fence is gone, or has been created again. */
+  | 'fenceLost'
+  | 'notCounter'
+  | 'counterOverflow'
 
 export interface LogPosition {
   readonly index: number
   readonly term: number
 }
 
+export interface TouchResult {
+  /** The store's revision afterwards. */
+  readonly revision: number
+  /** The key's new deadline, or 0 if the key is missing or past its deadline. */
+  readonly deadlineMs: number
+  /** The cluster time of the entry. */
+  readonly timeMs: number
+}
+
+export interface IncrementResult {
+  readonly revision: number
+  readonly value: number
+  /** The counter's deadline, or 0 without one. */
+  readonly deadlineMs: number
+  /** The lease that the key had and keeps, or ''. */
+  readonly lease: string
+  /** The cluster time of the entry. */
+  readonly timeMs: number
+}
+
 export type ApplyOutcome =
   | { readonly type: 'put'; readonly put: PutResult }
   | { readonly type: 'deleteRange'; readonly delete: DeleteResult }
   | { readonly type: 'txn'; readonly txn: TxnResult }
+  | ({ readonly type: 'touch' } & TouchResult)
+  | ({ readonly type: 'increment' } & IncrementResult)
+  /** `hasMore` is true if the batch was full and left keys that are due. */
+  | { readonly type: 'expire'; readonly deleted: number; readonly hasMore: boolean }
   /** `revision` is the store's revision, which a compaction does not change. */
   | { readonly type: 'compaction'; readonly revision: number }
   /** The store's revision afterwards. */

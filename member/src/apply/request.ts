@@ -15,18 +15,22 @@ import { fromAlarmChange, toAlarmChange } from './alarms.ts'
 import { fromAuthChange, fromCaller, toAuthChange } from './auth-convert.ts'
 import { fromDelete, fromPut, fromTxn, toDelete, toLease, toSafe, toTxn } from './kv-convert.ts'
 import {
+  DEADLINE_LEVEL,
   levelOf,
   type MemberRecord,
   type PutBody,
   type RequestBody,
   type TxnBody,
 } from './operations.ts'
+import { expiriesOf, withExpiries } from './put-expiries.ts'
 
+export { withExpiries } from './put-expiries.ts'
 export { fromPermission, toPermission } from './auth-convert.ts'
 export { fromLease, toDelete, toLease, toRange, toSafe } from './kv-convert.ts'
 export {
   ALARM_LEVEL,
   AUTH_LEVEL,
+  DEADLINE_LEVEL,
   LEASE_LEVEL,
   levelOf,
   RAISE_LEVEL,
@@ -35,10 +39,12 @@ export {
 } from './operations.ts'
 export type {
   FinalizeRequest,
+  IncrementRequest,
   Login,
   MemberRecord,
   PutBody,
   RequestBody,
+  TouchRequest,
   TxnBody,
 } from './operations.ts'
 
@@ -49,7 +55,7 @@ export type {
  * the record of a member is below it. Likewise, a file format that an older version cannot read is
  * written only from such a level on.
  */
-export const FEATURE_LEVEL = 2
+export const FEATURE_LEVEL = 3
 
 /** From this level on, the state has a time, a lineage and a revision table. */
 export const TIME_LEVEL = 2
@@ -170,13 +176,16 @@ export class RequestEncoder {
 }
 
 /**
- * Estimates the size of a put or transaction, and returns undefined for other requests. The
+ * Estimates the size of a write of keys, and returns undefined for other requests. The
  * estimate nearly always suffices. Otherwise the writer moves to its own buffer.
  */
 function capacityFor({ request, caller }: ReplicatedRequest): number | undefined {
-  if (request.type !== 'put' && request.type !== 'txn') return undefined
   const callerBytes = caller === undefined ? 0 : CALLER_OVERHEAD_BYTES + 3 * caller.user.length
-  return callerBytes + (request.type === 'put' ? putBytes(request) : txnBytes(request))
+  if (request.type === 'put') return callerBytes + putBytes(request)
+  if (request.type === 'txn') return callerBytes + txnBytes(request)
+  if (request.type !== 'touch' && request.type !== 'increment') return undefined
+  const { fence } = request
+  return callerBytes + intervalBytes(request) + (fence === undefined ? 0 : intervalBytes(fence))
 }
 
 function putBytes({ key, value }: PutRequest): number {
@@ -218,12 +227,15 @@ function writeRequest(w: Writer, request: ReplicatedRequest): void {
     op: toWire(body),
     caller: request.caller === undefined ? undefined : fromCaller(request.caller),
     timeMs: request.timeMs ?? 0,
+    expiries: expiriesOf(body),
   })
 }
 
 /** Throws WIRE_MALFORMED. Keys and values are views into `bytes`. */
 export function decodeRequest(bytes: Uint8Array): DecodedRequest {
-  const { origin, sequence, quotaBytes, level, op, caller, timeMs } = wire.decodeRequest(bytes)
+  const { origin, sequence, quotaBytes, level, op, caller, timeMs, expiries } =
+    wire.decodeRequest(bytes)
+  const body = op === undefined ? undefined : fromWire(op)
   return {
     origin,
     sequence,
@@ -231,7 +243,7 @@ export function decodeRequest(bytes: Uint8Array): DecodedRequest {
     level,
     caller,
     timeMs,
-    request: op === undefined ? undefined : fromWire(op),
+    request: body === undefined || level < DEADLINE_LEVEL ? body : withExpiries(body, expiries),
   }
 }
 
@@ -289,6 +301,12 @@ function toWire(body: RequestBody): wire.Request['op'] {
       return { type: 'deleteRange', value: fromDelete(body) }
     case 'txn':
       return { type: 'txn', value: fromTxn(body) }
+    case 'touch':
+      return { type: 'touch', value: { ...body, fence: body.fence } }
+    case 'increment':
+      return { type: 'increment', value: { ...body, fence: body.fence } }
+    case 'expire':
+      return { type: 'expire', value: {} }
     case 'compaction':
       return {
         type: 'compaction',
@@ -342,6 +360,12 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined 
       return { type: 'deleteRange', ...toDelete(op.value) }
     case 'txn':
       return toTxnBody(op.value)
+    case 'touch':
+      return { type: 'touch', ...op.value }
+    case 'increment':
+      return { type: 'increment', ...op.value }
+    case 'expire':
+      return { type: 'expire' }
     case 'compaction':
       return { type: 'compaction', revision: toSafe(op.value.revision) }
     case 'raiseRevision':

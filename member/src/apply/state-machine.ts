@@ -20,12 +20,15 @@ import {
 import type { ConfState, MemberId } from '../raft/types.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
 import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
+import { expire, increment, touch } from './deadlines.ts'
 import { levelOfNames } from './long-names.ts'
 import { type AuthorizationState, refusalOfRequest } from './authorization.ts'
 import { operationOf } from './operations.ts'
 import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
+import { hasInvalidTtl, withDeadlines } from './put-expiries.ts'
 import { footprintBytes, Quota } from './quota.ts'
 import {
+  DEADLINE_LEVEL,
   type DecodedRequest,
   FEATURE_LEVEL,
   type FinalizeRequest,
@@ -46,6 +49,7 @@ import { isMalformed } from '../wire/reader.ts'
 
 export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
+export { EXPIRY_BATCH } from './deadlines.ts'
 export { whyNameTooLong } from './long-names.ts'
 export {
   type AuthorizationState,
@@ -53,7 +57,14 @@ export {
   refusalOfRequest,
 } from './authorization.ts'
 export type { Need } from './operations.ts'
-export type { ApplyOutcome, ApplyRefusal, ApplyResult, LogPosition } from './outcome.ts'
+export type {
+  ApplyOutcome,
+  ApplyRefusal,
+  ApplyResult,
+  IncrementResult,
+  LogPosition,
+  TouchResult,
+} from './outcome.ts'
 export type { MemberRecord } from './request.ts'
 export type { StateSnapshot } from './state-snapshot.ts'
 
@@ -244,7 +255,7 @@ export class StateMachine {
       return undefined
     }
     const { revision } = this.#store
-    const outcome = this.#refusalOf(decoded) ?? this.#execute(decoded.request!, decoded)
+    const outcome = this.#refusalOf(decoded) ?? this.#execute(decoded)
     return this.#resultOf(decoded, outcome, revision)
   }
 
@@ -256,7 +267,8 @@ export class StateMachine {
   ): Slices<ApplyResult> {
     const { revision } = this.#store
     const state = { store: this.#store, leases: this.#leases }
-    const outcome = this.#refusalOf(decoded) ?? (yield* executeInSlices(state, decoded, options))
+    const timed = { ...options, timeMs: this.#time.timeOf(decoded) }
+    const outcome = this.#refusalOf(decoded) ?? (yield* executeInSlices(state, decoded, timed))
     this.#advance(index, term)
     return this.#resultOf(decoded, 'ok' in outcome ? this.#refusedBy(outcome) : outcome, revision)
   }
@@ -264,6 +276,7 @@ export class StateMachine {
   #refusalOf({ level, caller, request, quotaBytes }: DecodedRequest): ApplyOutcome | undefined {
     this.#checkKnown(level)
     if (level > this.#level || request === undefined) return this.#refused('unsupported')
+    if (level >= DEADLINE_LEVEL && hasInvalidTtl(request)) return this.#refused('invalidTtl')
     const refusal = refusalOfRequest(this, caller, request) ?? this.#refuse(request, quotaBytes)
     return refusal === undefined ? undefined : this.#refused(refusal)
   }
@@ -386,15 +399,21 @@ export class StateMachine {
     const alarmed = this.#alarms.refusalOf(operation.whenCorrupt, costBytes)
     if (alarmed !== undefined) return alarmed
     if (!this.#quota.takes(costBytes, quotaBytes)) return 'noSpace'
-    if (request.type !== 'put' && request.type !== 'txn') return undefined
-    if (request.type === 'put') return isTooLarge(request) ? 'tooLarge' : undefined
+    if (request.type === 'put' || request.type === 'increment') {
+      return isTooLarge(request) ? 'tooLarge' : undefined
+    }
+    if (request.type !== 'txn') return undefined
     if (hasTooLarge(request)) return 'tooLarge'
     // The number of operations is bounded by the front end and by the size of a request.
     return validateTxn(request, { opsMax: Number.MAX_SAFE_INTEGER })
   }
 
-  #execute(request: RequestBody, { level, caller }: DecodedRequest): ApplyOutcome {
+  #execute(decoded: DecodedRequest): ApplyOutcome {
+    const { level, caller } = decoded
     const store = this.#store
+    const timeMs = this.#time.timeOf(decoded)
+    const request =
+      level < DEADLINE_LEVEL ? decoded.request! : withDeadlines(decoded.request!, timeMs)
     switch (request.type) {
       case 'put': {
         const { lease = '' } = request
@@ -413,6 +432,12 @@ export class StateMachine {
         const txn = store.txn(request, level >= LEASE_LEVEL ? { leaseExists } : {})
         return txn.ok ? { type: 'txn', txn } : this.#refusedBy(txn)
       }
+      case 'touch':
+        return this.#outcomeOf(touch(store, request, timeMs))
+      case 'increment':
+        return this.#outcomeOf(increment(store, request, timeMs))
+      case 'expire':
+        return expire(store, timeMs)
       case 'compaction': {
         const compacted = store.compact(request.revision)
         const { revision } = store
@@ -508,6 +533,10 @@ export class StateMachine {
     return { type: 'refused', reason, revision, compactRevision }
   }
 
+  #outcomeOf(result: ApplyOutcome | ApplyRefusal): ApplyOutcome {
+    return typeof result === 'string' ? this.#refused(result) : result
+  }
+
   #refusedBy({ reason, revision, compactRevision }: Refusal): ApplyOutcome {
     return { type: 'refused', reason, revision, compactRevision }
   }
@@ -531,8 +560,8 @@ export class StateMachine {
 const KEY_BYTES_MAX = 2 ** 24 - 1
 const VALUE_BYTES_MAX = 2 ** 26
 
-function isTooLarge(put: PutRequest): boolean {
-  return put.key.length > KEY_BYTES_MAX || put.value.length > VALUE_BYTES_MAX
+function isTooLarge({ key, value }: Pick<PutRequest, 'key'> & Partial<PutRequest>): boolean {
+  return key.length > KEY_BYTES_MAX || (value?.length ?? 0) > VALUE_BYTES_MAX
 }
 
 function hasTooLarge(txn: TxnRequest): boolean {

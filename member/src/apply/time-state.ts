@@ -1,5 +1,6 @@
 // The time-related part of the replicated state, from feature level 2 on: the last timestamp of the
-// log, the lineage and the revision table. No outcome of a request depends on any of them.
+// log, the lineage and the revision table. Of these, only the timestamp affects the outcome of a
+// request, through deadlines.
 
 import type { DecodedRequest } from './request.ts'
 import { type RevisionBlock, type RunWriter, SKIPPED } from './revision-block.ts'
@@ -22,6 +23,11 @@ export class TimeState {
     this.revisions = new RevisionTable(store, restored.revisionBlocks)
     this.timeMs = restored.timeMs ?? 0
     this.lineage = restored.lineage
+  }
+
+  /** Returns the cluster time of the next entry. */
+  timeOf({ timeMs }: DecodedRequest): number {
+    return timeMs === 0 ? this.timeMs : timeMs
   }
 
   /** Records a request that was executed or refused. `before` is the store's previous revision. */

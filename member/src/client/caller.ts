@@ -41,7 +41,17 @@ export const SYSTEM_DEPENDENCIES: ClientDependencies = {
   newId: randomId,
 }
 
+/** A lease that a client's writes with the same TTL share, where the server has no deadlines. */
+export interface SharedLease {
+  readonly id: bigint
+  /** Writes use the lease until this time of the monotonic clock. */
+  readonly untilMs: number
+  isGranted: boolean
+}
+
 export class Caller {
+  /** The leases by TTL in seconds, oldest first. The client and its locks use the same ones. */
+  readonly sharedLeases = new Map<number, SharedLease>()
   readonly #channel: Channel
   readonly #dependencies: ClientDependencies
   readonly #gate: WriteGate

@@ -34,6 +34,7 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
       'the member is a learner and serves no calls until it has caught up and is promoted: run `raftbase member promote NAME --wait`',
     ],
   ],
+  ['the fence does not hold', ['LOCK_LOST', 'another program may hold the lock by now']],
   ['member not found', ['NOT_FOUND', 'the cluster has no such member']],
   ['Peer URLs already exists', ['MEMBERSHIP_CONFLICT', 'another member has this peer URL']],
   [

@@ -14,6 +14,7 @@ import {
   type MemberRemoveRequest,
   type MemberRemoveResponse,
 } from '../wire/cluster.gen.ts'
+import * as keys from '../wire/keys.gen.ts'
 import {
   decodeDeleteRangeResponse,
   decodePutResponse,
@@ -89,6 +90,36 @@ export const TXN: Method<TxnRequest, TxnResponse> = {
   encode: encodeTxnRequest,
   decode: decodeTxnResponse,
   isIdempotent: false,
+}
+
+export const EXPIRING_TXN: Method<keys.ExpiringTxnRequest, TxnResponse> = {
+  path: '/raftbase.Keys/Txn',
+  encode: keys.encodeExpiringTxnRequest,
+  decode: decodeTxnResponse,
+  isIdempotent: false,
+}
+
+/** A delayed first attempt could give a deadline to a value that was written after the retry. */
+export const TOUCH: Method<keys.TouchRequest, keys.TouchResponse> = {
+  path: '/raftbase.Keys/Touch',
+  encode: keys.encodeTouchRequest,
+  decode: keys.decodeTouchResponse,
+  isIdempotent: false,
+}
+
+export const INCREMENT: Method<keys.IncrementRequest, keys.IncrementResponse> = {
+  path: '/raftbase.Keys/Increment',
+  encode: keys.encodeIncrementRequest,
+  decode: keys.decodeIncrementResponse,
+  isIdempotent: false,
+}
+
+export const DEADLINES: Method<keys.DeadlinesRequest, keys.DeadlinesResponse> = {
+  path: '/raftbase.Keys/Deadlines',
+  encode: keys.encodeDeadlinesRequest,
+  decode: keys.decodeDeadlinesResponse,
+  isIdempotent: true,
+  isRead: true,
 }
 
 /** A retry is safe, because a lease whose ID the client never learns expires by itself. */

@@ -6,6 +6,7 @@ import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyRefusal } from '../apply/state-machine.ts'
 import type { AuthRefusal } from '../auth/auth-store.ts'
 import { status, type Status, type StatusDetails, TOO_MANY_REQUESTS } from '../grpc/status.ts'
+import { COUNTER_REFUSALS } from '../wire/counter.ts'
 
 export const NO_LEADER = status('unavailable', 'etcdserver: no leader')
 export const STOPPED = status('unavailable', 'etcdserver: server stopped')
@@ -95,6 +96,19 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
     hint: 'the alarm NOSPACE is raised: compact the history or delete keys, then run `etcdctl alarm disarm`',
   },
   tooManyAlarms: TOO_MANY_REQUESTS,
+  invalidTtl: status(
+    'invalidArgument',
+    'a put takes either a TTL of at most 9,000,000,000 seconds or a deadline before the year 10000, and a touch needs a TTL',
+  ),
+  fenceLost: status('failedPrecondition', 'the fence does not hold'),
+  notCounter: {
+    ...status('invalidArgument', COUNTER_REFUSALS.notCounter),
+    details: { reason: 'notCounter' },
+  },
+  counterOverflow: {
+    ...status('invalidArgument', COUNTER_REFUSALS.counterOverflow),
+    details: { reason: 'counterOverflow' },
+  },
 }
 
 /** Returns the status with the limit of the member that received the request. */
@@ -119,7 +133,11 @@ const FAILURES: Partial<Record<ErrorCode, Status>> = {
 }
 
 /** The messages of these errors name a remedy, so they are sent as hints. */
-const CODES_WITH_HINT: ReadonlySet<ErrorCode> = new Set(['NO_SPACE', 'REQUEST_TOO_LARGE'])
+const CODES_WITH_HINT: ReadonlySet<ErrorCode> = new Set([
+  'NO_SPACE',
+  'REQUEST_TOO_LARGE',
+  'LEVEL_UNSUPPORTED',
+])
 
 /** The revisions of the store at the moment when it refused a request. */
 export interface StoreRevisions {

@@ -15,6 +15,7 @@ import { campaign, leader, observe, proclaim, resign } from './services/election
 import { hash, hashKv } from './services/hashes.ts'
 import { check, watchHealth } from './services/health.ts'
 import { keepAlive } from './services/keep-alive.ts'
+import { deadlines, expiringTxn, increment, touch } from './services/keys.ts'
 import { compact, deleteRange, put, range, txn } from './services/kv.ts'
 import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from './services/lease.ts'
 import { lock, unlock } from './services/lock.ts'
@@ -63,6 +64,10 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/v3electionpb.Election/Leader', leader],
   ['/v3electionpb.Election/Observe', observe],
   ['/v3electionpb.Election/Resign', resign],
+  ['/raftbase.Keys/Txn', expiringTxn],
+  ['/raftbase.Keys/Touch', touch],
+  ['/raftbase.Keys/Increment', increment],
+  ['/raftbase.Keys/Deadlines', deadlines],
   ['/raftbase.Machines/TrimHistory', trimHistory],
   ['/raftbase.Migration/RaiseRevision', raiseRevision],
   ['/grpc.health.v1.Health/Check', check],

@@ -1,9 +1,9 @@
 // Hashes the key space as it is at one moment, in slices, while writes and compactions go on. The
 // result depends neither on the layout of memory nor on the progress of compaction. Nothing is
-// copied, and no slab is held between slices.
+// copied, and only slabs with deadlines are held between slices.
 
-import { HashTask, WORDS_PER_RECORD } from './hash.ts'
-import type { Slab } from './slab.ts'
+import { HashTask, WORDS_PER_RECORD, WordHash } from './hash.ts'
+import { isRetained, type Slab } from './slab.ts'
 import type { Slices } from './slices.ts'
 import type { State } from './state.ts'
 
@@ -16,9 +16,50 @@ export function* fingerprintOf(state: State, sliceRecords: number): Slices<strin
   const { keyCount, liveBytes } = state.totals
   const task = new HashTask({ revision, compactRevision, trimmed, includesTrimmed: true })
   const cursor: Cursor = { sequence: 0, unindexedCount: 0 }
+  const hashingDeadlines = hashDeadlines(captureDeadlines(state), task, sliceRecords)
   do yield
   while (readSlice(state, { task, cursor, sliceRecords }))
-  return [revision, compactRevision, keyCount, liveBytes, cursor.unindexedCount, task.value].join()
+  const sums = [revision, compactRevision, keyCount, liveBytes, cursor.unindexedCount, task.value]
+  return [...sums, ...(yield* hashingDeadlines)].join()
+}
+
+interface SlabDeadlines {
+  readonly slab: Slab
+  readonly deadlines: Float64Array
+}
+
+/** A touch changes a deadline without a revision, so the revision cannot fix their moment. */
+function captureDeadlines({ log }: State): SlabDeadlines[] {
+  return log.slabs.flatMap((slab) => {
+    const deadlines = slab.captureDeadlines()
+    return deadlines === undefined ? [] : [{ slab, deadlines }]
+  })
+}
+
+/** Returns nothing for a state without deadlines, whose hash older versions must match. */
+function* hashDeadlines(
+  captured: readonly SlabDeadlines[],
+  { revision, compactRevision, trimmed }: HashTask,
+  sliceRecords: number,
+): Slices<number[]> {
+  const hash = new WordHash()
+  let [count, examined] = [0, 0]
+  for (const { slab, deadlines } of captured) {
+    for (let record = 0; record < deadlines.length; record++) {
+      if (++examined % sliceRecords === 0) yield
+      const deadlineMs = deadlines[record]!
+      if (deadlineMs === 0) continue
+      const word = slab.offsetAt(record)
+      if (slab.main(word) > revision) break
+      if (!isRetained(slab, word, compactRevision) || trimmed.drops(slab, word)) continue
+      hash.add(slab.main(word))
+      hash.add(slab.sub(word))
+      hash.add(deadlineMs)
+      hash.add(deadlineMs / 2 ** 32)
+      count++
+    }
+  }
+  return count === 0 ? [] : [count, hash.value]
 }
 
 interface Cursor {

@@ -16,6 +16,7 @@ export class StoreImporter {
   /** Copies the record, in which version 0 marks a deletion. Returns the reason if it is rejected. */
   add(record: KeyValue, sub: number): string | undefined {
     const { key, value, createRevision, modRevision: main, version, lease } = record
+    const deadlineMs = version === 0 ? 0 : (record.deadlineMs ?? 0)
     const state = this.#state
     const isNext = main > state.revision || (main === state.revision && sub > this.#lastSub)
     if (!isNext || sub > SUB_REVISION_MAX) return 'is out of order'
@@ -23,7 +24,8 @@ export class StoreImporter {
     if (key.length === 0 || !isCoherent(record)) return 'has contradictory fields'
     const leaseHigh = leaseHalf(lease, 'high')
     const leaseLow = leaseHalf(lease, 'low')
-    if (!state.adopt({ key, value, main, sub, createRevision, version, leaseHigh, leaseLow })) {
+    const change = { key, value, main, sub, leaseHigh, leaseLow, deadlineMs }
+    if (!state.adopt({ ...change, createRevision, version })) {
       return 'does not follow from the previous version of its key'
     }
     state.revision = main

@@ -14,6 +14,11 @@ export interface KeyValue {
   readonly version: number
   /** 16 lower-case hex digits, or '' for none. */
   readonly lease: string
+  /**
+   * The cluster time at which the key expires, in ms since 1970. It is absent without a deadline. A
+   * past version has the deadline that it had last.
+   */
+  readonly deadlineMs?: number
 }
 
 /** Most values differ within this many bytes, and a loop over them costs less than two views. */
@@ -120,12 +125,17 @@ export class Records {
     return leaseText(slab.leaseHigh(word), slab.leaseLow(word))
   }
 
+  /** Returns 0 without a deadline. A later touch of the key may change the result. */
+  deadlineMs(row: number): number {
+    return this.#slabs[row]!.deadlineMs(this.#words[row]!)
+  }
+
   isTombstone(row: number): boolean {
     return this.#slabs[row]!.isTombstone(this.#words[row]!)
   }
 
   at(row: number): KeyValue {
-    return {
+    const kv = {
       key: this.key(row),
       value: this.value(row),
       createRevision: this.createRevision(row),
@@ -133,6 +143,8 @@ export class Records {
       version: this.version(row),
       lease: this.lease(row),
     }
+    const deadlineMs = this.deadlineMs(row)
+    return deadlineMs === 0 ? kv : { ...kv, deadlineMs }
   }
 
   /** Returns the first `limit` of the given rows, in the given order. */

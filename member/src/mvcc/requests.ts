@@ -52,6 +52,13 @@ export interface PutRequest {
   readonly ignoreValue?: boolean
   /** Keep the stored lease; `lease` must be none and the key must exist. */
   readonly ignoreLease?: boolean
+  /**
+   * The cluster time at which the key expires, in ms since 1970. If it is 0 or absent, the put
+   * clears the key's deadline, unless `ignoreLease` keeps it.
+   */
+  readonly deadlineMs?: number
+  /** The state machine turns this into `deadlineMs`, because the store does not know the time. */
+  readonly ttlMs?: number
 }
 
 export interface DeleteRequest extends Interval {

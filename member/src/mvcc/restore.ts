@@ -7,6 +7,7 @@ import { REMEMBERED_MAX, type Remembered } from './compaction.ts'
 import { WordHash } from './hash.ts'
 import { KEY_BYTES_MASK, LEASED, REWRITTEN, TOMBSTONE, VALUE_BYTES_MAX } from './slab.ts'
 import {
+  SNAPSHOT_DEADLINE,
   SNAPSHOT_END,
   SNAPSHOT_FILLER,
   SNAPSHOT_FORMAT,
@@ -26,7 +27,7 @@ const RECORD_WORDS_MIN = 5
 /** END, number of records, number of compactions. */
 const TRAILER_WORDS_MIN = 4
 const COMPACTION_WORDS = 5
-const KNOWN_FLAGS = TOMBSTONE | REWRITTEN | LEASED
+const KNOWN_FLAGS = TOMBSTONE | REWRITTEN | LEASED | SNAPSHOT_DEADLINE
 
 export class StoreRestorer {
   readonly #state = new State()
@@ -131,7 +132,7 @@ export class StoreRestorer {
     this.#check(keyLength > 0, 'record without a key')
     this.#check(valueLength <= VALUE_BYTES_MAX, 'record value too long')
     const optional = ((flags & REWRITTEN) === 0 ? 0 : 4) + ((flags & LEASED) === 0 ? 0 : 2)
-    const data = RECORD_WORDS_MIN + optional
+    const data = RECORD_WORDS_MIN + optional + ((flags & SNAPSHOT_DEADLINE) === 0 ? 0 : 2)
     const words = data + Math.ceil((keyLength + valueLength) / 4)
     if (available < words) return false
     this.#addRecord({ flags, data, keyLength, valueLength })
@@ -153,7 +154,8 @@ export class StoreRestorer {
     this.#lastSub = sub
     this.#count++
     const start = this.#start + data * 4
-    const lease = (flags & LEASED) === 0 ? -1 : data - 2
+    const hasDeadline = (flags & SNAPSHOT_DEADLINE) !== 0
+    const lease = (flags & LEASED) === 0 ? -1 : data - (hasDeadline ? 4 : 2)
     const isConsistent = this.#state.adopt({
       main,
       sub,
@@ -161,6 +163,7 @@ export class StoreRestorer {
       value: this.#buffer.subarray(start + keyLength, start + keyLength + valueLength),
       leaseHigh: lease < 0 ? 0 : this.#word(lease),
       leaseLow: lease < 0 ? 0 : this.#word(lease + 1),
+      deadlineMs: hasDeadline ? this.#long(data - 2) : 0,
       createRevision: isTombstone ? 0 : isRewritten ? this.#long(5) : main,
       version: isTombstone ? 0 : isRewritten ? this.#long(7) : 1,
     })

@@ -14,6 +14,8 @@
 //          [lease: 2 words]                     if it is attached to a lease
 //          [previous, jump, depth: 5 words]     if the key has an earlier version
 //    then  key and value bytes, padded with zeros to a whole word
+//
+// Deadlines can change without a new record, so they are in a separate, copy-on-write array.
 
 import { invariant } from '../../../lib/assert.ts'
 
@@ -100,6 +102,9 @@ export class Slab {
   #offsets: Uint32Array
   /** Sequence number of each record, once records have been taken out. */
   readonly #sequences: Float64Array | undefined
+  /** The deadline of each record by position, or 0. It is allocated for the first deadline. */
+  #deadlines: Float64Array | undefined
+  #areDeadlinesShared = false
 
   constructor(options: { words: number; firstSequence: number; sparseRecords?: number }) {
     const buffer = new ArrayBuffer(options.words * 4)
@@ -204,6 +209,8 @@ export class Slab {
     const at = this.#claim(words)
     this.words.set(source.words.subarray(from, from + words), at)
     this.#sequences[index] = sequence
+    const deadlineMs = source.deadlineMs(from)
+    if (deadlineMs !== 0) this.setDeadline(at, deadlineMs)
     if (source.isObsolete(from)) this.obsoleteCount++
     this.#noteMain(source.main(from))
   }
@@ -211,6 +218,7 @@ export class Slab {
   /** Ends appending, and frees unused memory if that is worth a copy. */
   seal(): void {
     this.#offsets = this.#offsets.slice(0, this.count)
+    this.#deadlines = this.#deadlines?.slice(0, this.count)
     if (this.usedWords * 4 >= this.words.length * 3) return
     this.words = this.words.slice(0, this.usedWords)
     this.bytes = new Uint8Array(this.words.buffer)
@@ -266,6 +274,29 @@ export class Slab {
     return (flags & REWRITTEN) === 0 ? 1 : this.#readLong(at + FIXED_WORDS + 2)
   }
 
+  /** Returns the record's deadline in cluster time, or 0 without one. */
+  deadlineMs(at: number): number {
+    return this.#deadlines?.[this.#positionOf(at)] ?? 0
+  }
+
+  setDeadline(at: number, deadlineMs: number): void {
+    const position = this.#positionOf(at)
+    let deadlines = this.#deadlines
+    if (deadlines === undefined || this.#areDeadlinesShared || position >= deadlines.length) {
+      deadlines = new Float64Array(this.#offsets.length)
+      if (this.#deadlines !== undefined) deadlines.set(this.#deadlines)
+      this.#deadlines = deadlines
+      this.#areDeadlinesShared = false
+    }
+    deadlines[position] = deadlineMs
+  }
+
+  /** Returns the deadlines by position, in an array that never changes. It may end early. */
+  captureDeadlines(): Float64Array | undefined {
+    this.#areDeadlinesShared = true
+    return this.#deadlines
+  }
+
   leaseHigh(at: number): number {
     const word = this.#leaseWord(at)
     return word < 0 ? 0 : this.words[word]!
@@ -319,6 +350,17 @@ export class Slab {
 
   sizeWords(at: number): number {
     return this.dataWord(at) - at + this.dataWords(at)
+  }
+
+  #positionOf(at: number): number {
+    let low = 0
+    let high = this.count - 1
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#offsets[middle]! < at) low = middle + 1
+      else high = middle
+    }
+    return low
   }
 
   #leaseWord(at: number): number {

@@ -8,6 +8,7 @@
 //    only in format 2: trimmed revision (long), count of prefixes,
 //      per prefix: its length, then a word for each byte
 //    per record in revision order: as in slab.ts, without the words for newer and older versions
+//      with the flag SNAPSHOT_DEADLINE, its deadline (long) stands before its key
 //    (a filler word may stand between records)
 //    END, number of records (long), count of compactions,
 //      per compaction: revision (long), the one before + 1 (long), hash
@@ -28,6 +29,8 @@ export const SNAPSHOT_FORMAT_TRIMMED = 2
 export const SNAPSHOT_END = 0xffff_ffff
 /** A padding word between records, which lets a step end even if it has nothing to write. */
 export const SNAPSHOT_FILLER = 0xffff_fffe
+/** This record flag needs feature level 3, which older versions refuse before they read keys. */
+export const SNAPSHOT_DEADLINE = 1 << 28
 
 const HIGH = 2 ** 32
 /** After this many records have been examined, a chunk is yielded even if it is not full. */
@@ -41,6 +44,8 @@ export interface ChunkOptions {
 
 interface Pinned {
   readonly slabs: readonly Slab[]
+  /** The deadlines of each slab at the capture. */
+  readonly deadlines: readonly (Float64Array | undefined)[]
   /** The number of records in the last slab at the capture. Later records are newer. */
   readonly lastCount: number
   readonly remembered: readonly Remembered[]
@@ -62,8 +67,10 @@ export class StoreSnapshot {
     this.revision = state.revision
     this.compactRevision = state.compactRevision
     this.trimmed = state.trimmed
+    const deadlines = slabs.map((slab) => slab.captureDeadlines())
+    // A deadline takes the place of the two words that refer to a record's next version.
     this.bytes = state.totals.usedBytes
-    this.#pinned = { slabs, lastCount, remembered }
+    this.#pinned = { slabs, deadlines, lastCount, remembered }
   }
 
   /** The stream in pieces of 4 to `maxBytes` bytes, each made when it is requested. */
@@ -73,7 +80,7 @@ export class StoreSnapshot {
   ): Generator<Uint8Array, void, undefined> {
     const out = new WordStream(Math.floor(maxBytes / 4), options)
     out.addHeader(this)
-    const { slabs, lastCount, remembered } = this.#mustBePinned()
+    const { slabs, deadlines, lastCount, remembered } = this.#mustBePinned()
     let tasks = remembered.filter((entry) => entry.hash === undefined).map(taskOf)
     let count = 0
     let work = 0
@@ -86,7 +93,7 @@ export class StoreSnapshot {
         const word = slab.offsetAt(record)
         for (const task of tasks) task.add(slab, word)
         if (isRetained(slab, word, this.compactRevision) && !this.trimmed.drops(slab, word)) {
-          out.addRecord(slab, word)
+          out.addRecord(slab, word, deadlines[position]?.[record] ?? 0)
           count++
         }
         work += 1 + slab.dataWords(word) / WORDS_PER_RECORD
@@ -175,13 +182,14 @@ class WordStream {
   }
 
   /** Adds a record without its references to and from other records. */
-  addRecord(slab: Slab, word: number): void {
+  addRecord(slab: Slab, word: number, deadlineMs: number): void {
     const { words } = slab
     const data = slab.dataWord(word)
     const isChained = (words[word]! & CHAINED) !== 0
-    this.#add((words[word]! & ~CHAINED) >>> 0)
+    this.#add(((words[word]! & ~CHAINED) | (deadlineMs === 0 ? 0 : SNAPSHOT_DEADLINE)) >>> 0)
     this.#addAll(words, word + 1, word + 5)
     this.#addAll(words, word + FIXED_WORDS, isChained ? data - 5 : data)
+    if (deadlineMs !== 0) this.#addLong(deadlineMs)
     this.#addAll(words, data, data + slab.dataWords(word))
   }
 

@@ -3,10 +3,11 @@
 // revision. It never depends on which obsolete records are still in memory.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
+import { DeadlineIndex } from './deadline-index.ts'
 import { KeyIndex, type Place } from './key-index.ts'
 import { LeasedKeys } from './leased-keys.ts'
 import { type Location, RecordLog } from './record-log.ts'
-import type { NewRecord } from './slab.ts'
+import type { NewRecord, Slab } from './slab.ts'
 import { TrimmedPrefixes } from './trimmed-prefixes.ts'
 
 /** Main revision of a store that was never written to. */
@@ -19,6 +20,8 @@ export interface Change {
   readonly value: Uint8Array
   readonly leaseHigh: number
   readonly leaseLow: number
+  /** This is 0 for a key without a deadline. */
+  readonly deadlineMs: number
 }
 
 interface Totals {
@@ -39,6 +42,7 @@ export class State {
   /** Keys that exist at the latest revision, and the bytes of these keys and their values. */
   keyCount = 0
   readonly leased = new LeasedKeys()
+  readonly deadlines = new DeadlineIndex()
   liveBytes = 0
   liveKeyBytes = 0
   #beforeWrite: Totals | undefined
@@ -114,6 +118,7 @@ export class State {
         depth: 0,
       })
       this.index.insert(key, added, true)
+      this.#addDeadline(added, change.deadlineMs)
       return -1
     }
     const previous = this.index.sequenceAt(place)
@@ -141,6 +146,8 @@ export class State {
     })
     slab.supersede(word, main)
     this.index.update(place, added, true)
+    this.#unindexDeadline(slab, word, previous)
+    this.#addDeadline(added, change.deadlineMs)
     return isRewrite ? location : -1
   }
 
@@ -169,7 +176,16 @@ export class State {
     })
     slab.supersede(word, main)
     this.index.update(place, added, false)
+    this.#unindexDeadline(slab, word, sequence)
     return key.length
+  }
+
+  /** Changes the deadline of a key without a new version. The key must exist. */
+  moveDeadline(key: Uint8Array, deadlineMs: number): void {
+    const sequence = this.index.sequenceAt(this.index.seek(key))
+    const location = this.index.hitLocation
+    this.#unindexDeadline(this.log.slabOf(location), this.log.wordOf(location), sequence)
+    this.#addDeadline(sequence, deadlineMs)
   }
 
   /**
@@ -183,7 +199,9 @@ export class State {
     if (!this.index.hit) {
       this.#moveLease(record)
       if (version > 0) this.#countLiveKey(key, value)
-      this.index.insert(key, this.log.append(chained(record, -1, NO_CHAIN)), version > 0)
+      const added = this.log.append(chained(record, -1, NO_CHAIN))
+      this.index.insert(key, added, version > 0)
+      this.#addDeadline(added, record.deadlineMs)
       return true
     }
     const previous = this.index.sequenceAt(place)
@@ -202,7 +220,22 @@ export class State {
     const added = this.log.append(chained(record, previous, chain))
     slab.supersede(word, record.main)
     this.index.update(place, added, version > 0)
+    this.#unindexDeadline(slab, word, previous)
+    this.#addDeadline(added, record.deadlineMs)
     return true
+  }
+
+  #addDeadline(sequence: number, deadlineMs: number): void {
+    if (deadlineMs === 0) return
+    const location = this.log.mustLocate(sequence)
+    this.log.slabOf(location).setDeadline(this.log.wordOf(location), deadlineMs)
+    this.deadlines.add(deadlineMs, sequence)
+  }
+
+  /** The record keeps its deadline, as part of the key's history. */
+  #unindexDeadline(slab: Slab, word: number, sequence: number): void {
+    const deadlineMs = slab.deadlineMs(word)
+    if (deadlineMs !== 0) this.deadlines.remove(deadlineMs, sequence)
   }
 
   /** Attaches the key of the last seek to the lease of `change`, and detaches it from any other. */

@@ -13,6 +13,7 @@ import { invariant } from '../../../lib/assert.ts'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Compactor, type HashResult, type Remembered } from './compaction.ts'
+import type { DeadlineIndex } from './deadline-index.ts'
 import { fingerprintOf } from './fingerprint.ts'
 import { Hashing } from './hashing.ts'
 import { OperationCounts } from './operation-counts.ts'
@@ -69,7 +70,9 @@ export type StoreWrite =
   | `${'delete' | 'deleteLeased' | 'txn'}${'' | 'InSlices'}`
   | 'begin'
   | 'compact'
+  | 'expire'
   | 'maybeTrim'
+  | 'moveDeadline'
   | 'raiseRevision'
 
 export class Store {
@@ -130,7 +133,13 @@ export class Store {
 
   /** The allocated memory in bytes. It differs between members with their compaction progress. */
   get bytes(): number {
-    return this.#state.log.allocatedBytes + this.#state.index.allocatedBytes
+    const { log, index, deadlines } = this.#state
+    return log.allocatedBytes + index.allocatedBytes + deadlines.allocatedBytes
+  }
+
+  /** The deadlines of the live keys. They include the changes of an open write in slices. */
+  get deadlines(): Pick<DeadlineIndex, 'earliestMs' | 'countDue'> {
+    return this.#state.deadlines
   }
 
   /** The bytes of all records in memory, including unswept ones. It differs between members. */
@@ -263,6 +272,33 @@ export class Store {
       if (budget.spend(key.length)) yield
     }
     return txn.commit()
+  }
+
+  /** Gives an existing key another deadline. The key and the store keep their revisions. */
+  moveDeadline(key: Uint8Array, deadlineMs: number): void {
+    this.#checkWritable()
+    invariant(deadlineMs > 0 && this.#state.locateLive(key, Infinity) >= 0, 'no deadline to move')
+    this.#state.moveDeadline(key, deadlineMs)
+  }
+
+  /**
+   * Deletes keys whose deadline is at most `timeMs`, earliest first and in one revision, until
+   * their number or size reaches a limit. Returns how many it deleted.
+   */
+  expire(timeMs: number, limits: { readonly keys: number; readonly keyBytes: number }): number {
+    const { log, deadlines } = this.#state
+    const txn = this.begin()
+    let [count, bytes] = [0, 0]
+    while (deadlines.earliestMs <= timeMs && count < limits.keys && bytes < limits.keyBytes) {
+      const location = log.mustLocate(deadlines.earliestSequence)
+      const key = log.slabOf(location).key(log.wordOf(location))
+      txn.delete({ key })
+      this.#counts.delete++
+      count++
+      bytes += key.length
+    }
+    txn.commit()
+    return count
   }
 
   /** Returns the keys that are attached to the lease, in key order. */

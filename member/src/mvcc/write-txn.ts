@@ -129,7 +129,7 @@ export function putInto(
   const reason = checkPut(request)
   if (reason !== undefined) return refuse(reason, state)
   const { key } = request
-  let { value } = request
+  let { value, deadlineMs = 0 } = request
   let leaseHigh = leaseHalf(request.lease, 'high')
   let leaseLow = leaseHalf(request.lease, 'low')
   if (request.ignoreValue === true || request.ignoreLease === true) {
@@ -141,10 +141,11 @@ export function putInto(
     if (request.ignoreLease === true) {
       leaseHigh = slab.leaseHigh(word)
       leaseLow = slab.leaseLow(word)
+      deadlineMs ||= slab.deadlineMs(word)
     }
   }
   const { main, sub } = at
-  const replaced = state.put({ main, sub, key, value, leaseHigh, leaseLow })
+  const replaced = state.put({ main, sub, key, value, leaseHigh, leaseLow, deadlineMs })
   if (replaced < 0) {
     return { ok: true, revision: main, createRevision: main, version: 1, prevKv: undefined }
   }

@@ -84,7 +84,7 @@ export interface ServingMember {
     StateMachine,
     'store' | 'leases' | 'level' | 'isNew' | 'alarms' | 'auth' | 'timeMs' | 'lineage' | 'revisions'
   >
-  /** The median of the members' clocks, in whole ms since 1970. Only history may depend on it. */
+  /** The median of the members' clocks, in whole ms since 1970. Key deadlines are in this time. */
   clusterTimeMs(): number
   readonly access: Omit<Access, 'applied' | 'changed'>
   /** Never waits. */
@@ -109,9 +109,12 @@ export interface ServingMember {
   /**
    * Rejects with a RaftbaseError. After INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER,
    * TIMEOUT, SHUTTING_DOWN or NO_SPACE, the write was not applied and never will be. After
-   * OUTCOME_UNKNOWN it may have been.
+   * OUTCOME_UNKNOWN it may have been. A TTL is refused with LEVEL_UNSUPPORTED below feature level 3.
    */
-  put(request: { key: Uint8Array; value: Uint8Array }, options: CallOptions): Promise<PutResult>
+  put(
+    request: { key: Uint8Array; value: Uint8Array; ttlMs?: number },
+    options: CallOptions,
+  ): Promise<PutResult>
   delete(request: { key: Uint8Array }, options: CallOptions): Promise<DeleteResult>
   /**
    * A linearizable read uses a read index, and a serializable one the local state as it is. Rejects

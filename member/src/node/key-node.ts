@@ -2,6 +2,8 @@
 // and watches.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { IncrementRequest, TouchRequest } from '../apply/request.ts'
+import type { IncrementResult, TouchResult } from '../apply/state-machine.ts'
 import type { Caller } from './auth-node.ts'
 import type { CallOptions, Consistency, DeleteResult, KeyValue, PutResult } from './types.ts'
 
@@ -89,10 +91,15 @@ export interface KeyNode {
     request: {
       readonly key: Uint8Array
       readonly value: Uint8Array
+      readonly ttlMs?: number
       readonly condition: KeyCondition
     },
     options: CallOptions,
   ): Promise<PutResult>
+  /** Gives a key a new deadline. Rejects as a `put` with a TTL does, and with LOCK_LOST. */
+  touch(request: TouchRequest, options: CallOptions): Promise<TouchResult>
+  /** Rejects as `touch` does, and with INVALID_ARGUMENT if the value or the sum is no counter. */
+  increment(request: IncrementRequest, options: CallOptions): Promise<IncrementResult>
   /** Rejects with CONDITION_FAILED, and as `delete` does. */
   deleteIf(
     request: { readonly key: Uint8Array; readonly condition: KeyCondition },

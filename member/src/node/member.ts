@@ -56,6 +56,7 @@ import type { MemberView, ServingMember } from './facade.ts'
 import { Snapshotter } from './snapshots/snapshotter.ts'
 import { StateCheck } from './state-check/state-check.ts'
 import { type MemberStatus, memberStatus, memberViews, whyNotReady } from './status.ts'
+import { Expirer } from './time/expirer.ts'
 import { Ticker } from './loop/ticker.ts'
 import { transferLeader } from './cluster/transfer.ts'
 import { Watching } from './requests/watching.ts'
@@ -91,6 +92,7 @@ export class Member implements MemberView, ServingMember {
   readonly feed: LogFeed
   readonly #publisher: Publisher
   readonly #compactor: AutoCompactor
+  readonly #expirer: Expirer
   readonly stateCheck: StateCheck
   #state: MemberPhase = 'recovering'
   #lastLeader: MemberId | undefined
@@ -159,6 +161,7 @@ export class Member implements MemberView, ServingMember {
     this.leases = new Leases({ ...options, ...parts })
     this.firstLevel = createFirstLevel(options, proposing)
     this.#publisher = createPublisher(options, proposing)
+    this.#expirer = createExpirer(options, proposing)
     const checking = { applier: this.#applier, onDiverged: () => this.#onDiverged() }
     this.stateCheck = new StateCheck({ ...options, ...proposing, ...checking })
   }
@@ -264,6 +267,7 @@ export class Member implements MemberView, ServingMember {
     this.#setState('stopping')
     this.#publisher.stop()
     this.#compactor.stop()
+    this.#expirer.stop()
     this.stateCheck.stop()
     this.watching.stop()
     this.lostDiskDetector.stop()
@@ -286,10 +290,10 @@ export class Member implements MemberView, ServingMember {
   }
 
   put(
-    { key, value }: { key: Uint8Array; value: Uint8Array },
+    { key, value, ttlMs = 0 }: { key: Uint8Array; value: Uint8Array; ttlMs?: number },
     options: CallOptions,
   ): Promise<PutResult> {
-    return this.requests.propose({ type: 'put', key, value }, options, putResult)
+    return this.requests.propose({ type: 'put', key, value, ttlMs }, options, putResult)
   }
 
   delete({ key }: { key: Uint8Array }, options: CallOptions): Promise<DeleteResult> {
@@ -403,6 +407,7 @@ export class Member implements MemberView, ServingMember {
     }
     if (state.leader !== undefined) {
       this.#publisher.wake()
+      this.#expirer.wake()
       this.firstLevel.changed()
     }
     this.#changed()
@@ -418,6 +423,7 @@ export class Member implements MemberView, ServingMember {
     this.#options.metrics?.applied(entries)
     this.watching.applied()
     this.#publisher.applied()
+    this.#expirer.wake()
     const { appliedTerm } = this.stateMachine
     if (appliedTerm === this.#appliedTerm) return
     // After the first entry of a new leader, this member may be ready.
@@ -466,6 +472,7 @@ export class Member implements MemberView, ServingMember {
   #onDiverged(): void {
     this.#driver.halt()
     this.#snapshotter.halt()
+    this.#expirer.stop()
     this.exporter.stop()
     this.watching.stop()
     this.#setState('failed')
@@ -754,6 +761,26 @@ function createFirstLevel(
     isLeader: () => member.driver.leader === directory.identity.memberId,
     raise: (level) =>
       member.requests.propose({ type: 'finalize', level, epoch: undefined }, call, finalizedLevel),
+    timers,
+    log,
+  })
+}
+
+function createExpirer(
+  { directory, settings, timers, log }: MemberOptions,
+  member: {
+    readonly driver: Driver
+    readonly stateMachine: () => StateMachine
+    readonly requests: Requests
+  },
+): Expirer {
+  const { driver, stateMachine, requests } = member
+  const call = { timeoutMs: settings.publishTimeoutMs }
+  return new Expirer({
+    stateMachine,
+    isLeader: () => driver.leader === directory.identity.memberId,
+    clusterTimeMs: () => driver.clusterClock.nowMs(),
+    propose: () => requests.propose({ type: 'expire' }, call, ({ outcome }) => outcome),
     timers,
     log,
   })

@@ -22,6 +22,16 @@ export function hasChanged(
   return targetUnion?.value !== BigInt(found?.modRevision ?? 0)
 }
 
+export function exists(key: Uint8Array): Compare {
+  const targetUnion = { type: 'version', value: 0n } as const
+  return newCompare({
+    key,
+    result: CompareResult.GREATER,
+    target: CompareTarget.VERSION,
+    targetUnion,
+  })
+}
+
 export function heldBy({ key, token }: LockOwnership): Compare {
   const targetUnion = { type: 'createRevision', value: BigInt(token) } as const
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.CREATE, targetUnion })

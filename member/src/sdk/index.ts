@@ -11,12 +11,15 @@ export {
   type JoinOptions,
 } from './connect.ts'
 export { Entry, type Json, type Key, type Missing, type Value } from './entry.ts'
+export type { Expiry, Incremented } from './expiry.ts'
 export {
   type Deleted,
+  type IncrementOptions,
   Keys,
   type ListOptions,
   type PutOptions,
   type ReadOptions,
+  type TouchOptions,
   type WriteOptions,
   type Written,
 } from './keys.ts'

@@ -13,7 +13,6 @@ import {
   type RequestOp,
   type TxnResponse,
 } from '../wire/kv.gen.ts'
-import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { hasChanged, heldBy, type LockOwnership, unchanged } from './compares.ts'
@@ -27,7 +26,9 @@ import {
   type Value,
   valueBytes,
 } from './entry.ts'
-import { DELETE_RANGE, LEASE_GRANT, PUT, RANGE, TXN } from '../client/methods.ts'
+import { ExpiringKeys, type Ttls } from './expiring-keys.ts'
+import { type Expiry, type Incremented, TTL } from './expiry.ts'
+import { DELETE_RANGE, PUT, RANGE } from '../client/methods.ts'
 import {
   CALL_KINDS,
   checkArgument,
@@ -39,7 +40,6 @@ import {
   type Kind,
   type Kinds,
   REVISION,
-  seconds,
 } from './options.ts'
 import { type Read, Transaction } from './transaction.ts'
 
@@ -73,6 +73,18 @@ export interface PutOptions extends WriteOptions {
   readonly ttlSeconds?: number | undefined
 }
 
+export interface TouchOptions extends CallOptions {
+  /** The key expires this long after the call, whether that is earlier or later than before. */
+  readonly ttlSeconds: number
+}
+
+export interface IncrementOptions extends CallOptions {
+  /** The safe integer to add, which may be negative. The default is 1. */
+  readonly by?: number | undefined
+  /** The counter expires this long after the increment that starts it. Later ones keep that time. */
+  readonly ttlSeconds?: number | undefined
+}
+
 const READ_KINDS: Kinds<ReadOptions> = { revision: REVISION, isLocal: FLAG, ...CALL_KINDS }
 const LIST_KINDS: Kinds<ListOptions> = {
   prefix: KEY,
@@ -83,7 +95,12 @@ const LIST_KINDS: Kinds<ListOptions> = {
   ...READ_KINDS,
 }
 const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
-const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: seconds(1), ...WRITE_KINDS }
+const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: TTL, ...WRITE_KINDS }
+const TOUCH_KINDS: Kinds<TouchOptions> = { ttlSeconds: TTL, ...CALL_KINDS }
+const INCREMENT_KINDS: Kinds<IncrementOptions> = {
+  by: { accepted: 'a safe integer', isValid: Number.isSafeInteger },
+  ...TOUCH_KINDS,
+}
 const DELETED: Kind = {
   accepted: 'text or a Uint8Array, or { prefix } for all keys with a prefix',
   isValid: (value) => KEY.isValid(value) || (typeof value === 'object' && value !== null),
@@ -103,11 +120,13 @@ export class Keys {
   readonly #caller: Caller
   readonly #ownership: LockOwnership | undefined
   readonly #conflictQueues: ConflictQueues = new Map()
+  readonly #expiring: ExpiringKeys
 
   /** @internal With `ownership`, every write fails with LOCK_LOST once the lock is lost. */
   constructor(caller: Caller, ownership?: LockOwnership) {
     this.#caller = caller
     this.#ownership = ownership
+    this.#expiring = new ExpiringKeys(caller, ownership, (...write) => this.#writeIf(...write))
   }
 
   /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
@@ -163,14 +182,40 @@ export class Keys {
   async put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
     checkOptions('kv.put', options, PUT_KINDS)
     const { ttlSeconds, ifRevision } = options
-    const kept = { key: keyBytes(key), value: valueBytes(value) }
-    const lease = ttlSeconds === undefined ? 0n : await this.#grant(ttlSeconds, options)
-    const put = newPutRequest({ ...kept, lease })
-    if (ifRevision === undefined && this.#ownership === undefined) {
+    const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value) })
+    if (ttlSeconds === undefined && ifRevision === undefined && this.#ownership === undefined) {
       return writtenAt(await this.#caller.call(PUT, put, options))
     }
     const op = { request: { type: 'requestPut', value: put } } as const
-    return this.#writeIf(conditionsOf(put.key, ifRevision), [op], options)
+    const ttls = ttlSeconds === undefined ? undefined : new Map([[put, ttlSeconds]])
+    const done = await this.#writeIf(conditionsOf(put.key, ifRevision), [op], options, ttls)
+    return { revision: done.revision }
+  }
+
+  /** Returns when a key expires, or undefined if it does not exist or has no time to live. */
+  async expiry(key: Key, options: CallOptions = {}): Promise<Expiry | undefined> {
+    checkOptions('kv.expiry', options, CALL_KINDS)
+    return this.#expiring.expiry(keyBytes(key), options)
+  }
+
+  /**
+   * Gives a key a new time to live, and leaves its value and revision as they are. Resolves with
+   * undefined if the key does not exist or has expired.
+   */
+  async touch(key: Key, options: TouchOptions): Promise<Expiry | undefined> {
+    checkOptions('kv.touch', options, TOUCH_KINDS)
+    checkArgument('kv.touch', 'ttlSeconds', options.ttlSeconds, TTL)
+    return this.#expiring.touch(keyBytes(key), options.ttlSeconds, options)
+  }
+
+  /**
+   * Adds to a counter atomically. A counter that does not exist or has expired starts at 0. Rejects
+   * with INVALID_ARGUMENT if the key's value or the sum is not a safe integer.
+   */
+  async increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
+    checkOptions('kv.increment', options, INCREMENT_KINDS)
+    const { by = 1, ttlSeconds } = options
+    return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds }, options)
   }
 
   /** Deletes one key, or all keys with a prefix. */
@@ -218,10 +263,14 @@ export class Keys {
         await retries.afterConflict(undefined)
         continue
       }
-      const { compares, writes } = transaction.finish()
+      const { compares, writes, ttls } = transaction.finish()
       if (writes.length === 0) return result
       const reads = compares.map(({ key }) => readOf(key))
-      const response = await this.#commit(compares, { success: writes, failure: reads }, options)
+      const response = await this.#commit(
+        compares,
+        { success: writes, failure: reads, ttls },
+        options,
+      )
       if (response.succeeded) return result
       const changed = compares.find((compare, i) => hasChanged(compare, foundAt(response, i)))
       const retry = await retries.afterConflict(changed?.key)
@@ -238,17 +287,13 @@ export class Keys {
     }
   }
 
-  async #grant(ttlSeconds: number, options: CallOptions): Promise<bigint> {
-    const request = newLeaseGrantRequest({ TTL: BigInt(ttlSeconds) })
-    return (await this.#caller.call(LEASE_GRANT, request, options)).ID
-  }
-
   async #writeIf(
     conditions: readonly Compare[],
     success: readonly RequestOp[],
     options: CallOptions,
+    ttls?: Ttls,
   ): Promise<Written & { readonly deleted: number }> {
-    const response = await this.#commit(conditions, { success, failure: [] }, options)
+    const response = await this.#commit(conditions, { success, failure: [], ttls }, options)
     const first = response.responses[0]?.response
     if (response.succeeded) {
       const deleted = first?.type === 'responseDeleteRange' ? first.value.deleted : 0
@@ -262,14 +307,18 @@ export class Keys {
   /** Sends a conditional write. Under a lock, it rejects with LOCK_LOST if the lock is lost. */
   async #commit(
     conditions: readonly Compare[],
-    branches: { readonly success: readonly RequestOp[]; readonly failure: readonly RequestOp[] },
+    branches: {
+      readonly success: readonly RequestOp[]
+      readonly failure: readonly RequestOp[]
+      readonly ttls: Ttls | undefined
+    },
     options: CallOptions,
   ): Promise<TxnResponse> {
     const ownership = this.#ownership
     const compare = ownership === undefined ? conditions : [heldBy(ownership), ...conditions]
     const failure = [...branches.failure, ...(ownership ? [readOf(ownership.key)] : [])]
     const request = newTxnRequest({ compare, success: branches.success, failure })
-    const response = await this.#caller.call(TXN, request, options)
+    const response = await this.#expiring.commit(request, branches.ttls, options)
     if (response.succeeded || ownership === undefined) return response
     if (foundAt(response, failure.length - 1)?.createRevision !== ownership.token) throw lockLost()
     return response

@@ -51,10 +51,6 @@ export const CALL_KINDS = {
   signal: { accepted: 'an AbortSignal', isValid: isSignal },
 } as const satisfies Record<string, Kind>
 
-export function seconds(min: number): Kind {
-  return { accepted: `a whole number of seconds, at least ${min}`, isValid: isWhole(min) }
-}
-
 /** For an option that cannot be combined with `other`. */
 export function absentBeside(other: string): Kind {
   return { accepted: `nothing where ${other} is given`, isValid: (value) => value === undefined }

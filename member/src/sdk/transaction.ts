@@ -7,10 +7,14 @@ import {
   type Compare,
   newDeleteRangeRequest,
   newPutRequest,
+  type PutRequest,
   type RequestOp,
 } from '../wire/kv.gen.ts'
 import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } from './entry.ts'
 import { unchanged } from './compares.ts'
+import type { Ttls } from './expiring-keys.ts'
+import { TTL } from './expiry.ts'
+import { checkOptions } from './options.ts'
 
 export type Read = (
   key: Uint8Array,
@@ -21,6 +25,7 @@ export class Transaction {
   readonly #read: Read
   readonly #compares = new Map<string, Compare>()
   readonly #writes = new Map<string, RequestOp>()
+  readonly #ttls = new Map<PutRequest, number>()
   #revision: Promise<number> | undefined
   #hasEnded = false
   readonly #compactedReads = new Set<unknown>()
@@ -42,12 +47,15 @@ export class Transaction {
     return entry
   }
 
-  put(key: Key, value: Value): void {
+  /** With `ttlSeconds`, the key expires that long after the commit. */
+  put(key: Key, value: Value, options: { readonly ttlSeconds?: number | undefined } = {}): void {
     this.#mustBeOpen()
+    checkOptions('transaction.put', options, { ttlSeconds: TTL })
     const put = newPutRequest({
       key: Buffer.from(keyBytes(key)),
       value: Buffer.from(valueBytes(value)),
     })
+    if (options.ttlSeconds !== undefined) this.#ttls.set(put, options.ttlSeconds)
     this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
   }
 
@@ -83,9 +91,17 @@ export class Transaction {
   }
 
   /** @internal */
-  finish(): { readonly compares: readonly Compare[]; readonly writes: readonly RequestOp[] } {
+  finish(): {
+    readonly compares: readonly Compare[]
+    readonly writes: readonly RequestOp[]
+    readonly ttls: Ttls
+  } {
     this.#hasEnded = true
-    return { compares: [...this.#compares.values()], writes: [...this.#writes.values()] }
+    return {
+      compares: [...this.#compares.values()],
+      writes: [...this.#writes.values()],
+      ttls: this.#ttls,
+    }
   }
 }
 

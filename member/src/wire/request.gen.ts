@@ -4,6 +4,17 @@
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { readPermission, type Permission, writePermission } from './auth.gen.ts'
 import {
+  readIncrementRequest,
+  readPutExpiry,
+  readTouchRequest,
+  type IncrementRequest,
+  type PutExpiry,
+  type TouchRequest,
+  writeIncrementRequest,
+  writePutExpiry,
+  writeTouchRequest,
+} from './keys.gen.ts'
+import {
   readCompactionRequest,
   readDeleteRangeRequest,
   readPutRequest,
@@ -46,6 +57,9 @@ export interface Request {
     | { readonly type: 'raiseRevision'; readonly value: RaiseRevision }
     | { readonly type: 'login'; readonly value: Login }
     | { readonly type: 'trimHistory'; readonly value: TrimHistory }
+    | { readonly type: 'touch'; readonly value: TouchRequest }
+    | { readonly type: 'increment'; readonly value: IncrementRequest }
+    | { readonly type: 'expire'; readonly value: Expire }
     | undefined
   /** Left out until the cluster has had a user or a role. */
   readonly caller: Caller | undefined
@@ -54,6 +68,8 @@ export interface Request {
    * of the one before. It is ignored below level 2.
    */
   readonly timeMs: number
+  /** One for each put of the request, as in ExpiringTxnRequest, or none. They need level 3. */
+  readonly expiries: readonly PutExpiry[]
 }
 
 /** A Request with every field that `fields` does not name at its default. */
@@ -66,6 +82,7 @@ export function newRequest(fields: Partial<Request> = {}): Request {
     op: fields.op,
     caller: fields.caller,
     timeMs: fields.timeMs ?? 0,
+    expiries: fields.expiries ?? [],
   }
 }
 
@@ -178,6 +195,27 @@ export function writeRequest(w: Writer, m: Request): void {
       w.end(mark)
       break
     }
+    case 'touch': {
+      w.uint32(162)
+      const mark = w.begin()
+      writeTouchRequest(w, m.op.value)
+      w.end(mark)
+      break
+    }
+    case 'increment': {
+      w.uint32(170)
+      const mark = w.begin()
+      writeIncrementRequest(w, m.op.value)
+      w.end(mark)
+      break
+    }
+    case 'expire': {
+      w.uint32(178)
+      const mark = w.begin()
+      writeExpire(w, m.op.value)
+      w.end(mark)
+      break
+    }
     default:
   }
   if (m.caller !== undefined) {
@@ -190,6 +228,12 @@ export function writeRequest(w: Writer, m: Request): void {
     w.uint32(152)
     w.safeUint(m.timeMs)
   }
+  for (const item of m.expiries) {
+    w.uint32(186)
+    const mark = w.begin()
+    writePutExpiry(w, item)
+    w.end(mark)
+  }
 }
 
 export function readRequest(r: Reader): Request {
@@ -200,6 +244,7 @@ export function readRequest(r: Reader): Request {
   let op: Request['op']
   let caller: Caller | undefined
   let timeMs = 0
+  const expiries: PutExpiry[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 9:
@@ -292,6 +337,24 @@ export function readRequest(r: Reader): Request {
         r.leave(outerEnd)
         break
       }
+      case 162: {
+        const outerEnd = r.enter()
+        op = { type: 'touch', value: readTouchRequest(r) }
+        r.leave(outerEnd)
+        break
+      }
+      case 170: {
+        const outerEnd = r.enter()
+        op = { type: 'increment', value: readIncrementRequest(r) }
+        r.leave(outerEnd)
+        break
+      }
+      case 178: {
+        const outerEnd = r.enter()
+        op = { type: 'expire', value: readExpire(r) }
+        r.leave(outerEnd)
+        break
+      }
       case 138: {
         const outerEnd = r.enter()
         caller = readCaller(r)
@@ -301,11 +364,17 @@ export function readRequest(r: Reader): Request {
       case 152:
         timeMs = r.safeUint()
         break
+      case 186: {
+        const outerEnd = r.enter()
+        expiries.push(readPutExpiry(r))
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { origin, sequence, quotaBytes, level, op, caller, timeMs }
+  return { origin, sequence, quotaBytes, level, op, caller, timeMs, expiries }
 }
 
 export function encodeRequest(m: Request): Uint8Array {
@@ -316,6 +385,37 @@ export function encodeRequest(m: Request): Uint8Array {
 
 export function decodeRequest(bytes: Uint8Array): Request {
   return readRequest(new Reader(bytes))
+}
+
+/** Deletes a batch of the keys whose deadline the entry's time has reached. Only leaders propose it. */
+export interface Expire {
+}
+
+/** A Expire with every field that `fields` does not name at its default. */
+export function newExpire(): Expire {
+  return {}
+}
+
+export function writeExpire(_w: Writer, _m: Expire): void {}
+
+export function readExpire(r: Reader): Expire {
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      default:
+        r.skip(tag)
+    }
+  }
+  return {}
+}
+
+export function encodeExpire(m: Expire): Uint8Array {
+  const w = new Writer()
+  writeExpire(w, m)
+  return w.finish()
+}
+
+export function decodeExpire(bytes: Uint8Array): Expire {
+  return readExpire(new Reader(bytes))
 }
 
 /**

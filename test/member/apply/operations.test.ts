@@ -43,12 +43,19 @@ const RELEASED: {
   put: [
     [PUT, 0, BOTH, 'writer'],
     [LEASED_PUT, 1, BOTH, 'writer'],
+    [{ ...PUT, ttlMs: 5 }, 3, BOTH, 'writer'],
+    [{ ...PUT, deadlineMs: 5 }, 3, BOTH, 'writer'],
   ],
+  touch: [[{ key, ttlMs: 5 }, 3, CORRUPT, 'writer']],
+  // An increment returns the value, which `writer` may not read.
+  increment: [[{ key: Buffer.from('k2'), by: 1, ttlMs: 0 }, 3, BOTH, 'root']],
+  expire: [[{}, 3, CORRUPT, 'anonymous']],
   deleteRange: [[{ key }, 0, CORRUPT, 'writer']],
   txn: [
     [{ ...NO_BRANCHES, success: [{ type: 'delete', delete: { key } }] }, 0, CORRUPT, 'writer'],
     [{ ...NO_BRANCHES, success: [{ type: 'put', put: PUT }] }, 0, BOTH, 'writer'],
     [{ ...NO_BRANCHES, failure: [{ type: 'put', put: LEASED_PUT }] }, 1, BOTH, 'writer'],
+    [{ ...NO_BRANCHES, failure: [{ type: 'put', put: { ...PUT, ttlMs: 5 } }] }, 3, BOTH, 'writer'],
   ],
   compaction: [[{ revision: 1 }, 0, CORRUPT, 'root']],
   memberAttributes: [[MEMBER, 0, [], 'anonymous']],

@@ -116,6 +116,10 @@ export class ApplyingMember {
     return this.stateMachine.store
   }
 
+  clusterTimeMs(): number {
+    return this.timers.wallMs()
+  }
+
   status(): { readonly alarms: readonly string[] } {
     return { alarms: [] }
   }
@@ -207,7 +211,11 @@ export class ApplyingMember {
     this.#catchUp()
     const index = this.stateMachine.appliedIndex + 1
     const whole = { origin: this.memberId, sequence: index, quotaBytes: 1e12, caller, request }
-    const result = this.stateMachine.applyNormal(index, 1, encodeRequest(whole))!
+    const result = this.stateMachine.applyNormal(
+      index,
+      1,
+      encodeRequest({ ...whole, timeMs: this.clusterTimeMs() }),
+    )!
     this.access.applied(result.outcome)
     this.watching.applied()
     return result

@@ -71,7 +71,13 @@ test('two small neighbouring leaves are joined, whichever became small first', (
     const state = new State()
     const { index } = state
     for (let i = 0; i < 3 * LEAF_ENTRIES_MAX; i++) {
-      const change = { key: bytes(keyOf(i)), value: NO_BYTES, leaseHigh: 0, leaseLow: 0 }
+      const change = {
+        key: bytes(keyOf(i)),
+        value: NO_BYTES,
+        leaseHigh: 0,
+        leaseLow: 0,
+        deadlineMs: 0,
+      }
       state.put({ ...change, main: 2 + i, sub: 0 })
     }
     const leaves = (): number => index.end / LEAF_ENTRIES_MAX
@@ -101,7 +107,7 @@ test('an empty leaf is removed, however full its neighbours are', () => {
     const keys = Array.from({ length: 3 * LEAF_ENTRIES_MAX }, (_, i) => keyOf(i))
     const lost = keys.splice(emptied * LEAF_ENTRIES_MAX, LEAF_ENTRIES_MAX)
     for (const [i, key] of [...keys, ...lost].toSorted().entries()) {
-      const change = { key: bytes(key), value: NO_BYTES, leaseHigh: 0, leaseLow: 0 }
+      const change = { key: bytes(key), value: NO_BYTES, leaseHigh: 0, leaseLow: 0, deadlineMs: 0 }
       state.put({ ...change, main: 2 + i, sub: 0 })
     }
     for (const key of lost) index.remove(index.seek(bytes(key)))
@@ -118,7 +124,7 @@ test('an index that is filled and emptied again and again does not grow', () => 
   for (let round = 0; round < 5; round++) {
     const keys = Array.from({ length: 2500 }, (_, i) => `${prefix}${(i * 7) % 2500}`)
     for (const key of keys) {
-      const change = { key: bytes(key), value: NO_BYTES, leaseHigh: 0, leaseLow: 0 }
+      const change = { key: bytes(key), value: NO_BYTES, leaseHigh: 0, leaseLow: 0, deadlineMs: 0 }
       state.put({ ...change, main: main++, sub: 0 })
     }
     expect(keysOf(state)).toEqual(keys.toSorted())

@@ -82,13 +82,6 @@ test('every page of a list at a past revision is read at that revision', async (
   expect(listed).toEqual(keys)
 })
 
-test('a conditional put keeps its TTL', async () => {
-  const { member, cluster } = new Program()
-  await cluster.kv.put('a', '', { ttlSeconds: 5, ifRevision: 0 })
-  const { lease } = member.store.get(Buffer.from('a'))!
-  expect(member.stateMachine.leases.get(lease)).toBe(5)
-})
-
 describe('a transaction', () => {
   test('reads everything at the revision of its first read, even concurrent reads', async () => {
     const program = new Program()

@@ -20,6 +20,7 @@ import type {
   SnapshotMeta,
 } from '../../../member/src/raft/types.ts'
 import type { NodeMessage } from '../../../member/src/transport/transport.ts'
+import * as keys from '../../../member/src/wire/keys.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import * as mvcc from '../../../member/src/wire/mvcc.gen.ts'
 import * as raft from '../../../member/src/wire/raft-codec.ts'
@@ -146,6 +147,7 @@ function camel(name: string): string {
 }
 
 const MODULES = {
+  'keys.proto': keys,
   'kv.proto': kv,
   'mvcc.proto': mvcc,
   'request.proto': request,

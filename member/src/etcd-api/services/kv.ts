@@ -2,6 +2,7 @@
 
 import { invariant, unreachable } from '../../../../lib/assert.ts'
 import {
+  LEASE_LEVEL,
   levelOf,
   type PutBody,
   type RequestBody,
@@ -47,7 +48,7 @@ import { writeInnerHeader } from '../header.ts'
 import { nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-response.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from '../records.ts'
 import { onceSwept } from '../swept.ts'
-import { type UnaryCall, unary } from '../unary.ts'
+import { type UnaryCall, type UnaryMethod, unary } from '../unary.ts'
 
 const LENGTH_DELIMITED = 2
 
@@ -134,17 +135,19 @@ export const deleteRange = unary<DeleteRangeRequest>({
   },
 })
 
-interface TxnCall {
+export interface TxnCall {
   readonly txn: TxnBody
   /** True if this member's local state is recent enough for all of the transaction's operations. */
   readonly isSerializable: boolean
 }
 
-export const txn = unary<TxnCall>({
-  decode(bytes) {
-    const message = decodeTxnRequest(bytes)
-    return { txn: toTxnBody(message), isSerializable: isSerializable(message) }
-  },
+export function toTxnCall(message: TxnMessage): TxnCall {
+  return { txn: toTxnBody(message), isSerializable: isSerializable(message) }
+}
+
+/** The steps of Txn, which raftbase's own Txn method shares. */
+export const TXN_STEPS: UnaryMethod<TxnCall> = {
+  decode: (bytes) => toTxnCall(decodeTxnRequest(bytes)),
   begin(call, member) {
     const request = call.request.txn
     const reason = validateTxn(request, { opsMax: call.txnOpsMax }) ?? refuseLease(request, member)
@@ -167,7 +170,9 @@ export const txn = unary<TxnCall>({
     invariant(outcome.type === 'txn', 'a transaction was answered as something else')
     respondToTxn(call, outcome.txn)
   },
-})
+}
+
+export const txn = unary(TXN_STEPS)
 
 export const compact = unary<CompactionRequest>({
   decode: decodeCompactionRequest,
@@ -211,7 +216,8 @@ function refuseLease(
   request: RequestBody,
   { stateMachine }: ServingMember,
 ): 'leaseNotFound' | undefined {
-  return levelOf(request) > stateMachine.level ? 'leaseNotFound' : undefined
+  const isEarly = stateMachine.level < LEASE_LEVEL && levelOf(request) === LEASE_LEVEL
+  return isEarly ? 'leaseNotFound' : undefined
 }
 
 /** True if all operations are serializable reads, which a member serves without its peers. */

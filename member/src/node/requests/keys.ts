@@ -4,8 +4,8 @@
 import { invariant } from '../../../../lib/assert.ts'
 import { compareBytes, prefixEnd } from '../../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { RequestBody } from '../../apply/request.ts'
-import type { Need } from '../../apply/state-machine.ts'
+import type { IncrementRequest, RequestBody, TouchRequest } from '../../apply/request.ts'
+import type { IncrementResult, Need, TouchResult } from '../../apply/state-machine.ts'
 import type { Compare, KeyValue, WatchBatch, TxnOp, Watcher, WatchOwner } from '../../mvcc/store.ts'
 import {
   conditionFailed,
@@ -18,7 +18,7 @@ import {
   type ListResult,
 } from '../key-node.ts'
 import type { CallOptions, DeleteResult, PutResult } from '../types.ts'
-import { rangeResult, txnResult } from './outcomes.ts'
+import { incrementResult, rangeResult, touchResult, txnResult } from './outcomes.ts'
 import type { ServingMember } from '../facade.ts'
 
 /** The most bytes of keys and values in one list. */
@@ -64,21 +64,26 @@ export class Keys implements KeyNode {
   }
 
   async putIf(
-    {
-      key,
-      value,
-      condition,
-    }: {
-      readonly key: Uint8Array
-      readonly value: Uint8Array
-      readonly condition: KeyCondition
-    },
+    { key, value, ttlMs = 0, condition }: Parameters<KeyNode['putIf']>[0],
     options: CallOptions,
   ): Promise<PutResult> {
-    const done = await this.#writeIf(condition, { type: 'put', put: { key, value } }, options)
+    const done = await this.#writeIf(
+      condition,
+      { type: 'put', put: { key, value, ttlMs } },
+      options,
+    )
     invariant(done.type === 'put', 'a put was answered as something else', { type: done.type })
     const { revision, version, createRevision } = done.put
     return { revision, version, createRevision }
+  }
+
+  async touch(request: TouchRequest, options: CallOptions): Promise<TouchResult> {
+    return this.#member().requests.propose({ type: 'touch', ...request }, options, touchResult)
+  }
+
+  async increment(request: IncrementRequest, options: CallOptions): Promise<IncrementResult> {
+    const body = { type: 'increment', ...request } as const
+    return this.#member().requests.propose(body, options, incrementResult)
   }
 
   async deleteIf(

@@ -6,7 +6,9 @@ import type {
   ApplyOutcome,
   ApplyRefusal,
   ApplyResult,
+  IncrementResult,
   StateMachine,
+  TouchResult,
 } from '../../apply/state-machine.ts'
 import type { AuthRefusal } from '../../auth/auth-store.ts'
 import type { RangeResult, Refusal, TxnResult } from '../../mvcc/store.ts'
@@ -18,6 +20,7 @@ import type {
   GetResult,
   PutResult,
 } from '../types.ts'
+import { COUNTER_REFUSALS } from '../../wire/counter.ts'
 
 const AUTH_REFUSALS = {
   userEmpty: ['UNAUTHENTICATED', 'authentication is on, and the request names no user'],
@@ -85,6 +88,13 @@ const REFUSALS = {
     'the alarm NOSPACE is raised: compact the history or delete keys, then run `etcdctl alarm disarm`',
   ],
   tooManyAlarms: ['OVERLOADED', 'the cluster has reached the maximum number of alarms'],
+  invalidTtl: [
+    'INVALID_ARGUMENT',
+    'the time to live must be between 1 ms and 9,000,000,000 seconds',
+  ],
+  fenceLost: ['LOCK_LOST', 'the lock that guards the write is no longer held'],
+  notCounter: ['INVALID_ARGUMENT', COUNTER_REFUSALS.notCounter],
+  counterOverflow: ['INVALID_ARGUMENT', COUNTER_REFUSALS.counterOverflow],
 } as const satisfies Record<ApplyRefusal, readonly [ErrorCode, string]>
 
 export function putResult({ outcome }: ApplyResult): PutResult {
@@ -100,6 +110,20 @@ export function txnResult({ outcome }: ApplyResult): TxnResult {
     type: outcome.type,
   })
   return outcome.txn
+}
+
+export function touchResult({ outcome }: ApplyResult): TouchResult {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'touch', 'a touch has another outcome', { type: outcome.type })
+  return outcome
+}
+
+export function incrementResult({ outcome }: ApplyResult): IncrementResult {
+  mustBeDone(outcome)
+  invariant(outcome.type === 'increment', 'an increment has another outcome', {
+    type: outcome.type,
+  })
+  return outcome
 }
 
 export function deleteResult({ outcome }: ApplyResult): DeleteResult {
@@ -221,6 +245,13 @@ export function historyFull({
     'NO_SPACE',
     `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), revoke unused leases, or raise -quota-backend-bytes`,
     { details: { reason: 'history', revision, compactRevision } },
+  )
+}
+
+export function deadlinesUnsupported(): RaftbaseError {
+  return new RaftbaseError(
+    'LEVEL_UNSUPPORTED',
+    'deadlines and counters need feature level 3: upgrade and start every member, then run `raftbase finalize`',
   )
 }
 

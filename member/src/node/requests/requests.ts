@@ -5,7 +5,14 @@
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { ALARM_LEVEL, requestCost, type RequestBody, RequestEncoder } from '../../apply/request.ts'
+import {
+  ALARM_LEVEL,
+  DEADLINE_LEVEL,
+  levelOf,
+  requestCost,
+  type RequestBody,
+  RequestEncoder,
+} from '../../apply/request.ts'
 import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
 import { confinedUserOf } from '../../auth/user-shares.ts'
@@ -15,7 +22,7 @@ import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
 import { copiedBytes, PendingCopies } from './copied-values.ts'
 import { CostlyReads } from './costly-reads.ts'
-import { historyFull } from './outcomes.ts'
+import { deadlinesUnsupported, historyFull } from './outcomes.ts'
 import type { PendingProposal, Proposals } from './proposals.ts'
 import type { Reads, WaitingRead } from './reads.ts'
 import { whyTooLarge } from './request-size.ts'
@@ -164,6 +171,9 @@ export class Requests {
   #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
+    if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {
+      return deadlinesUnsupported()
+    }
     if (settings.hasStickyAlarms && this.#raisesAlarm(request, caller)) {
       const memberId = this.#options.id
       const alarm = { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' } as const

@@ -47,7 +47,7 @@ export class LoadSampler {
   /** Requests that name no key are not counted. */
   countRequest(request: RequestBody, caller: Caller | undefined): void {
     if (request.type === 'txn') this.#countTxn(request, caller)
-    else if (request.type === 'put' || request.type === 'deleteRange') {
+    else if ('key' in request) {
       this.#count(request.key, caller, 'write')
     }
   }

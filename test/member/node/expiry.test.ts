@@ -1,0 +1,68 @@
+// Tests that a cluster deletes keys at their deadlines, whatever happens to its leader.
+
+import { expect, test } from 'vitest'
+import type { RequestBody } from '../../../member/src/apply/request.ts'
+import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
+
+const CALL = { timeoutMs: 5000 }
+const value = Buffer.from('v')
+
+async function started(): Promise<MemberCluster> {
+  const cluster = await MemberCluster.started({ count: 3, settings: { raisesNewCluster: true } })
+  await cluster.until('level 3', () => cluster.running.every((host) => stateOf(host).level >= 3))
+  return cluster
+}
+
+const stateOf = ({ member }: Host) => member!.stateMachine
+
+async function write(cluster: MemberCluster, request: RequestBody): Promise<void> {
+  const written = watch(cluster.leader.member!.requests.propose(request, CALL, () => undefined))
+  await cluster.until('the write', () => written.outcome === 'done')
+}
+
+function emptied(cluster: MemberCluster, withinMs: number): Promise<unknown> {
+  const isEmpty = () => cluster.running.every((host) => stateOf(host).store.keyCount === 0)
+  return cluster.until('the expiry', isEmpty, withinMs)
+}
+
+test('a key outlives a leader but not its deadline, under NOSPACE too, and the log is idle otherwise', async () => {
+  const cluster = await started()
+  await write(cluster, { type: 'put', key: value, value, ttlMs: 4000 })
+  const endMs = cluster.time.monotonicMs() + 4000
+  await write(cluster, {
+    type: 'alarm',
+    action: 'raise',
+    memberId: cluster.leader.id,
+    alarm: 'NOSPACE',
+  })
+  cluster.kill(cluster.leader)
+  const leader = await cluster.agreedLeader()
+  const { appliedIndex } = stateOf(leader)
+  await cluster.until('the deadline', () => cluster.time.monotonicMs() >= endMs - 100)
+  expect(stateOf(leader).store.keyCount).toBe(1)
+  await emptied(cluster, 400)
+  await cluster.pass(1000)
+  expect(stateOf(leader).appliedIndex).toBe(appliedIndex + 1)
+})
+
+test('keys whose deadline passed while the cluster was down go at once, in batches', async () => {
+  const cluster = await started()
+  const success = Array.from(
+    { length: 2500 },
+    (_, i) => ({ type: 'put', put: { key: Buffer.from(`k${i}`), value, ttlMs: 2000 } }) as const,
+  )
+  await write(cluster, { type: 'txn', compares: [], success, failure: [] })
+  const { revision } = stateOf(cluster.leader).store
+  for (const host of cluster.hosts) cluster.kill(host)
+  await cluster.pass(2000)
+  await Promise.all(cluster.hosts.map((host) => cluster.start(host)))
+  const leader = await cluster.agreedLeader()
+  await emptied(cluster, 300)
+  expect(stateOf(leader).store.revision).toBe(revision + 3)
+})
+
+test('below level 3 a TTL is refused before it is proposed', async () => {
+  const { leader } = await MemberCluster.started({ count: 1 })
+  const put = leader.member!.put({ key: value, value, ttlMs: 1 }, CALL)
+  await expect(put).rejects.toMatchObject({ code: 'LEVEL_UNSUPPORTED' })
+})

@@ -1,0 +1,101 @@
+// Tests the library's TTLs and counters, with deadlines and with the leases of an older cluster.
+
+import { describe, expect, test } from 'vitest'
+import { Keys } from '../../../member/src/sdk/keys.ts'
+import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
+import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { LOST, outcomeOf, Program } from './program.ts'
+
+function programAt(level: number) {
+  const program = new Program(new ApplyingMember({ level }))
+  return { program, member: program.member, kv: program.cluster.kv }
+}
+
+describe.each([
+  { level: 3, extraMs: 0, leaseCount: 0 },
+  { level: 2, extraMs: 1000, leaseCount: 1 },
+])('at feature level $level', ({ level, extraMs, leaseCount }) => {
+  test('every kind of put takes a TTL, and rewrites leave no lease each', async () => {
+    const { member, kv } = programAt(level)
+    const ttl = { ttlSeconds: 5 }
+    await Promise.all(Array.from({ length: 50 }, () => kv.put('a', '', ttl)))
+    await kv.put('b', '', { ...ttl, ifRevision: 0 })
+    await kv.transaction((transaction) => {
+      transaction.delete('gone')
+      transaction.put('lasting', '')
+      transaction.put('c', '', ttl)
+    })
+    const expiries = await Promise.all(
+      ['a', 'b', 'c', 'lasting', 'gone'].map((key) => kv.expiry(key)),
+    )
+    const ms = 5000 + extraMs
+    expect(expiries.map((expiry) => expiry?.remainingMs)).toEqual([
+      ms,
+      ms,
+      ms,
+      undefined,
+      undefined,
+    ])
+    expect(member.stateMachine.leases.size).toBe(leaseCount)
+    await kv.put('a', '')
+    expect(await kv.expiry('a')).toBeUndefined()
+  })
+
+  test('a touch changes the TTL of an existing key only', async () => {
+    const { kv } = programAt(level)
+    await kv.put('a', 'value', { ttlSeconds: 5 })
+    const expiry = { expiresAt: new Date(60_000), remainingMs: 60_000 }
+    expect(await kv.touch('a', { ttlSeconds: 60 })).toEqual(expiry)
+    expect((await kv.expiry('a'))?.remainingMs).toBe(60_000 + extraMs)
+    expect(await kv.touch('b', { ttlSeconds: 60 })).toBeUndefined()
+    expect([(await kv.get('a')).value, (await kv.get('b')).value]).toEqual(['value', undefined])
+  })
+
+  test('concurrent increments are exact, and only the first sets the TTL', async () => {
+    const { program, kv } = programAt(level)
+    await kv.increment('n', { by: -1, ttlSeconds: 60 })
+    const calls = Array.from({ length: 40 }, () => kv.increment('n', { ttlSeconds: 900 }))
+    await program.pass(9000)
+    const results = await Promise.all(calls)
+    expect(results.map(({ value }) => value).toSorted((a, b) => a - b)).toEqual([...calls.keys()])
+    expect(results[0]!.expiry?.remainingMs).toBe(60_000 + extraMs)
+  })
+
+  test.each([
+    ['1.5', 'notCounter'],
+    ['', 'notCounter'],
+    ['007', 'notCounter'],
+    ['9007199254740992', 'notCounter'],
+    ['9007199254740991', 'counterOverflow'],
+  ])('an increment of "%s" is refused as %s', async (value, reason) => {
+    const { kv } = programAt(level)
+    await kv.put('n', value)
+    const refusal = { code: 'INVALID_ARGUMENT', details: { reason } }
+    await expect(kv.increment('n')).rejects.toMatchObject(refusal)
+    expect((await kv.get('n')).value).toBe(value)
+  })
+
+  test('the writes of a lock holder are fenced', async () => {
+    const { program, member } = programAt(level)
+    const kv = new Keys(program.caller, { key: Buffer.from('lock'), token: member.put('lock') })
+    const ttl = { ttlSeconds: 5 }
+    const writes = [() => kv.put('a', 1, ttl), () => kv.touch('a', ttl), () => kv.increment('a')]
+    for (const write of writes) await write()
+    member.delete('lock')
+    member.put('lock')
+    for (const write of writes) await expect(write()).rejects.toMatchObject({ code: 'LOCK_LOST' })
+    expect((await kv.get('a')).value).toBe('2')
+  })
+})
+
+test('an increment is retried only if it was certainly not applied', async () => {
+  const { program, kv } = programAt(3)
+  program.once('Increment', async () => ({ status: NO_LEADER }))
+  const retried = outcomeOf(kv.increment('n'))
+  await program.pass(1000)
+  program.once('Increment', (send) => send().then(() => LOST))
+  const lost = outcomeOf(kv.increment('n'))
+  await program.pass(1000)
+  expect([retried, lost]).toMatchObject([{ value: { value: 1 } }, { error: 'OUTCOME_UNKNOWN' }])
+  expect((await kv.get('n')).value).toBe('2')
+})
