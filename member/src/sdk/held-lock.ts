@@ -66,17 +66,11 @@ export class HeldLock {
   }
 
   /**
-   * Asks the cluster whether the lock has been held until now, and counts it as lost otherwise. The
-   * watch cannot tell, because the news of a deletion may still be on its way.
+   * Asks the cluster whether the lock was held until its work finished, and counts it as lost
+   * otherwise. The watch cannot tell, because the news of a deletion may still be on its way.
    */
-  async confirm(): Promise<void> {
-    if (this.checkLoss() !== undefined) return
-    const { signal } = this.#watching
-    try {
-      await unlessAborted(this.#checkKey({ signal }), signal)
-    } catch (cause) {
-      this.#lease.lose({ reason: 'unconfirmed', cause })
-    }
+  confirm(): Promise<void> {
+    return (this.#lease.confirmation ??= this.#confirm())
   }
 
   /** Returns the loss, if there was one. Nothing that happens later counts as a loss. */
@@ -85,6 +79,17 @@ export class HeldLock {
     this.#watching.abort()
     this.#unlink()
     return this.#error
+  }
+
+  async #confirm(): Promise<void> {
+    if (this.checkLoss() !== undefined) return
+    const { signal } = this.#watching
+    try {
+      await unlessAborted(this.#checkKey({ signal }), signal)
+      this.finish()
+    } catch (cause) {
+      this.#lease.lose({ reason: 'unconfirmed', cause })
+    }
   }
 
   /** Returns the current revision, or undefined after it has reported that the key is gone. */

@@ -12,6 +12,8 @@ import { abortWith, longPause, unlessAborted } from './signals.ts'
 const RENEWALS = 3
 /** The timeout for revoking a lease. If the revocation fails, the lease expires by itself. */
 const RELEASE_MS = 2000
+/** Closing waits this long for the confirmation of work that has already finished. */
+const CONFIRMATION_MS = 500
 const RETRY_MS_MIN = 20
 const RETRY_MS_MAX = 200
 const ATTEMPT_MS_MAX = 10_000
@@ -36,6 +38,8 @@ export class Lease {
   /** Resolves with the ID of the lease. */
   readonly granted: Promise<bigint>
   onLost: (loss: Loss) => void = () => undefined
+  /** This is set once the holder's work has finished. It never rejects. */
+  confirmation: Promise<void> | undefined
 
   constructor(caller: Caller, ttlSeconds: number) {
     this.#caller = caller
@@ -72,6 +76,17 @@ export class Lease {
     for (let left = 2; left > 0 && this.#ageMs >= this.#ttlMs / RENEWALS; left--) {
       await unlessAborted(this.#nextRenewal.promise, signal)
     }
+  }
+
+  /** Notifies the holder before another program can take over, and revokes the lease. */
+  async surrender(): Promise<void> {
+    if (this.confirmation !== undefined) {
+      const done = new AbortController()
+      await Promise.race([this.confirmation, this.#caller.pause(CONFIRMATION_MS, done.signal)])
+      done.abort()
+    }
+    this.lose({ reason: 'released' })
+    await this.revoke()
   }
 
   /** This is idempotent and never rejects. */

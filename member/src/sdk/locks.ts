@@ -141,10 +141,7 @@ export class LockManager {
   /** Aborts all work and revokes every lease. Waiting calls queue again after `resume`. */
   async suspend(): Promise<void> {
     this.#isSuspended = true
-    const leases = [...this.#leases]
-    // Each holder is notified before another program can take over.
-    for (const lease of leases) lease.lose({ reason: 'released' })
-    await Promise.all(leases.map((lease) => lease.revoke()))
+    await Promise.all([...this.#leases].map((lease) => lease.surrender()))
   }
 
   resume(): void {

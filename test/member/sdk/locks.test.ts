@@ -283,6 +283,20 @@ test.each<[string, (program: Program) => unknown]>([
   },
 )
 
+test.each(['lock', 'lead'] as const)(
+  '%s resolves if its work finished just before close',
+  async (call) => {
+    const program = new Program()
+    const { outcome, finish } = await holding(program, call)
+    program.once('Range', (send) => program.caller.pause(100).then(send))
+    finish()
+    await program.pass(0)
+    void program.cluster.close()
+    await program.pass(100)
+    expect([outcome, leftBy(program)]).toEqual([{ value: 'done' }, [0, 0, 0]])
+  },
+)
+
 test("a leader's work that fails with the loss of another lock is not run again", async () => {
   const program = new Program()
   let terms = 0
