@@ -25,7 +25,7 @@ import type { Exchange } from './json-call.ts'
 import { type JsonGatewayOptions, serveAsJson } from './json-gateway.ts'
 import { isJsonPath, routeOf } from './json-routes.ts'
 import { isUntidy, redirectToTidy } from './paths.ts'
-import { asksForWebSocket, serveWebSocket } from './websocket.ts'
+import { requestsWebSocket, serveWebSocket } from './websocket.ts'
 
 /**
  * The time allowed from a request's first byte, or a new connection's start, to the end of the
@@ -225,7 +225,7 @@ function serveHttp1(
 /** `serveHttp1` handles all other upgrade requests, and refuses a host that is not allowed. */
 function isGatewayWebSocket(request: IncomingMessage, options: ClientServerOptions): boolean {
   const { headers, url = '/', socket } = request
-  if (!asksForWebSocket(request) || !mayBeJson('POST', options)) return false
+  if (!requestsWebSocket(request) || !mayBeJson('POST', options)) return false
   if (!isSecure(socket) && options.pages.refusalOfHost(headers) !== undefined) return false
   return isJsonPath(parseTarget(url).path)
 }
