@@ -2,7 +2,7 @@
 
 import { type OutgoingHttpHeaders, request } from 'node:http'
 import { expect, type TestContext, test, vi } from 'vitest'
-import { CHROMIUM, expectText, launch, PATIENCE_MS, screenshot } from '../../console/browser.ts'
+import { CHROMIUM, expectText, launch, WAIT_MS_MAX, screenshot } from '../../console/browser.ts'
 import type { Scene } from '../support/scene.ts'
 
 interface Asked {
@@ -87,7 +87,7 @@ export function consoleCases(scene: Scene): void {
     const browser = await launch()
     context.onTestFinished(() => browser.close())
     const page = await browser.newPage()
-    page.setDefaultTimeout(PATIENCE_MS)
+    page.setDefaultTimeout(WAIT_MS_MAX)
     const link = `http://127.0.0.1:${port}${prefix}/console/`
     await page.goto(link)
     await expectText(page.getByRole('row'), /demo-0[^]*Leader/)
@@ -100,7 +100,7 @@ export function consoleCases(scene: Scene): void {
       .getByRole('button', { name: /^browsed/ })
       .click()
     const value = page.getByLabel('Value', { exact: true })
-    await vi.waitFor(async () => expect(await value.inputValue()).toBe('<b>seen</b>'), PATIENCE_MS)
+    await vi.waitFor(async () => expect(await value.inputValue()).toBe('<b>seen</b>'), WAIT_MS_MAX)
   })
 
   test('with --read-only reads keys and changes none', async (context) => {
