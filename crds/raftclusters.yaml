@@ -1160,12 +1160,18 @@ spec:
                             isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0
                             && quantity(string(self)).compareTo(quantity('64Gi')) <= 0
                           message: spec.server.quotaBackendBytes must be a quantity from 1Mi to 64Gi
+                    compactAtQuota:
+                      type: boolean
+                      description: >-
+                        Compacts the oldest history before it fills the quota, instead of rejecting writes. If unset,
+                        it is true unless a release before 0.4.0 created the store. The field takes effect once the
+                        cluster runs 0.4.0 or later and its upgrade is finalized.
                     autoCompaction:
                       type: object
                       required: [mode, retention]
                       description: >-
                         Compacts history automatically, so that revisions older than retention can no longer be read or
-                        watched. If unset, all history is kept, and writes are rejected once it fills the quota.
+                        watched. If unset, history is kept until it fills the quota (see compactAtQuota).
                         kube-apiserver runs its own compactions.
                       x-kubernetes-validations:
                         - rule: >-

@@ -12,7 +12,7 @@ spec:
     limits: {memory: 1Gi}
   storage:
     size: 2Gi
-  # Without compaction, history accumulates until it fills the quota.
+  # Without a retention, history is kept until it takes most of the quota.
   server:
     autoCompaction: {mode: Periodic, retention: 1h}
   # Members and clients use mutual TLS. The operator issues and renews the certificates, and stores

@@ -64,7 +64,7 @@ async function untilGone(client: EtcdClient): Promise<void> {
 const ELECTION_MS = 1400
 const FLAGS = ['--quota-backend-bytes=2097152', `--election-timeout=${ELECTION_MS}`]
 
-onCluster({ raftbase: FLAGS, etcd: FLAGS }, (running) => {
+onCluster({ raftbase: [...FLAGS, '--compact-at-quota=false'], etcd: FLAGS }, (running) => {
   test('the minimum TTL is one and a half election timeouts, rounded up to whole seconds', async () => {
     const { leader } = await running.settled()
     const { ID, TTL } = await running.client(leader).grant({ TTL: 1n })

@@ -17,7 +17,7 @@ const flags = [
   `--auto-compaction-retention=${RETENTION_MS}ms`,
 ]
 
-onCluster({ raftbase: flags, etcd: flags }, (running) => {
+onCluster({ raftbase: [...flags, '--compact-at-quota=false'], etcd: flags }, (running) => {
   test('history is compacted automatically once it is older than the retention', async () => {
     const client = running.client((await running.settled()).leader)
     const writtenAt = new Map<number, number>()

@@ -46,6 +46,7 @@ describe('flags', () => {
       initialClusterToken: 'etcd-cluster',
       corsOrigins: ['*'],
       hasStickyAlarms: true,
+      compactAtQuota: false,
       apiListen: undefined,
       advertiseApiUrls: [],
     })

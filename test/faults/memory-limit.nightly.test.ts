@@ -125,9 +125,13 @@ function logged(member: MemberProcess, text: string): Promise<true> {
   return eventually(text, () => member.output.includes(text) || undefined, { explain })
 }
 
-async function limitedCluster(count: number, limitMib: number): Promise<ProcessCluster> {
+async function limitedCluster(
+  count: number,
+  limitMib: number,
+  more: string[] = [],
+): Promise<ProcessCluster> {
   // A busy machine must not cause a leadership transfer.
-  const flags = ['-snapshot-log-bytes=1048576', '-election-timeout=15000']
+  const flags = ['-snapshot-log-bytes=1048576', '-election-timeout=15000', ...more]
   const cluster = await ProcessCluster.create(count, flags)
   const groups = cluster.members.map((member) => {
     const group = createMemoryCgroup(limitMib * MIB)
@@ -181,7 +185,9 @@ test.each([
   ['process', 1024, 'large values'],
   ['thread', 512, 'large values'],
 ] as const)('a %s under %d MiB survives a store full of %s', async (kind, limitMib, load) => {
-  const cluster = await limitedCluster(3, limitMib)
+  // Otherwise history would never fill the store.
+  const flags = kind === 'process' ? ['-compact-at-quota=false'] : []
+  const cluster = await limitedCluster(3, limitMib, flags)
   if (kind === 'thread') {
     cluster.program = join(import.meta.dirname, 'support/embedding-program.ts')
     cluster.nodeFlags = []

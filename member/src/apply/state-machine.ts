@@ -91,7 +91,11 @@ interface RestoredPosition extends RestoredTime {
   readonly leases: readonly LeaseGrant[]
   readonly alarms?: readonly RaisedAlarm[]
   readonly auth?: AuthState | undefined
+  readonly compactsByDefault?: boolean
 }
+
+/** Members that publish a lower level are of releases that kept all history by default. */
+const COMPACTING_LEVEL = 3
 
 export class StateMachine {
   readonly #store: Store
@@ -111,6 +115,7 @@ export class StateMachine {
   /** Invariant: the level never falls, and was never raised above the level of any member. */
   #level: number
   #isNew: boolean
+  #compactsByDefault: boolean
   readonly #leaseExists = (lease: string): boolean => this.#leases.has(lease)
 
   constructor(options: StateMachineOptions) {
@@ -118,6 +123,7 @@ export class StateMachine {
     this.#knownLevel = knownLevel
     this.#level = restored?.level ?? 0
     this.#isNew = restored === undefined
+    this.#compactsByDefault = restored?.compactsByDefault ?? false
     this.#store = restored?.store ?? new Store()
     this.#leases = new Map(restored?.leases.map(({ id, ttlSeconds }) => [id, ttlSeconds]))
     this.#quota = new Quota(this.#store, this.#leases)
@@ -223,6 +229,14 @@ export class StateMachine {
    */
   get isNew(): boolean {
     return this.#isNew
+  }
+
+  /**
+   * True if no release before 0.4.0 has ever been a member of this cluster, or of the one that it was
+   * restored from. Snapshots carry it. No outcome of a request depends on it.
+   */
+  get compactsByDefault(): boolean {
+    return this.#compactsByDefault
   }
 
   /** The highest feature level that every member has reported to support. */
@@ -357,8 +371,17 @@ export class StateMachine {
     }
     const position = { ...time, index: this.#appliedIndex, term: this.#appliedTerm }
     const level = Math.max(this.#level, levelOfNames(members))
-    const { leases, auth } = this.#header()
-    const restored = { ...position, store, membershipEpoch: 0, removed: [], level, leases, auth }
+    const { leases, auth, compactsByDefault } = this.#header()
+    const restored = {
+      ...position,
+      store,
+      membershipEpoch: 0,
+      removed: [],
+      level,
+      leases,
+      auth,
+      compactsByDefault,
+    }
     return new StateMachine({ members, confState, restored, knownLevel: this.#knownLevel })
   }
 
@@ -378,6 +401,7 @@ export class StateMachine {
       auth: this.#auth.state,
       timeMs: this.timeMs,
       lineage: this.lineage,
+      compactsByDefault: this.#compactsByDefault,
       revisionBlocks: this.revisions.capture(),
     }
   }
@@ -499,6 +523,7 @@ export class StateMachine {
     const known = this.#members.get(id)
     if (known === undefined) return this.#refused('memberNotFound')
     if (level < this.#knownLevel) this.#isNew = false
+    this.#compactsByDefault = level >= COMPACTING_LEVEL && (this.#isNew || this.#compactsByDefault)
     const peerUrls = request.peerUrls.length === 0 ? known.peerUrls : request.peerUrls
     this.#members.set(id, { id, name, peerUrls, clientUrls, apiUrls, version, level })
     return { type: 'memberAttributes' }

@@ -134,6 +134,7 @@ function readHeader(bytes: Uint8Array): ReadHeader {
     timeMs: header.timeMs,
     lineage: header.lineage === '' ? undefined : header.lineage,
     revisionBlockCount: header.revisionBlockCount,
+    compactsByDefault: header.compactsByDefault,
   }
 }
 

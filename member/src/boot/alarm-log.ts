@@ -5,7 +5,7 @@ import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { MemberView } from '../node/facade.ts'
 
 const NO_SPACE_REMEDY =
-  'compact the history (raftbase compaction), delete keys that are not needed, raise -quota-backend-bytes, or free disk space if the disk is full'
+  'compact the history (raftbase compaction, or -compact-at-quota), delete keys that are not needed, raise -quota-backend-bytes, or free disk space if the disk is full'
 
 /** The subscription lasts as long as the member. */
 export function logAlarms(

@@ -24,6 +24,7 @@ export interface DynamicSettings {
   readonly quotaBackendBytes: number | undefined
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
+  readonly compactAtQuota: boolean | undefined
 }
 
 export interface LiveConfigOptions {
@@ -157,8 +158,16 @@ export class LiveConfig {
 }
 
 function dynamicOf(config: MemberConfig): DynamicSettings {
-  const { logLevel, snapshotLogBytes, quotaBackendBytes, maxRequestBytes, autoCompaction } = config
-  return { logLevel, snapshotLogBytes, quotaBackendBytes, maxRequestBytes, autoCompaction }
+  const { logLevel, snapshotLogBytes, quotaBackendBytes, maxRequestBytes } = config
+  const { autoCompaction, compactAtQuota } = config
+  return {
+    logLevel,
+    snapshotLogBytes,
+    quotaBackendBytes,
+    maxRequestBytes,
+    autoCompaction,
+    compactAtQuota,
+  }
 }
 
 /** Returns those of `settings` that differ from `before`. */

@@ -473,6 +473,9 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     get autoCompaction() {
       return now().autoCompaction
     },
+    get compactAtQuota() {
+      return now().compactAtQuota
+    },
   }
 }
 

@@ -66,8 +66,8 @@ member did not respond to this command). The command fails if the endpoints belo
     settings: CLIENT_SETTINGS,
     example: 'raftbase compaction 125000',
     about: `The revision can be at most the current one, which "raftbase status" shows. Earlier revisions
-become unreadable on every member, and their memory is freed within seconds. To compact automatically, start
-the members with -auto-compaction-retention.`,
+become unreadable on every member, and their memory is freed within seconds. To compact automatically, see
+the members' settings -compact-at-quota and -auto-compaction-retention.`,
     exitCodes: '0 done (or already compacted), 1 refused or failed, 2 malformed command line',
     run: async (command, argv) =>
       (await import('./keys/compaction.ts')).runCompaction(command, argv),

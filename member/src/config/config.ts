@@ -114,6 +114,8 @@ export interface MemberConfig extends MemoryConfig, Fields<'config'> {
   readonly archiveHoldBytes: number
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
+  /** If this is undefined, it depends on the release that created the store. */
+  readonly compactAtQuota: boolean | undefined
   /** If it is undefined, the limit follows the file descriptors and the memory. */
   readonly clientConnectionsMax: number | undefined
   readonly grpc: GrpcConfig
@@ -255,6 +257,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     ...readMemory(reader, sources.memoryLimitBytes),
     maxRequestBytes: reader.value('max-request-bytes'),
     autoCompaction: readAutoCompaction(reader),
+    compactAtQuota: reader.value('compact-at-quota'),
     ...reader.fields('config'),
     clientConnectionsMax: reader.value('max-client-connections'),
     grpc: readGrpc(reader),

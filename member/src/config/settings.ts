@@ -341,6 +341,16 @@ export const MEMBER_SETTINGS = [
     isDynamic: true,
   },
   {
+    name: 'compact-at-quota',
+    aliases: [],
+    help: 'compact the oldest history before it fills the quota, instead of rejecting writes',
+    ...toggle(true),
+    fallback: 'true, but false for a store created before 0.4.0',
+    defaultValue: undefined,
+    isDynamic: true,
+    extendsEtcd: true,
+  },
+  {
     name: 'max-request-bytes',
     aliases: [],
     help: 'largest request accepted from a client',

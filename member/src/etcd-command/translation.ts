@@ -26,6 +26,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'max-concurrent-streams': String(STREAMS_MAX),
   cors: '*',
   'client-cert-auth': 'false',
+  'compact-at-quota': 'false',
   'sticky-alarms': 'true',
   'trust-data-dir': 'true',
 }

@@ -75,6 +75,9 @@ export type StoreWrite =
   | 'moveDeadline'
   | 'raiseRevision'
 
+/** A record takes at most this many bytes beside its key and value. */
+const RECORD_OVERHEAD_BYTES = 75
+
 export class Store {
   readonly #state: State
   readonly #compactor: Compactor
@@ -155,6 +158,11 @@ export class Store {
   /** The part of `liveBytes` that is keys. Deleting a key stores it once more, in its tombstone. */
   get liveKeyBytes(): number {
     return this.#state.totals.liveKeyBytes
+  }
+
+  /** About the part of `usedBytes` that is old versions and tombstones. It differs between members. */
+  get historyBytes(): number {
+    return Math.max(0, this.usedBytes - this.liveBytes - this.keyCount * RECORD_OVERHEAD_BYTES)
   }
 
   /** An estimate of the heap that the index of leased keys takes. */
@@ -410,8 +418,12 @@ export class Store {
   revisionBefore(bytes: number): number {
     let followingBytes = 0
     for (const slab of this.#state.log.slabs.toReversed()) {
-      if (followingBytes >= bytes) return slab.lastMain
+      const lastWord = slab.usedWords - (bytes - followingBytes) / 4
       followingBytes += slab.usedWords * 4
+      if (lastWord <= 0) continue
+      let record = slab.count - 1
+      while (record > 0 && slab.offsetAt(record) >= lastWord) record--
+      return slab.main(slab.offsetAt(record))
     }
     return 0
   }

@@ -55,8 +55,14 @@ import { Requests } from './requests/requests.ts'
 import type { MemberView, ServingMember } from './facade.ts'
 import { Snapshotter } from './snapshots/snapshotter.ts'
 import { StateCheck } from './state-check/state-check.ts'
-import { type MemberStatus, memberStatus, memberViews, whyNotReady } from './status.ts'
 import { Expirer } from './time/expirer.ts'
+import {
+  compactsAtQuota,
+  type MemberStatus,
+  memberStatus,
+  memberViews,
+  whyNotReady,
+} from './status.ts'
 import { Ticker } from './loop/ticker.ts'
 import { transferLeader } from './cluster/transfer.ts'
 import { Watching } from './requests/watching.ts'
@@ -140,7 +146,8 @@ export class Member implements MemberView, ServingMember {
       stateMachine: () => this.stateMachine,
       onFailure: (error: unknown) => this.#fail(error),
     }
-    this.requests = new Requests({ ...options, ...parts, wake: () => this.#driver.wake() })
+    const [wake, isLeader] = [() => this.#driver.wake(), () => this.leader === this.memberId]
+    this.requests = new Requests({ ...options, ...parts, wake, isLeader })
     const proposing = { ...parts, requests: this.requests }
     this.access = createAccess(options, proposing)
     const { lostDiskDetector, gate } = createGate(options, recovered, parts)
@@ -268,6 +275,7 @@ export class Member implements MemberView, ServingMember {
     this.#publisher.stop()
     this.#compactor.stop()
     this.#expirer.stop()
+    this.requests.quotaCompactor.stop()
     this.stateCheck.stop()
     this.watching.stop()
     this.lostDiskDetector.stop()
@@ -358,6 +366,8 @@ export class Member implements MemberView, ServingMember {
       stateMachine: this.stateMachine,
       snapshotIndex: this.#snapshotter.index,
       quotaBytes: settings.quotaBytes,
+      compactsAtQuota: compactsAtQuota(this.stateMachine, settings),
+      canMakeSpace: () => this.requests.quotaCompactor.canMakeSpace(0),
       isDiskFull: this.#driver.isDiskFull,
       connectionTo: (peer) => transport.peerStatus(peer),
     })
@@ -424,6 +434,7 @@ export class Member implements MemberView, ServingMember {
     this.watching.applied()
     this.#publisher.applied()
     this.#expirer.wake()
+    this.requests.quotaCompactor.applied()
     const { appliedTerm } = this.stateMachine
     if (appliedTerm === this.#appliedTerm) return
     // After the first entry of a new leader, this member may be ready.

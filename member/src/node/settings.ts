@@ -55,6 +55,8 @@ export interface NodeSettings {
   /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms: boolean
   readonly autoCompaction: AutoCompaction
+  /** Whether history is compacted before it fills the quota. If undefined, the state decides. */
+  readonly compactAtQuota: boolean | undefined
   readonly changes: ChangeSettings
   readonly stateCheck: StateCheckConfig
   /** How often the peers' clocks are read. With 0, the cluster time is the local clock. */
@@ -87,6 +89,7 @@ export interface UserSettings {
   readonly changes: ChangeSettings
   readonly stateCheck: StateCheckConfig
   readonly autoCompaction: AutoCompaction
+  readonly compactAtQuota: boolean | undefined
 }
 
 /** Simulations and tests start from these. A real member takes every field from its configuration. */
@@ -98,6 +101,7 @@ export const BASE_SETTINGS = {
   changes: { learnersMax: 1, isStrict: true, isManaged: false },
   stateCheck: { intervalMs: 0, checksAtStart: false },
   autoCompaction: KEEP_EVERYTHING,
+  compactAtQuota: false,
 } satisfies Partial<UserSettings>
 
 /**
@@ -149,6 +153,9 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     },
     get autoCompaction() {
       return user.autoCompaction
+    },
+    get compactAtQuota() {
+      return user.compactAtQuota
     },
     changes: user.changes,
     stateCheck: user.stateCheck,

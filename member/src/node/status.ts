@@ -7,6 +7,7 @@ import type { MemberId } from '../raft/types.ts'
 import type { PeerConnectionStatus } from '../transport/transport.ts'
 import { STORAGE_FORMAT_VERSION } from '../wal/metadata.ts'
 import type { Identity } from './identity.ts'
+import type { NodeSettings } from './settings.ts'
 import type {
   Alarm,
   ConfiguredMember,
@@ -35,6 +36,9 @@ interface StatusParts {
   readonly stateMachine: StateMachine
   readonly snapshotIndex: number
   readonly quotaBytes: number
+  readonly compactsAtQuota: boolean
+  /** Returns true if writes only wait for a compaction when history fills the quota. */
+  readonly canMakeSpace: () => boolean
   readonly isDiskFull: boolean
   readonly connectionTo: (peer: MemberId) => PeerConnectionStatus
 }
@@ -60,6 +64,14 @@ export function whyNotReady(
  */
 export function isFullOfHistory({ footprintBytes }: StateMachine, quotaBytes: number): boolean {
   return footprintBytes >= quotaBytes
+}
+
+/** True if the oldest history is compacted before it fills the quota. */
+export function compactsAtQuota(
+  { compactsByDefault }: StateMachine,
+  { compactAtQuota }: Pick<NodeSettings, 'compactAtQuota'>,
+): boolean {
+  return compactAtQuota ?? compactsByDefault
 }
 
 /** Returns every member as this one sees it, sorted by name. */
@@ -119,14 +131,18 @@ export function memberStatus(parts: StatusParts): MemberStatus {
     stateBytes: store.bytes,
     quotaBytes: Number.isFinite(parts.quotaBytes) ? parts.quotaBytes : undefined,
     quotaUsedBytes: Math.max(stateMachine.quotaUsedBytes, stateMachine.footprintBytes),
+    compactsAtQuota: parts.compactsAtQuota,
     snapshotIndex: parts.snapshotIndex,
     members: membersOf(stateMachine),
     peers: peersOf(parts),
   }
 }
 
-function alarmsOf({ stateMachine, quotaBytes, isDiskFull }: StatusParts): readonly Alarm[] {
-  const isFull = stateMachine.isFull(quotaBytes) || isFullOfHistory(stateMachine, quotaBytes)
+function alarmsOf(parts: StatusParts): readonly Alarm[] {
+  const { stateMachine, quotaBytes, isDiskFull, canMakeSpace } = parts
+  const isFull =
+    stateMachine.isFull(quotaBytes) ||
+    (isFullOfHistory(stateMachine, quotaBytes) && !canMakeSpace())
   const raised = stateMachine.alarms.all.map(({ alarm }) => alarm)
   return [...new Set<Alarm>(isDiskFull || isFull ? ['NOSPACE', ...raised] : raised)]
 }

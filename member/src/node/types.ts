@@ -244,6 +244,8 @@ export interface NodeStatus {
   readonly quotaBytes: number | undefined
   /** The size of the current keys and values, or of the retained history if that is larger. */
   readonly quotaUsedBytes: number
+  /** True if the oldest history is compacted before it fills the quota. Absent until the log is read. */
+  readonly compactsAtQuota?: boolean
   readonly snapshotIndex: number
   readonly members: readonly ConfiguredMember[]
   readonly peers: readonly PeerInfo[]

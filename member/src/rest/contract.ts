@@ -282,6 +282,12 @@ export const StatusSchema = Type.Object({
   quotaUsedBytes: Type.Optional(
     count('Bytes counted against the quota: keys, values and retained history.'),
   ),
+  compactsAtQuota: Type.Optional(
+    Type.Boolean({
+      description:
+        'Whether the oldest history is compacted before it fills the quota. -compact-at-quota sets it.',
+    }),
+  ),
   snapshotIndex: Type.Optional(count('Log index of the newest snapshot file.')),
   members: Type.Array(ConfiguredMemberSchema, { description: 'The configuration applied here.' }),
   peers: Type.Array(PeerSchema),

@@ -40,6 +40,11 @@ export interface StateHeader {
   readonly lineage: string
   /** This many blocks of the revision table follow the header. Only format 2 has any. */
   readonly revisionBlockCount: number
+  /**
+   * True if no release before 0.4.0 has been a member. It is the default of -compact-at-quota, and is
+   * not part of any hash.
+   */
+  readonly compactsByDefault: boolean
 }
 
 /** A StateHeader with every field that `fields` does not name at its default. */
@@ -57,6 +62,7 @@ export function newStateHeader(fields: Partial<StateHeader> = {}): StateHeader {
     timeMs: fields.timeMs ?? 0,
     lineage: fields.lineage ?? '',
     revisionBlockCount: fields.revisionBlockCount ?? 0,
+    compactsByDefault: fields.compactsByDefault ?? false,
   }
 }
 
@@ -121,6 +127,10 @@ export function writeStateHeader(w: Writer, m: StateHeader): void {
     w.byte(96)
     w.uint32(m.revisionBlockCount)
   }
+  if (m.compactsByDefault) {
+    w.byte(120)
+    w.bool(m.compactsByDefault)
+  }
 }
 
 export function readStateHeader(r: Reader): StateHeader {
@@ -136,6 +146,7 @@ export function readStateHeader(r: Reader): StateHeader {
   let timeMs = 0
   let lineage = ''
   let revisionBlockCount = 0
+  let compactsByDefault = false
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -195,11 +206,14 @@ export function readStateHeader(r: Reader): StateHeader {
       case 96:
         revisionBlockCount = r.uint32()
         break
+      case 120:
+        compactsByDefault = r.bool()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount }
+  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount, compactsByDefault }
 }
 
 export function encodeStateHeader(m: StateHeader): Uint8Array {

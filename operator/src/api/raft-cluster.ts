@@ -57,7 +57,9 @@ interface RaftSpec {
 /** Limits on what members store. They reach the members in a file, without a restart. */
 interface ServerSpec {
   readonly quotaBackendBytes?: Quantity
-  /** If absent, all history is kept until a client compacts it. */
+  /** If absent, it is true unless a release before 0.4.0 created the store. */
+  readonly compactAtQuota?: boolean
+  /** If absent, history is not compacted by its age. */
   readonly autoCompaction?: {
     readonly mode: 'Periodic' | 'Revision'
     /** A time like `1h30m`, or a number of revisions. */

@@ -38,7 +38,7 @@ export function readConfiguration(text: unknown): Configuration | undefined {
   try {
     const content: unknown = JSON.parse(text)
     if (typeof content !== 'object' || content === null) return undefined
-    const { [EPOCH]: epoch, ...settings } = content as Record<string, string | number>
+    const { [EPOCH]: epoch, ...settings } = content as Configuration['settings']
     return typeof epoch === 'number' ? { epoch, settings } : undefined
   } catch {
     // The file was edited, so it will be rewritten.

@@ -72,7 +72,7 @@ export interface RenderContext {
 
 export interface Configuration {
   readonly epoch: number
-  readonly settings: Readonly<Record<string, string | number>>
+  readonly settings: Readonly<Record<string, string | number | boolean>>
 }
 
 /** The inputs of the pod template. None depends on the number of pods. */

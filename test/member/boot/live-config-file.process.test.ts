@@ -91,6 +91,7 @@ test("dynamic settings take effect, are published once, and are acknowledged wit
     'snapshot-log-bytes': 70_000,
     'auto-compaction-mode': 'revision',
     'auto-compaction-retention': 500,
+    'compact-at-quota': true,
   })
   await reaches({ epoch: 2, pendingRestart: [] })
   const expected = {
@@ -99,6 +100,7 @@ test("dynamic settings take effect, are published once, and are acknowledged wit
     quotaBackendBytes: 5_000_000,
     maxRequestBytes: 100_000,
     autoCompaction: { mode: 'revision', retentionRevisions: 500 },
+    compactAtQuota: true,
   }
   expect(live.current).toEqual(expected)
   expect(changes).toEqual([expected])
@@ -261,6 +263,7 @@ test('exactly the expected settings are dynamic', () => {
     'quota-backend-bytes',
     'auto-compaction-mode',
     'auto-compaction-retention',
+    'compact-at-quota',
     'max-request-bytes',
     'log-level',
   ])

@@ -65,7 +65,7 @@ test('log level, quota and limits follow the file, and other settings are listed
     await writing
     expect(failures).toBe(0)
 
-    await write({ epoch: 4, 'quota-backend-bytes': 2_000_000 })
+    await write({ epoch: 4, 'quota-backend-bytes': 2_000_000, 'compact-at-quota': false })
     expect((await acknowledged(4)).alarms).toEqual(['NOSPACE'])
     expect(await put(member, 'more', 10)).toBe(507)
     // Clients of etcd's API compare the error message, so they get the remedy beside it or from the

@@ -109,7 +109,12 @@ test.each(['node', 'own'])(
     expect(await put(1_900_000)).toEqual(['accepted', 200])
     await expect.poll(() => node.status().snapshotIndex).toBeGreaterThan(0)
     await expect.poll(() => node.status().compactRevision).toBeGreaterThan(0)
-    await change({ ...fixed, 'max-request-bytes': 2_000_000, 'quota-backend-bytes': 1_048_576 })
+    await change({
+      ...fixed,
+      'max-request-bytes': 2_000_000,
+      'quota-backend-bytes': 1_048_576,
+      'compact-at-quota': false,
+    })
     expect(await put(1000)).toEqual(['8 etcdserver: mvcc: database space exceeded', 507])
   },
 )

@@ -281,6 +281,19 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
     expect(stdout.split('\n')[1]).toMatch(/^n1 +a +leader +alarm: NOSPACE /)
   })
 
+  test.each([true, false])(
+    'advises on a nearly full quota (compacts: %s)',
+    async (compactsAtQuota) => {
+      const sizes = { quotaBytes: 100, quotaUsedBytes: 80, compactsAtQuota }
+      const routes: Record<string, unknown> = { '/v1/status': status('a', 'n1', sizes) }
+      const full = await serve(routes)
+      routes['/cluster/nodes'] = { nodes: [node('n1', 'a', [full.url], 'leader')] }
+      const { stderr } = await raftbase('status', '--endpoint', full.url)
+      full.close()
+      expect(stderr.includes('set -compact-at-quota')).toBe(!compactsAtQuota)
+    },
+  )
+
   test('shows parked members with the reason', async () => {
     const parked = await serve({
       '/cluster/nodes': { nodes: [] },

@@ -585,6 +585,7 @@ export type RaftCluster = {
     }
     server?: {
       quotaBackendBytes?: string | number
+      compactAtQuota?: boolean
       autoCompaction?: {
         mode: 'Periodic' | 'Revision'
         retention: string

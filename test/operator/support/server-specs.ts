@@ -23,6 +23,7 @@ export const SERVER_ACCEPTED: readonly (readonly [string, Json])[] = [
   ['history of hours, minutes and seconds', kept('Periodic', '1h30m15s')],
   ['a single revision of history', kept('Revision', '1')],
   ['as many revisions as there may be', kept('Revision', '1000000000000000')],
+  ['history that may fill the quota', { server: { compactAtQuota: false } }],
   ['the smallest quota', quota('1Mi')],
   ['the largest quota, as a number', quota(64 * 1024 ** 3)],
   ['a quota in other words', quota('1.5Gi')],

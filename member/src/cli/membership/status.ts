@@ -32,6 +32,8 @@ interface MemberRow {
   readonly alarms: readonly string[]
   /** This is present for an initial member that has never joined its cluster. */
   readonly neverJoined?: true
+  /** This is present if the quota is nearly full, and the member does not compact by itself. */
+  readonly keepsHistory?: true
   readonly term: number | null
   readonly revision: number | null
   readonly applied: number | null
@@ -41,6 +43,11 @@ interface MemberRow {
   readonly peerUrls: readonly string[]
   readonly apiUrls: readonly string[]
 }
+
+/** From this part of the quota on, a store that keeps all history gets a warning. */
+const NEARLY_FULL = 3 / 4
+const HISTORY_ADVICE =
+  'warning: the quota is nearly full, and writes stop when keys and their history fill it: set -compact-at-quota on every member to drop the oldest history instead\n'
 
 /** Returns the exit code. */
 export function runStatus(command: Command, argv: readonly string[]): Promise<number> {
@@ -56,6 +63,7 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
           `warning: the initial member ${name} has never joined: ${ABSENT_INITIAL_MEMBER_RISK}\n`,
         )
       }
+      if (rows.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
       return { json: { members: rows }, text: renderRows(rows) }
     },
   })
@@ -153,6 +161,7 @@ export function describeMembers(
     reason: reason ?? (status === undefined ? null : whyNotReady(status)),
     alarms: status?.alarms ?? [],
     ...(absent.has(node.id) && !status?.applied ? { neverJoined: true as const } : {}),
+    ...(status !== undefined && mayFillWithHistory(status) ? { keepsHistory: true as const } : {}),
     term: status?.term ?? null,
     revision: status?.revision ?? null,
     applied: status?.applied ?? null,
@@ -161,6 +170,11 @@ export function describeMembers(
     peerUrls: node.peerUrls,
     apiUrls: node.apiUrls,
   }))
+}
+
+function mayFillWithHistory(status: Status): boolean {
+  const { compactsAtQuota, quotaBytes = Infinity, quotaUsedBytes = 0 } = status
+  return compactsAtQuota === false && quotaUsedBytes >= NEARLY_FULL * quotaBytes
 }
 
 /** A parked member has no role. */

@@ -21,6 +21,8 @@ import type {
   PutResult,
 } from '../types.ts'
 import { COUNTER_REFUSALS } from '../../wire/counter.ts'
+import type { NodeSettings } from '../settings.ts'
+import { compactsAtQuota } from '../status.ts'
 
 const AUTH_REFUSALS = {
   userEmpty: ['UNAUTHENTICATED', 'authentication is on, and the request names no user'],
@@ -237,15 +239,17 @@ function refused(
 }
 
 /** The write was definitely not applied. A compaction frees space. */
-export function historyFull({
-  revision,
-  compactRevision,
-}: Pick<StateMachine['store'], 'revision' | 'compactRevision'>): RaftbaseError {
-  return new RaftbaseError(
-    'NO_SPACE',
-    `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), revoke unused leases, or raise -quota-backend-bytes`,
-    { details: { reason: 'history', revision, compactRevision } },
-  )
+export function historyFull(
+  stateMachine: StateMachine,
+  settings: Pick<NodeSettings, 'compactAtQuota'>,
+): RaftbaseError {
+  const { revision, compactRevision } = stateMachine.store
+  const message = compactsAtQuota(stateMachine, settings)
+    ? 'keys and leases fill the quota, and too little history is left to compact: delete keys, revoke unused leases, or raise -quota-backend-bytes'
+    : `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), set -compact-at-quota to do that automatically, revoke unused leases, or raise -quota-backend-bytes`
+  return new RaftbaseError('NO_SPACE', message, {
+    details: { reason: 'history', revision, compactRevision },
+  })
 }
 
 export function deadlinesUnsupported(): RaftbaseError {

@@ -50,6 +50,12 @@ interface ProposalLimits {
   readonly proposalBytesMax: number
 }
 
+/**
+ * How a request relates to a full quota. One that `makesSpace` is neither held nor limited by the
+ * size of the table, and its proposer has at most one.
+ */
+export type SpaceUse = 'needsSpace' | 'makesSpace' | undefined
+
 const NO_DATA = new Uint8Array(0)
 /** A request whose entry is being applied waits this long for the next slice. */
 const APPLYING_GRACE_MS = 1000
@@ -59,13 +65,15 @@ export class Proposals<Result> {
   readonly #limits: ProposalLimits
   readonly #onFailed: (() => void) | undefined
   readonly #pending = new SerialTable<PendingProposal<Result>>()
-  /** Invariant: this and `#refused` together hold every unsettled proposal that is `queued`. */
+  /** Invariant: this, `#refused` and `#held` hold every unsettled proposal that is `queued`. */
   #unsent: PendingProposal<Result>[] = []
   /**
    * Temporarily refused proposals. They are resent at the next tick, so that they do not bounce at
    * the speed of the network.
    */
   #refused: PendingProposal<Result>[] = []
+  /** While writes wait for a compaction, new proposals go here, each with whether it needs space. */
+  #held: Map<PendingProposal<Result>, boolean> | undefined
   #bytes = 0
   readonly #countShares = new UserShares()
   readonly #byteShares = new UserShares()
@@ -88,6 +96,26 @@ export class Proposals<Result> {
     return this.#unsent.length > 0
   }
 
+  get isHolding(): boolean {
+    return this.#held !== undefined
+  }
+
+  /** Keeps new proposals from being sent until `release`. They keep their order and deadlines. */
+  hold(): void {
+    this.#held ??= new Map()
+  }
+
+  /** Queues the held proposals. With `error`, those that need space fail instead. */
+  release(error: unknown): void {
+    const held = this.#held ?? []
+    this.#held = undefined
+    for (const [proposal, needsSpace] of held) {
+      if (proposal.settled) continue
+      if (error !== undefined && needsSpace) this.#giveUp(proposal).failed(error)
+      else this.#unsent.push(proposal)
+    }
+  }
+
   has(sequence: number): boolean {
     return this.#pending.get(sequence) !== undefined
   }
@@ -107,25 +135,31 @@ export class Proposals<Result> {
     timeoutMs: number
     signal?: CallOptions['signal']
     confinedUser?: string | undefined
+    spaceUse?: SpaceUse
     read: (result: Result) => Answer
   }): Promise<Answer> {
     const { data, timeoutMs, signal, confinedUser, read } = options
     return new Promise<Answer>((resolve, reject) => {
       const proposal = promised({ confinedUser, read, resolve, reject })
-      this.enter(proposal, data, timeoutMs)
+      this.enter(proposal, data, timeoutMs, options.spaceUse)
       signal?.addEventListener('abort', () => this.abandon(proposal), { once: true })
     })
   }
 
   /** Works like `add`, for a caller that supplies the pending object. */
-  enter(proposal: PendingProposal<Result>, data: Uint8Array, timeoutMs: number): void {
+  enter(
+    proposal: PendingProposal<Result>,
+    data: Uint8Array,
+    timeoutMs: number,
+    spaceUse?: SpaceUse,
+  ): void {
     if (this.#closed !== undefined) {
       proposal.settled = true
       proposal.failed(this.#closed)
       return
     }
     const user = proposal.confinedUser
-    if (!this.#hasCapacity(data.length, user)) {
+    if (spaceUse !== 'makesSpace' && !this.#hasCapacity(data.length, user)) {
       const details = { waiting: this.#pending.size, waitingBytes: this.#bytes }
       proposal.settled = true
       proposal.failed(new RaftbaseError('OVERLOADED', 'too many requests are waiting', { details }))
@@ -143,7 +177,8 @@ export class Proposals<Result> {
     this.#bytes += data.length
     this.#countShares.add(user, 1)
     this.#byteShares.add(user, data.length)
-    this.#unsent.push(proposal)
+    if (this.#held === undefined || spaceUse === 'makesSpace') this.#unsent.push(proposal)
+    else this.#held.set(proposal, spaceUse === 'needsSpace')
   }
 
   /**
@@ -304,10 +339,14 @@ export class Proposals<Result> {
     for (const proposal of this.#pending.values()) {
       this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.deadlineMs)
       if (proposal.deadlineMs > nowMs) continue
+      const whyUnsent =
+        this.#held?.has(proposal) === true
+          ? 'the request waited for a compaction until its deadline'
+          : 'no leader took the request before its deadline'
       this.#giveUp(proposal)
       proposal.failed(
         proposal.sentTerm === undefined
-          ? new RaftbaseError('TIMEOUT', 'no leader took the request before its deadline')
+          ? new RaftbaseError('TIMEOUT', whyUnsent)
           : unknownOutcome('the deadline passed before the outcome was known'),
       )
     }
@@ -355,6 +394,7 @@ export class Proposals<Result> {
     invariant(!proposal.settled, 'a request is answered twice', { sequence: proposal.sequence })
     proposal.settled = true
     this.#pending.delete(proposal.sequence)
+    this.#held?.delete(proposal)
     this.#bytes -= proposal.data.length
     this.#countShares.add(proposal.confinedUser, -1)
     this.#byteShares.add(proposal.confinedUser, -proposal.data.length)

@@ -13,6 +13,7 @@ import {
   type RequestBody,
   RequestEncoder,
 } from '../../apply/request.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
 import { confinedUserOf } from '../../auth/user-shares.ts'
@@ -22,8 +23,9 @@ import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
 import { copiedBytes, PendingCopies } from './copied-values.ts'
 import { CostlyReads } from './costly-reads.ts'
-import { deadlinesUnsupported, historyFull } from './outcomes.ts'
-import type { PendingProposal, Proposals } from './proposals.ts'
+import { compactionResult, deadlinesUnsupported, historyFull } from './outcomes.ts'
+import type { PendingProposal, Proposals, SpaceUse } from './proposals.ts'
+import { QuotaCompactor } from './quota-compactor.ts'
 import type { Reads, WaitingRead } from './reads.ts'
 import { whyTooLarge } from './request-size.ts'
 import { StoredShares } from './stored-shares.ts'
@@ -45,6 +47,8 @@ interface RequestsOptions {
   readonly origin: string
   readonly id: MemberId
   readonly settings: NodeSettings
+  readonly log: Logger
+  readonly isLeader: () => boolean
   /** Called when there is a new proposal or read to send. */
   readonly wake: () => void
 }
@@ -61,6 +65,7 @@ export class Requests {
   /** Writes are counted here. Front ends count reads, which do not all pass this class. */
   readonly load: LoadSampler
   readonly storedShares: StoredShares
+  readonly quotaCompactor: QuotaCompactor
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
   readonly #copies: PendingCopies
@@ -73,6 +78,11 @@ export class Requests {
     this.load = new LoadSampler(clock)
     this.#copies = new PendingCopies(options.proposals)
     this.storedShares = new StoredShares(options.stateMachine, options.proposals)
+    const own = { timeoutMs: options.settings.publishTimeoutMs, caller: OWN_WORK }
+    this.quotaCompactor = new QuotaCompactor({
+      ...options,
+      compact: (revision) => this.propose({ type: 'compaction', revision }, own, compactionResult),
+    })
   }
 
   /**
@@ -90,7 +100,8 @@ export class Requests {
     if (!(data instanceof Uint8Array)) return Promise.reject(data)
     const { timeoutMs, signal } = options
     const confinedUser = this.#confinedUser(options.caller)
-    const outcome = proposals.add({ data, timeoutMs, signal, confinedUser, read })
+    const spaceUse = this.#spaceUse(request, options.caller)
+    const outcome = proposals.add({ data, timeoutMs, signal, confinedUser, spaceUse, read })
     wake()
     return outcome
   }
@@ -110,7 +121,7 @@ export class Requests {
       waiting.failed(data)
       return
     }
-    proposals.enter(waiting, data, timeoutMs)
+    proposals.enter(waiting, data, timeoutMs, this.#spaceUse(request, caller))
     wake()
   }
 
@@ -154,6 +165,11 @@ export class Requests {
     return confinedUserOf(this.#options.stateMachine().auth, caller)
   }
 
+  #spaceUse(request: RequestBody, caller: Caller | undefined): SpaceUse {
+    if (caller === OWN_WORK && request.type === 'compaction') return 'makesSpace'
+    return this.#options.proposals.isHolding && requestCost(request) > 0 ? 'needsSpace' : undefined
+  }
+
   #raisesAlarm(request: RequestBody, caller: Caller | undefined): boolean {
     const stateMachine = this.#options.stateMachine()
     const { quotaUsedBytes, footprintBytes, level } = stateMachine
@@ -163,6 +179,7 @@ export class Requests {
       level >= ALARM_LEVEL &&
       costBytes > 0 &&
       usedBytes + costBytes >= this.#options.settings.quotaBytes &&
+      !this.quotaCompactor.canMakeSpace(costBytes) &&
       refusalOfRequest(stateMachine, caller, request) === undefined
     )
   }
@@ -180,7 +197,9 @@ export class Requests {
       return this.#encode(alarm, caller)
     }
     if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
-      return historyFull(stateMachine.store)
+      if (!this.quotaCompactor.canMakeSpace(requestCost(request)))
+        return historyFull(stateMachine, settings)
+      this.quotaCompactor.holdWrites()
     }
     if (request.type === 'txn') {
       const refusal = whyTxnRefused(request, stateMachine, { caller, keysMax: settings.txnKeysMax })
@@ -191,9 +210,9 @@ export class Requests {
     if (overShare !== undefined) return overShare
     const copied = copiedBytes(request, stateMachine.store)
     if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
-      const { footprintBytes, store } = stateMachine
       const { quotaBytes, proposalBytesMax } = settings
-      if (footprintBytes + copied > quotaBytes + proposalBytesMax) return historyFull(store)
+      const isOver = stateMachine.footprintBytes + copied > quotaBytes + proposalBytesMax
+      if (isOver && !proposals.isHolding) return historyFull(stateMachine, settings)
       if (!this.#copies.maybeAdd(copied, proposalBytesMax, user)) {
         return new RaftbaseError('OVERLOADED', 'too many requests are waiting')
       }

@@ -117,6 +117,7 @@ function figuresOf(status: NodeStatus) {
     stateBytes: status.stateBytes,
     ...(status.quotaBytes === undefined ? {} : { quotaBytes: status.quotaBytes }),
     quotaUsedBytes: status.quotaUsedBytes,
+    ...defined({ compactsAtQuota: status.compactsAtQuota }),
     snapshotIndex: status.snapshotIndex,
   }
 }

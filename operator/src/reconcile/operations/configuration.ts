@@ -15,23 +15,40 @@ import { CONFIG_FILE_RENDERER, type Configuration } from '../../resources/render
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 
+const COMPACT_AT_QUOTA = 'compact-at-quota'
+const COMPACT_AT_QUOTA_LEVEL = 3
+
 /**
  * The epoch increases with every change of the settings. A member never loads a lower epoch than it
  * has, even after the file was deleted.
  */
 export function configurationOf(facts: Facts): Configuration {
   const { cluster, observed } = facts
-  const settings = settingsOf(
-    cluster,
-    observed.pods.map(({ memoryLimit }) => memoryLimit),
-    currentQuota(facts),
-  )
+  const limits = observed.pods.map(({ memoryLimit }) => memoryLimit)
+  const settings = {
+    ...settingsOf(cluster, limits, currentQuota(facts)),
+    ...compactionSetting(facts),
+  }
   const recorded = recordedConfiguration(facts)
   const acknowledged = observed.statusCache.map(({ report }) => report?.configFile?.epoch ?? 0)
   const newest = Math.max(0, ...acknowledged)
   const isSame = recorded !== undefined && isSameJson(recorded.settings, settings)
   if (isSame && recorded.epoch >= newest) return recorded
   return { epoch: Math.max(recorded?.epoch ?? 0, newest) + 1, settings }
+}
+
+/**
+ * A member that does not know this setting would not start, so it waits for the feature level that
+ * rules out a rollback to such a member. Once written, it stays while no member responds.
+ */
+function compactionSetting(facts: Facts): Configuration['settings'] {
+  const { compactAtQuota } = facts.cluster.spec.server
+  const isKnown =
+    recordedConfiguration(facts)?.settings[COMPACT_AT_QUOTA] !== undefined ||
+    facts.observed.statusCache.some(
+      ({ report }) => (report?.featureLevel ?? 0) >= COMPACT_AT_QUOTA_LEVEL,
+    )
+  return compactAtQuota !== undefined && isKnown ? { [COMPACT_AT_QUOTA]: compactAtQuota } : {}
 }
 
 /** The quota in the pods' arguments or in the file; if that was lost, what the members report. */

@@ -129,8 +129,8 @@ function templateIn(object: KubeObject): unknown {
 /** True if the spec uses a field that the pods' revision does not support. */
 export function waitsForRestamp({ cluster, renderer }: Known): boolean {
   if (renderer.isForeign || renderer.revision >= CONFIG_FILE_RENDERER) return false
-  const { quotaBackendBytes, autoCompaction } = cluster.spec.server
-  return quotaBackendBytes !== undefined || autoCompaction !== undefined
+  const { quotaBackendBytes, autoCompaction, compactAtQuota } = cluster.spec.server
+  return [quotaBackendBytes, autoCompaction, compactAtQuota].some((field) => field !== undefined)
 }
 
 interface Known {

@@ -79,7 +79,7 @@ export function freeSpaceAdvice(model: Model): string {
   const { name, namespace } = model.cluster.metadata
   const free =
     `delete unused keys and drop the history with \`kubectl raftbase compact ${name} -n ${namespace}\` ` +
-    '(spec.server.autoCompaction keeps it short)'
+    '(spec.server.compactAtQuota does that automatically)'
   const growth = growthAdvice(model)
   return growth === undefined ? free : `${free}, or ${growth}`
 }

@@ -40,7 +40,10 @@ async function measure(what: string, count: number, propose: (n: number) => Prom
 }
 
 test('a million commands of 1 KB pass through 64 MiB, each once, while leaders are killed', async () => {
-  const { cluster, client } = await start([`-quota-backend-bytes=${64 * 2 ** 20}`])
+  const { cluster, client } = await start([
+    `-quota-backend-bytes=${64 * 2 ** 20}`,
+    '-compact-at-quota=false',
+  ])
   const machines = [await client.machine(COUNTER), await client.machine(COUNTER)]
   const resultCounts = new Uint8Array(MILLION)
   await measure('1 KB with failovers', MILLION, async (n) => {

@@ -6,7 +6,7 @@ import { COUNTER, load, PADDING } from './machine-load.ts'
 
 test('twice the quota passes through a machine, and other keys keep their history', async () => {
   const limits = { quotaBackendBytes: 6 * 2 ** 20, maxRequestBytes: 100_000, maxTxnOps: 8 }
-  const [member] = await startEmbedded(1, limits)
+  const [member] = await startEmbedded(1, { ...limits, compactAtQuota: false })
   const { revision } = await member.kv.put('machine/own', 'old')
   await member.kv.put('machine/own', 'new')
   const definition = { ...COUNTER, initial: () => ({ count: 0, ballast: PADDING.repeat(200) }) }
