@@ -15,6 +15,7 @@ import { admissionLimits } from '../../member/src/config/limits.ts'
 import { Admission } from '../../member/src/node/requests/admission.ts'
 import { Keys } from '../../member/src/node/requests/keys.ts'
 import { createRestApp } from '../../member/src/rest/app.ts'
+import { ByteBudget } from '../../member/src/budget/byte-budget.ts'
 import { MemberCluster } from '../support/member-cluster.ts'
 import { freePorts } from '../support/process-cluster.ts'
 import { Observation, ROW_HEADINGS } from './observation.ts'
@@ -39,6 +40,7 @@ const admission = new Admission({
   read: () => Promise.resolve(),
 })
 const app = createRestApp({
+  budget: new ByteBudget(),
   node: Object.assign(member, {
     keys: new Keys(() => member),
     serving: member,

@@ -15,6 +15,7 @@ import { Admission } from '../../member/src/node/requests/admission.ts'
 import type { MemberView } from '../../member/src/node/facade.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
 import { createRestApp } from '../../member/src/rest/app.ts'
+import { ByteBudget } from '../../member/src/budget/byte-budget.ts'
 import { MemoryMemberNode } from '../support/memory-member-node.ts'
 
 const TIMES = { clock: systemClock, timers: systemTimers }
@@ -22,6 +23,7 @@ const TIMES = { clock: systemClock, timers: systemTimers }
 function serve() {
   const node = Object.assign(new MemoryMemberNode(), { access: undefined })
   const app = createRestApp({
+    budget: new ByteBudget(),
     node,
     view: new ClusterView({ node, electionMs: 1000, ...TIMES }),
     admission: new Admission({ limits: admissionLimits(1000), read: async () => {}, ...TIMES }),

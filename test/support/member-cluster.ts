@@ -20,6 +20,7 @@ import type { PeerKnowledge } from '../../member/src/node/start/bootstrap-decisi
 import { MembershipSource } from '../../member/src/node/start/membership-source.ts'
 import { Starter } from '../../member/src/node/start/starter.ts'
 import type { MemberId } from '../../member/src/raft/types.ts'
+import { BASE_START } from '../../member/src/node/start/start-plan.ts'
 import {
   type Platform,
   type RealPlatform,
@@ -169,6 +170,7 @@ export class MemberCluster<P extends Platform = VirtualPlatform> {
     const starter = new Starter({
       host: node,
       configured: {
+        ...BASE_START,
         name,
         token: 'unused',
         advertisePeerUrls: peerUrls,
@@ -201,6 +203,8 @@ export class MemberCluster<P extends Platform = VirtualPlatform> {
     const id = options.directory.identity.memberId
     host.starts++
     return Member.open({
+      isListFromDns: false,
+      logins: undefined,
       beatsAtOnce: this.#options.beatsAtOnce ?? false,
       attributes: {
         peerUrls: host.peerUrls,

@@ -307,6 +307,7 @@ function createStarter(
       listedMembers: config.listedMembers,
       initialClusterState: config.initialClusterState,
       ...config.cluster,
+      discoveredAs: config.cluster.discoveredAs,
     },
     get dataDir() {
       return layout.storePath

@@ -3,7 +3,7 @@
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { UserShares } from '../auth/user-shares.ts'
-import { ByteBudget } from '../budget/byte-budget.ts'
+import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import type { MemberNode, ServingMember } from '../node/facade.ts'
 import type { Call, CallHandler } from '../grpc/connection.ts'
@@ -16,7 +16,7 @@ export interface ServicesOptions {
   readonly node: Pick<MemberNode, 'serving'>
   readonly admission: Admission
   /** A member passes the budget that all its front ends share. */
-  readonly budget?: ByteBudget
+  readonly budget: ByteBudget
   readonly clock: Clock
   readonly timers: Timers
   readonly log: Pick<Logger, 'error'>
@@ -62,7 +62,7 @@ export class Services {
 
   constructor(options: ServicesOptions) {
     this.admission = options.admission
-    this.budget = options.budget ?? new ByteBudget()
+    this.budget = options.budget
     this.clock = options.clock
     this.timers = options.timers
     this.log = options.log

@@ -31,7 +31,7 @@ export interface MemberOptions {
   /**
    * `initialMembers` comes from SRV records, so other initial members may have had a shorter list.
    */
-  readonly isListFromDns?: boolean
+  readonly isListFromDns: boolean
   /**
    * If true, the initial members of a new cluster campaign as soon as they connect, and not after
    * an election timeout.
@@ -50,8 +50,8 @@ export interface MemberOptions {
     readonly version: string
   }
   readonly settings: NodeSettings
-  /** Absent where no client logs in with a password, as in a benchmark. */
-  readonly logins?: LoginOptions
+  /** Undefined where no client logs in with a password, as in a benchmark. */
+  readonly logins: LoginOptions | undefined
   readonly fs: FileSystem
   /** Measures the disk of the log and never rejects. Without it, only ENOSPC shows a full disk. */
   readonly measureDisk?: () => Promise<DiskCapacity | undefined>

@@ -5,7 +5,6 @@
 import type { Socket } from 'node:net'
 import { type FastifyInstance, fastify } from 'fastify'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
-import { ByteBudget } from '../budget/byte-budget.ts'
 import type { SlowRequests } from '../node/usage/slow-requests.ts'
 import { addAuthHooks } from './auth-hooks.ts'
 import { clientErrorText } from './client-error.ts'
@@ -68,7 +67,7 @@ const LONG_LIVED: ReadonlySet<string> = new Set([
  */
 export function createRestApp(options: RestAppOptions): RestApp {
   const { limits = REST_LIMITS, clock = systemClock, timers = systemTimers } = options
-  const { admission, log, view, slowRequests, budget = new ByteBudget() } = options
+  const { admission, log, view, slowRequests, budget } = options
   checkRestLimits(limits)
   const sockets = new Set<Socket>()
   const meters = registerRestMetrics(options.metrics, {

@@ -25,7 +25,7 @@ type Encode = (changes: readonly KeyChange[]) => Shared
 interface KeyStreamsOptions {
   readonly keys: KeyNode
   readonly timers: Timers
-  readonly budget?: ByteBudget
+  readonly budget: ByteBudget
   /** The limit on concurrent streams. */
   readonly streamsMax: number
 }
@@ -71,7 +71,7 @@ export class KeyStreams {
       () => this.#leave(stream, bytes, confinedUser),
     )
     const watch = stream.watch(keys, request)
-    if (budget?.maybeAddWatcher(bytes, undefined, confinedUser) === false) {
+    if (!budget.maybeAddWatcher(bytes, undefined, confinedUser)) {
       watch.close()
       throw new RaftbaseError('OVERLOADED', 'too many watches', {
         details: { reason: 'watchers have used up their half of -client-memory-bytes' },
@@ -92,7 +92,7 @@ export class KeyStreams {
   #encode(changes: readonly KeyChange[]): Shared {
     if (this.#last === undefined) this.#options.timers.endOfTurn(() => (this.#last = undefined))
     else if (areSame(this.#last.changes, changes)) return this.#last.events
-    const events = sharedEvents(changes, this.#options.budget?.sharedBytesMax ?? Infinity)
+    const events = sharedEvents(changes, this.#options.budget.sharedBytesMax)
     this.#last = { changes, events }
     return events
   }
@@ -100,7 +100,7 @@ export class KeyStreams {
   #leave(stream: KeyStream, bytes: number, confinedUser: string | undefined): void {
     if (this.#streams.delete(stream)) {
       this.#shares.add(confinedUser, -1)
-      this.#options.budget?.removeWatcher(bytes, undefined, confinedUser)
+      this.#options.budget.removeWatcher(bytes, undefined, confinedUser)
     }
     if (this.#streams.size > 0) return
     this.#heartbeat?.cancel()

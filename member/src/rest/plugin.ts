@@ -30,7 +30,7 @@ export interface RestAppOptions {
   readonly node: MemberNode
   readonly admission: Admission
   /** A member passes the budget that all its front ends share. */
-  readonly budget?: ByteBudget
+  readonly budget: ByteBudget
   readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>
   readonly metrics: Registry
   /** The console is served only if this is given. */

@@ -25,7 +25,7 @@ export interface StatusStreamsOptions {
   readonly node: MemberNode
   readonly application?: Application | undefined
   readonly timers: Timers
-  readonly budget?: ByteBudget
+  readonly budget: ByteBudget
   /** The limit on concurrent streams. */
   readonly streamsMax: number
 }

@@ -13,6 +13,7 @@ import { type Method, Services } from '../etcd-api/service-context.ts'
 import type { Status } from '../grpc/status.ts'
 import { admissionLimits } from '../config/limits.ts'
 import { Admission } from '../node/requests/admission.ts'
+import { ByteBudget } from '../budget/byte-budget.ts'
 import { simLogger } from './environment/log.ts'
 import type { SimMember } from './member.ts'
 import type { SimProcess } from './environment/process.ts'
@@ -105,6 +106,7 @@ export class FrontEnd {
     if (known !== undefined) return known
     const { world, electionMs } = this.#options
     const services = new Services({
+      budget: new ByteBudget(),
       txnOpsMax: TXN_OPS_DEFAULT,
       node: {
         get serving() {

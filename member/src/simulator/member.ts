@@ -17,6 +17,7 @@ import type { NodeSettings } from '../node/settings.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { HandshakeResult } from '../transport/handshake.ts'
 import { PEER_PROTOCOL_VERSION } from '../transport/options.ts'
+import { BASE_START } from '../node/start/start-plan.ts'
 import type { MemoryFileSystem } from './environment/memory-file-system.ts'
 import type { Survival } from './environment/memory-inode.ts'
 import { describeFields } from './describe.ts'
@@ -324,6 +325,7 @@ export class SimMember {
     return new Starter({
       host: this.#observer(process),
       configured: {
+        ...BASE_START,
         name: identity.name,
         token: identity.token,
         advertisePeerUrls: [this.listensAt],
@@ -372,6 +374,7 @@ export class SimMember {
     const origin = originOf(prng)
     this.origins.add(origin)
     return Member.open({
+      isListFromDns: false,
       directory,
       initialMembers: plan.members,
       joinPeers: plan.peers,

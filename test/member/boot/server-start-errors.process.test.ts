@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 import { identityOf } from '../../../member/src/node/identity.ts'
-import { planStart } from '../../../member/src/node/start/start-plan.ts'
+import { BASE_START, planStart } from '../../../member/src/node/start/start-plan.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { LAUNCHER } from '../cli/support.ts'
 
@@ -129,6 +129,7 @@ test('the directory of a removed member is refused with the remedy', () => {
   const identity = identityOf({ token: 't', name: 'n1', members })
   const plan = planStart(
     {
+      ...BASE_START,
       name: 'n1',
       token: 't',
       advertisePeerUrls: members[0]!.peerUrls,

@@ -19,6 +19,7 @@ import {
   decodeStatusResponse,
   encodeMoveLeaderRequest,
 } from '../../../member/src/wire/maintenance.gen.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { MEMBER_IDS, MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { loneMember } from './lone-member.ts'
 
@@ -47,6 +48,7 @@ function ask(
   Object.assign(member, { clusterChanges, isLearner: whole.role === 'learner' })
   Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({
+    budget: new ByteBudget(),
     ...GRPC_SETTINGS,
     node: { serving: member },
     admission: {

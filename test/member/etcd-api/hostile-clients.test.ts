@@ -10,6 +10,7 @@ import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
 import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { eventually } from '../../support/eventually.ts'
 import {
   ACK,
@@ -48,6 +49,7 @@ async function scene(hasOwnHttp2: boolean, pings: Partial<PingTimes> = {}) {
   const timers = new ManualTimers()
   const { member } = loneMember(new Store())
   const grpc = new GrpcServer({
+    budget: new ByteBudget(),
     ...GRPC_SETTINGS,
     node: { serving: member },
     admission: undefined as unknown as Admission,

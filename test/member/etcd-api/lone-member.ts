@@ -9,6 +9,7 @@ import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/facade.ts'
 import { Watching } from '../../../member/src/node/requests/watching.ts'
 import { LoadSampler } from '../../../member/src/node/usage/load-sampler.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { openAccess } from '../../support/open-access.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
@@ -36,6 +37,7 @@ export function loneMember(store: Store): LoneMember {
     watching,
   } as unknown as ServingMember
   const services = new Services({
+    budget: new ByteBudget(),
     ...GRPC_SETTINGS,
     node: { serving: member },
     admission: undefined as unknown as Admission,

@@ -16,6 +16,7 @@ import { Store } from '../../../member/src/mvcc/store.ts'
 import type { Admission } from '../../../member/src/node/requests/admission.ts'
 import { problemResponse } from '../../../member/src/rest/errors.ts'
 import { encodeWatchRequest, newWatchCreateRequest } from '../../../member/src/wire/watch.gen.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import {
   END_HEADERS,
   END_STREAM,
@@ -38,6 +39,7 @@ function scene() {
   const state = { leader: '1' as string | undefined }
   Object.defineProperty(member, 'leader', { get: () => state.leader })
   const server = new GrpcServer({
+    budget: new ByteBudget(),
     ...GRPC_SETTINGS,
     node: {
       get serving() {

@@ -10,6 +10,7 @@ import * as election from '../../../member/src/wire/election.gen.ts'
 import * as lease from '../../../member/src/wire/lease.gen.ts'
 import { encodeLockRequest } from '../../../member/src/wire/lock.gen.ts'
 import { encodeWatchRequest, newWatchCreateRequest } from '../../../member/src/wire/watch.gen.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { ELECTION_MS, type Host, MemberCluster } from '../../support/member-cluster.ts'
 
 const ID = 1n
@@ -37,6 +38,7 @@ const NO_LEADER = '14 etcdserver: no leader'
 function open({ time }: MemberCluster, host: Host, kind: keyof typeof CALLS) {
   const admission = { maybeRefuse: () => false, maybeEnter: () => true, leave() {} }
   const server = new GrpcServer({
+    budget: new ByteBudget(),
     ...GRPC_SETTINGS,
     node: { serving: host.member },
     admission: admission as unknown as Admission,

@@ -9,6 +9,7 @@ import { OK, type Status } from '../../../member/src/grpc/status.ts'
 import { unary, type UnaryCall, type UnaryMethod } from '../../../member/src/etcd-api/unary.ts'
 import { Admission } from '../../../member/src/node/requests/admission.ts'
 import type { ServingMember } from '../../../member/src/node/facade.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { openAccess } from '../../support/open-access.ts'
 
@@ -37,6 +38,7 @@ function scene(
   })
   const errors: unknown[] = []
   const services = new Services({
+    budget: new ByteBudget(),
     ...GRPC_SETTINGS,
     node: { serving: member && ({ access: openAccess(), ...member } as unknown as ServingMember) },
     admission,

@@ -12,6 +12,7 @@ import { KeyStreams } from '../../../member/src/rest/key-streams.ts'
 import { REST_LIMITS } from '../../../member/src/rest/limits.ts'
 import { sendSnapshot } from '../../../member/src/rest/routes/maintenance.ts'
 import { StatusStreams } from '../../../member/src/rest/status-stream.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MEMBER_IDS, MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { testApp } from './support.ts'
@@ -128,15 +129,21 @@ function reader(take = (done: () => void): void => done()) {
       take(done)
     },
   })
-  return { heard, response: Object.assign(stream, { writeHead() {} }) as unknown as ServerResponse }
+  const response = Object.assign(stream, { writeHead() {}, req: { socket: stream } })
+  return { heard, response: response as unknown as ServerResponse }
 }
 
 test.each(['keys', 'status'])(
   'a client of the %s stream is served although others disconnect before or during its stream',
   async (what) => {
     const [timers, node] = [new ManualTimers(), new MemoryMemberNode()]
-    const keys = new KeyStreams({ keys: node.keys, timers, streamsMax: 2 })
-    const status = new StatusStreams({ node, timers, streamsMax: 2 })
+    const keys = new KeyStreams({
+      keys: node.keys,
+      timers,
+      streamsMax: 2,
+      budget: new ByteBudget(),
+    })
+    const status = new StatusStreams({ node, timers, streamsMax: 2, budget: new ByteBudget() })
     const key = Buffer.from('k')
     for (let term = 0; term < 3; term++) {
       const [leaving, staying] = [reader(), reader()]
@@ -163,7 +170,12 @@ test.each(['keys', 'status'])(
 
 test('a status client that loses its permission gets no further events, but other clients do', async () => {
   const node = new MemoryMemberNode()
-  const streams = new StatusStreams({ node, timers: new ManualTimers(), streamsMax: 2 })
+  const streams = new StatusStreams({
+    node,
+    timers: new ManualTimers(),
+    streamsMax: 2,
+    budget: new ByteBudget(),
+  })
   const [refused, other] = [reader(), reader()]
   let isAllowed = true
   streams.admit(() => isAllowed)(refused.response)

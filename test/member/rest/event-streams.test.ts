@@ -9,6 +9,7 @@ import type { KeyValue } from '../../../member/src/node/types.ts'
 import { EventStream } from '../../../member/src/rest/event-stream.ts'
 import { KeyStreams } from '../../../member/src/rest/key-streams.ts'
 import { StatusStreams } from '../../../member/src/rest/status-stream.ts'
+import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
@@ -95,7 +96,12 @@ async function keyStreams() {
       return { since: 1, resume: () => void watch.resumed++, close }
     },
   }
-  const streams = new KeyStreams({ keys: keys as KeyNode, timers, streamsMax: 2 })
+  const streams = new KeyStreams({
+    keys: keys as KeyNode,
+    timers,
+    streamsMax: 2,
+    budget: new ByteBudget(),
+  })
   const open = () => streams.open({ prefix: new Uint8Array(0) })
   const port = await listen((response) => open()(response))
   return { timers, watches, streams, open, port }
@@ -121,7 +127,12 @@ test('refused watches do not count towards the limit', () => {
     throw error
   }
   const timers = new ManualTimers()
-  const streams = new KeyStreams({ keys: { watch } as never, timers, streamsMax: 2 })
+  const streams = new KeyStreams({
+    budget: new ByteBudget(),
+    keys: { watch } as never,
+    timers,
+    streamsMax: 2,
+  })
   for (let i = 0; i < 5; i++) {
     expect(() => streams.open({ prefix: new Uint8Array(0), since: 1 })).toThrow(error)
   }
@@ -160,7 +171,7 @@ test('a slow client of the status stream gets the newest status, and never an ol
   let name = ''
   node.status = () => ({ ...status, name })
   const timers = new ManualTimers()
-  const streams = new StatusStreams({ node, timers, streamsMax: 2 })
+  const streams = new StatusStreams({ node, timers, streamsMax: 2, budget: new ByteBudget() })
   const client = new Reader(await listen((response) => streams.admit(() => true)(response)))
   await client.until('id: 1\n')
   const change = async (changed: string): Promise<void> => {

@@ -44,7 +44,7 @@ export type BootstrapDecision =
 export function decideBootstrap(
   initialMemberCount: number,
   responses: readonly PeerKnowledge[],
-  { isListFromDns = false }: { readonly isListFromDns?: boolean } = {},
+  { isListFromDns }: { readonly isListFromDns: boolean },
 ): BootstrapDecision {
   const known = responses.find(({ takenPart }) => takenPart)
   if (known !== undefined) return { type: 'forgot', knownBy: known.name }

@@ -119,7 +119,7 @@ function planNamed(configured: ConfiguredStart, cluster: FoundCluster, path: str
   if (own === undefined) {
     const why = listDifferenceOf(cluster, configured) ?? UNEQUAL
     // Users of etcd's command line get etcdctl commands instead (boot/rejoin-advice.ts).
-    const remedy = configured.trustsDataDir === true ? '' : `: raftbase member add ${name}`
+    const remedy = configured.trustsDataDir ? '' : `: raftbase member add ${name}`
     const reason = `${why}; ${name} has not been added${remedy}`
     return refuseList(configured, cluster, reason)
   }
@@ -139,7 +139,7 @@ function planUnnamed(
   cluster: FoundCluster,
   own: FoundMember,
 ): JoinPlan {
-  const { name, advertisePeerUrls, learnersMax = Number.POSITIVE_INFINITY } = configured
+  const { name, advertisePeerUrls, learnersMax } = configured
   const { members, token } = cluster
   const difference = listDifferenceOf(cluster, configured)
   if (difference !== undefined)
@@ -154,7 +154,7 @@ function planUnnamed(
   }
   const tooLong = whyNameTooLong(name, cluster)
   if (tooLong !== undefined) return { type: 'refuse', error: tooLong }
-  const isAnyToken = configured.token === DEFAULT_TOKEN || configured.trustsDataDir === true
+  const isAnyToken = configured.token === DEFAULT_TOKEN || configured.trustsDataDir
   if (token === undefined || addedAs(token, own.id) === undefined)
     return refuseToken(configured.token)
   if (!isAnyToken && configured.token !== token) return refuseToken(configured.token)

@@ -36,24 +36,29 @@ export interface ConfiguredStart {
   readonly advertisePeerUrls: readonly string[]
   readonly initialCluster: readonly InitialMember[]
   /** This is etcd's --initial-cluster, which `initialCluster` omits once the member has data. */
-  readonly listedMembers?: readonly InitialMember[] | undefined
+  readonly listedMembers: readonly InitialMember[] | undefined
   readonly initialClusterState: 'new' | 'existing'
   /**
    * If true, a member with data ignores the settings above, and a member without a name joins under
    * any token.
    */
-  readonly trustsDataDir?: boolean
-  /**
-   * A member without a name does not join a cluster that has more learners. The default is no
-   * limit.
-   */
-  readonly learnersMax?: number
+  readonly trustsDataDir: boolean
+  /** A member without a name does not join a cluster that has more learners. */
+  readonly learnersMax: number
   /**
    * SRV records carry no member names, so an `initialCluster` from DNS has placeholders, from which
    * the ids follow. This is the placeholder of this member.
    */
-  readonly discoveredAs?: string
+  readonly discoveredAs: string | undefined
 }
+
+/** Simulations and tests start from these. A real member takes every field from its configuration. */
+export const BASE_START = {
+  listedMembers: undefined,
+  trustsDataDir: false,
+  learnersMax: Number.POSITIVE_INFINITY,
+  discoveredAs: undefined,
+} satisfies Partial<ConfiguredStart>
 
 /** The contents of the data directory. */
 export interface FoundDirectory {
@@ -164,7 +169,7 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
     recorded === undefined &&
     stored !== undefined &&
     isAloneAmongPeers(stored.initialCluster, describeInitialCluster(initialCluster))
-  if (stored !== undefined && configured.trustsDataDir === true && !isSplit) {
+  if (stored !== undefined && configured.trustsDataDir && !isSplit) {
     return recorded === undefined ? beginRestored(stored, 'whoeverAnswers') : resume(stored)
   }
   const token = tokenOf(configured, recorded)

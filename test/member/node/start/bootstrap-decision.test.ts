@@ -56,7 +56,7 @@ test.each<[number, readonly Said[], string]>([
 ])(
   'with %i initial members and the responses %j, the decision for a blank one is %s',
   (count, said, expected) => {
-    expect(decideBootstrap(count, answers(said)).type).toBe(expected)
+    expect(decideBootstrap(count, answers(said), { isListFromDns: false }).type).toBe(expected)
   },
 )
 

@@ -9,7 +9,7 @@ import {
   type JoinPlan,
   planJoin,
 } from '../../../../member/src/node/start/join-plan.ts'
-import type { ConfiguredStart } from '../../../../member/src/node/start/start-plan.ts'
+import { BASE_START, type ConfiguredStart } from '../../../../member/src/node/start/start-plan.ts'
 import type { MemberId } from '../../../../member/src/raft/types.ts'
 
 const TOKEN = 'demo'
@@ -37,6 +37,7 @@ function join(
   { name = 'n4', names = ['n1', 'n2', 'n3', 'n4'], token = TOKEN, peerUrl = '' } = {},
 ): JoinPlan {
   const configured: ConfiguredStart = {
+    ...BASE_START,
     name,
     token,
     advertisePeerUrls: [peerUrl === '' ? url(name) : peerUrl],

@@ -15,6 +15,7 @@ import { refuseMisplaced } from '../../../../member/src/node/start/misplaced-dat
 import { initialMembershipOf } from '../../../../member/src/node/start/recovery.ts'
 import { ReplayedTail } from '../../../../member/src/node/start/replayed-tail.ts'
 import {
+  BASE_START,
   type ConfiguredStart,
   type FoundDirectory,
   membersOf,
@@ -39,6 +40,7 @@ const at = (name: string, ...more: string[]) => ({
 const INITIAL_MEMBERS = [at('a'), at('b')]
 const OWN = identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS })
 const SETTINGS: ConfiguredStart = {
+  ...BASE_START,
   name: 'a',
   token: TOKEN,
   advertisePeerUrls: at('a').peerUrls,

@@ -9,6 +9,7 @@ import type {
 } from '../../../../lib/contracts/membership-file.ts'
 import { type Identity, identityOf, memberIdOf } from '../../../../member/src/node/identity.ts'
 import {
+  BASE_START,
   type ConfiguredStart,
   type FoundDirectory,
   planStart,
@@ -22,6 +23,7 @@ const CLUSTER_ID = clusterIdOf(TOKEN, INITIAL_CLUSTER)
 
 function configured(changed: Partial<ConfiguredStart> = {}): ConfiguredStart {
   return {
+    ...BASE_START,
     name: 'a',
     token: TOKEN,
     advertisePeerUrls: ['http://a:2380'],

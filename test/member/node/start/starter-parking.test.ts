@@ -13,6 +13,7 @@ import { type OpenMemberOptions, Starter } from '../../../../member/src/node/sta
 import type { Survivor } from '../../../../member/src/node/start/survivor.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
+import { BASE_START } from '../../../../member/src/node/start/start-plan.ts'
 
 const INITIAL_MEMBERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
 const of = (name: string) => identityOf({ token: 'parked', name, members: INITIAL_MEMBERS })
@@ -96,6 +97,7 @@ function scene(changed: object = {}, survivor?: object) {
       stopped: () => show('stopped'),
     },
     configured: {
+      ...BASE_START,
       name: 'a',
       token,
       advertisePeerUrls: INITIAL_MEMBERS[0]!.peerUrls,

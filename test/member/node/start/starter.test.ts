@@ -11,7 +11,7 @@ import type { FoundCluster } from '../../../../member/src/node/start/join-plan.t
 import { MemberHost } from '../../../../member/src/node/host.ts'
 import { identityOf } from '../../../../member/src/node/identity.ts'
 import { Member } from '../../../../member/src/node/member.ts'
-import type { ConfiguredStart } from '../../../../member/src/node/start/start-plan.ts'
+import { BASE_START, type ConfiguredStart } from '../../../../member/src/node/start/start-plan.ts'
 import { Starter } from '../../../../member/src/node/start/starter.ts'
 import { writeMetadata } from '../../../../member/src/wal/metadata.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
@@ -23,6 +23,7 @@ const DIRECTORY = '/data'
 const MEMBERS = ['a', 'b'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))
 const of = (name: string) => identityOf({ token: 'start', name, members: MEMBERS })
 const CONFIGURED: ConfiguredStart = {
+  ...BASE_START,
   name: 'a',
   token: 'start',
   advertisePeerUrls: MEMBERS[0]!.peerUrls,
@@ -58,6 +59,8 @@ async function setUp(options: {
     findClusters: () => Promise.resolve(options.cluster === undefined ? [] : [options.cluster]),
     openMember: ({ directory, plan, ...callbacks }) =>
       Member.open({
+        isListFromDns: false,
+        logins: undefined,
         directory,
         initialMembers: plan.members,
         attributes: { peerUrls: MEMBERS[0]!.peerUrls, clientUrls: [], apiUrls: [], version: '1' },

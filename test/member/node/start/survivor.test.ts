@@ -29,6 +29,7 @@ import {
   MemoryFileSystem,
   SimulatedCrash,
 } from '../../../../member/src/simulator/environment/memory-file-system.ts'
+import { BASE_START } from '../../../../member/src/node/start/start-plan.ts'
 
 const [DIRECTORY, TOKEN] = ['/data', 'survivor']
 const NAMES = ['a', 'b', 'c']
@@ -115,6 +116,7 @@ async function parkWith(fs: MemoryFileSystem, changed: object, later?: object) {
   const starter = new Starter({
     host,
     configured: {
+      ...BASE_START,
       name: 'b',
       token: TOKEN,
       advertisePeerUrls: [urlOf('b')],
