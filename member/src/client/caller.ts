@@ -5,12 +5,14 @@ import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
-import type { CallOptions, Channel, StreamingCall, Listener } from './channel.ts'
-import { errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import type { SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
+import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 import { WriteGate, type WriteHold } from './write-gate.ts'
 
 /** The default timeout of a request. */
 export const TIMEOUT_MS = 10_000
+/** A longer timeout would overflow timers. The member limits each attempt itself. */
+const ATTEMPT_MS_MAX = 24 * 60 * 60 * 1000
 const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 500
 
@@ -82,17 +84,19 @@ export class Caller {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    { signal, timeoutMs = TIMEOUT_MS }: CallOptions = {},
+    { signal, timeoutMs = TIMEOUT_MS, isLocal }: Omit<SendOptions, 'token'> = {},
   ): Promise<Response> {
     const deadlineMs = this.clock.monotonicMs() + timeoutMs
     const bytes = method.encode(request)
-    if (method.isRead !== true && !this.#gate.isOpen) await this.#gate.pass(timeoutMs, signal)
+    if (method.isRead !== true && !this.#gate.isOpen) {
+      await this.#gate.pass(timeoutMs <= ATTEMPT_MS_MAX ? timeoutMs : Infinity, signal)
+    }
     let isInDoubt = false
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       signal?.throwIfAborted()
       const leftMs = Math.max(1, deadlineMs - this.clock.monotonicMs())
-      const limit = Number.isFinite(leftMs) ? { timeoutMs: leftMs } : {}
-      const reply = await this.#channel.call(method.path, bytes, { ...limit, signal })
+      const limit = leftMs <= ATTEMPT_MS_MAX ? { timeoutMs: leftMs } : {}
+      const reply = await this.#channel.call(method.path, bytes, { ...limit, signal, isLocal })
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)
@@ -108,6 +112,12 @@ export class Caller {
       }
       await this.pause(pauseMs, signal)
     }
+  }
+
+  /** Returns the error for a wait that timed out here. It names a missing majority as the cause. */
+  timeoutError(message: string, code: 'TIMEOUT' | 'OUTCOME_UNKNOWN' = 'TIMEOUT'): RaftbaseError {
+    if (this.#channel.isLeaderless !== true) return new RaftbaseError(code, message)
+    return new RaftbaseError(code, becauseLeaderless(message), { details: { reason: 'noLeader' } })
   }
 
   /** Delays every write that begins from now on, until the hold is released. */

@@ -12,6 +12,8 @@ export interface CallOptions {
 export interface SendOptions extends CallOptions {
   /** The auth token from a login. */
   readonly token?: string | undefined
+  /** True for a read of the member's local copy, which a member without a leader serves too. */
+  readonly isLocal?: boolean | undefined
 }
 
 /** The result of a unary call. */
@@ -52,6 +54,8 @@ export interface Channel {
   readonly isClosed: boolean
   /** The failure of an embedded member, if that is what closed the channel. */
   readonly failure?: Error | undefined
+  /** True if the member's latest report was that it has no leader. */
+  readonly isLeaderless?: boolean | undefined
   /** Never rejects. */
   call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply>
   /** Sends one message and then listens. */

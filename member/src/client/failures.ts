@@ -2,12 +2,14 @@
 // matches etcd's exact messages, because they are more specific than the gRPC code.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import { CODES } from '../grpc/status.ts'
+import { CODES, type Status } from '../grpc/status.ts'
 import type { Reply } from './channel.ts'
+
+const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
 
 /** The etcd messages that a program can get, reworded for readers who do not know etcd. */
 const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
-  ['no leader', ['NO_LEADER', 'the members have no leader: a majority has to be up and connected']],
+  ['no leader', ['NO_LEADER', LEADERLESS]],
   ['member is not serving yet', ['NO_LEADER', 'the member has not joined its cluster yet']],
   ['not leader', ['NO_LEADER', 'the member is no longer the leader']],
   ['server stopped', ['SHUTTING_DOWN', 'the member is stopping']],
@@ -103,7 +105,8 @@ export function errorOf({ status, isUnsent = false, cause }: Reply): RaftbaseErr
   const details = { ...status.details, grpcCode, ...(isLasting === true ? { isLasting } : {}) }
   const sentence = sentenceOf(status.message)
   const isLate = /^(request timed out|context deadline exceeded)$/.test(sentence)
-  const message = isLate ? LATE : sentence
+  const late = reportsNoLeader(status) ? becauseLeaderless(LATE) : LATE
+  const message = isLate ? late : sentence
   if (isUnsent || isLasting === true)
     return new RaftbaseError('PEER_UNREACHABLE', message, { details })
   if (status.isUndone === true) return new RaftbaseError('TIMEOUT', message, { details })
@@ -112,6 +115,15 @@ export function errorOf({ status, isUnsent = false, cause }: Reply): RaftbaseErr
     message,
   ]
   return new RaftbaseError(code, hint ?? meaning, { details, cause })
+}
+
+export function reportsNoLeader({ message, details }: Status): boolean {
+  return details?.['reason'] === 'noLeader' || sentenceOf(message) === 'no leader'
+}
+
+/** Adds the cause to the message of a timeout. */
+export function becauseLeaderless(message: string): string {
+  return `${message}, because ${LEADERLESS}`
 }
 
 /** Strips etcd's prefixes. The reason of a cancelled watch is a whole status, as Go prints it. */

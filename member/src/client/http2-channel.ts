@@ -17,6 +17,7 @@ import { CODES, type Code, OK, status, type Status, type StatusDetails } from '.
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
+import { reportsNoLeader } from './failures.ts'
 
 /** If a ping gets no response for this long, the member or its network is considered hung. */
 const PING_MS = 2000
@@ -50,6 +51,7 @@ export class Http2Channel implements Channel {
   /** True once any endpoint has worked. From then on, a member's problem may be temporary. */
   #hasWorked = false
   isClosed = false
+  isLeaderless = false
 
   constructor(options: ChannelOptions) {
     this.#options = options
@@ -59,13 +61,13 @@ export class Http2Channel implements Channel {
   call(
     path: string,
     request: Uint8Array,
-    { timeoutMs, signal, token }: SendOptions,
+    { timeoutMs, signal, token, isLocal }: SendOptions,
   ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: CLOSED, isUnsent: true })
     const connection = this.#connected()
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
-      const call = connection.begin(path, request, { timeoutMs, token })
+      const call = connection.begin(path, request, { timeoutMs, token, isLocal })
       const limit =
         timeoutMs === undefined
           ? undefined
@@ -75,6 +77,7 @@ export class Http2Channel implements Channel {
         limit?.cancel()
         signal?.removeEventListener('abort', onAbort)
         call.cancel()
+        if (isLocal !== true) this.#noteLeader(ending)
         if (shouldFailOver(ending)) this.#leave(connection)
         const failure = this.#connectFailureOf(connection)
         if (failure === undefined) {
@@ -101,6 +104,7 @@ export class Http2Channel implements Channel {
     call.listen({
       message: (bytes) => listener.message(bytes),
       ended: (ending) => {
+        this.#noteLeader(ending)
         if (shouldFailOver(ending)) this.#leave(connection)
         listener.ended(this.#connectFailureOf(connection) ?? ending)
       },
@@ -111,6 +115,11 @@ export class Http2Channel implements Channel {
   close(): void {
     this.isClosed = true
     this.#connection?.close()
+  }
+
+  #noteLeader(ending: Status): void {
+    if (ending.code === CODES.ok) this.isLeaderless = false
+    else this.isLeaderless ||= reportsNoLeader(ending)
   }
 
   #connected(): Connection {
@@ -214,7 +223,7 @@ class Connection {
   begin(
     path: string,
     request: Uint8Array,
-    { timeoutMs, token, opened }: SendOptions & Pick<Listener, 'opened'>,
+    { timeoutMs, token, isLocal, opened }: SendOptions & Pick<Listener, 'opened'>,
   ): Http2Call {
     const { requiresLeader = true, messageBytesMax = MESSAGE_BYTES_MAX } = this.#options
     const stream = this.#session.request({
@@ -222,7 +231,7 @@ class Connection {
       ':path': path,
       'content-type': GRPC,
       te: 'trailers',
-      hasleader: String(requiresLeader),
+      hasleader: String(requiresLeader && isLocal !== true),
       ...(token === undefined ? {} : { token }),
       ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${Math.ceil(timeoutMs)}m` }),
     })

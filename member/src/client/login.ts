@@ -5,7 +5,14 @@
 import { CODES, status, type Status } from '../grpc/status.ts'
 import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
 import type { ClientDependencies } from './caller.ts'
-import type { CallOptions, Channel, StreamingCall, Listener, Reply } from './channel.ts'
+import type {
+  CallOptions,
+  Channel,
+  StreamingCall,
+  Listener,
+  Reply,
+  SendOptions,
+} from './channel.ts'
 import { errorOf, mayHaveHappened, sentenceOf } from './failures.ts'
 
 const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
@@ -64,7 +71,11 @@ class LoginChannel implements Channel {
     return this.#channel.failure
   }
 
-  async call(path: string, request: Uint8Array, options: CallOptions): Promise<Reply> {
+  get isLeaderless(): boolean | undefined {
+    return this.#channel.isLeaderless
+  }
+
+  async call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply> {
     const { clock } = this.#dependencies
     const begunMs = clock.monotonicMs()
     const token = this.#token ?? (await this.#waitForLogin(options))
@@ -73,7 +84,7 @@ class LoginChannel implements Channel {
     if (signal?.aborted === true) return { status: LOGIN_LATE }
     const waitedMs = clock.monotonicMs() - begunMs
     const leftMs = timeoutMs === undefined ? undefined : Math.max(1, timeoutMs - waitedMs)
-    const reply = await this.#channel.call(path, request, { timeoutMs: leftMs, signal, token })
+    const reply = await this.#channel.call(path, request, { ...options, timeoutMs: leftMs, token })
     return this.#maybeForget(token, reply.status.message) ? { status: TOKEN_REFUSED } : reply
   }
 

@@ -315,7 +315,7 @@ export class UnaryCall<Request>
   }
 
   refuse(reason: NotBegun): void {
-    this.#finish(reason === 'timeout' ? DEADLINE_EXCEEDED : TOO_MANY_REQUESTS)
+    this.#finish(reason === 'timeout' ? this.#explained(DEADLINE_EXCEEDED) : TOO_MANY_REQUESTS)
   }
 
   // WaitingRead, PendingProposal
@@ -349,13 +349,19 @@ export class UnaryCall<Request>
       return
     }
     if (!this.#hasOwnDeadline || !isTimeout(error)) {
-      this.#finish(known)
+      this.#finish(isTimeout(error) ? this.#explained(known) : known)
       return
     }
     // The status keeps its outcome, because the client's deadline does not show whether a write was
     // applied.
     const { code, message } = DEADLINE_EXCEEDED
-    this.#finish({ ...known, code, message })
+    this.#finish(this.#explained({ ...known, code, message }))
+  }
+
+  /** Adds to a timeout that the member has no leader. etcd's clients ignore the details. */
+  #explained(timeout: Status): Status {
+    if (this.#services.member?.leader !== undefined) return timeout
+    return { ...timeout, details: { ...timeout.details, reason: 'noLeader' } }
   }
 
   get #ownPermissions(): CallPermissions {

@@ -7,8 +7,9 @@ import type { Access } from '../client/dial.ts'
 import type { HeldLock } from './held-lock.ts'
 import { Keys } from './keys.ts'
 import { mayFollowFromLoss } from './lock-loss.ts'
-import { Machine } from './machine/machine.ts'
-import type { MachineDefinition } from './machine/definition.ts'
+import { Machine, type MachineReadOptions } from './machine/machine.ts'
+import { processWarnings, reportingTo } from './machine/reporting.ts'
+import { checkDefinition, type MachineDefinition } from './machine/definition.ts'
 import {
   type ClusterMember,
   Deadline,
@@ -145,11 +146,14 @@ export class Cluster {
     await new Schedule(this.#caller, { name, cron, work, options }).run(this.locks)
   }
 
-  /** Opens a replicated state machine that the application defines. */
-  machine<State, Command, Result>(
+  /** Opens a replicated state machine that the application defines. The options apply to loading it. */
+  async machine<State, Command, Result>(
     definition: MachineDefinition<State, Command, Result>,
+    options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
-    return Machine.open(this.#caller, this.kv, definition)
+    checkDefinition(definition)
+    const host = reportingTo(processWarnings(), definition.name)
+    return Machine.open(this.#caller, this.kv, definition, host, options)
   }
 
   /** Lists the members, including every change that was acknowledged before the call. */

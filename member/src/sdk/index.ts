@@ -25,7 +25,7 @@ export {
 } from './keys.ts'
 export type { ClientTls } from '../client/credentials.ts'
 export type { LoginOptions } from './login-options.ts'
-export type { Machine } from './machine/machine.ts'
+export type { Machine, MachineReadOptions } from './machine/machine.ts'
 export type { AppliedCommand, SubscribeOptions } from './machine/subscriptions.ts'
 export type { MachineContext, MachineDefinition } from './machine/definition.ts'
 export type { ClusterMember } from './membership.ts'

@@ -18,7 +18,7 @@ const PLACES = 2
 function scene(
   headers: Readonly<Record<string, string>> = {},
   // The member is never used, because these requests wait for the test.
-  member: object | undefined = {},
+  member: object | undefined = { leader: 'a1' },
   own: Partial<UnaryMethod<Uint8Array>> = {},
 ) {
   const timers = new ManualTimers()

@@ -9,7 +9,13 @@ import type { CallOptions } from '../../client/channel.ts'
 import { Cluster } from '../cluster.ts'
 import type { Credentials } from '../../client/credentials.ts'
 import { type Account, withLogin } from '../../client/login.ts'
-import { Machine, type MachineHost } from '../machine/machine.ts'
+import {
+  Machine,
+  type MachineHost,
+  MACHINE_READ_KINDS,
+  type MachineReadOptions,
+} from '../machine/machine.ts'
+import { processWarnings, reportingTo } from '../machine/reporting.ts'
 import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
 import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_KINDS, checkOptions } from '../options.ts'
@@ -112,12 +118,20 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   override async machine<State, Command, Result>(
     definition: MachineDefinition<State, Command, Result>,
+    options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
+    checkOptions('machine', options, MACHINE_READ_KINDS)
     const { name, version } = definition
     this.#missingMachines.opened(name)
-    const opening = Machine.open(this.#caller, this.kv, definition, this.#machineHost(name))
-    void this.#host.managed?.machines.track(name, version, opening)
+    const opening = Machine.open(
+      this.#caller,
+      this.kv,
+      definition,
+      this.#machineHost(name),
+      options,
+    )
+    void this.#host.managed?.machines.track(name, version, opening, options.signal)
     return opening
   }
 
@@ -177,10 +191,9 @@ export class EmbeddedMember extends Cluster {
   }
 
   #machineHost(machine: string): MachineHost {
-    const { managed } = this.#host
-    const onSnapshotFailure = (err: unknown): void =>
-      this.#log.warn({ err, machine }, 'snapshot of a machine failed')
-    if (managed === undefined) return { onSnapshotFailure }
+    const { managed, logger } = this.#host
+    const reporting = reportingTo(logger === undefined ? processWarnings() : this.#log, machine)
+    if (managed === undefined) return reporting
     const voters = (): readonly string[] =>
       (this.#state?.status.members ?? []).flatMap(({ name, role }) =>
         role === 'voter' ? name : [],
@@ -188,7 +201,7 @@ export class EmbeddedMember extends Cluster {
     const defer = (): void =>
       this.#log.info({ machine }, 'new rules wait for the operator to activate them')
     return {
-      onSnapshotFailure,
+      ...reporting,
       roster: { name: this.name, voters },
       onChange: () => managed.machines.report(),
       deferActivation: managed.hasOperator ? defer : undefined,
@@ -256,6 +269,7 @@ export class EmbeddedMember extends Cluster {
     this.#state = state
     const { status, members, isReady } = state
     const { state: phase, role, term, leader } = status
+    this.#channel.isLeaderless = leader === undefined
     const summary = JSON.stringify([phase, role, term, leader, members, isReady])
     if (summary === this.#lastSummary) return
     this.#lastSummary = summary

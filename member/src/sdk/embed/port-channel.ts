@@ -23,6 +23,7 @@ export class PortChannel implements Channel {
   readonly #calls = new Map<number, Waiting>()
   #lastId = 0
   isClosed = false
+  isLeaderless = false
   failure: Error | undefined
 
   constructor(worker: Pick<Worker, 'postMessage'>) {

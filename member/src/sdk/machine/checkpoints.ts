@@ -57,6 +57,7 @@ export class Checkpoints {
   #sinceBytes = 0
   #untrimmedBytes = 0
   #awaitedUntilMs = -Infinity
+  #cleaning: Promise<void> | undefined
   #reclaiming: Promise<void> | undefined
   /** The index of the last checkpoint, whether its snapshot was stored or not. */
   lastIndex = 0
@@ -66,6 +67,8 @@ export class Checkpoints {
   failure: unknown
   /** True once the state has been compared with a snapshot and was equal. */
   hasMatched = false
+  /** True once `cleanUp` has succeeded. */
+  hasCleanedUp = false
 
   constructor(options: CheckpointsOptions) {
     this.#options = options
@@ -195,6 +198,11 @@ export class Checkpoints {
     throw new RaftbaseError('MACHINE_DIVERGED', message, { details })
   }
 
+  /** Frees what earlier programs have left behind, because they may have ended at any point. */
+  cleanUp(): Promise<void> {
+    return (this.#cleaning ??= this.#cleanUp().finally(() => (this.#cleaning = undefined)))
+  }
+
   /** Runs `write`. If the store is full, it frees the machine's obsolete data and retries. */
   async withFreeSpace<T>(write: () => Promise<T>): Promise<T> {
     const { caller, signal } = this.#options
@@ -228,6 +236,20 @@ export class Checkpoints {
     }
     await this.#dropCovered(revision)
     this.#appended(head.bytes)
+  }
+
+  async #cleanUp(): Promise<void> {
+    const { storage, follower } = this.#options
+    const { hasLeftovers, coveredRevision, format } = follower.ledger
+    try {
+      if (hasLeftovers) await this.#dropCovered(coveredRevision)
+      if (format !== undefined) await storage.maybeTrimHistory()
+    } catch (error) {
+      // A cluster without room for another trimmed prefix can still take commands.
+      if (!hasCode(error, 'NO_SPACE')) throw error
+      this.failed(error)
+    }
+    this.hasCleanedUp = true
   }
 
   async #reclaim(): Promise<void> {

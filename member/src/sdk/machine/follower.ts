@@ -1,7 +1,7 @@
 // Delivers the entries of a machine to its program, each once and in order. It reads all keys,
 // watches them from that revision, and reads again if the history that it needs is compacted.
 
-import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { hasCode, type RaftbaseError } from '../../../../lib/errors.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import type { Caller } from '../../client/caller.ts'
 import { type Change, changesOf } from '../changes.ts'
@@ -18,12 +18,13 @@ import {
 } from './layout.ts'
 import { Ledger } from './ledger.ts'
 import { Waiters } from './pacing.ts'
-import type { Storage } from './storage.ts'
+import type { LoadOptions, Storage } from './storage.ts'
 
 /** A committed entry gets at least this long to reach this program. */
 const ARRIVAL_MS = 10_000
 /** A read of all keys is attempted this many times if compactions overtake it. */
 const LOADS_MAX = 10
+const NOT_ARRIVED = 'timed out waiting for committed commands to reach this program'
 
 /** The dependencies that all parts of one machine share. */
 export interface MachineParts {
@@ -63,36 +64,38 @@ export class Follower {
   }
 
   /** Resolves once everything that was committed before has been applied. */
-  async start(): Promise<void> {
-    await this.#load()
+  async start(options: LoadOptions): Promise<void> {
+    await this.#load(options)
     this.#follow().catch(this.#parts.fail)
   }
 
   /** Resolves once the state includes every command that was acknowledged to any program. */
   async catchUp(options: CallOptions): Promise<void> {
-    const { storage, signal, fail } = this.#parts
+    const { caller, storage, signal, fail } = this.#parts
+    const deadlineMs = caller.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
     signal.throwIfAborted()
     const known = this.ledger.counter
     const { revision, counter } = await storage.newest(this.ledger.format, options)
     if (!continues(known, counter)) fail(this.#replaced())
-    await this.arrival(revision, options.timeoutMs)
+    const leftMs =
+      options.timeoutMs === undefined ? ARRIVAL_MS : deadlineMs - caller.clock.monotonicMs()
+    if (await this.waiters.until(() => this.#seenRevision >= revision, leftMs, options.signal))
+      return
+    throw caller.timeoutError(NOT_ARRIVED)
   }
 
   /** `revision` must be that of a put to a key of the machine. */
-  async arrival(revision: number, timeoutMs = 0): Promise<void> {
+  async arrival(revision: number, timeoutMs: number): Promise<void> {
     const hasArrived = (): boolean => this.#seenRevision >= revision
     if (await this.waiters.until(hasArrived, Math.max(ARRIVAL_MS, timeoutMs))) return
-    throw new RaftbaseError(
-      'OUTCOME_UNKNOWN',
-      'timed out waiting for committed commands to reach this program',
-    )
+    throw this.#parts.caller.timeoutError(NOT_ARRIVED, 'OUTCOME_UNKNOWN')
   }
 
   async #follow(): Promise<never> {
     const { caller, keys, storage, signal } = this.#parts
     for (let isBehind = false; ; isBehind = true) {
       try {
-        if (isBehind) await this.#load()
+        if (isBehind) await this.#load({})
         const options = { prefix: storage.layout.prefix, since: this.#seenRevision, signal }
         for await (const change of changesOf(caller, keys, options)) await this.#take(change)
       } catch (error) {
@@ -119,9 +122,9 @@ export class Follower {
     if (kind !== 'entry' && kind !== 'marker') this.#saw(change.revision)
   }
 
-  async #load(): Promise<void> {
+  async #load(options: LoadOptions): Promise<void> {
     const ledger = new Ledger(this.#parts.storage.layout)
-    const { byKind, revision } = await this.#read()
+    const { byKind, revision } = await this.#read(options)
     const { pieces, log } = ledger.load(byKind)
     const lastRevision = log.at(-1)?.modRevision ?? ledger.coveredRevision
     if (!continues(this.ledger.counter, ledger.counter) || lastRevision < this.#appliedRevision) {
@@ -139,7 +142,9 @@ export class Follower {
     this.#saw(revision)
   }
 
-  async #read(): Promise<{ byKind: Map<KeyKind, KeyValue[]>; revision: number }> {
+  async #read(
+    options: LoadOptions,
+  ): Promise<{ byKind: Map<KeyKind, KeyValue[]>; revision: number }> {
     for (let attempt = 1; ; attempt++) {
       const byKind = new Map<KeyKind, KeyValue[]>()
       const take = (kv: KeyValue): void => {
@@ -150,7 +155,7 @@ export class Follower {
         byKind.get(kind)!.push(kv)
       }
       try {
-        return { byKind, revision: await this.#parts.storage.readAll(take) }
+        return { byKind, revision: await this.#parts.storage.readAll(take, options) }
       } catch (error) {
         if (!hasCode(error, 'REVISION_COMPACTED') || attempt === LOADS_MAX) throw error
       }

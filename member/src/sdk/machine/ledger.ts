@@ -44,6 +44,8 @@ export class Ledger {
   uncoveredBytes = 0
   /** True while the state still depends on keys of format 1. */
   needsOldKeys = false
+  /** True if `load` found entries that the snapshot covers, whose writer has not deleted them. */
+  hasLeftovers = false
 
   constructor(layout: Layout) {
     this.#layout = layout
@@ -73,6 +75,9 @@ export class Ledger {
     }
     const log = after('entry')
     for (const kv of log) this.#remember(kv)
+    // The last entry of the snapshot always stays.
+    this.hasLeftovers =
+      head !== undefined && all('entry').length + all('oldEntry').length > log.length + 1
     if (counter !== undefined && countOf(counter) !== (this.head?.index ?? 0) + log.length) {
       throw this.#damaged('entries were added or deleted')
     }

@@ -7,6 +7,7 @@ import { setMaxListeners } from 'node:events'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { type Caller, closedError } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
+import { isTransient } from '../../client/failures.ts'
 import type { Keys } from '../keys.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { Follower } from './follower.ts'
@@ -19,17 +20,27 @@ import { type Roster, Seniority } from './seniority.ts'
 import { Storage } from './storage.ts'
 import { type AppliedCommand, type SubscribeOptions, Subscription } from './subscriptions.ts'
 import { checkDefinition, type MachineDefinition } from './definition.ts'
-import { CALL_KINDS, checkArgument, checkOptions, FUNCTION } from '../options.ts'
+import { CALL_KINDS, checkArgument, checkOptions, FLAG, FUNCTION, type Kinds } from '../options.ts'
 
 /** A program that could not fire a timer retries after this time. */
 const TICK_RETRY_MS = 1000
 const UPGRADE_MS = 60_000
+
+export interface MachineReadOptions extends CallOptions {
+  /** Uses the local copy, which needs no majority but may be stale. */
+  readonly isLocal?: boolean | undefined
+}
+
+/** @internal */
+export const MACHINE_READ_KINDS: Kinds<MachineReadOptions> = { isLocal: FLAG, ...CALL_KINDS }
 
 /** @internal The options that the member or test that opens a machine passes to it. */
 export interface MachineHost {
   /** Tests and simulations request a checkpoint after this many entries. */
   readonly snapshotEvery?: number | undefined
   readonly onSnapshotFailure?: (error: unknown) => void
+  /** A timer's command has no `propose` that could reject with its error. It must not throw. */
+  readonly onTimerFailure?: (error: unknown, timer: string) => void
   /** If it is given, the program that has had the machine open longest writes the snapshots. */
   readonly roster?: Roster
   /** It is called when `version` or `isVerified` may have changed. */
@@ -64,10 +75,21 @@ export class Machine<State, Command, Result> {
     keys: Keys,
     definition: MachineDefinition<State, Command, Result>,
     host: MachineHost = {},
+    options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
+    checkOptions('machine', options, MACHINE_READ_KINDS)
+    const { signal, ...load } = options
+    signal?.throwIfAborted()
     const machine = new Machine(caller, keys, definition, host)
-    await machine.#follower.start()
+    const onAbort = (): void => machine.#end({ error: signal?.reason })
+    signal?.addEventListener('abort', onAbort)
+    try {
+      await machine.#follower.start(load)
+    } finally {
+      signal?.removeEventListener('abort', onAbort)
+    }
+    machine.#aborter.signal.throwIfAborted()
     // The program gets its turn to subscribe before an overdue timer fires.
     machine.#mayTick = true
     machine.#scheduleTick()
@@ -162,13 +184,15 @@ export class Machine<State, Command, Result> {
   }
 
   /**
-   * Calls `look` with a read-only view of the state, which includes every acknowledged command.
-   * Resolves with a copy of its result.
+   * Calls `look` with a read-only view of the state, which includes every acknowledged command
+   * unless `isLocal` is set. Resolves with a copy of its result.
    */
-  async read<T>(look: (state: State) => T, options: CallOptions = {}): Promise<T> {
+  async read<T>(look: (state: State) => T, options: MachineReadOptions = {}): Promise<T> {
     checkArgument('read', 'look', look, FUNCTION)
-    checkOptions('read', options, CALL_KINDS)
-    await this.#follower.catchUp(options)
+    checkOptions('read', options, MACHINE_READ_KINDS)
+    this.#aborter.signal.throwIfAborted()
+    options.signal?.throwIfAborted()
+    if (options.isLocal !== true) await this.#follower.catchUp(options)
     return lookAt(this.#replica.state, look)
   }
 
@@ -223,13 +247,26 @@ export class Machine<State, Command, Result> {
     const { clock } = this.#caller
     const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
     if (this.format !== 2) await this.#checkpoints.withFreeSpace(() => this.#beginFormat2(options))
-    await this.#follower.catchUp(options)
+    await this.#follower.catchUp(options).catch((cause: unknown) => {
+      // The machine may have format 2 by now.
+      if (!isTransient(cause) || this.#aborter.signal.aborted) throw cause
+      throw new RaftbaseError('OUTCOME_UNKNOWN', (cause as Error).message, { cause })
+    })
     while (this.#follower.ledger.needsOldKeys) {
-      options.signal?.throwIfAborted()
-      if (clock.monotonicMs() >= deadlineMs) {
-        throw new RaftbaseError('OUTCOME_UNKNOWN', 'no snapshot of format 2 was stored in time')
+      const { waiters } = this.#follower
+      let hasSettled = false
+      const checkpoint = this.#proposer.checkpoint()
+      const settled = (): void => {
+        hasSettled = true
+        waiters.changed()
       }
-      await this.#proposer.checkpoint()
+      checkpoint.then(settled, settled)
+      const leftMs = deadlineMs - clock.monotonicMs()
+      if (leftMs <= 0 || !(await waiters.until(() => hasSettled, leftMs, options.signal))) {
+        const message = 'no snapshot of format 2 was stored in time'
+        throw this.#caller.timeoutError(message, 'OUTCOME_UNKNOWN')
+      }
+      await checkpoint
     }
   }
 
@@ -274,6 +311,9 @@ export class Machine<State, Command, Result> {
       const proposal = outcome.timer === undefined ? batch?.[position++] : undefined
       if (outcome.hasThrown) proposal?.reject(detach(outcome.value))
       else proposal?.resolve(detach(outcome.value))
+      if (outcome.hasThrown && outcome.timer !== undefined) {
+        this.#host.onTimerFailure?.(detach(outcome.value), outcome.timer)
+      }
       this.#publish(outcome)
     }
     await this.#pacer.run(replica.apply(entry, report))

@@ -82,21 +82,25 @@ export class Waiters {
     signal.addEventListener('abort', () => this.changed())
   }
 
-  /** Resolves with true if the condition holds before the timeout. */
-  async until(holds: () => boolean, timeoutMs: number): Promise<boolean> {
+  /** Resolves with true if the condition holds before the timeout. Rejects if `signal` aborts. */
+  async until(holds: () => boolean, timeoutMs: number, signal?: AbortSignal): Promise<boolean> {
     this.#signal.throwIfAborted()
+    signal?.throwIfAborted()
     if (holds()) return true
     const { promise, resolve } = Promise.withResolvers<void>()
     const check = (): void => {
-      if (this.#signal.aborted || holds()) resolve()
+      if (this.#signal.aborted || signal?.aborted === true || holds()) resolve()
     }
     const alarm = new Alarm(this.#caller, resolve)
     alarm.set(this.#caller.clock.monotonicMs() + timeoutMs)
     this.#waiting.add(check)
+    signal?.addEventListener('abort', check)
     await promise
+    signal?.removeEventListener('abort', check)
     this.#waiting.delete(check)
     alarm.clear()
     this.#signal.throwIfAborted()
+    signal?.throwIfAborted()
     return holds()
   }
 

@@ -166,9 +166,10 @@ export class Proposer {
     this.#senderCount--
   }
 
-  /** Chooses the format of a new machine, and waits for a snapshot that is overdue. */
+  /** Frees old data, chooses the format of a new machine, and waits for a snapshot that is overdue. */
   async #prepare(): Promise<void> {
     const { follower, checkpoints } = this.#options
+    if (!checkpoints.hasCleanedUp) await checkpoints.cleanUp()
     if (follower.ledger.format === undefined) await this.chooseFormat()
     while (checkpoints.isOverdue && this.#queue.size > 0) await this.checkpoint()
   }
@@ -284,7 +285,8 @@ export class Proposer {
       if (deadlineMs > nowMs) nextMs = Math.min(nextMs, deadlineMs)
       else
         reject(
-          this.#lastError ?? new RaftbaseError('TIMEOUT', 'the command could not be sent in time'),
+          this.#lastError ??
+            this.#options.caller.timeoutError('the command could not be sent in time'),
         )
     }
     this.#expiry.set(nextMs)

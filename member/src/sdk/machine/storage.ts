@@ -43,6 +43,7 @@ const PIECE_BYTES = 256 * 1024
 const PIECE_BYTES_MIN = 256
 
 const IDEMPOTENT_TXN: typeof TXN = { ...TXN, isIdempotent: true }
+const READ_TXN: typeof TXN = { ...IDEMPOTENT_TXN, isRead: true }
 const TRIM_HISTORY: Method<TrimHistoryRequest, undefined> = {
   path: '/raftbase.Machines/TrimHistory',
   encode: encodeTrimHistoryRequest,
@@ -63,6 +64,11 @@ export type Appended =
   | { readonly type: 'written'; readonly revision: number }
   | { readonly type: 'newHead'; readonly revision: number }
   | { readonly type: 'newFormat' }
+
+export interface LoadOptions {
+  readonly timeoutMs?: number | undefined
+  readonly isLocal?: boolean | undefined
+}
 
 interface SaveOptions {
   readonly headRevision: number
@@ -138,15 +144,21 @@ export class Storage {
         find({ key: Buffer.from(this.layout.keyOf('oldHead')) }),
       )
     }
-    const found = foundBy(await this.#txn({ success }, options))
+    const found = foundBy(await this.#caller.call(READ_TXN, newTxnRequest({ success }), options))
     return { revision: Math.max(...found.map((kv) => kv?.modRevision ?? 0)), counter: found[0] }
   }
 
   /** Passes every key to `take`, in key order, and returns the revision at which it read them. */
-  async readAll(take: (kv: KeyValue) => void): Promise<number> {
+  async readAll(take: (kv: KeyValue) => void, options: LoadOptions): Promise<number> {
     const { prefix } = this.layout
-    const query = newRangeRequest({ ...below(prefix), limit: BigInt(PAGE_KEYS_FIRST) })
-    const { kvs, more, header } = await this.#caller.call(RANGE, query, this.#background)
+    const call = { ...this.#background, ...options }
+    const serializable = options.isLocal === true
+    const query = newRangeRequest({
+      ...below(prefix),
+      limit: BigInt(PAGE_KEYS_FIRST),
+      serializable,
+    })
+    const { kvs, more, header } = await this.#caller.call(RANGE, query, call)
     const revision = header?.revision ?? 0
     for (const kv of kvs) take(kv)
     if (!more) return revision
@@ -158,7 +170,8 @@ export class Storage {
       query.rangeEnd,
     ]) {
       if (Buffer.compare(key, rangeEnd) >= 0) continue
-      for await (const page of this.#pages({ key, rangeEnd, revision: BigInt(revision) })) {
+      const rest = { key, rangeEnd, revision: BigInt(revision), serializable }
+      for await (const page of this.#pages(rest, call)) {
         for (const kv of page) take(kv)
       }
       key = rangeEnd
@@ -263,10 +276,13 @@ export class Storage {
     return count === pieces
   }
 
-  async *#pages(query: Partial<RangeRequest>): AsyncGenerator<readonly KeyValue[]> {
+  async *#pages(
+    query: Partial<RangeRequest>,
+    options = this.#background,
+  ): AsyncGenerator<readonly KeyValue[]> {
     const first = query.keysOnly === true ? PAGE_KEYS_MAX : PAGE_KEYS_FIRST
     for (let request = newRangeRequest({ ...query, limit: BigInt(first) }); ; ) {
-      const { kvs, more } = await this.#caller.call(RANGE, request, this.#background)
+      const { kvs, more } = await this.#caller.call(RANGE, request, options)
       yield kvs
       if (!more) return
       const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0)

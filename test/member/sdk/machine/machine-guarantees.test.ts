@@ -1,7 +1,7 @@
 // Tests what keeps the replicas of a machine equal, and the features that `apply` and a program can
 // use: isolation, digests, damage through kv, time, random numbers, timers and subscriptions.
 
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
 import { Subscription } from '../../../../member/src/sdk/machine/subscriptions.ts'
 import { TimerQueue } from '../../../../member/src/sdk/machine/timer-queue.ts'
@@ -309,4 +309,49 @@ test('stored entries give the same random numbers and digest in every release', 
     'machine/m/v2/head 40b9e667{"digest":"7f25d5041def33c1987859ee310e02db167290ee77ebd473c13bba120ea25c53","bytes":146,"stateBytes":17,"index":1,"lastKey":"machine/m/v2/log/id","pieces":1}',
     'machine/m/v2/log/id 24829fe2{"now":1000,"checkpointAfter":0}\n{"command":7}',
   ])
+})
+
+test('an error in the command of a timer becomes one process warning, unlike that of a proposal', async () => {
+  const program = new Program(new ApplyingMember({ level: 2 }))
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  onTestFinished(() => warn.mockRestore())
+  using machine = await program.cluster.machine({
+    name: 'seats',
+    version: 1,
+    initial: () => ({}),
+    apply(_state, command: string, _version, { setTimer }) {
+      if (command !== 'hold') throw new TypeError(`cannot ${command}`)
+      for (const seat of ['A1', 'A2']) setTimer(seat, 200, 'release')
+    },
+  })
+  await expect(machine.propose('fly')).rejects.toThrow('cannot fly')
+  await machine.propose('hold')
+  await program.pass(500)
+  expect(warn.mock.calls).toEqual([
+    [
+      'command of a timer failed (machine seats, timer A1)',
+      { type: 'RaftbaseWarning', detail: expect.stringContaining('TypeError: cannot release') },
+    ],
+  ])
+})
+
+test('a read of a lagging machine obeys its timeout and signal, and a local one returns the old state', async () => {
+  const { program, open } = scene(SUM)
+  const machine = await open()
+  await machine.propose(1)
+  program.messagesLeft = 0
+  const other = new Program(program.member)
+  await (await other.cluster.machine({ name: 'm', version: 1, ...SUM })).propose(2)
+  const aborter = new AbortController()
+  const outcomes = [{ timeoutMs: 300 }, { signal: aborter.signal }, { isLocal: true }].map(
+    (options) => outcomeOf(machine.read(({ sum }) => sum, options)),
+  )
+  await program.pass(400)
+  aborter.abort('given up')
+  await program.pass(0)
+  expect(outcomes).toEqual([{ error: 'TIMEOUT' }, { error: 'given up' }, { value: 1 }])
+  machine.close()
+  await expect(machine.read(() => 0, { isLocal: true })).rejects.toMatchObject({
+    code: 'SHUTTING_DOWN',
+  })
 })

@@ -85,7 +85,7 @@ describe.each([1, 2])('in format %i', (level) => {
     const second = outcomeOf(machine.read(joined))
     program.disconnect()
     await program.pass(500)
-    expect([late, second]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, { value: '0a1 1b1' }])
+    expect([late, second]).toEqual([{ error: 'TIMEOUT' }, { value: '0a1 1b1' }])
   })
 
   test.each([1000, 3])(

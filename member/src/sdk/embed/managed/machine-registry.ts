@@ -50,8 +50,13 @@ export class MachineRegistry {
     return [...this.#tracked].find(({ failure }) => failure !== undefined)?.failure
   }
 
-  /** Reports the machine until it is closed. It never rejects. */
-  async track(name: string, knownVersion: number, opening: Promise<OpenMachine>): Promise<void> {
+  /** Reports the machine until it is closed, or until `signal` cancels its opening. It never rejects. */
+  async track(
+    name: string,
+    knownVersion: number,
+    opening: Promise<OpenMachine>,
+    signal?: AbortSignal,
+  ): Promise<void> {
     const tracked: Tracked = { name, knownVersion }
     for (const earlier of this.#tracked) {
       if (earlier.name !== name || earlier.hasStopped !== true) continue
@@ -66,7 +71,8 @@ export class MachineRegistry {
       this.report()
       await tracked.machine.closed
     } catch (err) {
-      if (!isTransient(err)) {
+      const isCancelled = tracked.machine === undefined && signal?.aborted === true
+      if (!isTransient(err) && !isCancelled) {
         tracked.failure = withoutState(err, name)
         this.#log.error({ err, machine: name }, 'machine has stopped')
       }
