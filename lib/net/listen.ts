@@ -22,7 +22,7 @@ interface RefusedAddress {
 function whyRefused(code: string, setting: string): string | undefined {
   switch (code) {
     case 'EADDRINUSE':
-      return `bind: address already in use: stop the process that has this port, or give ${setting} another`
+      return `bind: address already in use: stop the server that has this port, or give ${setting} another`
     case 'EADDRNOTAVAIL':
       return `bind: cannot assign requested address: no network interface here has it; correct ${setting}`
     case 'EACCES':

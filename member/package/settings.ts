@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { camelCase, withoutFlags } from '../src/sdk/embed/setting-names.ts'
 import {
   acceptedOf,
+  acceptsZero,
   EMBEDDED_SETTINGS,
   type EmbeddedSetting,
   rowOf,
@@ -38,7 +39,7 @@ const FALLBACKS: Partial<Record<EmbeddedSetting, string>> = {
 export function makeSettings(): string {
   const fields = EMBEDDED_SETTINGS.map((name) => {
     const { help, fallback, embedded } = rowOf(name)
-    const type = typeOf(embedded)
+    const type = acceptsZero(name) ? 'string | 0' : typeOf(embedded)
     const sentences = [
       `${help[0]!.toUpperCase()}${withoutFlags(help.slice(1))}.`,
       ...(type === 'boolean' ? [] : [`Takes ${acceptedOf(name)}.`]),

@@ -8,7 +8,7 @@ import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
 import { accountOf, LOGIN_KINDS, type LoginOptions } from './login-options.ts'
-import { checkOptions, type Kinds } from './options.ts'
+import { checkArgument, checkOptions, type Kinds } from './options.ts'
 
 const GIVEN_LENGTH_MAX = 200
 
@@ -71,7 +71,22 @@ export function connect(options: ConnectOptions): ConnectedCluster {
   const account = accountOf('connect', options)
   const credentials = readTls(tls)
   const access = { credentials, account }
-  return new ConnectedCluster(dial(urlsOf(endpoints, credentials), access), access)
+  const urls = urlsOf(endpoints, credentials)
+  mustUseTls('connect', tls, urls)
+  return new ConnectedCluster(dial(urls, access), access)
+}
+
+/** Throws INVALID_ARGUMENT if `tls` is given, but every connection would be unencrypted. */
+export function mustUseTls(
+  call: string,
+  tls: ClientTls | undefined,
+  urls: readonly string[],
+): void {
+  if (urls.some((url) => url.startsWith('https:'))) return
+  checkArgument(call, 'tls', tls, {
+    accepted: 'nothing where all endpoints use http: change them to https, or leave tls out',
+    isValid: () => Object.values(tls ?? {}).every((value) => value === undefined),
+  })
 }
 
 /** Parses the endpoints. One string may list several, as an environment variable does. */

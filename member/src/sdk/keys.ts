@@ -30,6 +30,7 @@ import { ExpiringKeys, type Ttls } from './expiring-keys.ts'
 import { type Expiry, type Incremented, TTL } from './expiry.ts'
 import { DELETE_RANGE, PUT, RANGE } from '../client/methods.ts'
 import {
+  absentBeside,
   CALL_KINDS,
   checkArgument,
   checkOptions,
@@ -224,6 +225,7 @@ export class Keys {
     checkArgument('kv.delete', 'key', key, DELETED)
     const isOne = isKey(key)
     if (!isOne) checkOptions('kv.delete', key, { prefix: KEY })
+    if (!isOne) checkArgument('kv.delete', 'ifRevision', options.ifRevision, absentBeside('prefix'))
     const bytes = isOne ? keyBytes(key) : keyBytes(key.prefix, 'prefix')
     const request = newDeleteRangeRequest({
       key: bytes,

@@ -139,7 +139,7 @@ export class DiskFileSystem implements FileSystem {
       if (!isBusy(cause)) throw lockError(directory, path, cause)
       if (supportsLocks(DatabaseSync, directory)) {
         const message =
-          'another process uses the data directory: stop it, or give this member a -data-dir of its own'
+          'the data directory is already in use: stop the member that uses it, or give this member a -data-dir of its own'
         throw new RaftbaseError('DATA_DIR_LOCKED', message, { details, cause })
       }
       throw new RaftbaseError('DATA_DIR_UNUSABLE', NO_LOCKS, { details, cause })

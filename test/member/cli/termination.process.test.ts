@@ -50,7 +50,7 @@ test('the termination message names an address that is in use, with its details'
   expect(ended.status).toBe(1)
   expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual({
     code: 'ADDRESS_IN_USE',
-    detail: `listen tcp 127.0.0.1:${port}: bind: address already in use: stop the process that has this port, or give -api-addr another`,
+    detail: `listen tcp 127.0.0.1:${port}: bind: address already in use: stop the server that has this port, or give -api-addr another`,
     details: { field: 'api-addr', host: '127.0.0.1', port, reason: 'EADDRINUSE' },
   })
 })

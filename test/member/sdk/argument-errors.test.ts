@@ -1,7 +1,8 @@
 // Tests misuse of the API. Each mistake gives one error that names the argument, the accepted
 // values, and the name that was probably meant.
 
-import { expect, onTestFinished, test } from 'vitest'
+import { rootCertificates } from 'node:tls'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type Cluster, connect, RaftbaseError, startMember } from '../../../member/src/sdk/index.ts'
 import { settingsOf, sharedMember } from './embed/support/embedded.ts'
 
@@ -79,6 +80,18 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     (cluster) => cluster.watch('jobs/'),
     { field: 'options' },
     /\{ key, prefix,/,
+  ],
+  [
+    'one revision for a whole prefix',
+    ({ kv }) => kv.delete({ prefix: 'a/' }, { ifRevision: 0 }),
+    { field: 'ifRevision' },
+    /nothing where prefix is given/,
+  ],
+  [
+    'an unknown option for opening a machine',
+    (cluster) => cluster.machine(definition, { local: true }),
+    { field: 'local', instead: 'isLocal' },
+    /machine has no option local/,
   ],
   [
     'a watch with two starts',
@@ -181,6 +194,42 @@ test("the error for an address in use names the program's option", async () => {
     message: expect.stringMatching(/give clientUrl another/),
     details: { field: 'clientUrl' },
   })
+})
+
+test('a second member in one process does not blame another process', async () => {
+  const [one] = await settingsOf(1)
+  const [other] = await settingsOf(1)
+  const member = await startMember(one)
+  onTestFinished(() => member.close())
+  const errors = [
+    await errorOf(() => startMember({ ...other, dataDir: one!.dataDir })),
+    await errorOf(() => startMember({ ...other, apiAddr: one!.apiAddr })),
+  ]
+  const names = errors.map(({ message }) => message.match(/process|dataDir|apiAddr/g))
+  expect(names).toEqual([['dataDir'], ['apiAddr']])
+})
+
+test('settings without effect cause warnings, even without a logger', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  onTestFinished(() => warn.mockRestore())
+  const [settings] = await settingsOf(1)
+  const unused = { autoCompactionMode: 'revision', autoTls: true, peerAutoTls: true } as const
+  await (await startMember({ ...settings, ...unused })).close()
+  const named = warn.mock.calls.map(([message]) => /\w+(Retention|Url)/.exec(String(message))?.[0])
+  expect(named).toEqual(['autoCompactionRetention', 'peerUrl', 'clientUrl'])
+})
+
+test('tls is refused where every endpoint is unencrypted', async () => {
+  const options = { endpoints: 'http://127.0.0.1:9', tls: { ca: rootCertificates[0] } }
+  const [settings] = await settingsOf(1)
+  const joining = { ...settings, initialCluster: undefined, join: options }
+  for (const call of [() => connect(options), () => startMember(joining)]) {
+    expect(await errorOf(call)).toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      details: { field: 'tls' },
+    })
+  }
+  await connect({ ...options, endpoints: 'https://127.0.0.1:9' }).close()
 })
 
 test('a transaction that has ended accepts no more operations', async () => {

@@ -14,7 +14,7 @@ export interface MemberLogger {
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 export function mustLog(logger: MemberLogger): void {
-  const missing = LOG_METHODS.filter((name) => typeof logger[name] !== 'function')
+  const missing = LOG_METHODS.filter((name) => typeof Object(logger)[name] !== 'function')
   if (missing.length === 0) return
   throw new RaftbaseError('INVALID_ARGUMENT', `logger has no ${missing.join(', ')}`, {
     details: { field: 'logger' },

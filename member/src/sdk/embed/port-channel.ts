@@ -3,9 +3,11 @@
 
 import type { Worker } from 'node:worker_threads'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
-import { status, type Status } from '../../grpc/status.ts'
+import { errorOf } from '../../client/failures.ts'
+import { CODES, status, type Status } from '../../grpc/status.ts'
 import { Outbox } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
+import { withoutFlags } from './setting-names.ts'
 
 const STOPPED = status('unavailable', 'etcdserver: server stopped')
 const CANCELLED = status('canceled', 'context canceled')
@@ -77,7 +79,7 @@ export class PortChannel implements Channel {
     if (waiting === undefined) return
     if (message.type === 'end') {
       this.#calls.delete(message.id)
-      waiting.ended(message.status, message.message)
+      waiting.ended(inProgramTerms(message.status), message.message)
       return
     }
     waiting.listener.message(message.message)
@@ -130,4 +132,12 @@ export class PortChannel implements Channel {
     this.#outbox.send({ type: 'read', id, count: waiting.unreported })
     waiting.unreported = 0
   }
+}
+
+/** Names options in the remedy of an error, because `startMember` takes no command-line flags. */
+function inProgramTerms(ending: Status): Status {
+  if (ending.code === CODES.ok) return ending
+  const { message } = errorOf({ status: ending })
+  const hint = withoutFlags(message)
+  return hint === message ? ending : { ...ending, hint }
 }

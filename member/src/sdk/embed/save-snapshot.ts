@@ -8,6 +8,7 @@ import { randomId } from '../../../../lib/prng.ts'
 import type { Caller } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { errorOf } from '../../client/failures.ts'
+import { Alarm } from '../machine/pacing.ts'
 import { listMembers } from '../membership.ts'
 import { SNAPSHOT_PATH } from '../../client/methods.ts'
 import { CALL_KINDS, checkArgument, checkOptions, FLAG, type Kinds, NAME } from '../options.ts'
@@ -16,7 +17,10 @@ import { DiskFileSystem } from '../../wal/disk.ts'
 import { savePortableSnapshot } from '../../wal/portable-snapshot.ts'
 import { decodeSnapshotResponse } from '../../wire/maintenance.gen.ts'
 
-/** `timeoutMs` limits the wait for a majority, and not the writing of the file. */
+/**
+ * `timeoutMs` limits the wait for a majority, or with `isLocal` for the first bytes. It does not
+ * limit the writing of the file.
+ */
 export interface SnapshotOptions extends CallOptions {
   /** An existing file is replaced only if this is true. */
   readonly overwrite?: boolean | undefined
@@ -50,13 +54,14 @@ export async function saveSnapshot(
   }
   // After a linearizable read, the member has applied every acknowledged write.
   if (options.isLocal !== true) await listMembers(member.caller, options)
+  const timeoutMs = options.isLocal === true ? options.timeoutMs : undefined
   const temporary = `${path}.${randomId()}.part`
   const { bytes, digest } = await savePortableSnapshot({
     fs: new DiskFileSystem(),
     path,
     temporary,
     replaces,
-    chunks: chunksOf(member.caller, options.signal),
+    chunks: chunksOf(member.caller, { signal: options.signal, timeoutMs }),
     onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
   })
   return { path, bytes, digest }
@@ -74,13 +79,23 @@ function problemOf(path: string, replaces: boolean): string | undefined {
   }
 }
 
-async function* chunksOf(caller: Caller, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* chunksOf(
+  caller: Caller,
+  { signal, timeoutMs = Infinity }: CallOptions,
+): AsyncGenerator<Uint8Array> {
   const messages: Uint8Array[] = []
   let ending: Status | undefined
   let arrived = Promise.withResolvers<void>()
   const wake = (): void => arrived.resolve()
+  let isLate = false
+  const deadline = new Alarm(caller, () => {
+    isLate = true
+    wake()
+  })
+  deadline.set(caller.clock.monotonicMs() + timeoutMs)
   const call = caller.listen(SNAPSHOT_PATH, new Uint8Array(0), {
     message: (bytes) => {
+      deadline.clear()
       messages.push(bytes)
       call.flow(false)
       wake()
@@ -98,6 +113,7 @@ async function* chunksOf(caller: Caller, signal?: AbortSignal): AsyncGenerator<U
       if (message !== undefined) yield decodeSnapshotResponse(message).blob
       else if (ending?.code === CODES.ok) return
       else if (ending !== undefined) throw errorOf({ status: ending })
+      else if (isLate) throw new RaftbaseError('TIMEOUT', 'the member began no snapshot in time')
       else {
         arrived = Promise.withResolvers()
         call.flow(true)
@@ -106,6 +122,7 @@ async function* chunksOf(caller: Caller, signal?: AbortSignal): AsyncGenerator<U
     }
   } finally {
     signal?.removeEventListener('abort', wake)
+    deadline.clear()
     call.cancel()
   }
 }

@@ -39,12 +39,17 @@ export function acceptedOf(name: EmbeddedSetting): string {
   return withoutFlags(accepted.replace(SEVERAL, type === 'texts' ? ', or a list of them' : ''))
 }
 
+/** A duration needs a unit and is therefore text, but the 0 that turns it off may be a number. */
+export function acceptsZero(name: EmbeddedSetting): boolean {
+  return rowOf(name).embedded === 'text' && rowOf(name).accepted.startsWith('0 ')
+}
+
 export function isOfType(name: EmbeddedSetting, value: unknown): boolean {
   const type: SettingType = rowOf(name).embedded
   const isText = typeof value === 'string'
   switch (type) {
     case 'text':
-      return isText
+      return isText || (value === 0 && acceptsZero(name))
     case 'texts':
       return isText || isList(value)
     case 'flag':

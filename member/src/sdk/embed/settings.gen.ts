@@ -135,13 +135,13 @@ export interface MemberSettings {
    */
   readonly maxClientConnections?: number | string | undefined
   /** Idle time after which a client is sent a keepalive ping. Takes 0 (off), or 100ms to 24h. Default: 2h. */
-  readonly grpcKeepaliveInterval?: string | undefined
+  readonly grpcKeepaliveInterval?: string | 0 | undefined
   /** How long to wait for the response to a keepalive ping. Takes 0 (off), or 100ms to 24h. Default: 20s. */
-  readonly grpcKeepaliveTimeout?: string | undefined
+  readonly grpcKeepaliveTimeout?: string | 0 | undefined
   /** Log requests that take longer than this. Takes 0 (off), or a duration up to 24h. Default: 300ms. */
-  readonly warningUnaryRequestDuration?: string | undefined
+  readonly warningUnaryRequestDuration?: string | 0 | undefined
   /** Minimum interval allowed between a client’s keepalive pings. Takes 0 (off), or 100ms to 24h. Default: 0. */
-  readonly grpcKeepaliveMinTime?: string | undefined
+  readonly grpcKeepaliveMinTime?: string | 0 | undefined
   /**
    * Separate URLs for HTTP; clientUrl then serves only gRPC. Takes http://IP:PORT or https://IP:PORT, or a list of
    * them; localhost stands for 127.0.0.1; also unix://PATH, unixs://PATH. Default: none.
@@ -150,7 +150,7 @@ export interface MemberSettings {
   /** Keep the NOSPACE alarm raised until it is disarmed. Default: false. */
   readonly stickyAlarms?: boolean | undefined
   /** How often members compare hashes of their states. Takes 0 (off), or 1s to 8760h. Default: 5m. */
-  readonly corruptCheckTime?: string | undefined
+  readonly corruptCheckTime?: string | 0 | undefined
   /** Also compare states right after this member has started. Default: false. */
   readonly initialCorruptCheck?: boolean | undefined
   /** Serve the JSON gateway under /v3. Default: true. */

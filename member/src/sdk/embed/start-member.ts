@@ -1,5 +1,6 @@
 // Starts an embedded member from its options, by joining a cluster, or from the environment.
 
+import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import type { JoinOptions } from '../connect.ts'
 import { accountOf, type LoginOptions } from '../login-options.ts'
 import { CALL_KINDS, checkArgument } from '../options.ts'
@@ -12,6 +13,7 @@ import { EmbeddedMember, type Host } from './member.ts'
 import { configOf } from './member-settings.ts'
 import { startMemberThread } from './member-thread.ts'
 import type { MemberSettings } from './settings.gen.ts'
+import { warnOfUnusedSettings } from './unused-settings.ts'
 
 export interface MemberOptions extends MemberSettings, LoginOptions {
   /**
@@ -19,7 +21,10 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
    * It replaces `initialCluster`, and can stay in the options for later starts.
    */
   readonly join?: string | readonly string[] | JoinOptions | undefined
-  /** Without one, nothing is logged, except in a pod of a RaftCluster and under `raftbase dev`. */
+  /**
+   * Without one, the member logs to standard error if `logLevel` is set, in a pod of a RaftCluster
+   * and under `raftbase dev`. Otherwise it logs nothing.
+   */
   readonly logger?: MemberLogger | undefined
   /** Cancels the startup. */
   readonly signal?: AbortSignal | undefined
@@ -49,7 +54,15 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
   const join = givenJoin === undefined ? undefined : readJoin(givenJoin, settings)
   const joinAccount = accountOf('join', join ?? {}) ?? account
   const config = configOf(settings)
-  const host = { logger, account, joinAccount, credentials: () => credentialsOf(config, join?.tls) }
+  // A program that sets a log level wants a log.
+  const log = logger ?? (settings.logLevel && createLogger({ level: config.logLevel }))
+  warnOfUnusedSettings(settings, config, log)
+  const host = {
+    logger: log,
+    account,
+    joinAccount,
+    credentials: () => credentialsOf(config, join?.tls),
+  }
   if (join === undefined) return launch(config, host, signal)
   return new Join({
     options: join,

@@ -232,7 +232,7 @@ export class MemoryFileSystem implements FileSystem {
     return this.#perform({ kind: 'lock', path: directory }, () => {
       this.#directory(directory)
       if (this.#locks.has(directory)) {
-        throw new RaftbaseError('DATA_DIR_LOCKED', 'another process uses the data directory', {
+        throw new RaftbaseError('DATA_DIR_LOCKED', 'the data directory is already in use', {
           details: { directory },
         })
       }

@@ -10,9 +10,10 @@ test('settings.gen.ts is what `make generate` writes', () => {
 })
 
 test.each([
-  ['data-dir', ['./data'], [5, true, ['./data']]],
+  ['data-dir', ['./data'], [0, 5, true, ['./data']]],
   ['client-url', ['http://a:1', ['http://a:1', 'http://b:1']], [5, [5]]],
   ['election-timeout', [1000, '1s'], [true, [1000]]],
+  ['corrupt-check-time', ['1h', '0', 0], [5]],
   ['api-addr', [8080, ':8080'], [null]],
   ['auto-tls', [true, false], ['true', 1]],
   ['log-level', ['warn'], ['trace', 30]],

@@ -73,12 +73,14 @@ test.each([
     }
     const trim = async (name: string) => {
       const request = encodeTrimHistoryRequest({ name })
-      return (await member.ask('/raftbase.Machines/TrimHistory', request, user)).ending
+      return (await member.request('/raftbase.Machines/TrimHistory', request, user)).ending
     }
+    const counts: number[] = []
     for (let i = 0; i < 20; i++) {
       expect(await trim(`shop-${i}`.padEnd(PREFIXES_BYTES_MAX / 16, '.'))).toBe('0')
-      if (i === 1) expect(member.store.trimmed.prefixes).toHaveLength(2)
+      counts.push(member.store.trimmed.prefixes.length)
     }
+    expect(counts.slice(0, 5)).toEqual([1, 2, 3, 1, 1])
     expect(member.store.trimmed.prefixes.map((one) => Buffer.from(one).toString())).toEqual([
       merged,
     ])
