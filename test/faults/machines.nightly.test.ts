@@ -12,7 +12,12 @@ vi.setConfig({ testTimeout: 600_000 })
 
 const OPTIONS = {
   members: 3,
-  flags: ['-snapshot-log-bytes=1048576', '-quota-backend-bytes=33554432', '-corrupt-check-time=1s'],
+  flags: [
+    '-snapshot-log-bytes=1048576',
+    '-quota-backend-bytes=33554432',
+    '-compact-at-quota=false',
+    '-corrupt-check-time=1s',
+  ],
   environment: { RAFTBASE_FAILPOINTS: '' },
   load: { workers: 1 },
 }
