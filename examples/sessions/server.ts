@@ -23,12 +23,16 @@ app.post<{ Body: { user: string } }>('/sessions', async ({ body }, reply) => {
 
 app.get<{ Params: { id: string } }>('/sessions/:id', async ({ params }, reply) => {
   const key = `sessions/${params.id}`
-  const found = await cluster.kv.get(key)
-  if (found.value === undefined) return reply.code(404).send({ error: 'no such session' })
-  const session = JSON.parse(found.value) as { user: string; visits: number }
-  session.visits++
-  await cluster.kv.put(key, session, { ttlSeconds: TTL_SECONDS, ifRevision: found.revision })
-  return session
+  // A browser sends several requests at once, and the transaction counts each of them.
+  const session = await cluster.kv.transaction(async (transaction) => {
+    const { value } = await transaction.get(key)
+    if (value === undefined) return undefined
+    const found = JSON.parse(value) as { user: string; visits: number }
+    found.visits++
+    transaction.put(key, found, { ttlSeconds: TTL_SECONDS })
+    return found
+  })
+  return session ?? reply.code(404).send({ error: 'no such session' })
 })
 
 console.log(await app.listen({ port: Number(process.env['PORT'] ?? 3000) }))

@@ -274,7 +274,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     )
   })
 
-  test('markup in a key or value stays text; a lease and a key that no path can name are pointed out', async () => {
+  test('markup in a key or value stays text; a lease, a deadline and a key that no path can name are pointed out', async () => {
     const markup = '<img src=x onerror=alert(1)></textarea><script>alert(2)</script>'
     const { ID: lease } = (await gateway(cluster.running[0]!, 'lease/grant', { TTL: 600 })) as {
       ID: string
@@ -291,6 +291,9 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     expect(await valueField(page).inputValue()).toBe(markup)
     expect(await page.locator('main img, main script').count()).toBe(0)
     await page.getByText('This key has a lease').waitFor()
+    await put('session?ttlSeconds=600', 'expiring')
+    await openKey(page, 'session')
+    await page.getByText(/This key expires at 2.*Saving clears that deadline/).waitFor()
     await list(page, '')
     await expectText(listed(page), 'pages/100')
     await screenshot(page, 'keys')

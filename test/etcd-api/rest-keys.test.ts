@@ -2,6 +2,7 @@
 // space with etcd clients.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import type { IncrementResult } from '../../member/src/rest/contract.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { raftbase } from '../member/cli/support.ts'
 import { EtcdClient } from './support/etcd-client.ts'
@@ -101,4 +102,60 @@ test('the command line reads, writes and deletes through any member', async () =
     code: 1,
     stderr: expect.stringContaining('there is no such key') as string,
   })
+})
+
+async function post(member: number, path: string, init?: RequestInit): Promise<unknown> {
+  return (await api(member, path, { method: 'POST', ...init })).json()
+}
+
+test('a deadline can be set, read, moved and cleared, and deletes its key', async () => {
+  const key = 'ttl/%FF/touch'
+  const remainingMs = async () => {
+    const { headers } = await api(1, `/v1/kv/${key}`, { method: 'HEAD' })
+    return Number(headers.get('raftbase-remaining-ms') ?? Number.NaN)
+  }
+  for (const headers of [{}, { 'if-match': '*' }]) {
+    await api(0, `/v1/kv/${key}?ttlSeconds=600`, { method: 'PUT', body: 'v', headers })
+    expect(await remainingMs()).toBeCloseTo(600_000, -5)
+    await api(0, `/v1/kv/${key}`, { method: 'PUT', body: 'v' })
+    expect(await remainingMs()).toBeNaN()
+  }
+  const etag = (await api(1, `/v1/kv/${key}`)).headers.get('etag')!
+  const touched = await post(2, `/v1/touch/${key}?ttlSeconds=9000000000`)
+  const read = await api(1, `/v1/kv/${key}`, { headers: { 'if-none-match': etag } })
+  expect(read.status).toBe(304)
+  expect(touched).toEqual({ expiresAt: read.headers.get('raftbase-expires-at'), remainingMs: 9e12 })
+  await post(2, `/v1/touch/${key}?ttlSeconds=1`)
+  await expect.poll(async () => (await api(1, `/v1/kv/${key}`)).status).toBe(404)
+  expect(await post(2, `/v1/touch/${key}?ttlSeconds=1`)).toMatchObject({ code: 'NOT_FOUND' })
+})
+
+test('concurrent increments count exactly, and only the first sets the deadline', async () => {
+  const first = (await post(0, '/v1/increment/n/a?by=-5&ttlSeconds=600')) as IncrementResult
+  expect(first).toMatchObject({ value: -5, remainingMs: 600_000 })
+  const all = Array.from({ length: 12 }, (_, i) => post(i % 3, '/v1/increment/n%2Fa?ttlSeconds=1'))
+  const results = (await Promise.all(all)) as IncrementResult[]
+  expect(new Set(results.map(({ value }) => value)).size).toBe(12)
+  expect(new Set(results.map(({ expiresAt }) => expiresAt))).toEqual(new Set([first.expiresAt]))
+  expect(await (await api(1, '/v1/kv/n/a')).text()).toBe('7')
+  expect(await post(0, '/v1/increment/n/b')).toEqual({ value: 1, revision: expect.any(Number) })
+})
+
+test.each<[string, RequestInit, object]>([
+  ['kv/bad?ttlSeconds=0', { method: 'PUT' }, { field: 'ttlSeconds' }],
+  ['kv/bad?ttlSeconds=9000000001', { method: 'PUT' }, { field: 'ttlSeconds' }],
+  ['touch/bad', {}, { field: 'ttlSeconds' }],
+  ['touch/bad?ttlSeconds=-1', {}, { field: 'ttlSeconds' }],
+  ['touch/bad?ttlSeconds=1', { headers: { 'if-match': '*' } }, { field: 'if-match' }],
+  ['increment/', {}, { field: 'key' }],
+  ['increment/bad?by=1.5', {}, { field: 'by' }],
+  ['increment/bad?by=9007199254740992', {}, { field: 'by' }],
+  ['increment/bad', { body: '{"by":5}' }, { field: 'body' }],
+  ['increment/bad', { headers: { 'if-none-match': '*' } }, { field: 'if-none-match' }],
+  ['increment/bad', {}, { detail: expect.stringContaining('not a safe integer') }],
+])('/v1/%s with %j is refused and changes nothing', async (path, init, problem) => {
+  await client.put({ key: 'bad', value: 'text' })
+  expect(await post(0, `/v1/${path}`, init)).toMatchObject({ code: 'INVALID_ARGUMENT', ...problem })
+  const read = await api(0, '/v1/kv/bad')
+  expect([await read.text(), read.headers.get('raftbase-expires-at')]).toEqual(['text', null])
 })

@@ -76,6 +76,15 @@ async function expectLeases(members: readonly MemberProcess[]): Promise<void> {
   }
 }
 
+/** Sends a put with a TTL, a touch and an increment over REST, and returns their statuses. */
+function restStatuses({ api }: MemberProcess): Promise<number[]> {
+  const statuses = ['kv', 'touch', 'increment'].map(async (route) => {
+    const method = route === 'kv' ? 'PUT' : 'POST'
+    return (await fetch(`${api}/v1/${route}/refused?ttlSeconds=600`, { method })).status
+  })
+  return Promise.all(statuses)
+}
+
 test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (version, { skip }) => {
   const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')
   onTestFinished(() => released.remove())
@@ -93,6 +102,8 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     await switchVersion(run, n2, { program: undefined, signal: 'SIGKILL' })
     if (awaitsArchive) await expectNoArchiveYet(archive, run)
     else await expectLeases([n3, n1])
+    expect(await restStatuses(n3)).toEqual([400, 404, 404])
+    expect(await restStatuses(n1)).toEqual([409, 409, 409])
     await switchVersion(run, n2, { program, signal: 'SIGTERM' })
     await switchVersion(run, n2, { program: undefined, signal: 'SIGTERM' })
     await switchVersion(run, n3, { program: undefined, signal: 'SIGKILL' })

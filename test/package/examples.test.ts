@@ -152,6 +152,11 @@ describe('the examples', () => {
     await start(otherPort!)
     const found = await fetch(`http://127.0.0.1:${otherPort}/sessions/${id}`)
     expect(await found.json()).toEqual({ user: 'ada', visits: 1 })
+    const visits = Array.from({ length: 6 }, async () => {
+      const response = await fetch(`http://127.0.0.1:${otherPort}/sessions/${id}`)
+      return ((await response.json()) as { readonly visits: number }).visits
+    })
+    expect(new Set(await Promise.all(visits))).toEqual(new Set([2, 3, 4, 5, 6, 7]))
     expect((await fetch(`http://127.0.0.1:${otherPort}/sessions/none`)).status).toBe(404)
   })
 

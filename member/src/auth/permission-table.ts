@@ -54,7 +54,11 @@ const TABLE = [
     methods: kv('Put', 'DeleteRange', 'Txn'),
   },
   { needs: 'readPrefix', methods: service('raftbase.Keys')('Deadlines') },
-  { needs: 'writeKey', methods: service('raftbase.Keys')('Txn', 'Touch', 'Increment') },
+  {
+    needs: 'writeKey',
+    rest: ['touchKey', 'incrementKey'],
+    methods: service('raftbase.Keys')('Txn', 'Touch', 'Increment'),
+  },
   { needs: 'writeKey', methods: service('raftbase.Machines')('TrimHistory') },
   { needs: 'writeKey', methods: lease('LeaseRevoke', 'LeaseKeepAlive') },
   { needs: 'writeKey', methods: service('v3lockpb.Lock')('Lock', 'Unlock') },

@@ -19,6 +19,8 @@ const KINDS: ReadonlyMap<string, 'reads' | 'writes'> = new Map([
   ['/etcdserverpb.KV/DeleteRange', 'writes'],
   ['/etcdserverpb.KV/Txn', 'writes'],
   ['putKey', 'writes'],
+  ['touchKey', 'writes'],
+  ['incrementKey', 'writes'],
   ['deleteKey', 'writes'],
 ])
 

@@ -140,7 +140,8 @@ const DENIAL_MESSAGES: Readonly<Record<AccessRule['needs'], string>> = {
   user: NO_ROLE,
   root: 'only a user with the role root may do this',
   readKey: 'no role of the user may read this key: root can grant it',
-  writeKey: 'no role of the user may write this key, or read it for a condition: root can grant it',
+  writeKey:
+    'no role of the user may write this key, or read it for a condition or an increment: root can grant it',
   readPrefix:
     'the user may not read every key with this prefix: give a longer one, or have root grant it',
 }

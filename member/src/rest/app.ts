@@ -15,6 +15,7 @@ import { Gate } from './gate.ts'
 import { healthRoutes } from './routes/health.ts'
 import { historyRoutes } from './routes/history.ts'
 import { addRequestHooks } from './hooks.ts'
+import { keyUpdateRoutes } from './routes/key-updates.ts'
 import { prefixRoutes } from './routes/keys.ts'
 import { keyRoutes } from './routes/kv.ts'
 import { RequestLedger, type RequestScope } from './ledger.ts'
@@ -43,6 +44,7 @@ const ROUTE_PLUGINS = [
   maintenanceRoutes,
   prefixRoutes,
   keyRoutes,
+  keyUpdateRoutes,
   historyRoutes,
   revisionRoutes,
   usageRoutes,

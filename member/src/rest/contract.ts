@@ -428,6 +428,22 @@ export const DeleteResultSchema = Type.Object({
 })
 export type DeleteResult = Static<typeof DeleteResultSchema>
 
+export const ExpirySchema = Type.Object({
+  expiresAt: Type.String({
+    format: 'date-time',
+    description: "The key's deadline in the cluster's time, in UTC.",
+  }),
+  remainingMs: count('The time that was left when the write was applied.'),
+})
+export type Expiry = Static<typeof ExpirySchema>
+
+export const IncrementResultSchema = Type.Object({
+  value: Type.Integer({ description: "The counter's value after the increment." }),
+  revision: count('The revision of this increment.'),
+  ...Type.Partial(ExpirySchema).properties,
+})
+export type IncrementResult = Static<typeof IncrementResultSchema>
+
 export const KeyEntrySchema = Type.Object({
   key: Type.Optional(Type.String()),
   keyBase64: Type.Optional(

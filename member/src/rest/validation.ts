@@ -53,11 +53,11 @@ function compileValidator(part: RequestPart): Validate {
   }
 }
 
-/** Only decimal digits make an integer: `1e3`, `0x1` and `1.0` stay strings and are refused. */
+/** Only decimal notation makes an integer: `1e3`, `0x1`, `1.0` and `-0` are refused as strings. */
 function coerceIntegers(query: Fields, { schema }: RequestPart): void {
   for (const name in query) {
     const text = query[name]
-    const isDigits = typeof text === 'string' && /^\d{1,16}$/.test(text)
+    const isDigits = typeof text === 'string' && /^(-(?!0))?\d{1,16}$/.test(text)
     if (isDigits && schema.properties[name]?.['type'] === 'integer') query[name] = Number(text)
   }
 }

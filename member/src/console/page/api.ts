@@ -29,6 +29,8 @@ export interface StoredValue {
   readonly createRevision: number
   readonly modRevision: number
   readonly hasLease: boolean
+  /** The key's deadline in RFC 3339, or undefined without one. */
+  readonly expiresAt: string | undefined
 }
 
 /** A failed request. Its message is a sentence that can be displayed. */
@@ -97,6 +99,7 @@ export class Api {
         createRevision: Number(headers.get('raftbase-create-revision')),
         modRevision: Number(headers.get('raftbase-mod-revision')),
         hasLease: headers.has('raftbase-lease'),
+        expiresAt: headers.get('raftbase-expires-at') ?? undefined,
       }
     } catch (error) {
       if (asFailure(error).code === 'NOT_FOUND') return undefined

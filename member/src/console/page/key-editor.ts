@@ -170,7 +170,7 @@ export class KeyEditor {
         ? undefined
         : html('label', {}, html('span', {}, 'Key ', hint), key),
       seen === undefined ? undefined : html('p', { class: 'muted small' }, describe(seen)),
-      seen?.hasLease === true ? html('p', { class: 'notice warn' }, LEASED) : undefined,
+      expiryWarning(seen, { class: 'notice warn' }),
       field.element,
       actions,
     )
@@ -246,13 +246,12 @@ export class KeyEditor {
       'danger',
     )
     const discard = button('Discard mine', () => this.#show(key, theirs))
-    const lease = theirs?.hasLease === true ? html('p', {}, LEASED) : undefined
     const actions = html('div', { class: 'actions' }, discard, overwrite)
     this.#say(
       'warn',
       `Not saved: the key ${what}. Your value is still above.`,
       stored?.element,
-      lease,
+      expiryWarning(theirs, {}),
       actions,
     )
   }
@@ -308,6 +307,14 @@ export class KeyEditor {
 
 function keyOf({ key }: Sheet): Bytes {
   return key instanceof Uint8Array ? key : unescapeKey(key.value)
+}
+
+/** A put clears the key's lease and deadline, which the user must know before saving. */
+function expiryWarning(stored: StoredValue | undefined, attributes: { class?: string }): Child {
+  if (stored?.hasLease === true) return html('p', attributes, LEASED)
+  if (stored?.expiresAt === undefined) return undefined
+  const text = `This key expires at ${stored.expiresAt}. Saving clears that deadline: the key will no longer expire.`
+  return html('p', attributes, text)
 }
 
 function describe({ value, version, createRevision, modRevision }: StoredValue): string {

@@ -13,6 +13,7 @@ import { conditionFailed, type KeyCondition } from '../../node/key-node.ts'
 import type { KeyValue } from '../../node/types.ts'
 import { parseBodies, receiveBody } from '../body.ts'
 import type { DeleteResult, PutResult } from '../contract.ts'
+import { afterFirstLevel, EXPIRY_HEADERS, expiryHeaders, ttlSeconds } from '../expiry.ts'
 import { REST_LIMITS } from '../limits.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { readWithinBudget } from '../read-within-budget.ts'
@@ -22,7 +23,11 @@ import { KV_PREFIX, percentDecode } from '../target.ts'
 const ETAG_DIGITS = 16
 
 /** Ignoring one of these headers would perform a write that the client wanted to prevent. */
-const REFUSED_WRITE_HEADERS = ['if-modified-since', 'if-unmodified-since', 'content-range'] as const
+export const REFUSED_WRITE_HEADERS = [
+  'if-modified-since',
+  'if-unmodified-since',
+  'content-range',
+] as const
 
 export const KEY_PARAMS = Type.Object({
   '*': Type.String({
@@ -56,6 +61,7 @@ const GET_KEY = {
         'Raftbase-Lease': Type.String({
           description: 'Id of the lease of the key, in hex; absent without one.',
         }),
+        ...EXPIRY_HEADERS,
       },
     },
     304: Type.Null({ description: 'The value still has a tag that If-None-Match names.' }),
@@ -67,11 +73,16 @@ const PUT_KEY = {
   operationId: 'putKey',
   summary: 'Write the request body as the value, regardless of its content type',
   params: KEY_PARAMS,
-  querystring: query({ timeout }),
+  querystring: query({
+    ttlSeconds: ttlSeconds(
+      'The key expires after this many seconds. A put without it clears the deadline.',
+    ),
+    timeout,
+  }),
   consumes: ['*/*'],
   response: {
     200: json('PutResult', 'The write is committed: a majority has fsynced it.'),
-    ...problems(412, 413, 500, 507),
+    ...problems(409, 412, 413, 500, 507),
   },
 }
 
@@ -127,6 +138,7 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
     }
     const headers = valueHeaders(kv)
     reply.headers(headers)
+    if (kv.deadlineMs !== undefined) reply.headers(expiryHeaders(kv.deadlineMs, node.mustServe()))
     if (matchesTag(request.headers['if-none-match'], headers.etag)) {
       reply.code(304)
       // Fastify gives every HEAD response a length, which must be that of the value.
@@ -139,9 +151,10 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
     return bodyOf(slicesOf(value))
   })
 
-  app.put<{ Body: Put }>(url, { schema: PUT_KEY, config }, async (request): Promise<PutResult> => {
+  app.put(url, { schema: PUT_KEY, config }, async (request): Promise<PutResult> => {
     refuseConditions(request)
-    const put = request.body
+    const put = { ...(request.body as Put), ttlMs: 1000 * (request.query.ttlSeconds ?? 0) }
+    if (put.ttlMs !== 0) await afterFirstLevel(node)
     const condition = hasCondition(request)
       ? await conditionOf(request, put.key, services)
       : undefined

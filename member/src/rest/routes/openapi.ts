@@ -9,7 +9,7 @@ import { BINARY, content, NO_QUERY, problems, SCHEMAS } from './schemas.ts'
 import { pathTemplate } from '../target.ts'
 
 /** The minor version grows when something is added, the major version when something breaks. */
-const API_VERSION = '1.4.0'
+const API_VERSION = '1.5.0'
 
 const SECURITY_SCHEMES = {
   password: { type: 'http', scheme: 'basic', description: 'Name and password of a user.' },
