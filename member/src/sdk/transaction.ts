@@ -14,7 +14,13 @@ import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } 
 import { unchanged } from './compares.ts'
 import type { Ttls } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
-import { checkOptions } from './options.ts'
+import { checkArgument, checkOptions, type Kind } from './options.ts'
+
+const NO_OPTIONS: Kind = {
+  accepted:
+    'nothing: give timeoutMs and signal to kv.transaction, and compare revisions after a get',
+  isValid: (value) => value === undefined,
+}
 
 export type Read = (
   key: Uint8Array,
@@ -36,8 +42,9 @@ export class Transaction {
   }
 
   /** Reads a key. The result does not include this transaction's own writes. */
-  async get(key: Key): Promise<Entry | Missing> {
+  async get(key: Key, options?: never): Promise<Entry | Missing> {
     this.#mustBeOpen()
+    checkArgument('transaction.get', 'options', options, NO_OPTIONS)
     const bytes = Buffer.from(keyBytes(key))
     const { entry } = await this.#readAtFixedRevision(bytes).catch((error: unknown) => {
       if (hasCode(error, 'REVISION_COMPACTED')) this.#compactedReads.add(error)
@@ -59,8 +66,9 @@ export class Transaction {
     this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
   }
 
-  delete(key: Key): void {
+  delete(key: Key, options?: never): void {
     this.#mustBeOpen()
+    checkArgument('transaction.delete', 'options', options, NO_OPTIONS)
     const value = newDeleteRangeRequest({ key: Buffer.from(keyBytes(key)) })
     this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
   }

@@ -3,7 +3,13 @@
 
 import { rootCertificates } from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { type Cluster, connect, RaftbaseError, startMember } from '../../../member/src/sdk/index.ts'
+import {
+  type Cluster,
+  connect,
+  type Keys,
+  RaftbaseError,
+  startMember,
+} from '../../../member/src/sdk/index.ts'
 import { settingsOf, sharedMember } from './embed/support/embedded.ts'
 
 const emptied = sharedMember()
@@ -80,6 +86,12 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     (cluster) => cluster.watch('jobs/'),
     { field: 'options' },
     /\{ key, prefix,/,
+  ],
+  [
+    'a condition on a deletion in a transaction',
+    ({ kv }) => kv.transaction((transaction: Keys) => transaction.delete('a', { ifRevision: 2 })),
+    { field: 'options' },
+    /options of transaction\.delete takes nothing/,
   ],
   [
     'one revision for a whole prefix',
