@@ -46,6 +46,8 @@ export class Http2Channel implements Channel {
   readonly #options: ChannelOptions
   #next: number
   #connection: Connection | undefined
+  /** This includes earlier connections, which stay open for their calls in flight. */
+  readonly #open = new Set<Connection>()
   /** The endpoints that have a permanent problem. */
   readonly #unusable = new Set<string>()
   /** True once any endpoint has worked. From then on, a member's problem may be temporary. */
@@ -114,7 +116,7 @@ export class Http2Channel implements Channel {
 
   close(): void {
     this.isClosed = true
-    this.#connection?.close()
+    for (const connection of this.#open) connection.close()
   }
 
   #noteLeader(ending: Status): void {
@@ -126,7 +128,10 @@ export class Http2Channel implements Channel {
     if (this.#connection?.isUsable !== true) {
       const { endpoints } = this.#options
       const endpoint = endpoints[this.#next % endpoints.length]!
-      this.#connection = new Connection(endpoint, this.#options)
+      const connection = new Connection(endpoint, this.#options)
+      this.#open.add(connection)
+      connection.onClose(() => this.#open.delete(connection))
+      this.#connection = connection
     }
     return this.#connection
   }
@@ -244,11 +249,17 @@ class Connection {
     if (opened === undefined) stream.end(framed(request))
     else {
       stream.write(framed(request))
+      // A stream closes only when both sides have ended, and not every server resets it.
+      stream.once('end', () => stream.end())
       opened((next) => {
         if (stream.writable) stream.write(framed(next))
       })
     }
     return new Http2Call(stream, messageBytesMax)
+  }
+
+  onClose(listener: () => void): void {
+    this.#session.once('close', listener)
   }
 
   /** Accepts no more calls, and closes the connection when the last one ends. */

@@ -12,6 +12,7 @@ import {
 import { expect, onTestFinished, test } from 'vitest'
 import type { Reply, SendOptions } from '../../../member/src/client/channel.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
+import type { Status } from '../../../member/src/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
@@ -139,4 +140,29 @@ const permanenceOf = async (endpoints: readonly string[]): Promise<boolean[]> =>
 test('a client gives up only if no endpoint is a member and none has ever worked', async () => {
   expect(await permanenceOf([await stranger(), await stranger()])).toEqual([false, true, true])
   expect(await permanenceOf([await stranger(), await member('b')])).toEqual([false, false, false])
+})
+
+test('a stream that the client can still write to ends when the member ends it', async () => {
+  const waiting: ServerHttp2Stream[] = []
+  const { channel } = channelTo([await member('a', waiting)])
+  const endings: string[] = []
+  const ended = ({ message }: Status): void => void endings.push(message)
+  for (const path of ['/5', '/wait']) {
+    channel.listen(path, new Uint8Array(0), { opened() {}, message() {}, ended })
+  }
+  await eventually(() => waiting.length === 1)
+  const stream = waiting[0]!
+  stream.respond({}, { waitForTrailers: true })
+  stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': 5, 'grpc-message': 'b' }))
+  stream.end()
+  await expect.poll(() => endings).toEqual(['a', 'b'])
+})
+
+test('closing a client also ends the streams at a member that it has left', async () => {
+  const { channel, timers, whoAnswers } = channelTo([await member('a'), await member('b')])
+  const endings: Status[] = []
+  channel.listen('/wait', new Uint8Array(0), { message() {}, ended: (one) => endings.push(one) })
+  expect([await whoAnswers(14), await whoAnswers()]).toEqual(['a', 'b'])
+  channel.close()
+  await expect.poll(() => [endings.length, timers.count]).toEqual([1, 0])
 })
