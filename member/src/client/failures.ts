@@ -7,6 +7,8 @@ import type { Reply } from './channel.ts'
 
 const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
 
+export const FENCE_LOST = 'the write was not applied, because its lock is no longer held'
+
 /** The etcd messages that a program can get, reworded for readers who do not know etcd. */
 const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ['no leader', ['NO_LEADER', LEADERLESS]],
@@ -36,7 +38,7 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
       'the member is a learner and serves no calls until it has caught up and is promoted: run `raftbase member promote NAME --wait`',
     ],
   ],
-  ['the fence does not hold', ['LOCK_LOST', 'another program may hold the lock by now']],
+  ['the fence does not hold', ['LOCK_LOST', FENCE_LOST]],
   ['member not found', ['NOT_FOUND', 'the cluster has no such member']],
   ['Peer URLs already exists', ['MEMBERSHIP_CONFLICT', 'another member has this peer URL']],
   [

@@ -15,6 +15,7 @@ import {
 } from '../wire/kv.gen.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
+import { FENCE_LOST } from '../client/failures.ts'
 import { hasChanged, heldBy, type LockOwnership, unchanged } from './compares.ts'
 import { type ConflictQueues, Retries } from './conflicts.ts'
 import {
@@ -348,8 +349,8 @@ function isKey(value: Key | { readonly prefix: Key }): value is Key {
   return KEY.isValid(value)
 }
 
-export function lockLost(): RaftbaseError {
-  return new RaftbaseError('LOCK_LOST', 'somebody else may hold it by now')
+function lockLost(): RaftbaseError {
+  return new RaftbaseError('LOCK_LOST', FENCE_LOST)
 }
 
 function readFields({ revision, isLocal }: ReadOptions) {

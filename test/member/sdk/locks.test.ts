@@ -134,6 +134,7 @@ test('a leader leads again after each loss, and nothing is written under an earl
   await program.pass(0)
   const codes = writes.map(({ error }) => error)
   expect(codes).toEqual([...Array.from({ length: 6 }, () => 'LOCK_LOST'), 'CONDITION_FAILED'])
+  await expect(old.put('k', '')).rejects.toThrow(/not applied, because its lock is no longer held/)
   await kv.put('k2', '')
   expect([await kv.delete({ prefix: 'k' }), attempts]).toMatchObject([{ count: 2 }, 1])
   finish()
