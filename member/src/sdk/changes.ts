@@ -39,7 +39,7 @@ export interface WatchOptions {
   readonly prefix?: Key | undefined
   /** Starts after this revision. By default, the watch starts with the next change. */
   readonly since?: number | undefined
-  /** Yields the current value of each key as a put before any change. It excludes `since`. */
+  /** Yields the current value of each key as a put before any change. */
   readonly currentValuesFirst?: boolean | undefined
   /** This is the older name of `currentValuesFirst`. */
   readonly isComplete?: boolean | undefined
@@ -77,9 +77,8 @@ export function checkWatchOptions(options: WatchOptions): void {
   if (currentValuesFirst !== undefined && isComplete !== currentValuesFirst) {
     checkArgument('watch', 'isComplete', isComplete, absentBeside('currentValuesFirst'))
   }
-  if (startsWithValues(options)) {
-    checkArgument('watch', 'since', since, absentBeside('currentValuesFirst'))
-  } else {
+  if (missed === 'reload') checkArgument('watch', 'since', since, absentBeside("missed: 'reload'"))
+  if (!startsWithValues(options)) {
     checkArgument('watch', 'missed', missed, {
       accepted: "'reload' only together with currentValuesFirst: true",
       isValid: (value) => value !== 'reload',
@@ -146,9 +145,10 @@ class Watch {
       return
     }
     options.signal?.addEventListener('abort', this.#onAbort)
-    this.#hold = options.since === undefined ? caller.holdWrites() : undefined
-    if (startsWithValues(options)) this.#followAfter(this.#load())
-    else this.#follow(options.since)
+    const { since } = options
+    this.#hold = since === undefined ? caller.holdWrites() : undefined
+    if (startsWithValues(options)) this.#followAfter(this.#load().then((read) => since ?? read))
+    else this.#follow(since)
   }
 
   /**

@@ -106,10 +106,10 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     /machine has no option local/,
   ],
   [
-    'a watch with two starts',
-    (cluster) => cluster.watch({ since: 5, currentValuesFirst: true }),
+    'a watch that reloads values and also starts in the past',
+    (cluster) => cluster.watch({ since: 5, currentValuesFirst: true, missed: 'reload' }),
     { field: 'since' },
-    /nothing where currentValuesFirst is given/,
+    /nothing where missed: 'reload' is given/,
   ],
   [
     'a watch whose two names for one option disagree',

@@ -199,3 +199,14 @@ test("a watch with missed: 'reload' finishes its first values although they are 
   expect([seen.length, new Set(seen).size]).toEqual([2500, 2500])
   expect(seen.slice(-2)).toEqual(['+k3498=', '-k1000'])
 })
+
+test('a watch with currentValuesFirst and since yields the values, and then the changes after since', async () => {
+  const program = new Program()
+  const { kv } = program.cluster
+  const { revision: since } = await kv.put('gone', '')
+  await kv.delete('gone')
+  await kv.put('a', '1')
+  const { seen } = collect(program.cluster.watch({ currentValuesFirst: true, since }))
+  await program.pass(0)
+  expect(seen).toEqual(['+a=1', '-gone', '+a=1'])
+})
