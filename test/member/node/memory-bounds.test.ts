@@ -61,6 +61,19 @@ test('pending puts that keep their value count with the size of that value', asy
   expect(await propose(cluster, copy, copy)).toEqual(['done', 'done'])
 })
 
+test('pending touches of leased keys count with the values that they copy', async () => {
+  const settings = { proposalBytesMax: 25_000, raisesNewCluster: true }
+  const cluster = await MemberCluster.started({ count: 1, settings })
+  await cluster.pass(50)
+  const lease = '00000000000000ab'
+  await propose(cluster, { type: 'leaseGrant', id: lease, ttlSeconds: 600 })
+  const keys = ['a', 'b', 'c'].map((name) => Buffer.from(name))
+  for (const leased of keys) await propose(cluster, { ...PUT, key: leased, lease })
+  const touches = keys.map((one) => ({ type: 'touch', key: one, ttlMs: 60_000 }) as const)
+  expect(await propose(cluster, ...touches)).toEqual(['done', 'done', 'OVERLOADED'])
+  expect(await propose(cluster, ...touches)).toEqual(['done', 'done', 'done'])
+})
+
 test('a second export is refused while the first pins a state that was compacted', async () => {
   const cluster = await MemberCluster.started({ count: 1, settings: { exportedBytesMax: 1000 } })
   const { exporter } = cluster.leader.member!

@@ -1,6 +1,6 @@
-// Bounds what puts with `ignore_value` add to the history before the quota sees them. Such a
-// request is a few bytes long but stores the whole value again, so the bound on the bytes of
-// pending requests does not cover it.
+// Bounds what puts with `ignore_value` and touches of leased keys add to the history before the
+// quota sees them. Such a request is a few bytes long but stores the whole value again, so the bound
+// on the bytes of pending requests does not cover it.
 
 import type { RequestBody } from '../../apply/request.ts'
 import { UserShares } from '../../auth/user-shares.ts'
@@ -11,7 +11,13 @@ type Values = Pick<Store, 'get'>
 /** The most bytes of stored values that the request copies if it is applied now. */
 export function copiedBytes(request: RequestBody, store: Values): number {
   if (request.type === 'put') return ofPut(request, store)
+  if (request.type === 'touch') return ofTouch(request.key, store)
   return request.type === 'txn' ? ofTxn(request, store) : 0
+}
+
+function ofTouch(key: Uint8Array, store: Values): number {
+  const found = key.length === 0 ? undefined : store.get(key)
+  return found === undefined || found.lease === '' ? 0 : found.value.length
 }
 
 function ofPut(put: PutRequest, store: Values): number {
