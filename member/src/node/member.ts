@@ -168,7 +168,7 @@ export class Member implements MemberView, ServingMember {
     this.leases = new Leases({ ...options, ...parts })
     this.firstLevel = createFirstLevel(options, proposing)
     this.#publisher = createPublisher(options, proposing)
-    this.#expirer = createExpirer(options, proposing)
+    this.#expirer = new Expirer({ ...options, ...parts })
     const checking = { applier: this.#applier, onDiverged: () => this.#onDiverged() }
     this.stateCheck = new StateCheck({ ...options, ...proposing, ...checking })
   }
@@ -772,26 +772,6 @@ function createFirstLevel(
     isLeader: () => member.driver.leader === directory.identity.memberId,
     raise: (level) =>
       member.requests.propose({ type: 'finalize', level, epoch: undefined }, call, finalizedLevel),
-    timers,
-    log,
-  })
-}
-
-function createExpirer(
-  { directory, settings, timers, log }: MemberOptions,
-  member: {
-    readonly driver: Driver
-    readonly stateMachine: () => StateMachine
-    readonly requests: Requests
-  },
-): Expirer {
-  const { driver, stateMachine, requests } = member
-  const call = { timeoutMs: settings.publishTimeoutMs }
-  return new Expirer({
-    stateMachine,
-    isLeader: () => driver.leader === directory.identity.memberId,
-    clusterTimeMs: () => driver.clusterClock.nowMs(),
-    propose: () => requests.propose({ type: 'expire' }, call, ({ outcome }) => outcome),
     timers,
     log,
   })

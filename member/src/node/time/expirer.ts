@@ -4,7 +4,11 @@
 
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
-import { type ApplyOutcome, EXPIRY_BATCH, type StateMachine } from '../../apply/state-machine.ts'
+import { encodeRequest } from '../../apply/request.ts'
+import { type ApplyResult, EXPIRY_BATCH, type StateMachine } from '../../apply/state-machine.ts'
+import type { Driver } from '../loop/driver.ts'
+import type { Proposals } from '../requests/proposals.ts'
+import type { NodeSettings } from '../settings.ts'
 
 /**
  * The time between two checks. It bounds the rate of entries, and unlike a timer for the next
@@ -13,12 +17,14 @@ import { type ApplyOutcome, EXPIRY_BATCH, type StateMachine } from '../../apply/
 const INTERVAL_MS = 100
 /** This many entries are proposed together, so that a backlog does not wait for an fsync each. */
 const ENTRIES_MAX = 16
+const EXPIRE = { type: 'expire' } as const
 
 interface ExpirerOptions {
   readonly stateMachine: () => Pick<StateMachine, 'store' | 'alarms'>
-  readonly isLeader: () => boolean
-  readonly clusterTimeMs: () => number
-  readonly propose: () => Promise<ApplyOutcome>
+  readonly driver: Pick<Driver, 'raft' | 'clusterClock' | 'proposeHere'>
+  readonly proposals: Pick<Proposals<ApplyResult>, 'addOnce'>
+  readonly origin: string
+  readonly settings: Pick<NodeSettings, 'publishTimeoutMs'>
   readonly timers: Timers
   readonly log: Pick<Logger, 'debug'>
 }
@@ -44,30 +50,48 @@ export class Expirer {
   }
 
   #checkAfter(delayMs: number): void {
-    const { stateMachine, isLeader, timers } = this.#options
+    const { stateMachine, driver, timers } = this.#options
     if (this.#isStopped || stateMachine().store.deadlines.earliestMs === Infinity) return
-    if (isLeader()) this.#timer = timers.after(delayMs, () => this.#check())
+    if (driver.raft.role === 'leader') this.#timer = timers.after(delayMs, () => this.#check())
   }
 
   #check(): void {
-    const { stateMachine, isLeader, clusterTimeMs } = this.#options
+    const { stateMachine, driver } = this.#options
     this.#timer = undefined
     const { store, alarms } = stateMachine()
-    const dueCount = store.deadlines.countDue(clusterTimeMs(), ENTRIES_MAX * EXPIRY_BATCH.keys)
-    if (dueCount === 0 || !isLeader() || alarms.has('CORRUPT')) this.#checkAfter(INTERVAL_MS)
+    const nowMs = driver.clusterClock.nowMs()
+    const dueCount = store.deadlines.countDue(nowMs, ENTRIES_MAX * EXPIRY_BATCH.keys)
+    const mayExpire = driver.raft.role === 'leader' && !alarms.has('CORRUPT')
+    if (dueCount === 0 || !mayExpire) this.#checkAfter(INTERVAL_MS)
     else void this.#expire(Math.ceil(dueCount / EXPIRY_BATCH.keys))
   }
 
   async #expire(entryCount: number): Promise<void> {
-    const { propose, log } = this.#options
     this.#isProposing = true
-    const results = await Promise.allSettled(Array.from({ length: entryCount }, propose))
+    const proposed = Array.from({ length: entryCount }, () => this.#propose())
+    const results = await Promise.allSettled(proposed)
     this.#isProposing = false
     let hasMore = false
     for (const result of results) {
-      if (result.status === 'rejected') log.debug({ err: result.reason }, 'expiry will be retried')
-      else hasMore = result.value.type === 'expire' && result.value.hasMore
+      if (result.status === 'fulfilled') hasMore = result.value
+      else this.#options.log.debug({ err: result.reason }, 'expiry will be retried')
     }
     this.#checkAfter(hasMore ? 0 : INTERVAL_MS)
+  }
+
+  /**
+   * Resolves with true if the entry left keys that are due. It bypasses the queue of requests, which
+   * clients can keep full. A refusal by the core is retried at the next check.
+   */
+  #propose(): Promise<boolean> {
+    const { driver, proposals, origin, settings } = this.#options
+    const proposed = proposals.addOnce(
+      {
+        timeoutMs: settings.publishTimeoutMs,
+        read: ({ outcome }) => outcome.type === 'expire' && outcome.hasMore,
+      },
+      (sequence) => driver.proposeHere(encodeRequest({ origin, sequence, request: EXPIRE })),
+    )
+    return 'answer' in proposed ? proposed.answer : Promise.resolve(false)
   }
 }
