@@ -5,9 +5,11 @@ import { SeededPrng } from '../../lib/prng.ts'
 import { Alarms } from './alarms.ts'
 import { Applications } from './applications.ts'
 import type { Chronicle } from './checkers/chronicle.ts'
+import type { Deadlines } from './checkers/deadlines.ts'
 import type { UsersObeyed } from './checkers/users-obeyed.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import { Compactions } from './compactions.ts'
+import { ExpiringKeys } from './expiring-keys.ts'
 import { FrontEnd } from '../../member/src/simulator/front-end.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { OddRequests } from './odd-requests.ts'
@@ -29,7 +31,12 @@ export class Clients {
   readonly trims: Trims
   readonly #busy: readonly Client[]
 
-  constructor(cluster: SimCluster, chronicle: Chronicle, checker: UsersObeyed) {
+  constructor(
+    cluster: SimCluster,
+    chronicle: Chronicle,
+    checker: UsersObeyed,
+    deadlines: Deadlines,
+  ) {
     const { world, plan, history } = cluster
     const { seed, applicationsRestMs, compacts, leases, watches, isOdd } = plan
     const members = (): SimCluster['members'] => cluster.members
@@ -70,6 +77,7 @@ export class Clients {
       prng: stream(2 ** 51 + 2 ** 50),
       requestBytesMax: plan.settings.requestBytesMax,
       compacts,
+      hasDeadlines: plan.deadlines === true,
       members,
     })
     this.trims = new Trims(cluster, stream(2 ** 48 + 2 ** 44))
@@ -81,6 +89,9 @@ export class Clients {
       ...(watches ? [this.watchers] : []),
       ...(isOdd ? [oddRequests] : []),
       ...(plan.trims === true ? [this.trims] : []),
+      ...(plan.deadlines === true
+        ? [new ExpiringKeys(cluster, stream(2 ** 47 + 2 ** 45), deadlines)]
+        : []),
       // Alarms need the feature level of leases.
       ...(isOdd && leases ? [new Alarms(cluster, stream(2 ** 46 + 2 ** 44))] : []),
       ...(plan.hasUsers

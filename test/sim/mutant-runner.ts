@@ -53,6 +53,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     hasUsers,
     overlaps,
     trims,
+    deadlines: conditions.deadlines ?? false,
     strain: conditions.strain ?? 'none',
     comparesStates: false,
   })

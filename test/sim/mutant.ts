@@ -58,6 +58,8 @@ export interface MutantConditions {
   readonly hasUsers?: boolean
   /** The history of state machines is trimmed. This needs `leases`. */
   readonly trims?: boolean
+  /** Clients use deadlines and counters. This needs `leases`. */
+  readonly deadlines?: boolean
   /** The run ends with this strain. */
   readonly strain?: Strain
   /** Faults wait for states, and snapshots are slow under heavy writes. */

@@ -4,6 +4,7 @@
 
 import { ALARM_MUTANTS } from './alarm-mutants.ts'
 import { ARCHIVE_MUTANTS } from './archive-mutants.ts'
+import { DEADLINE_MUTANTS } from './deadline-mutants.ts'
 import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
@@ -433,6 +434,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   ...KEY_SPACE_MUTANTS,
   ...LEASE_MUTANTS,
+  ...DEADLINE_MUTANTS,
   ...ALARM_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...USER_MUTANTS,

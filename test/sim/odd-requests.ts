@@ -6,7 +6,7 @@ import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
 import type { RequestBody } from '../../member/src/apply/request.ts'
 import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../../member/src/mvcc/store.ts'
-import { randomBody } from '../member/apply/random-requests.ts'
+import { randomBody, randomTimedBody } from '../member/apply/random-requests.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'
 
@@ -25,6 +25,8 @@ interface OddRequestsOptions {
   readonly requestBytesMax: number
   /** True if the client may request compactions. */
   readonly compacts: boolean
+  /** True if the requests include TTLs, touches, increments and expiries. */
+  readonly hasDeadlines: boolean
   readonly members: () => readonly SimMember[]
 }
 
@@ -72,12 +74,12 @@ export class OddRequests {
    * of member attributes or of the feature level.
    */
   #draw(revision: number): RequestBody | undefined {
-    const { prng, compacts, requestBytesMax } = this.#options
+    const { prng, compacts, hasDeadlines, requestBytesMax } = this.#options
     if (prng.next(ONE_IS_LARGE) === 0) {
       const value = new Uint8Array(requestBytesMax - 40 + prng.next(200))
       return { type: 'put', key: ownKey(new Uint8Array(1)), value }
     }
-    const body = randomBody(prng, revision)
+    const body = (hasDeadlines ? randomTimedBody : randomBody)(prng, revision)
     switch (body.type) {
       case 'put':
         return { ...body, ...ownPut(body) }
@@ -85,8 +87,12 @@ export class OddRequests {
         return { ...body, ...ownDelete(body) }
       case 'txn':
         return { ...body, ...ownTxn(body) }
+      case 'touch':
+      case 'increment':
+        return { ...body, key: ownKey(body.key) }
       case 'compaction':
         return compacts ? body : undefined
+      case 'expire':
       case 'leaseGrant':
       case 'leaseRevoke':
         return body

@@ -5,6 +5,7 @@
 import type { Checker } from '../../member/src/simulator/checkers/checker.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import { allCheckers } from '../../member/src/simulator/checkers/all.ts'
+import { Deadlines } from './checkers/deadlines.ts'
 import { ElectionSafety } from './checkers/election-safety.ts'
 import { LeasedKeys } from './checkers/leased-keys.ts'
 import { LeaseTimes } from './checkers/lease-times.ts'
@@ -17,6 +18,7 @@ import { Archivers, archiving, drawsArchiver } from './archivers.ts'
 import { Archived } from './checkers/archived.ts'
 import { checkApplications } from './checkers/applications.ts'
 import { Clients } from './clients.ts'
+import { TTL_MS_MAX } from './expiring-keys.ts'
 import { setSafetyPhase } from './small-limits.ts'
 import { demandProgressUnder } from './strains.ts'
 import { FaultInjector, someMajority } from '../../member/src/simulator/faults/faults.ts'
@@ -68,6 +70,7 @@ export interface RunCounts {
   readonly denied: number
   /** Acknowledged trims of history. */
   readonly trims: number
+  readonly deadlines: Deadlines['counts']
   /** 1 if the run ended with a strain, otherwise 0. */
   readonly strains: number
   readonly events: number
@@ -90,6 +93,8 @@ const READING_MS = 500
 const READING_MS_MAX = 60_000
 /** How long the longest lease can last after its last renewal, on a slow clock. */
 const LEASE_MS_MAX = 10_000
+/** A key must be gone this long after its deadline, apart from the time of disks and links. */
+const EXPIRY_MS = 1000
 /** This covers the archiver's longest pause after a failure, and a backlog in small pages. */
 const ARCHIVING_MS_MAX = 120_000
 
@@ -108,6 +113,7 @@ class Run {
   readonly #leaseTimes = new LeaseTimes()
   readonly #chronicle = new Chronicle()
   readonly #users = new UsersObeyed()
+  readonly #deadlines: Deadlines
   readonly #cluster: SimCluster
   readonly #clients: Clients
   readonly #injector: FaultInjector
@@ -122,6 +128,8 @@ class Run {
     this.#plan = plan
     this.#options = options
     const checkers: Checker[] = [this.#elections, this.#leaseTimes, ...allCheckers()]
+    this.#deadlines = new Deadlines(plan)
+    if (plan.deadlines === true) checkers.push(this.#deadlines)
     if (plan.isOdd) checkers.push(new SameResults())
     if (plan.hasUsers) checkers.push(this.#users)
     if (plan.watches || plan.leases) {
@@ -131,7 +139,7 @@ class Run {
     if (this.#archived !== undefined) checkers.push(this.#archived)
     const limit = traceLinesMax === undefined ? {} : { traceLinesMax }
     this.#cluster = new SimCluster({ plan, checkers, traceLevel, ...limit })
-    this.#clients = new Clients(this.#cluster, this.#chronicle, this.#users)
+    this.#clients = new Clients(this.#cluster, this.#chronicle, this.#users, this.#deadlines)
     this.#injector = new FaultInjector(this.#cluster)
     this.#archivers = this.#archived && new Archivers(this.#cluster, this.#archived)
   }
@@ -175,6 +183,7 @@ class Run {
     this.#archivers?.heal()
     await this.#advance(2 * plan.electionMs)
     this.#clients.stop()
+    await this.#demandExpiry(members, plan.workload.timeoutMs + 2 * TTL_MS_MAX)
     await this.#letLeasesEnd()
     await this.#strain()
     await this.#archiveEverything()
@@ -295,6 +304,33 @@ class Run {
       const what = `no write within ${Math.round(limitMs)} ms through ${waiting.join(', ')}`
       throw new CheckFailure('liveness', `${what}, of a healthy majority`)
     }
+    await this.#demandExpiry(majority, TTL_MS_MAX)
+  }
+
+  /**
+   * Checks for `forMs`, and then until no key is due, that a healthy leader deletes keys soon after
+   * their deadlines. The limit starts again with each term.
+   */
+  async #demandExpiry(healthy: readonly SimMember[], forMs: number): Promise<void> {
+    const cluster = this.#cluster
+    if (this.#plan.deadlines !== true) return
+    const untilMs = cluster.nowMs + forMs
+    const limitMs = EXPIRY_MS + this.#slackMs()
+    let dueSinceMs = new Map<string, number>()
+    while (!cluster.isStuck && (cluster.nowMs < untilMs || dueSinceMs.size > 0)) {
+      await this.#advance(EXPIRY_MS / 10)
+      const { leader, nowMs } = cluster
+      const member = healthy.find((one) => one === leader)?.member
+      const mayExpire = member !== undefined && !member.stateMachine.alarms.has('CORRUPT')
+      const due = mayExpire ? this.#deadlines.dueAt(member.clusterTimeMs()) : []
+      const names = due.map((key) => `${key} in term ${member!.status().term}`)
+      const before = dueSinceMs
+      dueSinceMs = new Map(names.map((name) => [name, before.get(name) ?? nowMs]))
+      for (const [name, sinceMs] of dueSinceMs) {
+        if (nowMs - sinceMs <= limitMs) continue
+        throw new CheckFailure('deadlines', `${name} is due for over ${Math.round(limitMs)} ms`)
+      }
+    }
   }
 
   /**
@@ -366,6 +402,7 @@ class Run {
       allowed: this.#users.allowedCount,
       denied: this.#users.refusedCount,
       trims: this.#clients.trims.acknowledgedCount,
+      deadlines: this.#deadlines.counts,
       strains: Number(this.#wasStrained),
       events: world.eventCount,
       archive: this.#archived?.counts,

@@ -4,11 +4,13 @@ import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { type Identity, identityOf, memberIdOf } from '../node/identity.ts'
-import type { ApplyResult, StateMachine } from '../apply/state-machine.ts'
+import { requestIn } from '../apply/request.ts'
+import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
 import {
   type AcknowledgedAddress,
   type AcknowledgedChange,
+  type AppliedEntry,
   type Checker,
   hooksOf,
   type View,
@@ -364,26 +366,25 @@ export class SimCluster implements View {
     if (this.#instrumented.get(member) === stateMachine) return
     this.#instrumented.set(member, stateMachine)
     for (const checker of this.#checkers) checker.onState?.(stateMachine)
-    const report = (index: number, term: number, result: ApplyResult | undefined): void => {
+    const report = (entry: Omit<AppliedEntry, 'stateMachine'>): void => {
       try {
-        for (const hook of this.#appliedHooks)
-          hook(member, { index, term, result, stateMachine }, this)
+        for (const hook of this.#appliedHooks) hook(member, { ...entry, stateMachine }, this)
       } catch (error) {
         // If the error were thrown into the member, it would look like the member's own failure.
         this.world.fail(error)
       }
     }
     const apply = stateMachine.applyNormal.bind(stateMachine)
-    stateMachine.applyNormal = (index, term, data, decoded) => {
+    stateMachine.applyNormal = (index, term, data, decoded = requestIn(data)) => {
       const result = apply(index, term, data, decoded)
-      report(index, term, result)
+      report({ index, term, decoded, result })
       return result
     }
     const applyInSlices = stateMachine.applyInSlices.bind(stateMachine)
     stateMachine.applyInSlices = function* (entry, decoded) {
       // Every member reads the ranges here, because the checkers compare the results.
       const result = yield* applyInSlices(entry, decoded, { skipsRanges: false })
-      report(entry.index, entry.term, result)
+      report({ index: entry.index, term: entry.term, decoded, result })
       return result
     }
   }

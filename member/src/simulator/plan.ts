@@ -53,6 +53,8 @@ export interface Plan {
   readonly compacts: boolean
   /** True if a client trims the history of state machines (trims.ts). */
   readonly trims?: boolean
+  /** True if clients use deadlines and counters (expiring-keys.ts). */
+  readonly deadlines?: boolean
   /**
    * The condition that ends the run (strains.ts). Such a run also has narrow links among its
    * faults.
@@ -116,7 +118,11 @@ const COMPARISONS_STREAM = 2 ** 49 + 689
 const STRAINS_STREAM = 2 ** 45 + 2 ** 43 + 11
 const TRIMS_STREAM = 2 ** 45 + 2 ** 44 + 199
 
+/** This stream decides on deadlines and counters. It is chosen like those above. */
+const DEADLINES_STREAM = 2 ** 46 + 2 ** 45 + 29262
+
 interface Forced {
+  readonly deadlines?: boolean
   readonly strain?: Strain | 'none'
   readonly trims?: boolean
   readonly reconfigures?: boolean
@@ -140,7 +146,26 @@ export function planOf(seed: number, forced: Forced = {}): Plan {
     (forced.overlaps ?? overlaps) ? withOverlappingWork(plan, prng) : plan,
     forced,
   )
-  return withStrain(withTrims(busy, forced), forced)
+  return withDeadlines(withStrain(withTrims(busy, forced), forced), forced)
+}
+
+/**
+ * Deadlines need a cluster that begins at their feature level or may reach it. Without the exchange
+ * of clocks, the cluster time follows every jump of the leader's clock.
+ */
+function withDeadlines(plan: Plan, forced: Forced): Plan {
+  const prng = new SeededPrng(plan.seed + DEADLINES_STREAM)
+  const draws = prng.next(2) === 0
+  if (!(forced.deadlines ?? draws) || !(plan.settings.raisesNewCluster || plan.operates))
+    return plan
+  const settings = { ...plan.settings, clockIntervalMs: pick(prng, [0, 2000]) }
+  const jumps = Array.from({ length: pick(prng, [0, 6]) }, (): Fault => {
+    const byMs = pick(prng, [-1, 1]) * pick(prng, [300, 3000, 3_600_000])
+    const action = { type: 'jumpClock', member: prng.next(plan.members), byMs } as const
+    return { atMs: prng.next(plan.chaosMs), action }
+  })
+  const faults = [...plan.faults, ...jumps].toSorted((a, b) => a.atMs - b.atMs)
+  return { ...plan, deadlines: true, settings, faults }
 }
 
 /** Only a cluster that begins at the newest feature level can trim. */

@@ -34,6 +34,7 @@ export class Programs {
       leases,
     }
     const { applicationsRestMs: _, ...plan } = planOf(seed, {
+      deadlines: false,
       ...forced,
       comparesStates: false,
       strain: 'none',

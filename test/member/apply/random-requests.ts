@@ -4,7 +4,7 @@
 
 import type { Prng } from '../../../lib/prng.ts'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
-import { encodeRequest } from '../../../member/src/apply/request.ts'
+import { encodeRequest, FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import type { MemberId } from '../../../member/src/raft/types.ts'
 import type {
   Compare,
@@ -170,13 +170,51 @@ export function randomBody(prng: Prng, revision: number): RequestBody {
   }
 }
 
-/** The data of one entry. */
+/** Returns a TTL or a deadline that is short, past, far away or invalid, or neither of them. */
+function randomExpiry(prng: Prng): Pick<PutRequest, 'ttlMs' | 'deadlineMs'> {
+  const ttlMs = 1 + prng.next(1000)
+  if (prng.next(3) > 0) return prng.next(4) === 0 ? {} : { ttlMs }
+  const rare = [{ deadlineMs: ttlMs }, { deadlineMs: 2 ** 47 }, { ttlMs, deadlineMs: 1 }]
+  return pick(prng, [...rare, { ttlMs: Number.MAX_SAFE_INTEGER }])
+}
+
+function withRandomExpiries(prng: Prng, txn: TxnRequest): TxnRequest {
+  const timed = (op: TxnOp): TxnOp => {
+    if (op.type === 'put') return { ...op, put: { ...op.put, ...randomExpiry(prng) } }
+    return op.type === 'txn' ? { ...op, txn: withRandomExpiries(prng, op.txn) } : op
+  }
+  return { ...txn, success: txn.success.map(timed), failure: txn.failure.map(timed) }
+}
+
+/**
+ * Acts as `randomBody`, and adds deadlines and counters. It is separate because the simulator's
+ * recorded seeds depend on what `randomBody` draws.
+ */
+export function randomTimedBody(prng: Prng, revision: number): RequestBody {
+  const kind = prng.next(10)
+  if (kind === 0) return { type: 'expire' }
+  if (kind < 4) {
+    const fence = { key: randomKey(prng), createRevision: Math.max(0, revision - prng.next(9)) }
+    const { ttlMs = 0 } = randomExpiry(prng)
+    const target = { key: randomKey(prng), ttlMs, fence: prng.next(6) === 0 ? fence : undefined }
+    const by = pick(prng, [1, 1, -3, 0, Number.MAX_SAFE_INTEGER])
+    return kind === 1 ? { type: 'touch', ...target } : { type: 'increment', ...target, by }
+  }
+  const body = randomBody(prng, revision)
+  if (body.type === 'put') return { ...body, ...randomExpiry(prng) }
+  if (body.type === 'txn') return { ...body, ...withRandomExpiries(prng, body) }
+  if (body.type === 'memberAttributes') return { ...body, level: FEATURE_LEVEL }
+  return body.type === 'finalize' ? { ...body, level: prng.next(FEATURE_LEVEL + 1) } : body
+}
+
+/** The data of one entry. Its time is sometimes missing, and sometimes steps back. */
 export function randomEntryData(prng: Prng, revision: number, sequence: number): Uint8Array {
   const kind = prng.next(40)
   if (kind === 0) return new Uint8Array(0)
   const quotaBytes = prng.next(6) === 0 ? 1000 + prng.next(2000) : Number.POSITIVE_INFINITY
-  const request = randomBody(prng, revision)
-  const data = encodeRequest({ origin: ORIGIN, sequence, quotaBytes, request }).slice()
+  const request = randomTimedBody(prng, revision)
+  const timeMs = prng.next(3) === 0 ? 0 : 20 * sequence + prng.next(100)
+  const data = encodeRequest({ origin: ORIGIN, sequence, quotaBytes, request, timeMs }).slice()
   if (kind === 1) return data.subarray(0, prng.next(data.length))
   if (kind === 2) data[prng.next(data.length)]! ^= 1 << prng.next(8)
   return data

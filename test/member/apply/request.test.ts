@@ -19,12 +19,12 @@ import {
   decodeRequest as decodeWire,
   encodeRequest as encodeWire,
 } from '../../../member/src/wire/request.gen.ts'
-import { MEMBER_IDS, ORIGIN, randomBody } from './random-requests.ts'
+import { MEMBER_IDS, ORIGIN, randomTimedBody } from './random-requests.ts'
 
 test('requests of every kind survive encoding and decoding, whichever fields are omitted', () => {
   const prng = new SeededPrng(5)
   for (let sequence = 1; sequence <= 2000; sequence++) {
-    const request = randomBody(prng, 50)
+    const request = randomTimedBody(prng, 50)
     const bytes = encodeRequest({ origin: ORIGIN, sequence, request })
     const decoded = decodeRequest(bytes)
     expect(decoded).toMatchObject({
@@ -68,7 +68,7 @@ test('requests in a shared buffer have the same bytes as when they are encoded a
   for (let sequence = 1; sequence <= 3000; sequence++) {
     const value = new Uint8Array([0, 10, 300, 7000, 9000, 100_000][prng.next(6)]!).fill(sequence)
     const put = { type: 'put', key: Buffer.from(`key-${sequence}`), value } as const
-    const request = prng.next(3) === 0 ? randomBody(prng, 50) : put
+    const request = prng.next(3) === 0 ? randomTimedBody(prng, 50) : put
     const replicated = { origin: ORIGIN, sequence, request }
     encoded.push({ shared: encoder.encode(replicated), alone: encodeRequest(replicated) })
   }

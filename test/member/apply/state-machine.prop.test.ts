@@ -12,9 +12,11 @@ import {
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
 import { type RequestBody, encodeRequest } from '../../../member/src/apply/request.ts'
 import { Records } from '../../../member/src/mvcc/records.ts'
+import { atOnce } from '../../../member/src/mvcc/store.ts'
+import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
 import { MEMBER_IDS, ORIGIN, randomEntryData } from './random-requests.ts'
 
-const ENTRIES = 1500
+const ENTRIES = 2500
 const CHECK_EVERY = 100
 
 const members = MEMBER_IDS.map((id): MemberRecord => {
@@ -74,6 +76,9 @@ test.each([1, 2, 3, 4, 5, 6])(
       if (prng.next(3) === 0) second.maintain(1 + prng.next(50))
       if (index % CHECK_EVERY !== 0) continue
       expect(second.hash()).toBe(first.hash())
+      // Only the state check's hash covers deadlines.
+      const hashes = [first, second, third].map((machine) => atOnce(hashState(machine)))
+      expect(new Set(hashes).size).toBe(1)
       third = copyOf(prng.next(2) === 0 ? first : third, prng)
       expect(third.hash()).toBe(first.hash())
       expect([...third.members.values()].toSorted(byId)).toEqual(
@@ -101,6 +106,14 @@ const KINDS = [
   'finalize',
   'leaseGrant',
   'leaseRevoke',
+  'touch',
+  'increment',
+  'expire',
+  'refused:unsupported',
+  'refused:invalidTtl',
+  'refused:fenceLost',
+  'refused:notCounter',
+  'refused:counterOverflow',
   'refused:leaseExists',
   'refused:leaseNotFound',
   'refused:keyNotProvided',

@@ -71,12 +71,13 @@ export class Archived implements Checker {
   readonly #goneAt = new Set<number>()
   #committed = 0
 
-  constructor({ seed, faults }: Plan) {
+  constructor({ seed, faults, clocksDiffer, settings }: Plan) {
     this.#prng = new SeededPrng(seed)
     this.#hasNarrowLinks = faults.some(({ action }) => action.type === 'narrow')
-    this.#hasRightClocks = !faults.some(
-      ({ action }) => action.type === 'jumpClock' && action.byMs !== 0,
-    )
+    // Members extrapolate their peers' clocks, which is wrong if their own runs fast or slow.
+    const drifts = clocksDiffer && settings.clockIntervalMs > 0
+    this.#hasRightClocks =
+      !drifts && !faults.some(({ action }) => action.type === 'jumpClock' && action.byMs !== 0)
   }
 
   get committed(): number {

@@ -5,11 +5,21 @@ import type { SimMember } from '../member.ts'
 import { type AppliedEntry, CheckFailure, type Checker } from './checker.ts'
 
 const RULES = [
-  { alarm: 'NOSPACE', refusal: 'spaceAlarm', forbidden: ['put', 'leaseGrant'] },
+  { alarm: 'NOSPACE', refusal: 'spaceAlarm', forbidden: ['put', 'increment', 'leaseGrant'] },
   {
     alarm: 'CORRUPT',
     refusal: 'corrupt',
-    forbidden: ['put', 'leaseGrant', 'deleteRange', 'txn', 'compaction', 'leaseRevoke'],
+    forbidden: [
+      'put',
+      'touch',
+      'increment',
+      'expire',
+      'leaseGrant',
+      'deleteRange',
+      'txn',
+      'compaction',
+      'leaseRevoke',
+    ],
   },
 ]
 

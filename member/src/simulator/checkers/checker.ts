@@ -2,6 +2,7 @@
 // the first violation. Each checker has its own file and its own state, and sees only what members
 // expose.
 
+import type { DecodedRequest } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import type { PeerMessage } from '../../raft/message.ts'
 import type { Status } from '../../raft/ready.ts'
@@ -40,6 +41,8 @@ export interface AcknowledgedAddress {
 export interface AppliedEntry {
   readonly index: number
   readonly term: number
+  /** This is undefined if the entry is empty or malformed. */
+  readonly decoded: DecodedRequest | undefined
   readonly result: ApplyResult | undefined
   /** The member's current state. */
   readonly stateMachine: Pick<StateMachine, 'store' | 'alarms' | 'auth'>
@@ -75,7 +78,7 @@ export interface Checker {
   /** An event ran in this member. The member is running, and its core has this status. */
   onEvent?(member: SimMember, view: View, status: Status): void
   /** A member has loaded a state from its disk or from a snapshot, without applying entries. */
-  onState?(state: Pick<StateMachine, 'appliedIndex' | 'leases' | 'store' | 'auth'>): void
+  onState?(state: Pick<StateMachine, 'appliedIndex' | 'leases' | 'store' | 'auth' | 'timeMs'>): void
   /** A member applied an entry. Entries follow in order from the state last passed to `onState`. */
   onApplied?(member: SimMember, entry: AppliedEntry, view: View): void
   /** A lease holder has learned something about its lease, or is about to act on it. */

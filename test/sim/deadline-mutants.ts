@@ -1,0 +1,59 @@
+// Mutants of key deadlines and counters.
+
+import type { Mutant } from './mutant.ts'
+
+const DEADLINES = 'member/src/apply/deadlines.ts'
+const COMMON = { caughtBy: ['deadlines'], seedsMax: 5, with: { leases: true, deadlines: true } }
+
+export const DEADLINE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'expires-early',
+    what: 'an expiry also deletes the keys that are nearly due',
+    file: DEADLINES,
+    from: 'store.expire(timeMs, EXPIRY_BATCH)',
+    to: 'store.expire(timeMs + 100, EXPIRY_BATCH)',
+    ...COMMON,
+  },
+  {
+    name: 'expires-late',
+    what: 'the leader looks for due keys only once a minute',
+    file: 'member/src/node/time/expirer.ts',
+    from: 'timers.after(delayMs, ',
+    to: 'timers.after(60_000, ',
+    ...COMMON,
+  },
+  {
+    name: 'deadline-not-in-snapshot',
+    what: 'a snapshot leaves out the deadlines',
+    file: 'member/src/mvcc/restore.ts',
+    from: 'hasDeadline ? this.#long(data - 2) : 0',
+    to: '0',
+    ...COMMON,
+  },
+  {
+    name: 'touch-revives',
+    what: 'a touch or an increment keeps a key that is past its deadline',
+    file: DEADLINES,
+    from: '(found?.deadlineMs ?? Infinity) <= timeMs ? undefined : found',
+    to: 'found',
+    ...COMMON,
+  },
+  {
+    name: 'increment-extends',
+    what: 'every increment gives its counter a new deadline',
+    file: DEADLINES,
+    from: 'found === undefined ? firstDeadlineMs : (found.deadlineMs ?? 0)',
+    to: 'firstDeadlineMs',
+    ...COMMON,
+  },
+  {
+    name: 'increment-twice',
+    what: 'an increment whose outcome is unknown is proposed again',
+    file: 'member/src/node/requests/keys.ts',
+    from: 'return this.#member().requests.propose(body, options, incrementResult)',
+    to: `const send = () => this.#member().requests.propose(body, options, incrementResult)
+    return send().catch((error) => (error.code === 'OUTCOME_UNKNOWN' ? send() : Promise.reject(error)))`,
+    ...COMMON,
+    seedsMax: 20,
+  },
+]
