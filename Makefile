@@ -138,7 +138,7 @@ list-ci: ## name the targets that every commit must pass
 list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
-NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory soak)
+NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory application soak)
 NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)

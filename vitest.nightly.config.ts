@@ -18,6 +18,7 @@ import {
 
 const FAILPOINTS = ['test/faults/{exits,segments.nightly}.test.ts']
 const MEMORY = ['test/faults/{memory,memory-limit,client-memory}.nightly.test.ts']
+const APPLICATION = ['test/faults/application-day.nightly.test.ts']
 const SOAK = ['test/faults/soak.nightly.test.ts']
 const H2SPEC = ['test/h2spec/*.test.ts']
 const HOSTS = ['test/package/*.nightly.test.ts']
@@ -37,10 +38,11 @@ export default defineConfig({
       project('faults', {
         ...timed,
         include: FAULTS,
-        exclude: [...FAILPOINTS, ...MEMORY, ...SOAK],
+        exclude: [...FAILPOINTS, ...MEMORY, ...APPLICATION, ...SOAK],
       }),
       project('failpoints', { ...timed, include: FAILPOINTS }),
       project('memory', { ...timed, include: MEMORY }),
+      project('application', { ...timed, include: APPLICATION }),
       project('soak', { ...timed, include: SOAK }),
       project('crash-points', {
         env,
