@@ -42,6 +42,7 @@ export async function writeBundle(dist: string, plugins: Plugin[] = []): Promise
       main: 'main.ts',
       embed: 'sdk/index.ts',
       simulator: 'simulator/simulate-machine.ts',
+      testing: 'sdk/testing/testing.ts',
       ...THREAD_ENTRIES,
     },
     platform: 'node',

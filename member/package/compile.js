@@ -10,7 +10,11 @@ import { fileURLToPath } from 'node:url'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OUTPUTS = ['dist/lib', 'dist/member'].map((path) => join(ROOT, path))
 /** The entry points for programs, and for their tests. */
-const ENTRIES = ['member/src/sdk/index', 'member/src/simulator/simulate-machine']
+const ENTRIES = [
+  'member/src/sdk/index',
+  'member/src/simulator/simulate-machine',
+  'member/src/sdk/testing/testing',
+]
 const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc')
 
 if (existsSync(COMPILER) && process.features.typescript) {

@@ -27,10 +27,13 @@ export function makeReference(): string {
     execFileSync(compiler, ['-p', 'member/package', '--outDir', directory], { cwd: ROOT })
     const member = exportsOf(join(directory, 'member/src/sdk/index.d.ts'))
     const simulator = declaredIn(join(directory, 'member/src/simulator/simulate-machine.d.ts'))
+    const testingPath = join(directory, 'member/src/sdk/testing/testing.d.ts')
+    const testing = [...declaredIn(testingPath), ...exportsOf(testingPath)]
     const sections = [
       ['raftbase', member],
       ['raftbase/simulator', simulator],
-      ['Supporting types', mentionedBy([...member, ...simulator])],
+      ['raftbase/testing', testing],
+      ['Supporting types', mentionedBy([...member, ...simulator, ...testing])],
     ] as const
     const texts = sections.map(([title, places]) => {
       const parts = places.map(({ path, name }) => declarationOf(readFileSync(path, 'utf8'), name))

@@ -28,7 +28,7 @@ const BUNDLED =
  */
 export function startThread(
   entry: keyof typeof THREAD_ENTRIES,
-  options: Pick<WorkerOptions, 'name' | 'workerData'>,
+  options: Pick<WorkerOptions, 'name' | 'workerData' | 'transferList'>,
 ): Worker {
   const file = fileOf(entry)
   if (file === undefined || !existsSync(file)) {

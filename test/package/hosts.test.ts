@@ -35,7 +35,7 @@ test('a bundled member says what to mark as external', async () => {
 
 test('require gives the same objects as import, without loading an ES module', async () => {
   const program = `
-    Promise.all(['raftbase', 'raftbase/simulator'].map(async (name) => {
+    Promise.all(['raftbase', 'raftbase/simulator', 'raftbase/testing'].map(async (name) => {
       assert.deepStrictEqual({ ...require(name) }, { ...(await import(name)) })
     })).then(() => console.log('served'))`
   const flag = '--no-experimental-require-module'

@@ -69,6 +69,8 @@ describe('the npm package', () => {
       'package/member/package/refuse-old-node.cjs',
       'package/member/package/simulator.cjs',
       'package/member/package/simulator.js',
+      'package/member/package/testing.cjs',
+      'package/member/package/testing.js',
       'package/member/raftbase.js',
       'package/package.json',
     ])
@@ -97,11 +99,12 @@ describe('the npm package', () => {
   test.each([
     ['raftbase', 'sdk/index.ts'],
     ['raftbase/simulator', 'simulator/simulate-machine.ts'],
+    ['raftbase/testing', 'sdk/testing/testing.ts'],
   ])('%s exports what its source does', async (name, path) => {
     const source = (await import(join(ROOT, 'member/src', path))) as object
     const program = `console.log(Object.keys(await import('${name}')).join())`
     const names = type(process.execPath, '--input-type=module', '--eval', program)
-    expect(names.trim().split(',')).toEqual(Object.keys(source))
+    expect(names.trim().split(',')).toEqual(Object.keys(source).toSorted())
   })
 
   test('has no library for S3, and says how to get it', () => {
@@ -195,6 +198,30 @@ describe('the npm package', () => {
     `
     writeFileSync(join(folder, 'simulation.js'), program)
     expect(type(process.execPath, 'simulation.js')).toBe('true\n')
+  })
+
+  test('starts a test cluster under node:test, and lets the process end without a warning', () => {
+    const program = `
+      import assert from 'node:assert/strict'
+      import { test } from 'node:test'
+      import { startTestCluster } from 'raftbase/testing'
+      test('a session ends', async (t) => {
+        t.mock.timers.enable()
+        await using cluster = await startTestCluster()
+        await cluster.kv.put('session', 'alice', { ttlSeconds: 3600 })
+        await cluster.clock.advance(3_600_000)
+        assert.equal((await cluster.kv.get('session')).value, undefined)
+      })
+    `
+    writeFileSync(join(folder, 'session.test.js'), program)
+    const argv = ['--test-reporter=tap', 'session.test.js']
+    const ran = spawnSync(process.execPath, argv, {
+      cwd: folder,
+      encoding: 'utf8',
+      timeout: 30_000,
+    })
+    const stdout: unknown = expect.stringContaining('# pass 1\n')
+    expect(ran).toMatchObject({ status: 0, stdout, stderr: '' })
   })
 
   test('has types that a strict program can use', () => {

@@ -19,6 +19,7 @@ export const MARK_EXTERNAL = /^CONFIG_INVALID: .*mark raftbase as external.*\n$/
 export const TYPED_PROGRAM = `
   import { type Cluster, type MachineDefinition, RaftbaseError, startMember } from 'raftbase'
   import { simulateMachine } from 'raftbase/simulator'
+  import { applyCommand, startTestCluster } from 'raftbase/testing'
   interface Order { count: number; note?: string }
   interface Stock { left: number; orders: Order[] }
   const stock: MachineDefinition<Stock, Order, number> = {
@@ -38,6 +39,8 @@ export const TYPED_PROGRAM = `
     await machine.propose({ count: 'one' })
     return machine.propose(order)
   }
+  export const left: number = applyCommand(stock, { count: 1 }).state.left
+  export const throwaway: Promise<Cluster> = startTestCluster({ members: 3 })
   export const isOurs = (error: unknown) => error instanceof RaftbaseError
 `
 

@@ -3,7 +3,7 @@
 // status while it reads its disk or waits for an operator. At shutdown, leadership is transferred
 // first. Then the front ends stop, then the member itself, and the probes last.
 
-import { systemClock, systemTimers } from '../../../lib/clock.ts'
+import { type Clock, systemClock, systemTimers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Lifecycle } from '../../../lib/process/lifecycle.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -13,7 +13,7 @@ import { randomId, systemPrng } from '../../../lib/prng.ts'
 import { registerProcessMetrics } from '../../../lib/telemetry/process-metrics.ts'
 import { readRegularText, UnreadableFile } from '../../../lib/config/text-file.ts'
 import { hasSocket, type ListenAddress } from '../config/address.ts'
-import type { MemberView } from '../node/facade.ts'
+import type { MemberNode } from '../node/facade.ts'
 import { logAlarms } from './alarm-log.ts'
 import { registerProbeMetrics } from '../client-url/probe-metrics.ts'
 import type { MemberConfig } from '../config/config.ts'
@@ -80,7 +80,7 @@ export interface RunningMember {
   /** Resolves when the member is ready for the first time. */
   readonly serving: Promise<void>
   /** The member's status and readiness. */
-  readonly node: MemberView
+  readonly node: MemberNode
   /** Serves a call of etcd's services that does not come over the network. */
   readonly accept: Accept
   /** The port of each listener for clients, which the kernel may have chosen. */
@@ -97,6 +97,10 @@ export async function startMember(
     readonly signal?: AbortSignal
     readonly live?: LiveConfig | undefined
     readonly application?: Application | undefined
+    /** See MemberOptions. */
+    readonly testClock?: Clock | undefined
+    /** If it returns true at shutdown, all members are stopping, so none could take over. */
+    readonly skipsTransfer?: () => boolean
   },
 ): Promise<RunningMember> {
   checkLimits()
@@ -110,6 +114,8 @@ export async function startMember(
       config,
       live,
       application: deps.application,
+      testClock: deps.testClock,
+      skipsTransfer: deps.skipsTransfer,
       log,
       lifecycle,
       onFailure: failed.resolve,
@@ -129,6 +135,8 @@ interface OpenOptions {
   /** Without it, the configuration never changes. */
   readonly live: LiveConfig | undefined
   readonly application: Application | undefined
+  readonly testClock: Clock | undefined
+  readonly skipsTransfer: (() => boolean) | undefined
   readonly log: Logger
   readonly lifecycle: Lifecycle
   readonly onFailure: (error: Error) => void
@@ -199,6 +207,7 @@ async function openAll(
     },
     close: async () => {
       host.stopping()
+      if (options.skipsTransfer?.() === true) return
       await host.member?.transferBeforeStop(SHUTDOWN_TRANSFER_TIMEOUT_MS)
     },
   })
@@ -369,6 +378,7 @@ async function openMember(
     readonly log: Logger
     readonly metrics: NodeMetrics
     readonly network: PeerNetwork
+    readonly testClock: Clock | undefined
     readonly logins: Logins
     readonly view: ClusterView
   },

@@ -7,6 +7,7 @@ import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
 import type { SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import type { TimeObserver } from './time-observer.ts'
 import { WriteGate, type WriteHold } from './write-gate.ts'
 
 /** The default timeout of a request. */
@@ -35,6 +36,8 @@ export interface ClientDependencies {
   readonly timers: Timers
   /** Returns a unique ID. */
   readonly newId: () => string
+  /** Only the clients of a test cluster have one. */
+  readonly timeObserver?: TimeObserver
 }
 
 export const SYSTEM_DEPENDENCIES: ClientDependencies = {
@@ -66,6 +69,10 @@ export class Caller {
 
   get clock(): Clock {
     return this.#dependencies.clock
+  }
+
+  get timeObserver(): TimeObserver | undefined {
+    return this.#dependencies.timeObserver
   }
 
   newId(): string {

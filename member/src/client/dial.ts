@@ -1,6 +1,5 @@
 // Makes a caller that reaches members over the network, with TLS and as a user.
 
-import { systemTimers } from '../../../lib/clock.ts'
 import { systemPrng } from '../../../lib/prng.ts'
 import { Caller, SYSTEM_DEPENDENCIES } from './caller.ts'
 import type { Credentials } from './credentials.ts'
@@ -13,9 +12,14 @@ export interface Access {
 }
 
 /** The caller connects with its first request, and must be closed. */
-export function dial(endpoints: readonly string[], { credentials = {}, account }: Access): Caller {
+export function dial(
+  endpoints: readonly string[],
+  { credentials = {}, account }: Access,
+  dependencies = SYSTEM_DEPENDENCIES,
+): Caller {
   // A random first endpoint spreads many programs over the members.
   const first = systemPrng().next(endpoints.length)
-  const channel = new Http2Channel({ endpoints, credentials, timers: systemTimers, first })
-  return new Caller(withLogin(channel, account, SYSTEM_DEPENDENCIES), SYSTEM_DEPENDENCIES)
+  const { timers } = dependencies
+  const channel = new Http2Channel({ endpoints, credentials, timers, first })
+  return new Caller(withLogin(channel, account, dependencies), dependencies)
 }

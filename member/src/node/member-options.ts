@@ -57,6 +57,11 @@ export interface MemberOptions {
   readonly measureDisk?: () => Promise<DiskCapacity | undefined>
   readonly transport: Transport
   readonly clock: Clock
+  /**
+   * The cluster time of a test cluster, whose members share this clock in memory. No setting or
+   * request can supply one.
+   */
+  readonly testClock?: Clock | undefined
   readonly timers: Timers
   readonly prng: Prng
   readonly log: Logger

@@ -596,6 +596,7 @@ type DriverDependencies =
   | 'id'
   | 'origin'
   | 'beatsAtOnce'
+  | 'stampsEveryBatch'
   | 'raft'
   | 'transport'
   | 'clock'
@@ -614,7 +615,7 @@ function createDriver(
   initial: InitialState,
   member: Omit<DriverOptions, DriverDependencies>,
 ): Driver {
-  const { directory, origin, settings, transport, clock, timers, log, prng } = options
+  const { directory, origin, settings, transport, clock, testClock, timers, log, prng } = options
   const id = directory.identity.memberId
   const { batchBytesMax, fsyncSlowMs, fsyncHungMs } = settings
   return new Driver({
@@ -622,14 +623,15 @@ function createDriver(
     id,
     origin,
     beatsAtOnce: options.beatsAtOnce === true,
+    stampsEveryBatch: testClock !== undefined,
     raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
     clusterClock: new ClusterClock({
       id: options.directory.identity.memberId,
-      clock,
+      clock: testClock ?? clock,
       transport,
       log,
       stateMachine: () => member.applier.stateMachine,
-      intervalMs: settings.clockIntervalMs,
+      intervalMs: testClock === undefined ? settings.clockIntervalMs : 0,
       onSkew: (skewMs) => options.metrics?.clockCompared(skewMs),
     }),
     transport,

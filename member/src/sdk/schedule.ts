@@ -108,6 +108,15 @@ export class Schedule {
   /** Resolves once the signal has aborted or the client has been closed, and the work has ended. */
   async run(locks: LockManager): Promise<void> {
     if (locks.closed.aborted) throw closedError()
+    const onEnd = this.#caller.timeObserver?.addSchedule(this.#definition.name)
+    try {
+      await this.#campaign(locks)
+    } finally {
+      onEnd?.()
+    }
+  }
+
+  async #campaign(locks: LockManager): Promise<void> {
     const { name, options } = this.#definition
     const stopped = AbortSignal.any([locks.closed, options.signal ?? locks.closed])
     const subject = `the leadership of the schedule ${JSON.stringify(name)}`
@@ -141,7 +150,7 @@ export class Schedule {
       this.#maybeReportSkew(last, nowMs)
       const next = this.#next(last, nowMs)
       if (next.attempt === 1 && next.atMs > nowMs) {
-        await this.#caller.pause(Math.min(next.atMs - nowMs, SLEEP_MS_MAX), signal)
+        await this.#sleep(next.atMs, Math.min(next.atMs - nowMs, SLEEP_MS_MAX), signal)
         continue
       }
       const token = await this.#write(held, next, revision)
@@ -149,6 +158,13 @@ export class Schedule {
       const failure = await this.#runTick(held, next, token)
       if (failure !== undefined) return failure
     }
+  }
+
+  #sleep(dueMs: number, delayMs: number, signal: AbortSignal): Promise<void> {
+    const caller = this.#caller
+    if (caller.timeObserver === undefined) return caller.pause(delayMs, signal)
+    const pause = (wake: AbortSignal) => caller.pause(delayMs, AbortSignal.any([signal, wake]))
+    return caller.timeObserver.sleep(this.#definition.name, dueMs, pause)
   }
 
   #next(last: TickRecord, nowMs: number): TickRecord {

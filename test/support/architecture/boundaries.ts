@@ -301,6 +301,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
   { root: 'member/src/sdk/embed/' },
+  { root: 'member/src/sdk/testing/' },
   { root: 'member/src/sdk/index.ts' },
   {
     // Copies one cluster into another, as a client of both.

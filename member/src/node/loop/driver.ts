@@ -54,6 +54,8 @@ export interface DriverOptions {
   readonly raft: RawNode
   /** See MemberOptions. */
   readonly beatsAtOnce?: boolean
+  /** See StamperOptions. */
+  readonly stampsEveryBatch?: boolean
   readonly wal: LogWriter
   readonly transport: Transport
   readonly applier: Applier

@@ -15,6 +15,8 @@ interface StamperOptions {
   readonly applier: { readonly stateMachine: StateMachine }
   readonly clock: Clock
   readonly clusterClock: ClusterClock
+  /** A test clock can move by days between two batches, so no timestamp may be reused. */
+  readonly stampsEveryBatch?: boolean
 }
 
 export class Stamper {
@@ -29,13 +31,14 @@ export class Stamper {
 
   /** Leaves `batch` and its bytes as they are, because a later term may propose them again. */
   propose(batch: readonly Uint8Array[]): ProposeResult {
-    const { raft, applier, clock, clusterClock } = this.#options
+    const { raft, applier, clock, clusterClock, stampsEveryBatch } = this.#options
     const { level, knownLevel } = applier.stateMachine
     // The log may be at a higher level than the applied state, so the cluster's level cannot
     // decide. Older versions skip the field.
     if (knownLevel < TIME_LEVEL) return raft.propose(batch)
     const nowMs = clock.monotonicMs()
-    const isDue = raft.term !== this.#stampedTerm || nowMs - this.#stampedAtMs >= STAMP_INTERVAL_MS
+    const intervalMs = stampsEveryBatch === true ? 0 : STAMP_INTERVAL_MS
+    const isDue = raft.term !== this.#stampedTerm || nowMs - this.#stampedAtMs >= intervalMs
     // The state ignores earlier timestamps, so the request that raises the level needs its own.
     const finalizes = level < TIME_LEVEL && batch.some(isFinalize)
     if (!isDue && !finalizes) return raft.propose(batch)

@@ -21,7 +21,9 @@ export interface ThreadListener {
 export function startMemberThread(data: Omit<ThreadData, 'predecessorWaitMs'>): Worker {
   const predecessorWaitMs = cluster.isWorker ? PREDECESSOR_WAIT_MS : 0
   const workerData: ThreadData = { ...data, predecessorWaitMs }
-  return startThread('raftbase-member', { workerData, name: `raftbase ${data.config.name}` })
+  const name = `raftbase ${data.config.name}`
+  const transferList = data.test === undefined ? [] : [data.test.expiryPort]
+  return startThread('raftbase-member', { workerData, name, transferList })
 }
 
 export function followThread(worker: Worker, listener: ThreadListener): void {

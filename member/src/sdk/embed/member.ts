@@ -4,7 +4,7 @@
 import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
+import { Caller, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { Cluster } from '../cluster.ts'
 import type { Credentials } from '../../client/credentials.ts'
@@ -45,6 +45,8 @@ export interface Host {
   /** The member joins and leaves its cluster as this user. */
   readonly joinAccount: Account | undefined
   readonly credentials: () => Credentials
+  /** A test cluster supplies its own clock. */
+  readonly dependencies?: ClientDependencies
   readonly managed?: { readonly machines: MachineRegistry; readonly hasOperator: boolean }
 }
 
@@ -78,8 +80,9 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   constructor(worker: Worker, options: Host & { readonly name: string }) {
     const channel = new PortChannel(worker)
-    const asUser = withLogin(channel, options.account, SYSTEM_DEPENDENCIES)
-    const caller = new Caller(asUser, SYSTEM_DEPENDENCIES)
+    const { dependencies = SYSTEM_DEPENDENCIES } = options
+    const asUser = withLogin(channel, options.account, dependencies)
+    const caller = new Caller(asUser, dependencies)
     super(caller, options.name, () => ({
       credentials: options.credentials(),
       account: options.account,
@@ -209,11 +212,8 @@ export class EmbeddedMember extends Cluster {
   }
 
   async #leave(options: CallOptions): Promise<void> {
-    const { joinAccount: account, credentials } = this.#host
-    const caller = new Caller(
-      withLogin(this.#channel, account, SYSTEM_DEPENDENCIES),
-      SYSTEM_DEPENDENCIES,
-    )
+    const { joinAccount: account, credentials, dependencies = SYSTEM_DEPENDENCIES } = this.#host
+    const caller = new Caller(withLogin(this.#channel, account, dependencies), dependencies)
     const deadline = new Deadline(caller, options)
     try {
       const members = await listMembers(caller, deadline.call)

@@ -13,7 +13,8 @@ export class Outbox<Message> {
 
   send(message: Message): void {
     this.#waiting.push(message)
-    if (this.#waiting.length === 1) queueMicrotask(() => this.flush())
+    // jest's fake timers would hold back a `queueMicrotask`.
+    if (this.#waiting.length === 1) void Promise.resolve().then(() => this.flush())
   }
 
   flush(): void {

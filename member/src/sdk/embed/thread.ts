@@ -8,6 +8,8 @@ import { createLogger, LogLevels } from '../../../../lib/telemetry/logger.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { type RunningMember, startMember } from '../../boot/server.ts'
+import { serveExpiry, type TestThreadData } from '../testing/expiry-port.ts'
+import { OffsetClock } from '../testing/real-time.ts'
 import { type ManagedThreadData, openThreadParts } from './managed/thread-parts.ts'
 import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
@@ -22,10 +24,11 @@ export interface ThreadData {
   /** The start waits this long for ports or a data directory that another process holds. */
   readonly predecessorWaitMs: number
   readonly managed?: ManagedThreadData
+  readonly test?: TestThreadData
 }
 
 const port = parentPort!
-const { config, logLevel, predecessorWaitMs, managed } = workerData as ThreadData
+const { config, logLevel, predecessorWaitMs, managed, test } = workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
 const levels = new LogLevels()
@@ -49,7 +52,12 @@ async function run(): Promise<void> {
   })
   const deps = { log, signal: stopping.signal, live: parts?.live, application: parts?.application }
   const waiting = { ...deps, waitMs: predecessorWaitMs, clock: systemClock, timers: systemTimers }
-  const member = await startAfterPredecessor(() => startMember(config, deps), waiting)
+  const testClock = test && new OffsetClock(test.clockMemory)
+  const skipsTransfer = (): boolean => test !== undefined && Atomics.load(test.discarded, 0) === 1
+  const start = (): Promise<RunningMember> =>
+    startMember(config, { ...deps, testClock, skipsTransfer })
+  const member = await startAfterPredecessor(start, waiting)
+  if (test !== undefined) serveExpiry(test.expiryPort, member.node)
   const stop = Promise.withResolvers<void>()
   serve = servingCalls(member, stop.resolve)
   for (const message of earlyMessages) serve(message)

@@ -93,6 +93,11 @@ export class Machine<State, Command, Result> {
     // The program gets its turn to subscribe before an overdue timer fires.
     machine.#mayTick = true
     machine.#scheduleTick()
+    caller.timeObserver?.addMachine({
+      runTimers: (untilMs, call) => machine.#runTimers(untilMs, call),
+      close: () => machine.close(),
+      ended: machine.#aborter.signal,
+    })
     void machine.#seniority?.run(machine.#proposer)
     return machine
   }
@@ -367,6 +372,20 @@ export class Machine<State, Command, Result> {
     }
     this.#mayTick = true
     this.#scheduleTick()
+  }
+
+  /** A test clock calls this after it has moved. Returns the time of the next timer. */
+  async #runTimers(untilMs: number, options: CallOptions): Promise<number> {
+    try {
+      await this.#follower.catchUp(options)
+      while (this.#replica.nextTimerMs <= untilMs) await this.#proposer.propose('', options)
+    } catch (error) {
+      // A machine that has ended reports its error through `closed`.
+      if (this.#aborter.signal.aborted || this.#caller.isClosed) return Infinity
+      throw error
+    }
+    this.#scheduleTick()
+    return this.#replica.nextTimerMs
   }
 
   #end(failure: { readonly error: unknown } | undefined): void {

@@ -72,6 +72,10 @@ export class Replica<State, Command, Result> {
     this.state = definition.snapshot === undefined ? copyValue(initial, 'state') : detach(initial)
   }
 
+  get timers(): readonly Timer[] {
+    return this.#timers.heap
+  }
+
   get nextTimerMs(): number {
     return this.#timers.first?.dueMs ?? Infinity
   }
