@@ -3,7 +3,6 @@
 
 import { Buffer } from 'node:buffer'
 import { compareBytes } from '../../../lib/bytes.ts'
-import type { RangeResponse } from '../wire/kv.gen.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 
 /** etcd limits a page by keys only, so the size of each page sets the limit of the next. */
@@ -11,13 +10,18 @@ const PAGE_BYTES = 4 * 1024 * 1024
 const PAGE_KEYS_FIRST = 32
 const PAGE_KEYS_MAX = 5000
 
-export type Pages = AsyncGenerator<readonly KeyValue[], void>
+export interface Entry extends KeyValue {
+  /** This is 0 for none. It is undefined if it was not read, or if the key changed meanwhile. */
+  readonly deadlineMs?: number | undefined
+}
+
+export type Pages = AsyncGenerator<readonly Entry[], void>
 
 /** The same key on both sides; one of them may lack it. */
 export interface Pair {
   readonly key: Uint8Array
-  readonly source: KeyValue | undefined
-  readonly target: KeyValue | undefined
+  readonly source: Entry | undefined
+  readonly target: Entry | undefined
 }
 
 /** Returns the first key that sorts after `key`. */
@@ -28,7 +32,7 @@ export function keyAfter(key: Uint8Array): Uint8Array {
 /** Yields pages in key order, and reads the next one while the caller works on this one. */
 export async function* readPages(
   firstKey: Uint8Array,
-  read: (key: Uint8Array, limit: number) => Promise<Pick<RangeResponse, 'kvs' | 'more'>>,
+  read: (key: Uint8Array, limit: number) => Promise<{ kvs: readonly Entry[]; more: boolean }>,
 ): Pages {
   let next = read(firstKey, PAGE_KEYS_FIRST)
   for (;;) {
@@ -41,7 +45,7 @@ export async function* readPages(
   }
 }
 
-function nextLimit(page: readonly KeyValue[]): number {
+function nextLimit(page: readonly Entry[]): number {
   const bytes = page.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
   const fitting = Math.floor((page.length * PAGE_BYTES) / bytes)
   return Math.max(1, Math.min(fitting, 4 * page.length, PAGE_KEYS_MAX))
@@ -80,7 +84,7 @@ function takeFirst(source: Cursor, target: Cursor): Pair | undefined {
 
 class Cursor {
   readonly #pages: Pages
-  #page: readonly KeyValue[] = []
+  #page: readonly Entry[] = []
   #at = 0
   #isAtEnd = false
 
@@ -93,11 +97,11 @@ class Cursor {
     return this.#isAtEnd || this.#at < this.#page.length
   }
 
-  get head(): KeyValue | undefined {
+  get head(): Entry | undefined {
     return this.#page[this.#at]
   }
 
-  take(): KeyValue | undefined {
+  take(): Entry | undefined {
     return this.#page[this.#at++]
   }
 

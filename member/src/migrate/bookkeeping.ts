@@ -18,8 +18,8 @@ const STAGES = ['copy', 'follow', 'switch'] as const
 /**
  * The progress of the copy. The stage says what the target holds:
  * - copy: the keys up to `after`, as the source had them at `revision`. Later keys are unknown.
- * - follow: all keys as of `revision`, and perhaps part of the next revision. No key has a lease.
- * - switch: the same, but keys are being attached to their leases, and may have expired since.
+ * - follow: all keys as of `revision`, and perhaps part of the next revision. No key expires.
+ * - switch: the same, but keys are getting their leases and deadlines, and may have expired since.
  */
 export interface Checkpoint {
   readonly stage: (typeof STAGES)[number]

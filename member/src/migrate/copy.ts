@@ -1,14 +1,15 @@
 // Brings the target up to date with the source. It first copies all keys as of one revision, and
-// then every later change. Keys are copied without their leases, so nothing expires in the target
-// however long the copy stalls. The switch adds the leases.
+// then every later change. Keys are copied without their leases and deadlines, so nothing expires in
+// the target however long the copy stalls. The switch adds both.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { EventType } from '../wire/mvcc.gen.ts'
 import { keyAfter } from '../bulk/pages.ts'
 import type { Checkpoint } from './bookkeeping.ts'
+import { SourceDeadlines } from './deadlines.ts'
 import { Feed } from './feed.ts'
 import { mustBeCopyable } from './keys.ts'
-import { countKeys, currentRevision, isCopied, pairsOf } from './pages.ts'
+import { countKeys, currentRevision, isStaged, pairsOf } from './pages.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
 import type { Change, Target } from './target.ts'
@@ -23,6 +24,8 @@ export class Copy {
   readonly source: Side
   readonly target: Target
   readonly report: Report
+  /** Only the switch reads them. The deletion of such a key does not count in `writeCount`. */
+  readonly deadlines = new SourceDeadlines()
   readonly #ignoresExpiry: boolean
   #feed: Feed | undefined
   /** True if the target has only part of the last revision that was received. */
@@ -70,13 +73,25 @@ export class Copy {
     }
   }
 
+  /** Reads the source's deadlines. A new one counts as a write, because the watch misses a touch. */
+  async readDeadlines(): Promise<void> {
+    const changed = await this.deadlines.refresh(this.source)
+    if (changed !== undefined) this.#countWrite(changed)
+  }
+
   /** Makes the next `catchUp` go through all keys again. It writes only those that differ. */
   async startOver(): Promise<void> {
     this.#feed?.close()
     this.#feed = undefined
     this.#isInRevision = false
+    this.deadlines.clear()
     this.writeCount++
     await this.target.moveTo({ stage: 'copy', revision: await currentRevision(this.source) })
+  }
+
+  #countWrite(key: Uint8Array): void {
+    this.writeCount++
+    this.lastWrittenKey = key
   }
 
   async #copyKeys(): Promise<void> {
@@ -86,7 +101,7 @@ export class Copy {
     const total = await countKeys(source, { revision: BigInt(revision) })
     let keys = total - (await countKeys(source, { ...from, revision: BigInt(revision) }))
     for await (const pairs of pairsOf({ source, target: target.side }, { ...from, revision })) {
-      const differing = pairs.filter((pair) => !isCopied(pair) || pair.target?.lease !== 0n)
+      const differing = pairs.filter((pair) => !isStaged(pair))
       await target.write(
         differing.map(({ key, source: wanted }) => ({
           key,
@@ -117,10 +132,8 @@ export class Copy {
       const changes = feed.take().map(({ event: { type, kv, prevKv }, wholeRevision }): Change => {
         const isDeletion = type === EventType.DELETE
         mustBeCopyable(kv!)
-        if (!isDeletion || (prevKv?.lease ?? 0n) === 0n) {
-          this.writeCount++
-          this.lastWrittenKey = kv!.key
-        }
+        const mayExpire = this.deadlines.maybeForget(kv!.key) || (prevKv?.lease ?? 0n) !== 0n
+        if (!isDeletion || !mayExpire) this.#countWrite(kv!.key)
         this.#isInRevision = kv!.modRevision > wholeRevision
         const checkpoint = { stage, revision: wholeRevision }
         return { key: kv!.key, value: isDeletion ? 'deleted' : kv!.value, checkpoint }

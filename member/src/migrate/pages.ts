@@ -2,7 +2,9 @@
 // holds two pages at most.
 
 import { equalBytes } from '../../../lib/bytes.ts'
-import { RANGE } from '../client/methods.ts'
+import { hasCode } from '../../../lib/errors.ts'
+import { DEADLINES, RANGE } from '../client/methods.ts'
+import { type ReadDeadlines, withDeadlines } from '../bulk/deadlines.ts'
 import { type Pages, type Pair, pairPages, readPages } from '../bulk/pages.ts'
 import { newRangeRequest, type RangeRequest, type RangeResponse } from '../wire/kv.gen.ts'
 import { ALL_KEYS, isBookkeeping, mustBeCopyable, OWNER_KEY } from './keys.ts'
@@ -34,6 +36,22 @@ export function pagesOf(side: Side, query: Query): Pages {
   )
 }
 
+export function deadlineReader(side: Side): ReadDeadlines {
+  return async (request) => {
+    try {
+      return await side.call(DEADLINES, request)
+    } catch (error) {
+      if (hasCode(error, 'ROUTE_NOT_FOUND')) return undefined
+      throw error
+    }
+  }
+}
+
+async function* pagesWithDeadlines(side: Side, query: Query): Pages {
+  const options = { read: deadlineReader(side), revision: Number(query.revision ?? 0) }
+  for await (const page of pagesOf(side, query)) yield await withDeadlines(page, options)
+}
+
 /**
  * Pairs the source's keys at `revision` with the target's current keys, from `key` on. The caller
  * may write the keys that it has received.
@@ -42,8 +60,8 @@ export async function* pairsOf(
   sides: { readonly source: Side; readonly target: Side },
   { revision, key = ALL_KEYS.key }: { readonly revision: number; readonly key?: Uint8Array },
 ): AsyncGenerator<readonly Pair[], void> {
-  const source = pagesOf(sides.source, { key, revision: BigInt(revision) })
-  const target = pagesOf(sides.target, { key })
+  const source = pagesWithDeadlines(sides.source, { key, revision: BigInt(revision) })
+  const target = pagesWithDeadlines(sides.target, { key })
   for await (const pairs of pairPages({ source, target })) {
     for (const pair of pairs) if (pair.source !== undefined) mustBeCopyable(pair.source)
     yield pairs.filter((pair) => !isBookkeeping(pair.key))
@@ -57,4 +75,9 @@ export async function* pairsOf(
 export function isCopied({ source, target }: Pair): boolean {
   if (source === undefined || target === undefined) return false
   return target.modRevision > source.modRevision && equalBytes(source.value, target.value)
+}
+
+/** True if the key is copied as it must be before the switch: without a lease or a deadline. */
+export function isStaged(pair: Pair): boolean {
+  return isCopied(pair) && pair.target?.lease === 0n && pair.target.deadlineMs === 0
 }

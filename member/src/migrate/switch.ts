@@ -1,15 +1,17 @@
 // The switch that ends a migration. After the user has stopped the writers, it waits until the
-// source is quiet, compares both sides, adds the leases, and leaves the target above the source's
-// revision with its history compacted. It changes nothing in the source. It can be interrupted and
-// run again until its last transaction removes the bookkeeping keys.
+// source is quiet, compares both sides, adds the leases and deadlines, and leaves the target above
+// the source's revision with its history compacted. It changes nothing in the source. It can be
+// interrupted and run again until its last transaction removes the bookkeeping keys.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import type { Pair } from '../bulk/pages.ts'
 import type { Copy } from './copy.ts'
+import { clusterTimeMs, mustKeepDeadlines } from './deadlines.ts'
 import { quoteKey } from './keys.ts'
 import { LeasedKeys } from './leased-keys.ts'
-import { KeptLeases, leaseExpired, readGrants } from './leases.ts'
-import { MachineLogs } from './machine-logs.ts'
-import { countKeys, isCopied, pairsOf } from './pages.ts'
+import { type Grants, KeptLeases, leaseExpired, readGrants } from './leases.ts'
+import { isSameCounter, MachineLogs } from './machine-logs.ts'
+import { countKeys, isCopied, isStaged, pairsOf } from './pages.ts'
 
 const POLL_MS = 100
 
@@ -21,10 +23,12 @@ export interface Switched {
 }
 
 export async function switchOver(copy: Copy, quietMs: number): Promise<Switched> {
-  const { source, target, report } = copy
+  const { source, target, report, deadlines } = copy
   await waitUntilQuiet(copy, quietMs)
+  await mustKeepDeadlines(target.side, deadlines.firstKey)
   const { writeCount } = copy
   const mustBeQuiet = async (): Promise<void> => {
+    await copy.readDeadlines()
     await copy.catchUp()
     if (copy.writeCount !== writeCount) throw stillWritten(copy)
   }
@@ -33,9 +37,9 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
   const leased = await compare(copy, machines)
   const grants = await readGrants(source, leased.leases)
   report({ type: 'leasing', leases: grants.size, keys: leased.count })
-  // Each lease that expires in the source takes one more revision there, which a watcher may still
-  // see.
-  await target.raise(source.revision + grants.size + 2)
+  // Each lease or key that expires in the source takes one more revision there, which a watcher may
+  // still see.
+  await target.raise(source.revision + grants.size + deadlines.count + 2)
   await target.moveTo({ ...target.checkpoint, stage: 'switch' })
   for (const changes of machines.writes(target.checkpoint)) await target.write(changes)
   const leases = new KeptLeases(target.side, grants)
@@ -45,6 +49,17 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
       await target.write(changes)
     }
     await mustBeQuiet()
+    if (deadlines.count > 0) {
+      await target.unseal()
+      await target.write(deadlines.writes(target.checkpoint))
+      const differing = await findDifference(copy, grants)
+      if (differing !== undefined) {
+        // A touch in the source or an expired lease in the target would explain it better.
+        await mustBeQuiet()
+        await leases.confirm()
+        throw changedByOthers(differing)
+      }
+    }
     await target.compact()
     await leases.confirm()
     await mustBeQuiet()
@@ -63,6 +78,7 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
 async function waitUntilQuiet(copy: Copy, quietMs: number): Promise<void> {
   const { clock, timeoutMs } = copy.source
   await copy.catchUp()
+  await copy.readDeadlines()
   copy.report({ type: 'waiting', key: undefined })
   const beganMs = clock.monotonicMs()
   let sinceMs = beganMs
@@ -70,6 +86,7 @@ async function waitUntilQuiet(copy: Copy, quietMs: number): Promise<void> {
     const { writeCount } = copy
     const askedMs = clock.monotonicMs()
     await copy.catchUp()
+    await copy.readDeadlines()
     if (copy.writeCount !== writeCount) {
       sinceMs = clock.monotonicMs()
       if (sinceMs - beganMs > timeoutMs) throw stillWritten(copy)
@@ -91,7 +108,7 @@ async function compare(
   let keys = 0
   for await (const pairs of pairsOf({ source, target: target.side }, { revision })) {
     for (const pair of pairs) {
-      if (!isCopied(pair) || pair.target?.lease !== 0n) {
+      if (!isStaged(pair)) {
         await target.mustOwn()
         throw changedByOthers(pair.key)
       }
@@ -102,6 +119,34 @@ async function compare(
     report({ type: 'comparing', keys, total })
   }
   return leased
+}
+
+/** Compares both sides with their leases and deadlines. Returns the first key that differs. */
+async function findDifference(
+  { source, target }: Copy,
+  grants: Grants,
+): Promise<Uint8Array | undefined> {
+  const { revision } = target.checkpoint
+  for await (const pairs of pairsOf({ source, target: target.side }, { revision })) {
+    const timeMs = await clusterTimeMs(target.side)
+    const differing = pairs.find((pair) => !isSwitched(pair, { grants, timeMs }))
+    if (differing !== undefined) return differing.key
+  }
+  return undefined
+}
+
+function isSwitched(
+  pair: Pair,
+  { grants, timeMs }: { readonly grants: Grants; readonly timeMs: number },
+): boolean {
+  const { source, target } = pair
+  if (source === undefined) return false
+  const { lease, deadlineMs = 0 } = source
+  if (target?.deadlineMs === undefined) {
+    return (deadlineMs !== 0 && deadlineMs <= timeMs) || (lease !== 0n && !grants.has(lease))
+  }
+  if (target.lease !== lease || target.deadlineMs !== deadlineMs) return false
+  return isCopied(pair) || isSameCounter(source, target)
 }
 
 export function changedByOthers(key: Uint8Array): RaftbaseError {

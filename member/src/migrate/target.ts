@@ -4,8 +4,9 @@
 
 import { equalBytes } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { TXN } from '../client/methods.ts'
+import { EXPIRING_TXN, TXN } from '../client/methods.ts'
 import { inParallel } from '../bulk/parallel.ts'
+import type { PutExpiry } from '../wire/keys.gen.ts'
 import * as kv from '../wire/kv.gen.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import {
@@ -34,6 +35,8 @@ export interface Change {
   /** `kept` leaves the value as it is. */
   readonly value: Uint8Array | 'deleted' | 'kept'
   readonly lease?: bigint
+  /** A change with a deadline leaves the key's lease as it is. */
+  readonly deadlineMs?: number
   /** The checkpoint once this change is made. */
   readonly checkpoint: Checkpoint
 }
@@ -124,6 +127,12 @@ export class Target {
     this.#ownRevision = (await readBookkeeping(this.side)).revision
   }
 
+  /** Ends `seal`, because keys that expire would look like writes by another client. */
+  async unseal(): Promise<void> {
+    await this.#mustBeUntouched()
+    this.#ownRevision = undefined
+  }
+
   /** Writes the changes in order, in as few transactions as the target's limits allow. */
   async write(changes: readonly Change[]): Promise<void> {
     for (let from = 0; from < changes.length; ) {
@@ -187,16 +196,19 @@ export class Target {
     const response = await this.#txn(this.#guards(), [remove(OWNER_KEY), remove(CHECKPOINT_KEY)])
     if (response.succeeded) return
     // If both keys vanished in the very next revision, an earlier attempt succeeded and its
-    // response was lost. Another run would have had to take over first.
+    // response was lost. Another run would have had to take over first. Without the seal, keys may
+    // have expired in between.
     const { owner, revision } = bookkeepingOf(response)
-    if (owner !== undefined || revision !== before + 1) throw new TakenOver()
+    const isNext = revision === before + 1 || this.#ownRevision === undefined
+    if (owner !== undefined || !isNext) throw new TakenOver()
   }
 
   /** Throws if another client or run has written to the target. Returns the target's revision. */
   async #mustBeUntouched(): Promise<number> {
     const bookkeeping = await readBookkeeping(this.side)
     if (!this.#isOwner(bookkeeping)) throw new TakenOver()
-    if (bookkeeping.revision === this.#ownRevision) return bookkeeping.revision
+    const { revision } = bookkeeping
+    if (this.#ownRevision === undefined || revision === this.#ownRevision) return revision
     throw new RaftbaseError(
       'CONDITION_FAILED',
       'not switched, because another client has written to the target during the switch: stop that client, and run the command again',
@@ -213,7 +225,7 @@ export class Target {
       ...Array.from(latest.values(), opOf),
       put({ key: CHECKPOINT_KEY, value: checkpointBytes }),
     ]
-    const response = await this.#txn(this.#guards(), ops)
+    const response = await this.#txn(this.#guards(), ops, expiriesOf([...latest.values()]))
     if (!response.succeeded) {
       const bookkeeping = bookkeepingOf(response)
       const hasHappened =
@@ -231,8 +243,14 @@ export class Target {
     if (this.#historyBytes > HISTORY_BYTES_MAX) await this.compact()
   }
 
-  #txn(compare: kv.Compare[], success: kv.RequestOp[]): Promise<kv.TxnResponse> {
-    return this.side.call(TXN, { compare, success, failure: READ_BOOKKEEPING })
+  #txn(
+    compare: kv.Compare[],
+    success: kv.RequestOp[],
+    expiries: readonly PutExpiry[] = [],
+  ): Promise<kv.TxnResponse> {
+    const txn = { compare, success, failure: READ_BOOKKEEPING }
+    if (expiries.every(({ deadlineMs }) => deadlineMs === 0)) return this.side.call(TXN, txn)
+    return this.side.call(EXPIRING_TXN, { txn, expiries })
   }
 
   #guards(): kv.Compare[] {
@@ -282,9 +300,16 @@ function bookkeepingOf({ header, responses }: kv.TxnResponse): Bookkeeping {
   return { owner, checkpoint, revision: header?.revision ?? 0 }
 }
 
-function opOf({ key, value, lease = 0n }: Change): kv.RequestOp {
+/** Returns one for each put among the changes, and one for the checkpoint's. */
+function expiriesOf(changes: readonly Change[]): PutExpiry[] {
+  const deadlines = changes.filter(({ value }) => value !== 'deleted').map((one) => one.deadlineMs)
+  return [...deadlines, 0].map((deadlineMs = 0) => ({ ttlMs: 0, deadlineMs }))
+}
+
+function opOf({ key, value, lease = 0n, deadlineMs }: Change): kv.RequestOp {
   if (value === 'deleted') return remove(key)
-  return put(value === 'kept' ? { key, lease, ignoreValue: true } : { key, lease, value })
+  const fields = { key, lease, ignoreLease: deadlineMs !== undefined }
+  return put(value === 'kept' ? { ...fields, ignoreValue: true } : { ...fields, value })
 }
 
 function put(fields: Partial<kv.PutRequest>): kv.RequestOp {

@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, equalBytes } from '../../../lib/bytes.ts'
-import type { Pair } from '../bulk/pages.ts'
+import type { Entry, Pair } from '../bulk/pages.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 
 export const ACTIONS = ['recreate', 'revert', 'delete'] as const
@@ -13,6 +13,7 @@ export const STATUSES = [
   'conflict',
   'tooLarge',
   'leaseGone',
+  'expired',
   'leasedSince',
   'lock',
 ] as const
@@ -25,6 +26,8 @@ export interface Change {
   readonly key: string
   readonly value: string
   readonly lease: bigint
+  /** This is 0 for none. */
+  readonly deadlineMs: number
   readonly action: Action
   /** The write requires this `modRevision`, or with 0 that the key does not exist. */
   readonly expectedRevision: number
@@ -43,15 +46,14 @@ export function unpack(text: string): Buffer {
 /** Returns the change that makes the target equal to the source, or undefined if they are equal. */
 export function changeOf({ key, source: wanted, target: found }: Pair): Change | undefined {
   const isInBoth = wanted !== undefined && found !== undefined
-  if (isInBoth && wanted.lease === found.lease && equalBytes(wanted.value, found.value)) {
-    return undefined
-  }
+  if (isInBoth && isSame(wanted, found)) return undefined
   const isLeasedSince =
-    found !== undefined && found.lease !== 0n && found.createRevision !== wanted?.createRevision
+    found !== undefined && isTemporary(found) && found.createRevision !== wanted?.createRevision
   return {
     key: pack(key),
     value: wanted === undefined ? '' : pack(wanted.value),
     lease: wanted?.lease ?? 0n,
+    deadlineMs: wanted?.deadlineMs ?? 0,
     action: isInBoth ? 'revert' : wanted === undefined ? 'delete' : 'recreate',
     expectedRevision: found?.modRevision ?? 0,
     status: isLock(wanted) || isLock(found) ? 'lock' : isLeasedSince ? 'leasedSince' : 'pending',
@@ -59,12 +61,14 @@ export function changeOf({ key, source: wanted, target: found }: Pair): Change |
 }
 
 /** Returns the status of a pending change, given the key's current value. */
-export function statusGiven(change: Change, current: KeyValue | undefined): Status {
+export function statusGiven(change: Change, current: Entry | undefined): Status {
   if ((current?.modRevision ?? 0) === change.expectedRevision) return 'pending'
   const isAsWanted =
     change.action === 'delete'
       ? current === undefined
-      : current?.lease === change.lease && pack(current.value) === change.value
+      : current?.lease === change.lease &&
+        current.deadlineMs === change.deadlineMs &&
+        pack(current.value) === change.value
   return isAsWanted ? 'done' : 'conflict'
 }
 
@@ -73,8 +77,24 @@ export function isPending({ status }: Change): boolean {
 }
 
 /** A reverse undo may find such a key `leasedSince`, and leave it. */
-export function isBackWithLease({ status, lease }: Change): boolean {
-  return status === 'done' && lease !== 0n
+export function isBackWithLease(change: Change): boolean {
+  return change.status === 'done' && isTemporary(change)
+}
+
+/** Keeps pending keys that are past their deadline from being written. */
+export function markExpired(changes: readonly Change[], clusterTimeMs: number): void {
+  for (const change of changes) {
+    const isDue = change.deadlineMs !== 0 && change.deadlineMs <= clusterTimeMs
+    if (isDue && isPending(change)) change.status = 'expired'
+  }
+}
+
+function isSame(a: Entry, b: Entry): boolean {
+  return a.lease === b.lease && a.deadlineMs === b.deadlineMs && equalBytes(a.value, b.value)
+}
+
+function isTemporary({ lease, deadlineMs = 0 }: Pick<Entry, 'lease' | 'deadlineMs'>): boolean {
+  return lease !== 0n || deadlineMs !== 0
 }
 
 /**

@@ -5,9 +5,10 @@ import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { showTime } from '../../../lib/point-in-time.ts'
+import type { ReadDeadlines } from '../bulk/deadlines.ts'
 import type { Caller, Method } from '../client/caller.ts'
 import { dial } from '../client/dial.ts'
-import { RANGE } from '../client/methods.ts'
+import { DEADLINES, RANGE } from '../client/methods.ts'
 import { isLoopback, isWildcard } from '../config/address.ts'
 import { type ClusterAccess, describeFailed, type Failed } from '../rest-client/cluster-client.ts'
 import { lacksRoute, MemberClient, ProblemError } from '../rest-client/member-client.ts'
@@ -39,6 +40,8 @@ export class Cluster {
   #apiUrls: readonly string[]
   #identity: Revision | undefined
   #caller: Caller | undefined
+  /** The cluster's time minus the monotonic time. */
+  #timeOffsetMs = 0
 
   constructor(access: UndoAccess) {
     this.#access = access
@@ -48,6 +51,11 @@ export class Cluster {
 
   get timeoutMs(): number {
     return this.#access.timeoutMs
+  }
+
+  /** Estimates the cluster's time. This is available after `connect`. */
+  get timeMs(): number {
+    return systemClock.monotonicMs() + this.#timeOffsetMs
   }
 
   /** This is available after `connect`. */
@@ -77,6 +85,7 @@ export class Cluster {
       if (verified.length > 0) {
         this.#caller?.close()
         this.#caller = this.#dial(verified)
+        this.#timeOffsetMs = Date.parse(after.time) - systemClock.monotonicMs()
         return after
       }
       const isHopeless = failed.every(({ error }) => LASTING.some((code) => hasCode(error, code)))
@@ -104,6 +113,16 @@ export class Cluster {
     const response = await this.caller.call(method, request, { timeoutMs: this.timeoutMs })
     if (!this.#hasOwnId(response.header)) throw mismatch()
     return response
+  }
+
+  readonly readDeadlines: ReadDeadlines = async (request) => {
+    try {
+      return await this.call(DEADLINES, request)
+    } catch (error) {
+      // A cluster cannot have deadlines while one of its members lacks the method.
+      if (hasCode(error, 'LEVEL_UNSUPPORTED')) return undefined
+      throw error
+    }
   }
 
   close(): void {

@@ -8,6 +8,7 @@ import { fromLease } from '../apply/request.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
 import { MACHINES_PREFIX } from '../sdk/machine/layout.ts'
 import { RANGE } from '../client/methods.ts'
+import { withDeadlines } from '../bulk/deadlines.ts'
 import { type Pages, readPages } from '../bulk/pages.ts'
 import { newRangeRequest } from '../wire/kv.gen.ts'
 import { type Cluster, isRefusal } from './cluster.ts'
@@ -40,9 +41,10 @@ export function historyView(cluster: Cluster, revision: number): View {
   return {
     revision,
     pages: ({ key: first, rangeEnd }) =>
-      readPages(first, (key, limit) => {
+      readPages(first, async (key, limit) => {
         const fields = { key, rangeEnd, revision: BigInt(revision), limit: BigInt(limit) }
-        return cluster.call(RANGE, newRangeRequest(fields))
+        const { kvs, more } = await cluster.call(RANGE, newRangeRequest(fields))
+        return { kvs: await withDeadlines(kvs, { read: cluster.readDeadlines, revision }), more }
       }),
   }
 }
@@ -108,7 +110,7 @@ export function archiveView({
         invariant(result.ok, 'the latest revision can be read')
         const kvs = Array.from({ length: result.kvs.length }, (_, row) => {
           const entry = result.kvs.at(row)
-          return { ...entry, lease: fromLease(entry.lease) }
+          return { ...entry, lease: fromLease(entry.lease), deadlineMs: result.kvs.deadlineMs(row) }
         })
         return { kvs, more: result.more }
       }),

@@ -8,7 +8,7 @@ import { kindOfKey, MACHINES_PREFIX } from '../sdk/machine/layout.ts'
 import { TIME_TO_LIVE } from '../client/methods.ts'
 import { pairPages } from '../bulk/pages.ts'
 import { inParallel } from '../bulk/parallel.ts'
-import { type Change, changeOf, isPending, pack, statusGiven } from './change.ts'
+import { type Change, changeOf, isPending, markExpired, pack, statusGiven } from './change.ts'
 import type { Cluster } from './cluster.ts'
 import { archiveView, historyView, machineRefusal, openView, type Past, type View } from './past.ts'
 import { enclosesMachines, rangesOf } from './scope.ts'
@@ -38,6 +38,7 @@ export async function planUndo(request: PlanRequest): Promise<Plan> {
   const plan = await compareViews(request)
   if (request.from !== undefined) await markWrittenSince(request.cluster, plan)
   await markGoneLeases(request.cluster, plan.changes)
+  markExpired(plan.changes, request.cluster.timeMs)
   return plan
 }
 

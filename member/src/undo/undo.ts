@@ -4,7 +4,7 @@
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { PointInTime } from '../../../lib/point-in-time.ts'
 import { MACHINES_PREFIX } from '../sdk/machine/layout.ts'
-import { type Change, isBackWithLease, isPending } from './change.ts'
+import { type Change, isBackWithLease, isPending, markExpired } from './change.ts'
 import { Cluster, type UndoAccess } from './cluster.ts'
 import { markDeletedSince } from './deletions.ts'
 import { type Plan, type PlanRequest, planUndo } from './plan.ts'
@@ -29,7 +29,7 @@ export interface Reversal {
   readonly toRevision: number
   /** This is undefined if a write may still arrive. */
   readonly fromRevision: number | undefined
-  /** True if only this run has written between the two revisions, and only keys without a lease. */
+  /** True if only this run has written between the two revisions, and only permanent keys. */
   readonly isExact: boolean
 }
 
@@ -76,6 +76,7 @@ async function run(cluster: Cluster, options: UndoOptions): Promise<Outcome> {
   if (!(await options.confirm(plan))) return { plan, isConfirmed: false }
   // The prompt may have been open for hours, while members failed or the cluster was restored.
   const { revision } = await cluster.connect(range)
+  markExpired(plan.changes, cluster.timeMs)
   if (!(await markDeletedSince(cluster, plan)) && wasComplete) warn(gap)
   const attempted = plan.changes.filter(isPending)
   const writer = new Writer(cluster)
@@ -113,6 +114,11 @@ function explained(cause: unknown, plan?: Plan): unknown {
     const needed = plan.timeline === undefined ? plan.toRevision : plan.fromRevision
     const message = `the cluster is out of space: raise -quota-backend-bytes or free space, then resume; do not compact beyond revision ${needed}, which the undo still needs`
     return new RaftbaseError('NO_SPACE', message, { cause })
+  }
+  if (hasCode(cause, 'LEVEL_UNSUPPORTED') && plan !== undefined) {
+    const message =
+      'some keys had a TTL, which needs feature level 3: upgrade every member, run "raftbase finalize", then resume'
+    return new RaftbaseError('LEVEL_UNSUPPORTED', message, { cause })
   }
   return cause
 }

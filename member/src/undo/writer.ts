@@ -3,11 +3,12 @@
 
 import { hasCode } from '../../../lib/errors.ts'
 import { unchanged } from '../sdk/compares.ts'
-import { TXN } from '../client/methods.ts'
+import { EXPIRING_TXN, TXN } from '../client/methods.ts'
+import { withDeadlines } from '../bulk/deadlines.ts'
 import { inParallel } from '../bulk/parallel.ts'
 import { TXN_OPS_DEFAULT } from '../config/limits.ts'
 import * as kv from '../wire/kv.gen.ts'
-import { type Change, isPending, statusGiven, unpack } from './change.ts'
+import { type Change, isPending, markExpired, statusGiven, unpack } from './change.ts'
 import type { Cluster } from './cluster.ts'
 import { markGoneLeases } from './plan.ts'
 
@@ -15,6 +16,7 @@ const BATCH_BYTES_MAX = 512 * 1024
 const BATCHES_AT_ONCE = 8
 const OPERATION_BYTES = 48
 const WRITE = { ...TXN, isIdempotent: true } as const
+const EXPIRING_WRITE = { ...EXPIRING_TXN, isIdempotent: true } as const
 const READ = { ...WRITE, isRead: true } as const
 
 export class Writer {
@@ -58,8 +60,11 @@ export class Writer {
   }
 
   /** The recursion ends because each repetition has fewer keys. */
-  async #write(batch: readonly Change[], signal: AbortSignal): Promise<void> {
+  async #write(changes: readonly Change[], signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
+    markExpired(changes, this.#cluster.timeMs)
+    const batch = changes.filter(isPending)
+    if (batch.length === 0) return
     const obstacle = await this.#attempt(batch)
     if (obstacle === undefined) return
     const rest = batch.filter(isPending)
@@ -80,7 +85,7 @@ export class Writer {
   ): Promise<'conflict' | 'leaseGone' | 'tooLarge' | undefined> {
     let response: kv.TxnResponse
     try {
-      response = await this.#cluster.call(WRITE, transactionOf(batch))
+      response = await this.#send(batch)
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) {
         await markGoneLeases(this.#cluster, batch)
@@ -100,6 +105,14 @@ export class Writer {
     return undefined
   }
 
+  #send(batch: readonly Change[]): Promise<kv.TxnResponse> {
+    const txn = transactionOf(batch)
+    if (batch.every(({ deadlineMs }) => deadlineMs === 0)) return this.#cluster.call(WRITE, txn)
+    const puts = batch.filter(({ action }) => action !== 'delete')
+    const expiries = puts.map(({ deadlineMs }) => ({ ttlMs: 0, deadlineMs }))
+    return this.#cluster.call(EXPIRING_WRITE, { txn, expiries })
+  }
+
   /** A compare also fails if an earlier attempt has written the batch and its response was lost. */
   async #readBack(batch: readonly Change[]): Promise<void> {
     for (const change of batch) change.status = 'unknown'
@@ -111,7 +124,10 @@ export class Writer {
     const { header, responses } = await this.#cluster.call(READ, kv.newTxnRequest({ success }))
     for (const [i, change] of batch.entries()) {
       const { kvs } = responses[i]!.response!.value as kv.RangeResponse
-      change.status = statusGiven(change, kvs[0])
+      const isWritten = kvs[0]?.modRevision !== change.expectedRevision
+      const latest = { read: this.#cluster.readDeadlines, revision: 0 }
+      const [current] = isWritten ? await withDeadlines(kvs, latest) : kvs
+      change.status = statusGiven(change, current)
       if (change.status === 'done')
         this.lastRevision = Math.max(this.lastRevision, header!.revision)
     }

@@ -5,62 +5,23 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import {
-  type MigrationOptions,
-  migrate,
-  type Progress,
-  TakenOver,
-} from '../../../member/src/migrate/migration.ts'
+import { type Progress, TakenOver } from '../../../member/src/migrate/migration.ts'
 import { text } from '../../etcd-api/support/etcd-client.ts'
 import {
+  at,
   expectSwitched,
   fill,
   keysOf,
   type Kind,
   OTHER,
-  PATIENTLY,
   revisionOf,
+  run,
   type Server,
   startBoth,
   TEST_MS,
 } from './support.ts'
 
 const LEASE = 0x77n
-
-function run(
-  source: Pick<Server, 'url'>,
-  target: Pick<Server, 'url'>,
-  options: Partial<MigrationOptions> = {},
-) {
-  const [from, to] = [source, target].map(({ url }) => ({
-    endpoints: [url],
-    credentials: {},
-    account: undefined,
-  }))
-  const { timeoutMs } = PATIENTLY
-  const signal = new AbortController().signal
-  const usual = {
-    switches: true,
-    overwrites: false,
-    quietMs: 0,
-    timeoutMs,
-    signal,
-    report: () => undefined,
-  }
-  return migrate({ from: from!, to: to!, ...usual, ...options })
-}
-
-/** Calls `act` the first time that the step is reported. */
-function at(type: Progress['type'], act: () => void): Pick<MigrationOptions, 'report'> {
-  let isDone = false
-  return {
-    report(progress) {
-      if (isDone || progress.type !== type) return
-      isDone = true
-      act()
-    },
-  }
-}
 
 async function breakOffAt(type: Progress['type'], source: Server, target: Server): Promise<void> {
   const stop = new AbortController()

@@ -4,6 +4,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
+import {
+  type MigrationOptions,
+  migrate,
+  type Progress,
+} from '../../../member/src/migrate/migration.ts'
 import type { KeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import { bytes, EtcdClient, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD, EtcdCluster } from '../../etcd-api/support/etcd-cluster.ts'
@@ -129,6 +134,42 @@ export function startMigrate(
       explain: () => printed.stderr,
     })
   return { ended, kill, says }
+}
+
+/** Runs a switch in this process. */
+export function run(
+  source: Pick<Server, 'url'>,
+  target: Pick<Server, 'url'>,
+  options: Partial<MigrationOptions> = {},
+) {
+  const [from, to] = [source, target].map(({ url }) => ({
+    endpoints: [url],
+    credentials: {},
+    account: undefined,
+  }))
+  const { timeoutMs } = PATIENTLY
+  const signal = new AbortController().signal
+  const usual = {
+    switches: true,
+    overwrites: false,
+    quietMs: 0,
+    timeoutMs,
+    signal,
+    report: () => undefined,
+  }
+  return migrate({ from: from!, to: to!, ...usual, ...options })
+}
+
+/** Calls `act` the first time that the step is reported. */
+export function at(type: Progress['type'], act: () => void): Pick<MigrationOptions, 'report'> {
+  let isDone = false
+  return {
+    report(progress) {
+      if (isDone || progress.type !== type) return
+      isDone = true
+      act()
+    },
+  }
 }
 
 async function leasesOf({ client }: Server): Promise<ReadonlyMap<bigint, bigint>> {

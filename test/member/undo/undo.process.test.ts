@@ -7,6 +7,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { connect as connectClient } from '../../../member/src/sdk/index.ts'
 import { usableUrls } from '../../../member/src/undo/cluster.ts'
 import type { Outcome } from '../../../member/src/undo/undo.ts'
 import { below, revisionOf } from '../../etcd-api/support/operations.ts'
@@ -152,6 +153,34 @@ test('a key comes back only with its live lease, and locks never do', async () =
   expect(await site.values('d/')).toEqual({ alive: 'old', since: 'new' })
   await site.client.revoke(0xan)
   expect(await site.values('d/')).toEqual({})
+})
+
+test('a key comes back with the deadline that it had, unless that has passed', async () => {
+  using client = connectClient({ endpoints: site.url })
+  const { kv } = client
+  const keys = ['ttl/deleted', 'ttl/cleared', 'ttl/permanent', 'ttl/touched']
+  for (const key of keys) await kv.put(key, 'old', { ttlSeconds: 600 })
+  await kv.put('ttl/permanent', 'old')
+  await kv.touch('ttl/touched', { ttlSeconds: 3600 })
+  const { revision: to } = await kv.put('ttl/short', 'old', { ttlSeconds: 1 })
+  const deadlines = () => Promise.all(keys.map(async (key) => (await kv.expiry(key))?.expiresAt))
+  const before = await deadlines()
+  for (const key of ['ttl/deleted', 'ttl/touched', 'ttl/short']) await kv.delete(key)
+  await kv.put('ttl/cleared', 'old')
+  for (const key of ['ttl/permanent', 'ttl/since']) await kv.put(key, 'new', { ttlSeconds: 60 })
+  await kv.put('timer', '', { ttlSeconds: 1 })
+  const confirm = () =>
+    eventually('the deadline', async () => (await kv.get('timer')).value === undefined)
+  const skipped = { 'ttl/short': 'expired', 'ttl/since': 'leasedSince' }
+  const outcome = await site.undo('ttl/', to, { confirm })
+  expect(exceptions(outcome)).toEqual(skipped)
+  expect(await deadlines()).toEqual(before)
+
+  // A resumed undo recognizes its own writes only by value and deadline together.
+  await kv.put('ttl/deleted', 'old')
+  const from = () => ({ kind: 'revision', revision: outcome.plan.fromRevision }) as const
+  const resumed = await site.undo('ttl/', to, { from })
+  expect(exceptions(resumed)).toEqual({ ...skipped, 'ttl/deleted': 'conflict' })
 })
 
 test('the keys of state machines are never changed', async () => {

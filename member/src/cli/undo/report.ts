@@ -23,7 +23,8 @@ const REASONS = {
   conflict: 'left alone, written by somebody else meanwhile',
   tooLarge: "left alone, too large for the members' -max-request-bytes",
   leaseGone: 'left alone, whose lease has ended',
-  leasedSince: 'left alone, created with a lease since then',
+  expired: 'left alone, whose TTL has run out',
+  leasedSince: 'left alone, created with a lease or TTL since then',
   lock: 'left alone, of locks or elections',
 } as const satisfies Record<Exclude<Status, 'pending' | 'done'>, string>
 

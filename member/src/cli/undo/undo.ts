@@ -171,7 +171,7 @@ class Dialog {
       yield 'The command below does not include the keys that were put back before this run.'
     }
     if (this.#attempted.some(isBackWithLease)) {
-      yield 'The command below leaves the keys that were recreated with a lease.'
+      yield 'The command below leaves the keys that were recreated with a lease or TTL.'
     }
     const when =
       reversal.fromRevision === undefined ? 'during it or at any later time' : 'during it'
