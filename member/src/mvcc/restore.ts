@@ -11,7 +11,7 @@ import {
   SNAPSHOT_END,
   SNAPSHOT_FILLER,
   SNAPSHOT_FORMAT,
-  SNAPSHOT_FORMAT_TRIMMED,
+  SNAPSHOT_FORMAT_DEADLINES,
   SNAPSHOT_MAGIC,
 } from './snapshot.ts'
 import { State } from './state.ts'
@@ -87,9 +87,9 @@ export class StoreRestorer {
   #readHeader(): boolean {
     this.#check(this.#word(0) === SNAPSHOT_MAGIC, 'not a snapshot')
     const format = this.#word(1)
-    if (format > SNAPSHOT_FORMAT_TRIMMED) {
+    if (format > SNAPSHOT_FORMAT_DEADLINES) {
       throw new RaftbaseError('SNAPSHOT_REFUSED', 'snapshot was written by a newer version', {
-        details: { formatVersion: format, formatVersionMax: SNAPSHOT_FORMAT_TRIMMED },
+        details: { formatVersion: format, formatVersionMax: SNAPSHOT_FORMAT_DEADLINES },
       })
     }
     this.#check(format >= SNAPSHOT_FORMAT, 'unknown snapshot format')

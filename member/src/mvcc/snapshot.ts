@@ -5,7 +5,7 @@
 // The format consists of 32-bit little-endian words. A long is two words, low half first.
 //
 //    magic, format version, revision (long), compactRevision + 1 (long)
-//    only in format 2: trimmed revision (long), count of prefixes,
+//    from format 2 on: trimmed revision (long), count of prefixes,
 //      per prefix: its length, then a word for each byte
 //    per record in revision order: as in slab.ts, without the words for newer and older versions
 //      with the flag SNAPSHOT_DEADLINE, its deadline (long) stands before its key
@@ -25,11 +25,13 @@ export const SNAPSHOT_MAGIC = 0x53_56_42_52
 export const SNAPSHOT_FORMAT = 1
 /** This format is written only for a store with trimmed prefixes, which needs feature level 2. */
 export const SNAPSHOT_FORMAT_TRIMMED = 2
+/** This is format 2 with deadlines. Older versions would report their record flag as damage. */
+export const SNAPSHOT_FORMAT_DEADLINES = 3
 /** This stands in place of a record's first word, which never has all bits set. */
 export const SNAPSHOT_END = 0xffff_ffff
 /** A padding word between records, which lets a step end even if it has nothing to write. */
 export const SNAPSHOT_FILLER = 0xffff_fffe
-/** This record flag needs feature level 3, which older versions refuse before they read keys. */
+/** This record flag needs feature level 3. */
 export const SNAPSHOT_DEADLINE = 1 << 28
 
 const HIGH = 2 ** 32
@@ -79,8 +81,8 @@ export class StoreSnapshot {
     options: ChunkOptions = {},
   ): Generator<Uint8Array, void, undefined> {
     const out = new WordStream(Math.floor(maxBytes / 4), options)
-    out.addHeader(this)
     const { slabs, deadlines, lastCount, remembered } = this.#mustBePinned()
+    out.addHeader(this, { hasDeadlines: deadlines.some((ofSlab) => ofSlab !== undefined) })
     let tasks = remembered.filter((entry) => entry.hash === undefined).map(taskOf)
     let count = 0
     let work = 0
@@ -166,13 +168,15 @@ class WordStream {
     if (this.#used > 0) this.#complete()
   }
 
-  addHeader(of: StoreSnapshot): void {
+  addHeader(of: StoreSnapshot, { hasDeadlines }: { readonly hasDeadlines: boolean }): void {
     const { prefixes, revision } = of.trimmed
+    const older = prefixes.length === 0 ? SNAPSHOT_FORMAT : SNAPSHOT_FORMAT_TRIMMED
+    const format = hasDeadlines ? SNAPSHOT_FORMAT_DEADLINES : older
     this.#add(SNAPSHOT_MAGIC)
-    this.#add(prefixes.length === 0 ? SNAPSHOT_FORMAT : SNAPSHOT_FORMAT_TRIMMED)
+    this.#add(format)
     this.#addLong(of.revision)
     this.#addLong(of.compactRevision + 1)
-    if (prefixes.length === 0) return
+    if (format === SNAPSHOT_FORMAT) return
     this.#addLong(revision)
     this.#add(prefixes.length)
     for (const prefix of prefixes) {
