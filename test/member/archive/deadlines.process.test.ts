@@ -34,7 +34,11 @@ async function restoreSnapshot(file: string): Promise<ProcessCluster> {
   onTestFinished(() => cluster.destroy())
   const { name, dataDir, peerPort } = cluster.members[0]!
   const restored = await command(
-    ...['snapshot', 'restore', file, '--bump-revision=1000', '--mark-compacted'],
+    'snapshot',
+    'restore',
+    file,
+    '--bump-revision=1000',
+    '--mark-compacted',
     `--name=${name}`,
     `--data-dir=${dataDir}`,
     `--initial-advertise-peer-urls=http://127.0.0.1:${peerPort}`,

@@ -99,13 +99,14 @@ test.each<[string, (machine: StateMachine) => unknown]>([
   expect(finish(hashState(machine))).not.toBe(finish(hashState(filled())))
 })
 
+function hashWith(deadlineMs: number): string {
+  const machine = filled()
+  const store = machine.store as Store
+  store.put({ key: KEY, value: KEY, deadlineMs })
+  return finish(hashState(machine))
+}
+
 test('states that differ only in one deadline have different hashes', () => {
-  const hashWith = (deadlineMs: number): string => {
-    const machine = filled()
-    const store = machine.store as Store
-    store.put({ key: KEY, value: KEY, deadlineMs })
-    return finish(hashState(machine))
-  }
   const hashes = [0, 1, 2, 1 + 2 ** 32].map(hashWith)
   expect(new Set([...hashes, hashWith(1)]).size).toBe(hashes.length)
 })
