@@ -8,7 +8,7 @@ import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
 import { accountOf, LOGIN_KINDS, type LoginOptions } from './login-options.ts'
-import { checkArgument, checkOptions, type Kinds } from './options.ts'
+import { checkOptions, type Kinds } from './options.ts'
 
 const GIVEN_LENGTH_MAX = 200
 
@@ -72,21 +72,25 @@ export function connect(options: ConnectOptions): ConnectedCluster {
   const credentials = readTls(tls)
   const access = { credentials, account }
   const urls = urlsOf(endpoints, credentials)
-  mustUseTls('connect', tls, urls)
+  warnOfUnusedTls('connect', tls, urls)
   return new ConnectedCluster(dial(urls, access), access)
 }
 
-/** Throws INVALID_ARGUMENT if `tls` is given, but every connection would be unencrypted. */
-export function mustUseTls(
+/**
+ * Warns if `tls` is given, but every connection would be unencrypted. It does not throw, because
+ * programs of 0.3.0 may pass the same options in every environment.
+ */
+export function warnOfUnusedTls(
   call: string,
   tls: ClientTls | undefined,
   urls: readonly string[],
 ): void {
   if (urls.some((url) => url.startsWith('https:'))) return
-  checkArgument(call, 'tls', tls, {
-    accepted: 'nothing where all endpoints use http: change them to https, or leave tls out',
-    isValid: () => Object.values(tls ?? {}).every((value) => value === undefined),
-  })
+  if (Object.values(tls ?? {}).every((value) => value === undefined)) return
+  process.emitWarning(
+    `${call}: tls has no effect, because all endpoints use http: change them to https, or leave tls out`,
+    { type: 'RaftbaseWarning' },
+  )
 }
 
 /** Parses the endpoints. One string may list several, as an environment variable does. */

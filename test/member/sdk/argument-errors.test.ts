@@ -231,17 +231,15 @@ test('settings without effect cause warnings, even without a logger', async () =
   expect(named).toEqual(['autoCompactionRetention', 'peerUrl', 'clientUrl'])
 })
 
-test('tls is refused where every endpoint is unencrypted', async () => {
-  const options = { endpoints: 'http://127.0.0.1:9', tls: { ca: rootCertificates[0] } }
-  const [settings] = await settingsOf(1)
-  const joining = { ...settings, initialCluster: undefined, join: options }
-  for (const call of [() => connect(options), () => startMember(joining)]) {
-    expect(await errorOf(call)).toMatchObject({
-      code: 'INVALID_ARGUMENT',
-      details: { field: 'tls' },
-    })
-  }
-  await connect({ ...options, endpoints: 'https://127.0.0.1:9' }).close()
+test('tls causes a warning where every endpoint is unencrypted', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const tls = { ca: rootCertificates[0] }
+  await connect({ endpoints: 'https://127.0.0.1:9', tls }).close()
+  await connect({ endpoints: 'http://127.0.0.1:9' }).close()
+  expect(warn).not.toHaveBeenCalled()
+  await connect({ endpoints: 'http://127.0.0.1:9', tls }).close()
+  expect(warn.mock.calls).toMatchObject([[expect.stringContaining('tls has no effect'), {}]])
 })
 
 test('a transaction that has ended accepts no more operations', async () => {

@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { findStore } from '../../boot/etcd-data.ts'
 import type { Caller } from '../../client/caller.ts'
-import { CONNECT_KINDS, type JoinOptions, mustUseTls, urlsOf } from '../connect.ts'
+import { CONNECT_KINDS, type JoinOptions, warnOfUnusedTls, urlsOf } from '../connect.ts'
 import { type ClientTls, type Credentials, readTls } from '../../client/credentials.ts'
 import { type Access, dial } from '../../client/dial.ts'
 import { type ClusterMember, Deadline, idText, listMembers, removeById } from '../membership.ts'
@@ -91,7 +91,7 @@ export class Join<Member extends StartedMember> {
     const { endpoints, timeoutMs = JOIN_TIMEOUT_MS } = options
     this.#request = request
     const urls = urlsOf(endpoints, access.credentials ?? {})
-    mustUseTls('join', options.tls, urls)
+    warnOfUnusedTls('join', options.tls, urls)
     this.#caller = dial(urls, access)
     this.#deadline = new Deadline(this.#caller, { timeoutMs, signal })
   }
