@@ -42,7 +42,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     name: 'increment-extends',
     what: 'every increment gives its counter a new deadline',
     file: DEADLINES,
-    from: 'found === undefined ? firstDeadlineMs : (found.deadlineMs ?? 0)',
+    from: 'found?.deadlineMs ?? firstDeadlineMs',
     to: 'firstDeadlineMs',
     ...COMMON,
   },

@@ -40,9 +40,10 @@ export function increment(
   const found = key.length === 0 ? undefined : unexpired(store, key, timeMs)
   const value = found === undefined ? by : addToCounter(found.value, by)
   if (typeof value === 'string') return value
-  const firstDeadlineMs = ttlMs === 0 ? 0 : timeMs + ttlMs
-  const deadlineMs = found === undefined ? firstDeadlineMs : (found.deadlineMs ?? 0)
   const lease = found?.lease ?? ''
+  // A counter that has a lease already expires with it.
+  const firstDeadlineMs = ttlMs === 0 || lease !== '' ? 0 : timeMs + ttlMs
+  const deadlineMs = found?.deadlineMs ?? firstDeadlineMs
   const put = store.put({ key, value: Buffer.from(String(value)), lease, deadlineMs })
   if (!put.ok) return put.reason
   return { type: 'increment', revision: put.revision, value, lease, deadlineMs, timeMs }

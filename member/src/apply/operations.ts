@@ -74,7 +74,7 @@ export interface IncrementRequest {
   readonly key: Uint8Array
   /** This must be a safe integer. */
   readonly by: number
-  /** This applies only if the increment starts the counter. With 0, the counter never expires. */
+  /** This applies only if the counter has no deadline or lease. With 0, it gets no deadline. */
   readonly ttlMs: number
   readonly fence?: Fence | undefined
 }

@@ -83,7 +83,7 @@ export interface TouchOptions extends CallOptions {
 export interface IncrementOptions extends CallOptions {
   /** The safe integer to add, which may be negative. The default is 1. */
   readonly by?: number | undefined
-  /** The counter expires this long after the increment that starts it. Later ones keep that time. */
+  /** Gives the counter this time to live if it has none. An existing deadline does not move. */
   readonly ttlSeconds?: number | undefined
 }
 

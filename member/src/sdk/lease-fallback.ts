@@ -124,9 +124,9 @@ export class LeaseFallback {
       const details = { reason: value }
       throw new RaftbaseError('INVALID_ARGUMENT', COUNTER_REFUSALS[value], { details })
     }
-    const expires = found === undefined && ttlSeconds !== undefined
+    const expires = (found?.lease ?? 0n) === 0n && ttlSeconds !== undefined
     const lease = expires ? await this.#leaseFor(ttlSeconds, deadline) : 0n
-    const ignoreLease = found !== undefined
+    const ignoreLease = found !== undefined && !expires
     const put = putOp({ key, value: Buffer.from(String(value)), lease, ignoreLease })
     const revision = await this.#maybeWrite(unchanged(key, found?.modRevision ?? 0), put, deadline)
     if (revision === undefined) return undefined

@@ -319,7 +319,10 @@ export function decodeTouchResponse(bytes: Uint8Array): TouchResponse {
   return readTouchResponse(new Reader(bytes))
 }
 
-/** Adds to a counter. One that is missing or past its deadline starts at 0, and only then gets the TTL. */
+/**
+ * Adds to a counter. One that is missing or past its deadline starts at 0. The TTL applies if the
+ * counter has no deadline or lease.
+ */
 export interface IncrementRequest {
   readonly key: Uint8Array
   readonly by: number

@@ -59,7 +59,8 @@ test('random writes match a model, also on a member that restarts and never swee
       if (live !== undefined && ttlMs > 0) live.deadlineMs = deadlineMs
     } else if (kind < 90) {
       request = { type: 'increment', ...target, by: 2 }
-      model.set(name, { deadlineMs, ...live, count: (live?.count ?? 0) + 2 })
+      const kept = live?.deadlineMs === Infinity ? undefined : live
+      model.set(name, { deadlineMs, ...kept, count: (live?.count ?? 0) + 2 })
     } else if (kind < 97) {
       request = { type: 'deleteRange', key: target.key }
       model.delete(name)
@@ -101,7 +102,8 @@ test('a leased key keeps its lease through an increment, and leaves it at a touc
   const lease = '00000000000000ab'
   apply(machine, { type: 'leaseGrant', id: lease, ttlSeconds: 5 })
   apply(machine, { type: 'put', key, value, lease })
-  expect(apply(machine, { type: 'increment', key, by: 1, ttlMs: 5 })).toMatchObject({ lease })
+  const incremented = apply(machine, { type: 'increment', key, by: 1, ttlMs: 5 })
+  expect(incremented).toMatchObject({ lease, deadlineMs: 0 })
   apply(machine, { type: 'touch', key, ttlMs: 900 })
   apply(machine, { type: 'leaseRevoke', id: lease })
   apply(machine, { type: 'put', key, value, ignoreLease: true })

@@ -61,6 +61,15 @@ describe.each([
     expect(results[0]!.expiry?.remainingMs).toBe(60_000 + extraMs)
   })
 
+  test('an increment gives its TTL to an existing counter that has none', async () => {
+    const { kv } = programAt(level)
+    await kv.increment('n', { by: -1 })
+    const incremented = await kv.increment('n', { ttlSeconds: 60 })
+    expect(incremented).toMatchObject({ value: 0, expiry: { remainingMs: 60_000 } })
+    await kv.increment('n')
+    expect((await kv.expiry('n'))?.remainingMs).toBe(60_000 + extraMs)
+  })
+
   test.each([
     ['1.5', 'notCounter'],
     ['', 'notCounter'],

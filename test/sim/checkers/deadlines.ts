@@ -162,7 +162,8 @@ export class Deadlines implements Checker {
       return deadlineMs
     }
     const value = (live?.value ?? 0) + write.by
-    keys.set(key, { value, deadlineMs: live?.deadlineMs ?? deadlineMs })
+    const keptMs = live?.deadlineMs ?? Infinity
+    keys.set(key, { value, deadlineMs: keptMs === Infinity ? deadlineMs : keptMs })
     this.counts.incremented++
     return value
   }

@@ -44,7 +44,7 @@ const INCREMENT_KEY = {
       'x-accepted': `an integer from ${Number.MIN_SAFE_INTEGER} to ${Number.MAX_SAFE_INTEGER}`,
     }),
     ttlSeconds: ttlSeconds(
-      'If this increment starts the counter, the counter expires after this many seconds.',
+      'If the counter has no deadline or lease yet, it expires after this many seconds.',
     ),
     timeout,
   }),
