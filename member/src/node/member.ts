@@ -122,7 +122,7 @@ export class Member implements MemberView, ServingMember {
     this.#options = options
     const { stateMachine, raftInitial, ...kept } = recovered
     this.#recovered = kept
-    this.#queues = createQueues(options)
+    this.#queues = createQueues(options, () => this.#expirer.delaysReads())
     this.#applier = new Applier(
       {
         ...options,
@@ -572,7 +572,8 @@ function setPeers(options: MemberOptions, { members }: StateMachine): void {
   transport.setPeers(members.size === 0 ? joinPeers : others)
 }
 
-function createQueues({ clock, settings, origin, metrics }: MemberOptions): Queues {
+function createQueues(options: MemberOptions, isDelayed: () => boolean): Queues {
+  const { clock, settings, origin, metrics } = options
   const { readsMax, readRetryMs: retryMs } = settings
   return {
     proposals: new Proposals({
@@ -580,7 +581,7 @@ function createQueues({ clock, settings, origin, metrics }: MemberOptions): Queu
       limits: settings,
       onFailed: () => metrics?.proposalFailed(),
     }),
-    reads: new Reads({ clock, readsMax, retryMs, origin, metrics }),
+    reads: new Reads({ clock, readsMax, retryMs, origin, metrics, isDelayed }),
   }
 }
 

@@ -1,6 +1,6 @@
 // Tests that a cluster deletes keys at their deadlines, whatever happens to its leader.
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
 
@@ -59,6 +59,70 @@ test('keys whose deadline passed while the cluster was down go at once, in batch
   const leader = await cluster.agreedLeader()
   await emptied(cluster, 300)
   expect(stateOf(leader).store.revision).toBe(revision + 3)
+})
+
+/** Puts keys that are due in a second, and refuses the leader's expiries until the mock is restored. */
+async function putStuckKeys(cluster: MemberCluster, count: number) {
+  for (let first = 0; first < count; first += 2000) {
+    const success = Array.from({ length: Math.min(2000, count - first) }, (_, i) => {
+      const put = { key: Buffer.from(`k${first + i}`), value, ttlMs: 1000 }
+      return { type: 'put', put } as const
+    })
+    await write(cluster, { type: 'txn', compares: [], success, failure: [] })
+  }
+  const refusal = { accepted: false, reason: 'overloaded' } as const
+  return vi.spyOn(cluster.leader.member!.driver, 'proposeHere').mockReturnValue(refusal)
+}
+
+/** Begins a linearizable read on each member. The result grows by the key count that each finds. */
+function readKeyCounts(cluster: MemberCluster, call = CALL): number[] {
+  const counts: number[] = []
+  for (const host of cluster.running) {
+    const confirmed = host.member!.requests.confirm('linearizable', call)
+    watch(confirmed.then(() => counts.push(stateOf(host).store.keyCount)))
+  }
+  return counts
+}
+
+async function keyCountsWithin(cluster: MemberCluster, ms: number, call = CALL) {
+  const counts = readKeyCounts(cluster, call)
+  await cluster.pass(ms)
+  return counts
+}
+
+test('reads wait for the expiry of a key only once it is a second overdue', async () => {
+  const cluster = await started()
+  const refusing = await putStuckKeys(cluster, 1)
+  await cluster.pass(1500)
+  expect(await keyCountsWithin(cluster, 50)).toEqual([1, 1, 1])
+  await cluster.pass(1000)
+  const counts = await keyCountsWithin(cluster, 50)
+  refusing.mockRestore()
+  await cluster.pass(200)
+  expect(counts).toEqual([0, 0, 0])
+})
+
+test('a missing expiry fails no read, and delays reads once in each outage', async () => {
+  const cluster = await started()
+  for (let outage = 0; outage < 2; outage++) {
+    const refusing = await putStuckKeys(cluster, 1)
+    await cluster.pass(2500)
+    const counts = readKeyCounts(cluster)
+    expect(await keyCountsWithin(cluster, 300, { timeoutMs: 100 })).toEqual([1, 1, 1])
+    expect(counts).toEqual([])
+    await cluster.pass(400)
+    expect(counts).toEqual([1, 1, 1])
+    expect(await keyCountsWithin(cluster, 50)).toEqual([1, 1, 1])
+    refusing.mockRestore()
+    await emptied(cluster, 300)
+  }
+})
+
+test('reads do not wait for a large backlog of overdue keys', async () => {
+  const cluster = await started()
+  await putStuckKeys(cluster, 16_000)
+  await cluster.pass(2500)
+  expect(await keyCountsWithin(cluster, 50)).toEqual([16_000, 16_000, 16_000])
 })
 
 test('below level 3 a TTL is refused before it is proposed', async () => {

@@ -31,6 +31,7 @@ export class Reads {
   readonly #retryMs: number
   readonly #origin: string
   readonly #metrics: Pick<NodeObserver, 'count'> | undefined
+  readonly #isDelayed: (() => boolean) | undefined
   #round = 0
   #count = 0
   #unsent: WaitingRead[] = []
@@ -42,6 +43,8 @@ export class Reads {
   readonly #rounds = new Map<string, Round>()
   /** The confirmed rounds that wait for the state machine. There are few: one element per round. */
   #confirmed: { readonly index: Index; readonly reads: WaitingRead[] }[] = []
+  /** These reads are already linearizable, and wait only while `isDelayed` returns true. */
+  #delayed: WaitingRead[] = []
   #closed: RaftbaseError | undefined
 
   /**
@@ -54,7 +57,10 @@ export class Reads {
     retryMs: number
     origin: string
     metrics?: Pick<NodeObserver, 'count'> | undefined
+    /** Returns true while reads should wait for the expiry of overdue keys. It bounds that time. */
+    isDelayed?: () => boolean
   }) {
+    this.#isDelayed = options.isDelayed
     this.#metrics = options.metrics
     this.#clock = options.clock
     this.#readsMax = options.readsMax
@@ -117,7 +123,7 @@ export class Reads {
     const round = this.#rounds.get(context)
     if (round === undefined) return
     this.#rounds.delete(context)
-    if (index <= applied) this.#release(round.reads)
+    if (index <= applied) this.#releaseOrDelay(round.reads)
     else this.#confirmed.push({ index, reads: round.reads })
   }
 
@@ -136,16 +142,21 @@ export class Reads {
   }
 
   applied(index: Index): void {
+    this.#maybeEndDelay()
     if (this.#confirmed.length === 0) return
     const ready = this.#confirmed.filter((entry) => entry.index <= index)
     if (ready.length === 0) return
     this.#confirmed = this.#confirmed.filter((entry) => entry.index > index)
-    for (const { reads } of ready) this.#release(reads)
+    for (const { reads } of ready) this.#releaseOrDelay(reads)
   }
 
   /** Fails the reads that are past their deadline, and retries late rounds. */
   sweep(nowMs: number): void {
     if (this.#count === 0) return
+    this.#maybeEndDelay()
+    // A delayed read has a correct result, so it proceeds at its deadline instead of failing.
+    this.#release(this.#delayed.filter((read) => read.deadlineMs <= nowMs))
+    this.#delayed = this.#delayed.filter((read) => !read.settled)
     for (const [context, round] of this.#rounds) {
       this.#expire(round.reads, nowMs)
       if (nowMs - round.sentAtMs < this.#retryMs) continue
@@ -164,6 +175,7 @@ export class Reads {
     const all = [
       ...this.#unsent,
       ...this.#refused,
+      ...this.#delayed,
       ...[...this.#rounds.values()].flatMap((round) => round.reads),
       ...this.#confirmed.flatMap((entry) => entry.reads),
     ]
@@ -172,6 +184,19 @@ export class Reads {
     this.#refused = []
     this.#rounds.clear()
     this.#confirmed = []
+    this.#delayed = []
+  }
+
+  #releaseOrDelay(reads: readonly WaitingRead[]): void {
+    if (this.#isDelayed?.() === true) for (const read of reads) this.#delayed.push(read)
+    else this.#release(reads)
+  }
+
+  #maybeEndDelay(): void {
+    if (this.#delayed.length === 0 || this.#isDelayed?.() === true) return
+    const reads = this.#delayed
+    this.#delayed = []
+    this.#release(reads)
   }
 
   #release(reads: readonly WaitingRead[]): void {

@@ -1,7 +1,7 @@
 // Estimates the cluster time, which is the median of the members' wall clocks. Each peer's clock is
 // kept as an offset to the local monotonic clock, so it survives the peer's death and a step of the
-// local wall clock. History and key deadlines depend on this time. Elections, leases and reads
-// never do.
+// local wall clock. History and key deadlines depend on this time. Elections, leases and
+// linearizability never do.
 
 import type { Clock } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'

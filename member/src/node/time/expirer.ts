@@ -1,8 +1,9 @@
 // Proposes the entries that delete keys at their deadlines, while this member leads. Such an entry
 // names no key: every member deletes what is due at the entry's time. A late or repeated entry is
-// therefore harmless, and a new leader needs nothing from its predecessor.
+// therefore harmless, and a new leader needs nothing from its predecessor. On every member,
+// this class also decides whether reads wait for such an entry.
 
-import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
+import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { encodeRequest } from '../../apply/request.ts'
 import { type ApplyResult, EXPIRY_BATCH, type StateMachine } from '../../apply/state-machine.ts'
@@ -17,6 +18,11 @@ import type { NodeSettings } from '../settings.ts'
 const INTERVAL_MS = 100
 /** This many entries are proposed together, so that a backlog does not wait for an fsync each. */
 const ENTRIES_MAX = 16
+const ROUND_KEYS_MAX = ENTRIES_MAX * EXPIRY_BATCH.keys
+/** A key is overdue this long after its deadline, which normally takes an outage. */
+const OVERDUE_MS = 1000
+/** Reads are delayed for at most this long, and not again until no key is overdue. */
+const READ_DELAY_MS_MAX = 500
 const EXPIRE = { type: 'expire' } as const
 
 interface ExpirerOptions {
@@ -25,6 +31,7 @@ interface ExpirerOptions {
   readonly proposals: Pick<Proposals<ApplyResult>, 'addOnce'>
   readonly origin: string
   readonly settings: Pick<NodeSettings, 'publishTimeoutMs'>
+  readonly clock: Clock
   readonly timers: Timers
   readonly log: Pick<Logger, 'debug'>
 }
@@ -34,6 +41,8 @@ export class Expirer {
   #timer: TimerHandle | undefined
   #isProposing = false
   #isStopped = false
+  /** The monotonic time at which a read first met the current overdue keys. */
+  #overdueSinceMs: number | undefined
 
   constructor(options: ExpirerOptions) {
     this.#options = options
@@ -41,12 +50,31 @@ export class Expirer {
 
   /** Called when entries were applied or the leader has changed. Without deadlines, it is idle. */
   wake(): void {
+    if (this.#overdueSinceMs !== undefined && !this.#hasOverdue()) this.#overdueSinceMs = undefined
     if (this.#timer === undefined && !this.#isProposing) this.#checkAfter(0)
+  }
+
+  /** Returns true if a key is overdue, and the leader's next round of entries should delete it. */
+  delaysReads(): boolean {
+    if (!this.#hasOverdue()) return false
+    const { stateMachine, driver, clock } = this.#options
+    const { store, alarms } = stateMachine()
+    const monotonicMs = clock.monotonicMs()
+    this.#overdueSinceMs ??= monotonicMs
+    if (monotonicMs - this.#overdueSinceMs >= READ_DELAY_MS_MAX || alarms.has('CORRUPT'))
+      return false
+    return store.deadlines.countDue(driver.clusterClock.nowMs(), ROUND_KEYS_MAX) < ROUND_KEYS_MAX
   }
 
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
+  }
+
+  #hasOverdue(): boolean {
+    const { stateMachine, driver } = this.#options
+    const { earliestMs } = stateMachine().store.deadlines
+    return earliestMs !== Infinity && earliestMs + OVERDUE_MS <= driver.clusterClock.nowMs()
   }
 
   #checkAfter(delayMs: number): void {
@@ -60,7 +88,7 @@ export class Expirer {
     this.#timer = undefined
     const { store, alarms } = stateMachine()
     const nowMs = driver.clusterClock.nowMs()
-    const dueCount = store.deadlines.countDue(nowMs, ENTRIES_MAX * EXPIRY_BATCH.keys)
+    const dueCount = store.deadlines.countDue(nowMs, ROUND_KEYS_MAX)
     const mayExpire = driver.raft.role === 'leader' && !alarms.has('CORRUPT')
     if (dueCount === 0 || !mayExpire) this.#checkAfter(INTERVAL_MS)
     else void this.#expire(Math.ceil(dueCount / EXPIRY_BATCH.keys))
