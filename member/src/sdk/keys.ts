@@ -73,6 +73,8 @@ export interface WriteOptions extends CallOptions {
 export interface PutOptions extends WriteOptions {
   /** The key expires after this time, unless it is overwritten first. */
   readonly ttlSeconds?: number | undefined
+  /** Keeps the key's deadline or lease. The write rejects with NOT_FOUND if the key is missing. */
+  readonly keepTtl?: boolean | undefined
 }
 
 export interface TouchOptions extends CallOptions {
@@ -97,7 +99,7 @@ const LIST_KINDS: Kinds<ListOptions> = {
   ...READ_KINDS,
 }
 const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
-const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: TTL, ...WRITE_KINDS }
+const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: TTL, keepTtl: FLAG, ...WRITE_KINDS }
 const TOUCH_KINDS: Kinds<TouchOptions> = { ttlSeconds: TTL, ...CALL_KINDS }
 const INCREMENT_KINDS: Kinds<IncrementOptions> = {
   by: { accepted: 'a safe integer', isValid: Number.isSafeInteger },
@@ -183,9 +185,11 @@ export class Keys {
   /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
   async put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
     checkOptions('kv.put', options, PUT_KINDS)
-    const { ttlSeconds, ifRevision } = options
-    const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value) })
-    if (ttlSeconds === undefined && ifRevision === undefined && this.#ownership === undefined) {
+    const { ttlSeconds, ifRevision, keepTtl: ignoreLease = false } = options
+    if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
+    const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value), ignoreLease })
+    const isPlain = ttlSeconds === undefined && ifRevision === undefined && !ignoreLease
+    if (isPlain && this.#ownership === undefined) {
       return writtenAt(await this.#caller.call(PUT, put, options))
     }
     const op = { request: { type: 'requestPut', value: put } } as const
@@ -321,7 +325,9 @@ export class Keys {
     const compare = ownership === undefined ? conditions : [heldBy(ownership), ...conditions]
     const failure = [...branches.failure, ...(ownership ? [readOf(ownership.key)] : [])]
     const request = newTxnRequest({ compare, success: branches.success, failure })
-    const response = await this.#expiring.commit(request, branches.ttls, options)
+    const response = await this.#expiring
+      .commit(request, branches.ttls, options)
+      .catch(explainMissingKey)
     if (response.succeeded || ownership === undefined) return response
     if (foundAt(response, failure.length - 1)?.createRevision !== ownership.token) throw lockLost()
     return response
@@ -347,6 +353,14 @@ function readAfter(failed: TxnResponse, compares: readonly Compare[], read: Read
 
 function isKey(value: Key | { readonly prefix: Key }): value is Key {
   return KEY.isValid(value)
+}
+
+/** The server refuses a put that keeps the lease of a missing key, and with it the transaction. */
+function explainMissingKey(cause: unknown): never {
+  if (!(cause instanceof RaftbaseError) || cause.message !== 'key not found') throw cause
+  const message =
+    'nothing was written, because a key that is put with keepTtl does not exist or has expired: create it with ttlSeconds'
+  throw new RaftbaseError('NOT_FOUND', message, { details: { field: 'keepTtl' }, cause })
 }
 
 function lockLost(): RaftbaseError {

@@ -14,7 +14,7 @@ import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } 
 import { unchanged } from './compares.ts'
 import type { Ttls } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
-import { checkArgument, checkOptions, type Kind } from './options.ts'
+import { absentBeside, checkArgument, checkOptions, FLAG, type Kind } from './options.ts'
 
 const NO_OPTIONS: Kind = {
   accepted:
@@ -54,15 +54,28 @@ export class Transaction {
     return entry
   }
 
-  /** With `ttlSeconds`, the key expires that long after the commit. */
-  put(key: Key, value: Value, options: { readonly ttlSeconds?: number | undefined } = {}): void {
+  /**
+   * With `ttlSeconds`, the key expires that long after the commit. With `keepTtl`, it keeps its
+   * stored deadline or lease, and the transaction rejects with NOT_FOUND if the key is missing.
+   */
+  put(
+    key: Key,
+    value: Value,
+    options: {
+      readonly ttlSeconds?: number | undefined
+      readonly keepTtl?: boolean | undefined
+    } = {},
+  ): void {
     this.#mustBeOpen()
-    checkOptions('transaction.put', options, { ttlSeconds: TTL })
+    checkOptions('transaction.put', options, { ttlSeconds: TTL, keepTtl: FLAG })
+    const { ttlSeconds, keepTtl = false } = options
+    if (keepTtl) checkArgument('transaction.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
     const put = newPutRequest({
       key: Buffer.from(keyBytes(key)),
       value: Buffer.from(valueBytes(value)),
+      ignoreLease: keepTtl,
     })
-    if (options.ttlSeconds !== undefined) this.#ttls.set(put, options.ttlSeconds)
+    if (ttlSeconds !== undefined) this.#ttls.set(put, ttlSeconds)
     this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
   }
 

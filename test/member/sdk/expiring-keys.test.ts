@@ -41,6 +41,30 @@ describe.each([
     expect(await kv.expiry('a')).toBeUndefined()
   })
 
+  test('keepTtl changes the value of an existing key, and keeps its TTL', async () => {
+    const { kv } = programAt(level)
+    const keep = { keepTtl: true }
+    await kv.put('a', 1, { ttlSeconds: 5 })
+    await kv.put('a', 2, keep)
+    await kv.transaction((transaction) => {
+      transaction.put('a', 3, keep)
+      transaction.put('b', 3, { ttlSeconds: 60 })
+    })
+    const missing = { code: 'NOT_FOUND', details: { field: 'keepTtl' } }
+    await expect(kv.put('gone', 4, keep)).rejects.toMatchObject(missing)
+    const partlyMissing = kv.transaction((transaction) => {
+      transaction.put('a', 4)
+      transaction.put('gone', 4, keep)
+    })
+    await expect(partlyMissing).rejects.toMatchObject(missing)
+    const both = { ...keep, ttlSeconds: 9 }
+    const invalid = { code: 'INVALID_ARGUMENT', details: { field: 'ttlSeconds' } }
+    await expect(kv.put('a', 5, both)).rejects.toMatchObject(invalid)
+    await expect(kv.transaction((one) => one.put('a', 5, both))).rejects.toMatchObject(invalid)
+    expect([(await kv.get('a')).value, (await kv.get('gone')).value]).toEqual(['3', undefined])
+    expect((await kv.expiry('a'))?.remainingMs).toBe(5000 + extraMs)
+  })
+
   test('a touch changes the TTL of an existing key only', async () => {
     const { kv } = programAt(level)
     await kv.put('a', 'value', { ttlSeconds: 5 })
