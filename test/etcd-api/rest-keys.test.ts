@@ -144,7 +144,7 @@ test('concurrent increments count exactly, and only the first sets the deadline'
 test.each<[string, RequestInit, object]>([
   ['kv/bad?ttlSeconds=0', { method: 'PUT' }, { field: 'ttlSeconds' }],
   ['kv/bad?ttlSeconds=9000000001', { method: 'PUT' }, { field: 'ttlSeconds' }],
-  ['touch/bad', {}, { field: 'ttlSeconds' }],
+  ['touch/bad', {}, { field: 'ttlSeconds', detail: 'a required query parameter is missing' }],
   ['touch/bad?ttlSeconds=-1', {}, { field: 'ttlSeconds' }],
   ['touch/bad?ttlSeconds=1', { headers: { 'if-match': '*' } }, { field: 'if-match' }],
   ['increment/', {}, { field: 'key' }],

@@ -83,6 +83,9 @@ function explain(value: unknown, { schema, httpPart }: RequestPart): RaftbaseErr
     const message = 'the path must name the member by its id'
     return invalidArgument(message, { field, accepted })
   }
+  if (fields[field] === undefined) {
+    return invalidArgument('a required query parameter is missing', { field, accepted })
+  }
   if (Array.isArray(fields[field])) {
     return invalidArgument('query parameter is repeated', { field, accepted: 'the parameter once' })
   }
