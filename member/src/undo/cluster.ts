@@ -5,6 +5,7 @@ import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { showTime } from '../../../lib/point-in-time.ts'
+import { DEADLINE_LEVEL } from '../apply/request.ts'
 import type { ReadDeadlines } from '../bulk/deadlines.ts'
 import type { Caller, Method } from '../client/caller.ts'
 import { dial } from '../client/dial.ts'
@@ -42,6 +43,7 @@ export class Cluster {
   #caller: Caller | undefined
   /** The cluster's time minus the monotonic time. */
   #timeOffsetMs = 0
+  #lacksDeadlines = false
 
   constructor(access: UndoAccess) {
     this.#access = access
@@ -119,10 +121,20 @@ export class Cluster {
     try {
       return await this.call(DEADLINES, request)
     } catch (error) {
-      // A cluster cannot have deadlines while one of its members lacks the method.
-      if (hasCode(error, 'LEVEL_UNSUPPORTED')) return undefined
-      throw error
+      if (!hasCode(error, 'LEVEL_UNSUPPORTED')) throw error
+      this.#lacksDeadlines = true
+      return undefined
     }
+  }
+
+  /**
+   * True if the cluster may have deadlines that `readDeadlines` could not read. Every member of such
+   * a cluster serves them, so the client URL is a proxy.
+   */
+  async hasHiddenDeadlines(): Promise<boolean> {
+    if (!this.#lacksDeadlines) return false
+    const { featureLevel } = await this.#tryEndpoints((apiUrl) => this.#rest.status(apiUrl))
+    return featureLevel !== undefined && featureLevel >= DEADLINE_LEVEL
   }
 
   close(): void {

@@ -70,6 +70,11 @@ async function run(cluster: Cluster, options: UndoOptions): Promise<Outcome> {
       "--archive was not read, because this cluster's history has the point; add --timeline if the point belongs to an earlier cluster",
     )
   }
+  if (await cluster.hasHiddenDeadlines()) {
+    warn(
+      "the client URL is a proxy that hides deadlines, so keys that had a TTL come back without it and never expire: give --client-urls the members' own addresses to keep the TTLs",
+    )
+  }
   const gap = `history after revision ${plan.fromRevision} has been compacted, so a key that was created and deleted again since then may come back`
   const wasComplete = options.from === undefined || (await markDeletedSince(cluster, plan))
   if (!wasComplete) warn(gap)
@@ -117,7 +122,7 @@ function explained(cause: unknown, plan?: Plan): unknown {
   }
   if (hasCode(cause, 'LEVEL_UNSUPPORTED') && plan !== undefined) {
     const message =
-      'some keys had a TTL, which needs feature level 3: upgrade every member, run "raftbase finalize", then resume'
+      'some keys had a TTL, which needs feature level 3: upgrade every member, run "raftbase finalize", give --client-urls no proxy, then resume'
     return new RaftbaseError('LEVEL_UNSUPPORTED', message, { cause })
   }
   return cause

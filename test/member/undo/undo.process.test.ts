@@ -10,9 +10,11 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { connect as connectClient } from '../../../member/src/sdk/index.ts'
 import { usableUrls } from '../../../member/src/undo/cluster.ts'
 import type { Outcome } from '../../../member/src/undo/undo.ts'
+import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
 import { below, revisionOf } from '../../etcd-api/support/operations.ts'
 import { BUNDLED_MEMBER } from '../../support/bundled-member.ts'
 import { eventually } from '../../support/eventually.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 import { command, fakeMember, run } from '../cli/support.ts'
 import { runOffered, type Site, startSite } from './support.ts'
@@ -181,6 +183,19 @@ test('a key comes back with the deadline that it had, unless that has passed', a
   const from = () => ({ kind: 'revision', revision: outcome.plan.fromRevision }) as const
   const resumed = await site.undo('ttl/', to, { from })
   expect(exceptions(resumed)).toEqual({ ...skipped, 'ttl/deleted': 'conflict' })
+})
+
+test.skipIf(ETCD === undefined)("an undo warns that etcd's proxy hides deadlines", async () => {
+  const to = await site.lose('proxied/', 1)
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const flags = [`--endpoints=${site.url}`, `--listen-addr=${address}`]
+  const proxy = spawn(ETCD!, ['grpc-proxy', 'start', ...flags], { stdio: 'ignore' })
+  onTestFinished(() => void proxy.kill('SIGKILL'))
+  const plan = (url: string) => site.command('proxied/', to, '--dry-run', `--client-urls=${url}`)
+  await expect
+    .poll(() => plan(`http://${address}`), { timeout: 20_000 })
+    .toMatchObject({ code: 0, stderr: expect.stringContaining('a proxy that hides deadlines') })
+  expect(await plan(site.url)).toMatchObject({ code: 0, stderr: '' })
 })
 
 test('the keys of state machines are never changed', async () => {
