@@ -12,8 +12,9 @@ import { deadlineReader } from './pages.ts'
 import type { Side } from './side.ts'
 import type { Change } from './target.ts'
 
-interface Expiring {
+export interface Expiring {
   readonly key: Uint8Array
+  readonly lease: bigint
   readonly deadlineMs: number
 }
 
@@ -25,21 +26,21 @@ export class SourceDeadlines {
     return this.#byKey.size
   }
 
-  get firstKey(): Uint8Array | undefined {
-    return this.#byKey.values().next().value?.key
+  keys(): Iterable<Expiring> {
+    return this.#byKey.values()
   }
 
   /** Reads all deadlines again. Returns a key whose deadline is new, if there is one. */
   async refresh(source: Side): Promise<Uint8Array | undefined> {
     let changed: Uint8Array | undefined
     for await (const page of allDeadlines(source)) {
-      for (const { key, deadlineMs } of page) {
+      for (const { key, lease, deadlineMs } of page) {
         const text = keyText(key)
         if (deadlineMs === (this.#byKey.get(text)?.deadlineMs ?? 0)) continue
         // A view would keep its whole page in memory.
         changed = Uint8Array.from(key)
         if (deadlineMs === 0) this.#byKey.delete(text)
-        else this.#byKey.set(text, { key: changed, deadlineMs })
+        else this.#byKey.set(text, { key: changed, lease, deadlineMs })
       }
     }
     return changed
@@ -55,33 +56,50 @@ export class SourceDeadlines {
   }
 
   writes(checkpoint: Checkpoint): Change[] {
-    return Array.from(this.#byKey.values(), (one) => ({ ...one, value: 'kept', checkpoint }))
+    return Array.from(this.keys(), ({ key, deadlineMs }) => ({
+      key,
+      value: 'kept',
+      deadlineMs,
+      checkpoint,
+    }))
   }
 }
 
-export async function findExpiringKey(source: Side): Promise<Uint8Array | undefined> {
+/** Throws if the target can keep a deadline of the source neither as it is nor as a lease. */
+export async function mustHaveMovableDeadlines(source: Side, target: Side): Promise<void> {
   for await (const page of allDeadlines(source)) {
-    const found = page.find(({ deadlineMs }) => deadlineMs !== 0)
-    if (found !== undefined) return found.key
+    if (!page.some(hasLeaseAndDeadline)) continue
+    if (await storesDeadlines(target)) return
+    mustBeLeasable(page)
   }
-  return undefined
 }
 
-/** Throws if the source has the expiring `key`, and the target cannot store a deadline. */
-export async function mustKeepDeadlines(target: Side, key: Uint8Array | undefined): Promise<void> {
-  if (key === undefined) return
+/** Throws for a key with a deadline and a lease, because a key can have only one lease. */
+export function mustBeLeasable(keys: Iterable<Expiring>): void {
+  for (const one of keys) {
+    if (!hasLeaseAndDeadline(one)) continue
+    throw new RaftbaseError(
+      'LEVEL_UNSUPPORTED',
+      `the key ${quoteKey(one.key)} has both a lease and a deadline, and a target that is etcd or below feature level 3 can keep only one: put such keys again with one of the two, or upgrade a raftbase target and run "raftbase finalize" there`,
+    )
+  }
+}
+
+function hasLeaseAndDeadline({ lease, deadlineMs }: Expiring): boolean {
+  return lease !== 0n && deadlineMs !== 0
+}
+
+/** False for etcd, and for raftbase below feature level 3. */
+export async function storesDeadlines(target: Side): Promise<boolean> {
   // The put is never executed, but the transaction needs the feature level all the same.
   const request = { type: 'requestPut', value: newPutRequest({ key: OWNER_KEY }) } as const
   const txn = newTxnRequest({ failure: [{ request }] })
   try {
     await target.call(EXPIRING_TXN, { txn, expiries: [{ ttlMs: 0, deadlineMs: 1 }] })
-  } catch (cause) {
-    if (!hasCode(cause, 'ROUTE_NOT_FOUND') && !hasCode(cause, 'LEVEL_UNSUPPORTED')) throw cause
-    throw new RaftbaseError(
-      'LEVEL_UNSUPPORTED',
-      `the source has keys with a TTL, such as ${quoteKey(key)}, which would never expire in a target that is etcd or below feature level 3: upgrade a raftbase target and run "raftbase finalize" there; for etcd, let these keys expire, delete them, or put them again with a lease`,
-      { cause },
-    )
+    return true
+  } catch (error) {
+    if (hasCode(error, 'ROUTE_NOT_FOUND') || hasCode(error, 'LEVEL_UNSUPPORTED')) return false
+    throw error
   }
 }
 

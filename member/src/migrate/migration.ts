@@ -8,7 +8,7 @@ import { randomId } from '../../../lib/prng.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import { decodeOwner, decodeCheckpoint } from './bookkeeping.ts'
 import { Copy, mustNotBeBehind } from './copy.ts'
-import { findExpiringKey, mustKeepDeadlines } from './deadlines.ts'
+import { mustHaveMovableDeadlines, storesDeadlines } from './deadlines.ts'
 import { isBookkeeping, MACHINE_PREFIX, mustBeCopyable, OWNER_KEY } from './keys.ts'
 import { listLeases } from './leases.ts'
 import { isSameCounter } from './machine-logs.ts'
@@ -67,7 +67,7 @@ export async function migrate(options: MigrationOptions): Promise<Switched> {
   try {
     await mustBeTwoClusters(source, side)
     await mustHaveCopyableKeys(source)
-    await mustKeepDeadlines(side, await findExpiringKey(source))
+    await mustHaveMovableDeadlines(source, side)
     if (switches) {
       const earlier = await earlierSwitch(source, side)
       if (earlier !== undefined) return earlier
@@ -113,12 +113,16 @@ async function earlierSwitch(source: Side, target: Side): Promise<Switched | und
   if (owner !== undefined || targetRevision <= sourceRevision) return undefined
   const [keys, leases] = [await countKeys(target), (await listLeases(target)).length]
   if (keys + leases === 0 || !(await isCompacted(target, sourceRevision + 1))) return undefined
+  const hasDeadlines = await storesDeadlines(target)
   for await (const pairs of pairsOf({ source, target }, { revision: sourceRevision })) {
     for (const { source: left, target: right } of pairs) {
       if (left === undefined || right === undefined) return undefined
-      if (left.deadlineMs !== right.deadlineMs) return undefined
-      if (isSameCounter(left, right)) continue
-      if (left.lease !== right.lease || !equalBytes(left.value, right.value)) return undefined
+      const isExpiryKept =
+        hasDeadlines || left.deadlineMs === 0
+          ? left.deadlineMs === right.deadlineMs && left.lease === right.lease
+          : right.lease !== 0n
+      if (!isExpiryKept) return undefined
+      if (!isSameCounter(left, right) && !equalBytes(left.value, right.value)) return undefined
     }
   }
   return { keys, leases, sourceRevision, targetRevision }

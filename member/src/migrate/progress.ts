@@ -13,6 +13,8 @@ export type Progress =
   | { readonly type: 'inStep'; readonly revision: number }
   | { readonly type: 'waiting'; readonly key: Uint8Array | undefined }
   | { readonly type: 'leasing'; readonly leases: number; readonly keys: number }
+  /** The target cannot store deadlines, so keys get leases instead. */
+  | { readonly type: 'converting'; readonly leases: number; readonly keys: number }
   | { readonly type: 'away'; readonly side: string; readonly reason: string }
   | { readonly type: 'back'; readonly side: string }
 

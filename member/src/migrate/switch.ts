@@ -6,7 +6,8 @@
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Pair } from '../bulk/pages.ts'
 import type { Copy } from './copy.ts'
-import { clusterTimeMs, mustKeepDeadlines } from './deadlines.ts'
+import { DeadlineLeases } from './deadline-leases.ts'
+import { clusterTimeMs, mustBeLeasable, storesDeadlines } from './deadlines.ts'
 import { quoteKey } from './keys.ts'
 import { LeasedKeys } from './leased-keys.ts'
 import { type Grants, KeptLeases, leaseExpired, readGrants } from './leases.ts'
@@ -25,7 +26,8 @@ export interface Switched {
 export async function switchOver(copy: Copy, quietMs: number): Promise<Switched> {
   const { source, target, report, deadlines } = copy
   await waitUntilQuiet(copy, quietMs)
-  await mustKeepDeadlines(target.side, deadlines.firstKey)
+  const converts = deadlines.count > 0 && !(await storesDeadlines(target.side))
+  if (converts) mustBeLeasable(deadlines.keys())
   const { writeCount } = copy
   const mustBeQuiet = async (): Promise<void> => {
     await copy.readDeadlines()
@@ -42,7 +44,9 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
   await target.raise(source.revision + grants.size + deadlines.count + 2)
   await target.moveTo({ ...target.checkpoint, stage: 'switch' })
   for (const changes of machines.writes(target.checkpoint)) await target.write(changes)
-  const leases = new KeptLeases(target.side, grants)
+  const converted = converts ? await planLeases(copy, grants) : undefined
+  const allGrants = new Map([...grants, ...(converted?.grants ?? [])])
+  const leases = new KeptLeases(target.side, allGrants)
   try {
     await leases.grant()
     for (const changes of leased.writes((id) => grants.has(id), target.checkpoint)) {
@@ -50,9 +54,14 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
     }
     await mustBeQuiet()
     if (deadlines.count > 0) {
-      await target.unseal()
-      await target.write(deadlines.writes(target.checkpoint))
-      const differing = await findDifference(copy, grants)
+      if (converted === undefined) {
+        await target.unseal()
+        await target.write(deadlines.writes(target.checkpoint))
+      } else {
+        // These leases are kept alive too, so nothing expires and the target stays sealed.
+        await target.write(converted.writes(deadlines.keys(), target.checkpoint))
+      }
+      const differing = await findDifference(copy, { grants, converted })
       if (differing !== undefined) {
         // A touch in the source or an expired lease in the target would explain it better.
         await mustBeQuiet()
@@ -72,7 +81,17 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
   await target.compact()
   const keys = await countKeys(target.side)
   const revisions = { sourceRevision: source.revision, targetRevision: target.side.revision }
-  return { keys, leases: grants.size, ...revisions }
+  return { keys, leases: allGrants.size, ...revisions }
+}
+
+async function planLeases(
+  { source, deadlines, report }: Copy,
+  sourceGrants: Grants,
+): Promise<DeadlineLeases> {
+  const timeMs = await clusterTimeMs(source)
+  const converted = new DeadlineLeases({ keys: deadlines.keys(), timeMs, sourceGrants })
+  report({ type: 'converting', leases: converted.grants.size, keys: deadlines.count })
+  return converted
 }
 
 async function waitUntilQuiet(copy: Copy, quietMs: number): Promise<void> {
@@ -121,15 +140,22 @@ async function compare(
   return leased
 }
 
+interface Attached {
+  readonly grants: Grants
+  /** This is undefined if the target stores deadlines. */
+  readonly converted: DeadlineLeases | undefined
+}
+
 /** Compares both sides with their leases and deadlines. Returns the first key that differs. */
 async function findDifference(
   { source, target }: Copy,
-  grants: Grants,
+  attached: Attached,
 ): Promise<Uint8Array | undefined> {
   const { revision } = target.checkpoint
   for await (const pairs of pairsOf({ source, target: target.side }, { revision })) {
-    const timeMs = await clusterTimeMs(target.side)
-    const differing = pairs.find((pair) => !isSwitched(pair, { grants, timeMs }))
+    // No key may be missing for its deadline while its lease is kept alive.
+    const timeMs = attached.converted === undefined ? await clusterTimeMs(target.side) : 0
+    const differing = pairs.find((pair) => !isSwitched(pair, { ...attached, timeMs }))
     if (differing !== undefined) return differing.key
   }
   return undefined
@@ -137,7 +163,7 @@ async function findDifference(
 
 function isSwitched(
   pair: Pair,
-  { grants, timeMs }: { readonly grants: Grants; readonly timeMs: number },
+  { grants, converted, timeMs }: Attached & { readonly timeMs: number },
 ): boolean {
   const { source, target } = pair
   if (source === undefined) return false
@@ -145,7 +171,11 @@ function isSwitched(
   if (target?.deadlineMs === undefined) {
     return (deadlineMs !== 0 && deadlineMs <= timeMs) || (lease !== 0n && !grants.has(lease))
   }
-  if (target.lease !== lease || target.deadlineMs !== deadlineMs) return false
+  const wanted =
+    converted === undefined || deadlineMs === 0
+      ? { lease, deadlineMs }
+      : { lease: converted.leaseOf(deadlineMs), deadlineMs: 0 }
+  if (target.lease !== wanted.lease || target.deadlineMs !== wanted.deadlineMs) return false
   return isCopied(pair) || isSameCounter(source, target)
 }
 

@@ -1,9 +1,12 @@
-// A migration carries key deadlines as the same instants, or refuses to begin.
+// A migration carries key deadlines as the same instants, or as leases if the target lacks them.
 
 import { execFileSync } from 'node:child_process'
 import { expect, onTestFinished, test } from 'vitest'
+import { EXPIRING_TXN } from '../../../member/src/client/methods.ts'
+import { dial } from '../../../member/src/client/dial.ts'
 import { connect } from '../../../member/src/sdk/index.ts'
-import { text } from '../../etcd-api/support/etcd-client.ts'
+import { newPutRequest, newTxnRequest } from '../../../member/src/wire/kv.gen.ts'
+import { bytes, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
 import {
   at,
@@ -90,16 +93,69 @@ test(
 )
 
 test.skipIf(ETCD === undefined)(
-  'a target without deadlines is refused before it changes, and at the switch',
+  'deadlines become leases in etcd, also after a failed switch',
   async () => {
     const [source, target] = await startBoth('raftbase', 'etcd')
-    const refusal = /keys with a TTL, such as "session".*raftbase finalize/
-    await kvOf(source).put('session', 'v', { ttlSeconds: 600 })
-    await expect(run(source, target)).rejects.toThrow(refusal)
+    const kv = kvOf(source)
+    await kv.put('permanent', 'v')
+    for (const key of ['day/1', 'day/2']) await kv.put(key, 'v', { ttlSeconds: 86_400 })
+    await kv.put('minutes', 'v', { ttlSeconds: 250 })
+    await source.client.grant({ ID: 1n, TTL: 900n })
+    await source.client.put({ key: 'leased', value: 'v', lease: 1n })
+
+    // This switch fails after it has attached the leases, and leaves them behind.
+    const intruding = at('converting', () => touchNow(target, 'permanent'))
+    await expect(run(source, target, intruding)).rejects.toThrow(
+      '"permanent" of the target differs',
+    )
+    const dayLease = (await keysOf(target))[0]!.lease
+    await kv.put('short', 'v', { ttlSeconds: 1 })
+    await run(source, target, { overwrites: true })
+    await expect.poll(() => keysOf(target), { timeout: 20_000 }).toHaveLength(5)
+
+    const [before, after] = [await keysOf(source), await keysOf(target)]
+    expect(after.map(({ key, value, lease }) => [text(key), text(value), lease])).toEqual([
+      ['day/1', 'v', dayLease],
+      ['day/2', 'v', dayLease],
+      ['leased', 'v', 1n],
+      ['minutes', 'v', expect.any(BigInt)],
+      ['permanent', 'v', 0n],
+    ])
+    expect((await target.client.timeToLive(dayLease)).grantedTTL).toBe(86_528n)
+    const { TTL, grantedTTL } = await target.client.timeToLive(after[3]!.lease)
+    expect(grantedTTL).toBeLessThanOrEqual(250n)
+    // etcd rounds the time that is left down.
+    expect(1000 * Number(TTL + 1n)).toBeGreaterThan((await kv.expiry('minutes'))!.remainingMs)
+    expect(after.filter((one, i) => one.modRevision <= before[i]!.modRevision)).toEqual([])
+    const read = target.client.range({ key: 'any', revision: BigInt(await revisionOf(source)) })
+    expect(await refusalOf(read)).toContain('compacted')
+    // This is the situation after a kill between the last write and the report of success.
+    expect(await run(source, target)).toMatchObject({ keys: 5 })
+  },
+  TEST_MS,
+)
+
+test.skipIf(ETCD === undefined)(
+  'a key with a lease and a deadline is refused for etcd, and the command reports new leases',
+  async () => {
+    const [source, target] = await startBoth('raftbase', 'etcd')
+    const caller = dial([source.url], { credentials: {}, account: undefined })
+    onTestFinished(() => caller.close())
+    await source.client.grant({ ID: 1n, TTL: 900n })
+    const value = newPutRequest({ key: bytes('both'), lease: 1n })
+    const txn = newTxnRequest({ success: [{ request: { type: 'requestPut', value } }] })
+    const expiries = [{ ttlMs: 600_000, deadlineMs: 0 }]
+    await caller.call(EXPIRING_TXN, { txn, expiries }, { timeoutMs: 30_000 })
+    await expect(run(source, target)).rejects.toThrow('"both" has both a lease and a deadline')
     expect(await revisionOf(target)).toBe(1)
-    await kvOf(source).put('session', 'v')
-    const touching = at('began', () => touchNow(source, 'session'))
-    await expect(run(source, target, touching)).rejects.toThrow(refusal)
+
+    await kvOf(source).put('both', 'v', { ttlSeconds: 600 })
+    const command = startMigrate(source, target, '--switch', '--quiet-period=100ms')
+    expect(await command.ended).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('attaching 1 key with a TTL to 1 new lease,'),
+      stdout: expect.stringContaining('1 key and 2 leases'),
+    })
   },
   TEST_MS,
 )

@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Listener } from '../../../member/src/client/channel.ts'
 import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
 import { Copy } from '../../../member/src/migrate/copy.ts'
+import { DeadlineLeases, leaseSeconds } from '../../../member/src/migrate/deadline-leases.ts'
 import { Feed } from '../../../member/src/migrate/feed.ts'
 import { LeasedKeys } from '../../../member/src/migrate/leased-keys.ts'
 import { currentRevision } from '../../../member/src/migrate/pages.ts'
@@ -84,6 +85,22 @@ test("keys whose lease has ended are deleted, and a lock's other keys are recrea
     list.map(({ key, lease }) => `${text(key)}:${lease ?? '-'}`).join(' '),
   )
   expect(shown).toEqual(['plain1:1 plain2:-', 'a/1:- a/2:- a/3:- b/1:-', 'a/3:3 b/1:1', 'a/1:1'])
+})
+
+test('a lease for a deadline is never too short, under 1% too long, and one of few', () => {
+  expect([-1, 5001, 256_000, 256_001, 1e14].map(leaseSeconds)).toEqual([5, 6, 256, 258, 9e9])
+  const times: number[] = []
+  for (let ms = 256_000; ms <= 9e12; ms = Math.ceil(ms * 1.001)) times.push(ms)
+  const ratios = times.map((ms) => (1000 * leaseSeconds(ms)) / ms)
+  expect(ratios.filter((ratio) => ratio < 1 || ratio >= 1.01)).toEqual([])
+  expect(256 + new Set(times.map(leaseSeconds)).size).toBeLessThan(3500)
+})
+
+test('a lease for a deadline never has the ID of a lease of the source', () => {
+  const options = { keys: [{ key: Buffer.from('k'), lease: 0n, deadlineMs: 9000 }], timeMs: 0 }
+  const earlier = new DeadlineLeases({ ...options, sourceGrants: new Map() })
+  const later = new DeadlineLeases({ ...options, sourceGrants: earlier.grants })
+  expect(new Map([...earlier.grants, ...later.grants]).size).toBe(2)
 })
 
 test('after a failure no more requests start, and those in flight are awaited', async () => {

@@ -58,6 +58,8 @@ function describe(progress: Progress): string {
         : `waiting for the writers to stop: the key ${quoteKey(progress.key)} has just been written`
     case 'leasing':
       return `adding ${counted(progress.leases, 'lease')} with ${counted(progress.keys, 'key')}`
+    case 'converting':
+      return `the target cannot store deadlines: attaching ${counted(progress.keys, 'key')} with a TTL to ${counted(progress.leases, 'new lease')}, rounding the remaining time up`
     case 'away':
       return `waiting for the ${progress.side}: ${progress.reason}`
     case 'back':
