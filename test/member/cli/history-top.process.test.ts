@@ -41,6 +41,7 @@ beforeAll(async () => {
   const flags = [
     '-bcrypt-cost=4',
     '-quota-backend-bytes=1000000',
+    '-compact-at-quota=false',
     '-warning-unary-request-duration=1us',
   ]
   cluster = await ProcessCluster.create(3, flags)
