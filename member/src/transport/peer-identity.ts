@@ -1,4 +1,4 @@
-// What a member states in every handshake, about itself and about the other side.
+// Defines the identity that a member sends in every handshake, for itself and for the other side.
 
 import type { MemberId } from '../raft/types.ts'
 import type { Evidence } from './evidence.ts'

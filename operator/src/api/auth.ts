@@ -26,7 +26,7 @@ export interface PasswordProblem {
 }
 
 /**
- * What the record says about the root password:
+ * The recorded state of the root password:
  *
  * - `none`: the operator has not verified one yet.
  * - `changing`: the operator is setting a new one.
@@ -36,7 +36,7 @@ export interface PasswordProblem {
 export type RootRecord = 'none' | 'changing' | 'same' | 'other'
 
 /**
- * What to write to the record. `begun` stores a new operator password and nothing about root.
+ * A change to the record. `begun` stores a new operator password and nothing about root.
  * `applied` records that root has the Secret's password. `ended` empties the record.
  */
 export type RecordState = 'begun' | 'changing' | 'applied' | 'ended'

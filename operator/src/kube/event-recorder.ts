@@ -10,7 +10,7 @@ export interface RecordedEvent {
   readonly type: 'Normal' | 'Warning'
   /** A machine-readable CamelCase word, such as `LeaderElected`. */
   readonly reason: string
-  /** What was done or attempted, in CamelCase, such as `Bootstrap`. */
+  /** The action that was taken or attempted, in CamelCase, such as `Bootstrap`. */
   readonly action: string
   /** One sentence for users. */
   readonly message: string

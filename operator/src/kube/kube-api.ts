@@ -80,7 +80,7 @@ export interface PatchOptions extends RequestOptions {
 
 export interface DeleteOptions extends RequestOptions {
   readonly preconditions?: Preconditions | undefined
-  /** What happens to the object's dependents. The default is the API server's for the kind. */
+  /** The policy for the object's dependents. The default is the API server's for the kind. */
   readonly propagation?: 'Background' | 'Foreground' | 'Orphan' | undefined
 }
 

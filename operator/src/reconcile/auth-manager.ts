@@ -59,7 +59,7 @@ interface CacheEntry extends Found {
   readonly reportedAtMs: number | undefined
 }
 
-/** What a reconcile has read from the Secrets. */
+/** The values that a reconcile has read from the Secrets. */
 interface AuthSecrets {
   readonly found: Found
   /** `USER:PASSWORD` for the REST API. Without it, the operator relies on its certificate. */

@@ -60,7 +60,7 @@ export interface MemberReport {
   /** The highest feature level that this member supports. */
   readonly knownFeatureLevel?: number
   readonly application?: ApplicationReport
-  /** What the member has read from membership.json. */
+  /** The state that the member has read from membership.json. */
   readonly membershipFile?: {
     readonly epoch?: number
     readonly listed?: 'Voter' | 'Learner' | 'absent'
@@ -393,7 +393,7 @@ export interface Observed {
   readonly options: RenderOptions
   /** The child objects by title. A title is absent if no object has that name. */
   readonly children: ReadonlyMap<string, KubeObject>
-  /** What this process has applied, by title. */
+  /** The record of what this process has applied, by title. */
   readonly applied?: ReadonlyMap<string, AppliedFacts>
   readonly pods: readonly PodFacts[]
   readonly claims: readonly ClaimFacts[]

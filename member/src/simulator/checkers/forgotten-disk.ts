@@ -19,7 +19,7 @@ interface Seen {
 
 export class ForgottenDisk implements Checker {
   readonly name = 'forgotten disk'
-  /** What each member has seen since it last started, by observer and then by observed member. */
+  /** Observations since each member last started, by observer and then by observed member. */
   readonly #seen = new Map<
     SimMember,
     { readonly startCount: number; readonly of: Map<SimMember, Seen> }
