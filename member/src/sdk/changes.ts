@@ -44,7 +44,7 @@ export interface WatchOptions {
   /** This is the older name of `currentValuesFirst`. */
   readonly isComplete?: boolean | undefined
   /**
-   * What the watch does if changes were compacted before it received them. By default it throws
+   * Sets the reaction to changes that were compacted before they arrived. The default is to throw
    * REVISION_COMPACTED. With 'reload', which requires `currentValuesFirst`, it yields a put for each
    * key that has changed and a delete for each that has vanished, and then continues.
    */
