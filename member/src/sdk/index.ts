@@ -14,6 +14,7 @@ export { Entry, type Json, type Key, type Missing, type Value } from './entry.ts
 export type { Expiry, Incremented } from './expiry.ts'
 export {
   type Deleted,
+  type DisposableClass,
   type IncrementOptions,
   Keys,
   type ListOptions,

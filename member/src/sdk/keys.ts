@@ -70,11 +70,19 @@ export interface WriteOptions extends CallOptions {
   readonly ifRevision?: number | undefined
 }
 
+/**
+ * The class of a key that the cluster may evict. Each class has its own share of the quota. A write
+ * that exceeds the share deletes the least recently written keys of that class, and no others.
+ */
+export type DisposableClass = 'cache' | 'counter' | 'message'
+
 export interface PutOptions extends WriteOptions {
   /** The key expires after this time, unless it is overwritten first. */
   readonly ttlSeconds?: number | undefined
   /** Keeps the key's deadline or lease. The write rejects with NOT_FOUND if the key is missing. */
   readonly keepTtl?: boolean | undefined
+  /** Lets the cluster evict the key. A later write without this option makes it durable again. */
+  readonly disposable?: DisposableClass | undefined
 }
 
 export interface TouchOptions extends CallOptions {
@@ -87,6 +95,8 @@ export interface IncrementOptions extends CallOptions {
   readonly by?: number | undefined
   /** Gives the counter this time to live if it has none. An existing deadline does not move. */
   readonly ttlSeconds?: number | undefined
+  /** Lets the cluster evict the counter. A later write without this option makes it durable again. */
+  readonly disposable?: DisposableClass | undefined
 }
 
 const READ_KINDS: Kinds<ReadOptions> = { revision: REVISION, isLocal: FLAG, ...CALL_KINDS }
@@ -99,10 +109,20 @@ const LIST_KINDS: Kinds<ListOptions> = {
   ...READ_KINDS,
 }
 const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
-const PUT_KINDS: Kinds<PutOptions> = { ttlSeconds: TTL, keepTtl: FLAG, ...WRITE_KINDS }
+const DISPOSABLE: Kind = {
+  accepted: "'cache', 'counter' or 'message'",
+  isValid: (value) => value === 'cache' || value === 'counter' || value === 'message',
+}
+const PUT_KINDS: Kinds<PutOptions> = {
+  ttlSeconds: TTL,
+  keepTtl: FLAG,
+  disposable: DISPOSABLE,
+  ...WRITE_KINDS,
+}
 const TOUCH_KINDS: Kinds<TouchOptions> = { ttlSeconds: TTL, ...CALL_KINDS }
 const INCREMENT_KINDS: Kinds<IncrementOptions> = {
   by: { accepted: 'a safe integer', isValid: Number.isSafeInteger },
+  disposable: DISPOSABLE,
   ...TOUCH_KINDS,
 }
 const DELETED: Kind = {
