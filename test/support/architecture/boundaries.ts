@@ -58,6 +58,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   DEFINED,
   { path: 'lib/contracts/application.ts' },
   { path: 'lib/contracts/archive-report.ts' },
+  { path: 'lib/contracts/client-pod.ts' },
   { path: 'lib/contracts/default-quota.ts' },
   { path: 'lib/contracts/identity.ts' },
   { path: 'lib/contracts/membership-file.ts' },
