@@ -5,9 +5,11 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { connect } from '../../member/src/sdk/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { canMount } from '../support/tools.ts'
+import { sleep } from './support/duration.ts'
 
 const DISK_MIB = 12
 const VALUE = 'x'.repeat(512 * 1024)
@@ -144,5 +146,35 @@ test.runIf(CAN_RUN)(
       (await get(leader, 'k13')).status === 200 ? true : undefined,
     )
     expect(await alarms(leader)).toEqual([])
+  },
+)
+
+test.runIf(CAN_RUN)(
+  'deadlines that pass while all disks are full take effect, and refused increments do not count (F27)',
+  async () => {
+    cluster.startAll()
+    const leader = await cluster.agreedLeader()
+    using client = connect({ endpoints: `http://127.0.0.1:${leader.clientPort}` })
+    await client.kv.put('long', 'v', { ttlSeconds: 600 })
+    const { expiresAt } = (await client.kv.expiry('long'))!
+    await client.kv.increment('count')
+    await client.kv.put('short', 'v', { ttlSeconds: 6 })
+    const shortEndsMs = performance.now() + 6000
+    for (const member of cluster.members) fill(member)
+    await putUntilFull(leader)
+    await eventually('a definite refusal', async () =>
+      (await put(leader, 'refused')).code === 'NO_SPACE' ? true : undefined,
+    )
+    await expect(client.kv.increment('count')).rejects.toMatchObject({ code: 'NO_SPACE' })
+    await sleep(shortEndsMs + 1500 - performance.now())
+    expect((await client.kv.get('long')).value).toBe('v')
+
+    for (const member of cluster.members) rmSync(filler(member))
+    await eventually('a write', async () =>
+      (await put(leader, 'after', 'v')).status === 200 ? true : undefined,
+    )
+    for (const member of cluster.members) expect((await get(member, 'short')).status).toBe(404)
+    expect((await client.kv.expiry('long'))?.expiresAt).toEqual(expiresAt)
+    expect((await client.kv.increment('count')).value).toBe(2)
   },
 )

@@ -3,6 +3,7 @@
 // effect.
 
 import { expect, test, vi } from 'vitest'
+import { connect } from '../../member/src/sdk/index.ts'
 import { eventually } from '../support/eventually.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
@@ -86,6 +87,34 @@ test('an isolated leader steps down, and refuses requests that need a majority (
     run.limitTime('stepped down', ELECTION_MS, down)
     run.limitTime('GAP', UNAVAILABLE_MS, gap)
     expect(heldFor(run, leader), 'bytes held by the cut').toBeGreaterThan(0)
+  })
+})
+
+test('a deadline does not move when its leader is isolated, and only the majority decides it (F12)', async () => {
+  await FaultRun.scenario('F12-deadlines', { members: 3 }, async (run) => {
+    const leader = await run.leader()
+    const [follower] = run.others(leader) as [MemberProcess]
+    run.avoided.add(leader)
+    using minority = connect({ endpoints: `http://127.0.0.1:${leader.clientPort}` })
+    using majority = connect({ endpoints: `http://127.0.0.1:${follower.clientPort}` })
+    const fromMs = performance.now()
+    await minority.kv.put('expires', 'v', { ttlSeconds: 6 })
+    await minority.kv.put('extended', 'v', { ttlSeconds: 6 })
+    const changes = majority.watch({ key: 'expires' })
+    await sleep(1000)
+    run.links.between([leader.name], names(run.members), { cut: true })
+    expect(await majority.kv.touch('extended', { ttlSeconds: 600 })).toBeDefined()
+    const touch = minority.kv.touch('expires', { ttlSeconds: 600, timeoutMs: REQUEST_MS })
+    await expect(touch).rejects.toThrow()
+
+    expect((await changes.next()).value).toMatchObject({ type: 'delete' })
+    const toMs = performance.now()
+    await changes.return()
+    expect(toMs - fromMs).toBeGreaterThan(5900)
+    run.limitTime('the expiry', 7000, { ms: toMs - fromMs, fromMs, toMs })
+    run.links.between([leader.name], names(run.members), undefined)
+    expect((await minority.kv.get('expires')).value).toBe(undefined)
+    expect((await minority.kv.get('extended')).value).toBe('v')
   })
 })
 
