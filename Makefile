@@ -303,7 +303,7 @@ sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a
 	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && mkdir -p "$$staged/raftbase/operator" "$$staged/raftbase/member/s3" && \
 	  cp member/s3/package.json "$$staged/raftbase/member/s3" && \
 	  cp package.json package-lock.json "$$staged/raftbase" && cp operator/package.json "$$staged/raftbase/operator" && \
-	  (cd "$$staged/raftbase" && npm pkg delete devDependencies && \
+	  (cd "$$staged/raftbase" && npm pkg delete devDependencies overrides && \
 	    npm install --package-lock-only --ignore-scripts --offline --no-audit --no-fund >/dev/null && \
 	    npm sbom --omit=dev --package-lock-only --sbom-format=cyclonedx --sbom-type=application) >$(DIST)/sbom.tmp
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json

@@ -51,7 +51,7 @@ test('our packages pin exact versions, so that the lock file determines everythi
     return [dependencies, devDependencies].flatMap(Object.values<string>)
   })
   expect(versions.length).toBeGreaterThan(5)
-  expect(versions.filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
+  expect(versions.filter((version) => !/^(npm:[\w-]+@)?\d+\.\d+\.\d+$/.test(version))).toEqual([])
 })
 
 /**
@@ -88,4 +88,12 @@ test("the bill of materials lists exactly the runtime dependencies, with the loc
   })
   expect(running(listed).length).toBeGreaterThan(50)
   expect(running(listed)).toEqual(running(locked))
+})
+
+test("Keyv's test suite brings no install script and no second vitest", () => {
+  // The suite declares sqlite3 and a coverage tool, but imports neither. npm cannot omit a
+  // dependency, so `overrides` replaces both with a small package that the suite needs anyway.
+  const scripted = LOCKED.filter(([, { hasInstallScript }]) => hasInstallScript === true)
+  expect(scripted.map(([path]) => path).filter((path) => /keyv|sqlite/.test(path))).toEqual([])
+  expect(LOCKED.filter(([path]) => path.endsWith('node_modules/vitest'))).toHaveLength(1)
 })

@@ -5,7 +5,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 
-const ONLY_IN_A_CLONE = ['allowScripts', 'devDependencies', 'scripts', 'workspaces']
+const ONLY_IN_A_CLONE = ['allowScripts', 'devDependencies', 'overrides', 'scripts', 'workspaces']
 
 const [file] = process.argv.slice(2)
 const fields = Object.entries(JSON.parse(readFileSync(file, 'utf8')))
