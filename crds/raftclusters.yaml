@@ -62,6 +62,10 @@ spec:
           description: >-
             Time since the operator last confirmed this status, which it does every minute. After more than two minutes,
             no operator is active and the status may be stale.
+        - name: Clients
+          type: string
+          jsonPath: .status.application.clients.ready
+          description: Ready pods of spec.application.clients out of the desired number.
         - name: Quorum
           type: string
           priority: 1
@@ -267,6 +271,10 @@ spec:
                     Your own program, which calls startMember(), runs in place of the member image. spec.version names the
                     raftbase that it embeds.
                   required: [image]
+                  x-kubernetes-validations:
+                    - rule: '!has(self.plainVoters) || !self.plainVoters || has(self.clients)'
+                      fieldPath: .plainVoters
+                      message: with plain voters only client pods run the program, so add spec.application.clients
                   properties:
                     image:
                       type: string
@@ -345,6 +353,43 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^/[!-~]*$')
                               message: spec.application.readinessCheck.path begins with a slash and has no spaces, such as /ready
+                    clients:
+                      type: object
+                      description: >-
+                        Adds instances of the program that do not vote and have no volume. They run in the Deployment
+                        NAME-clients, behind the Service NAME-app. The program must call openCluster().
+                      properties:
+                        replicas:
+                          type: integer
+                          format: int32
+                          minimum: 0
+                          description: >-
+                            The number of client pods. Leave it out if an autoscaler scales the Deployment NAME-clients,
+                            which then starts with one pod.
+                        resources:
+                          type: object
+                          description: The resources of each client pod's container. The default is spec.resources.
+                          properties:
+                            requests:
+                              type: object
+                              maxProperties: 8
+                              description: The resources that the scheduler reserves.
+                              # A pattern costs nothing, unlike the rule for spec.resources.
+                              additionalProperties: &quantity-pattern
+                                x-kubernetes-int-or-string: true
+                                maxLength: 32
+                                minimum: 0
+                                pattern: ^([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                            limits:
+                              type: object
+                              maxProperties: 8
+                              description: The maximum resources that the container may use.
+                              additionalProperties: *quantity-pattern
+                    plainVoters:
+                      type: boolean
+                      description: >-
+                        If true, the voters run the member image and only the client pods run the program, so that its
+                        crashes and memory use cannot affect the quorum.
                 paused:
                   type: boolean
                   default: false
@@ -2005,6 +2050,26 @@ spec:
                           type: string
                           maxLength: 1024
                           description: The pod and its error.
+                    clients:
+                      type: object
+                      description: The state of the Deployment NAME-clients.
+                      properties:
+                        ready:
+                          type: string
+                          maxLength: 32
+                          description: Ready client pods out of the desired number, such as 4/5.
+                        replicas:
+                          type: integer
+                          format: int32
+                          description: The desired number of client pods, as the spec or an autoscaler has set it.
+                        readyReplicas:
+                          type: integer
+                          format: int32
+                          description: The number of client pods that are ready.
+                        updatedReplicas:
+                          type: integer
+                          format: int32
+                          description: The number of client pods that run the current template.
                     machines:
                       type: array
                       maxItems: 100

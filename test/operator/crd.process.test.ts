@@ -380,6 +380,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
       updatedReplicas: 3,
       leader: { name: `${name}-1`, raftId: '0123456789abcdef', term: 7, since: time },
       operation: { type: 'Bootstrap' },
+      application: { clients: { ready: '4/5' } },
       conditions,
     })
     expect(set.body['message'] ?? set.status).toBe(200)
@@ -393,6 +394,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
       'Version',
       'Age',
       'Checked',
+      'Clients',
       'Quorum*',
       'Term*',
       'Updated*',
@@ -410,6 +412,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
       '0.1.0',
       age,
       expect.stringMatching(/^3m1\ds$/),
+      '4/5',
       'True',
       7,
       3,

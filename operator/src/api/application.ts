@@ -7,6 +7,20 @@ export interface ApplicationSpec {
   readonly ports?: readonly { readonly name: string; readonly port: number }[]
   /** Without a path, the check opens a TCP connection. */
   readonly readinessCheck?: { readonly port: number; readonly path?: string }
+  readonly clients?: ClientsSpec
+  /** If true, only the client pods run the program. */
+  readonly plainVoters?: boolean
+}
+
+/** The instances of the program that do not vote. */
+export interface ClientsSpec {
+  /** If absent, an autoscaler owns the Deployment's replica count. */
+  readonly replicas?: number
+  /** The default is `spec.resources`. */
+  readonly resources?: {
+    readonly requests?: Readonly<Record<string, string | number>>
+    readonly limits?: Readonly<Record<string, string | number>>
+  }
 }
 
 /** These two fields of the spec are rolled out and rolled back together. */
@@ -36,11 +50,21 @@ export interface MachineStatus {
   readonly knownVersion: number
 }
 
-/** The next reconcile reads every field except `machines` as input. */
+export interface ClientsStatus {
+  /** `READY/DESIRED`, for the printer column. */
+  readonly ready: string
+  /** The desired number, as the spec or an autoscaler has set it. */
+  readonly replicas: number
+  readonly readyReplicas: number
+  readonly updatedReplicas: number
+}
+
+/** The next reconcile reads every field except `clients` and `machines` as input. */
 export interface ApplicationStatus {
   /** The last release that proved itself, which a rollback returns to. */
   readonly proven?: Release
   readonly failed?: FailedRollout
   readonly divergence?: Divergence
+  readonly clients?: ClientsStatus
   readonly machines?: readonly MachineStatus[]
 }

@@ -27,6 +27,11 @@ export function applicationServiceName(cluster: string): string {
   return `${cluster}-app`
 }
 
+/** Names the Deployment of the application's client pods. */
+export function clientsName(cluster: string): string {
+  return `${cluster}-clients`
+}
+
 export function membershipName(cluster: string): string {
   return `${cluster}-membership`
 }

@@ -84,7 +84,7 @@ async function expectTable(cluster: RaftCluster, leader: MemberStatus): Promise<
     .split('\n')
     .map((line) => line.split(/\s+/))
   const columns = ['NAME', 'READY', 'LEADER', 'STATUS', 'PROBLEM', 'VERSION', 'AGE', 'CHECKED']
-  expect(heading).toEqual(columns)
+  expect(heading).toEqual([...columns, 'CLIENTS'])
   const all = `${cluster.replicas}/${cluster.replicas}`
   expect(row?.slice(0, 4)).toEqual([cluster.name, all, leader.name, 'Healthy'])
 }

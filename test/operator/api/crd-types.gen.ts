@@ -19,6 +19,14 @@ export type RaftCluster = {
         port: number
         path?: string
       }
+      clients?: {
+        replicas?: number
+        resources?: {
+          requests?: Record<string, string | number>
+          limits?: Record<string, string | number>
+        }
+      }
+      plainVoters?: boolean
     }
     paused: boolean
     deletionProtection: boolean
@@ -777,6 +785,12 @@ export type RaftCluster = {
       divergence?: {
         revision?: string
         message?: string
+      }
+      clients?: {
+        ready?: string
+        replicas?: number
+        readyReplicas?: number
+        updatedReplicas?: number
       }
       machines?: Array<{
         name?: string

@@ -17,6 +17,8 @@ export const APPLICATION_ACCEPTED: readonly (readonly [string, Json])[] = [
       args: ['main.ts'],
       ports: [HTTP],
       readinessCheck: { port: 3000, path: '/ready?full' },
+      clients: { replicas: 0, resources: { requests: { cpu: 1 }, limits: { memory: '1.5Gi' } } },
+      plainVoters: true,
     }),
   ],
 ]
@@ -27,4 +29,10 @@ export const APPLICATION_REFUSED: readonly (readonly [string, Json, RegExp])[] =
   ["a member's port name", application({ ports: [{ ...HTTP, name: 'api' }] }), /another name/],
   ['a port twice', application({ ports: [HTTP, { ...HTTP, name: 'web' }] }), /a port twice/],
   ['a relative path', application({ readinessCheck: { port: 1, path: 'up' } }), /with a slash/],
+  ['plain voters alone', application({ plainVoters: true }), /add spec.application.clients/],
+  [
+    'client memory in megabytes',
+    application({ clients: { resources: { limits: { memory: '512MB' } } } }),
+    /clients.resources.limits.memory/,
+  ],
 ]
