@@ -10,9 +10,15 @@ import { build, type Plugin } from 'rolldown'
 import { transformSync } from 'rolldown/utils'
 import { readConsoleFiles } from '../src/console/files.ts'
 import { THREAD_ENTRIES } from '../src/start-thread.ts'
+import { ENTRIES, fileOf } from './entries.ts'
 
 const SOURCES = join(import.meta.dirname, '../src')
+const { peerDependencies = {} } = JSON.parse(
+  readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'),
+) as { readonly peerDependencies?: object }
 const EXTERNAL = [
+  // An adapter must use the program's own copy of its library.
+  ...Object.keys(peerDependencies),
   // The S3 library is optional: the image has it, and users of the package may install it.
   /^@aws-sdk\//,
   // Fastify requires these only for features that a member does not use.
@@ -33,16 +39,18 @@ const BUILTINS_WITHOUT_REQUIRE: Plugin = {
   }),
 }
 
-export async function writeBundle(dist: string, plugins: Plugin[] = []): Promise<void> {
+/** Returns the names that each file of the bundle exports. */
+export async function writeBundle(
+  dist: string,
+  plugins: Plugin[] = [],
+): Promise<ReadonlyMap<string, readonly string[]>> {
   const dir = resolve(dist, 'bundle')
   rmSync(dir, { recursive: true, force: true })
   const { output } = await build({
     cwd: SOURCES,
     input: {
       main: 'main.ts',
-      embed: 'sdk/index.ts',
-      simulator: 'simulator/simulate-machine.ts',
-      testing: 'sdk/testing/testing.ts',
+      ...Object.fromEntries(ENTRIES.map((entry) => [fileOf(entry), entry.source])),
       ...THREAD_ENTRIES,
     },
     platform: 'node',
@@ -77,7 +85,8 @@ export async function writeBundle(dist: string, plugins: Plugin[] = []): Promise
       sourcemapExcludeSources: true,
     },
   })
-  const modules = output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))
+  const chunks = output.filter((file) => file.type === 'chunk')
+  const modules = chunks.flatMap((chunk) => chunk.moduleIds)
   writeFileSync(join(dir, 'LICENSES.txt'), licensesOf(modules))
   writeFileSync(join(dir, 'console.json'), JSON.stringify([...(await readConsoleFiles())]))
 
@@ -87,6 +96,7 @@ export async function writeBundle(dist: string, plugins: Plugin[] = []): Promise
     typescript: { rewriteImportExtensions: true },
   })
   writeFileSync(join(dist, 'member/src/entry.js'), code)
+  return new Map(chunks.map((chunk) => [chunk.fileName, chunk.exports]))
 }
 
 /** Returns the name, version and licence of each package that has one of these modules. */

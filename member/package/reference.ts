@@ -1,10 +1,11 @@
 // Generates docs/embedding-reference.md from the type declarations of the package's exports. `make
 // generate` runs it, and a test checks that the page is up to date.
 
-import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { writeDeclarations } from './declarations.ts'
+import { ENTRIES } from './entries.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 export const REFERENCE_PATH = join(ROOT, 'docs/embedding-reference.md')
@@ -23,18 +24,13 @@ For examples, see [Embedding raftbase in a program](embedding.md).
 export function makeReference(): string {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-types-'))
   try {
-    const compiler = join(ROOT, 'node_modules/.bin/tsc')
-    execFileSync(compiler, ['-p', 'member/package', '--outDir', directory], { cwd: ROOT })
-    const member = exportsOf(join(directory, 'member/src/sdk/index.d.ts'))
-    const simulator = declaredIn(join(directory, 'member/src/simulator/simulate-machine.d.ts'))
-    const testingPath = join(directory, 'member/src/sdk/testing/testing.d.ts')
-    const testing = [...declaredIn(testingPath), ...exportsOf(testingPath)]
-    const sections = [
-      ['raftbase', member],
-      ['raftbase/simulator', simulator],
-      ['raftbase/testing', testing],
-      ['Supporting types', mentionedBy([...member, ...simulator, ...testing])],
-    ] as const
+    writeDeclarations(directory)
+    const entries = ENTRIES.map(({ name, source }) => {
+      const path = join(directory, 'member/src', source.replace(/ts$/, 'd.ts'))
+      return [name, [...declaredIn(path), ...exportsOf(path)]] as const
+    })
+    const supporting = mentionedBy(entries.flatMap(([, places]) => places))
+    const sections = [...entries, ['Supporting types', supporting] as const]
     const texts = sections.map(([title, places]) => {
       const parts = places.map(({ path, name }) => declarationOf(readFileSync(path, 'utf8'), name))
       return `\n## ${title}\n\n\`\`\`ts\n${parts.join('\n\n')}\n\`\`\`\n`
@@ -51,7 +47,9 @@ function exportsOf(path: string): readonly Place[] {
 
 function declaredIn(path: string): readonly Place[] {
   const text = readFileSync(path, 'utf8')
-  const names = text.matchAll(/^export (?:declare )?(?:interface|type|function|class) (\w+)/gm)
+  const names = text.matchAll(
+    /^export (?:declare )?(?:const|class|interface|type|function) (\w+)/gm,
+  )
   return [...names].map(([, name = '']) => ({ path, name }))
 }
 

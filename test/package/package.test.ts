@@ -16,6 +16,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { ENTRIES, fileOf } from '../../member/package/entries.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/eventually.ts'
 import { TARBALL } from './tarball.ts'
@@ -57,20 +58,18 @@ describe('the npm package', () => {
     const files = type('tar', '-tzf', TARBALL).trim().split('\n')
     const declared = /^package\/dist\/(?:lib|member\/src)\/.*\.d\.c?ts$/
     const bundled = /^package\/dist\/bundle\/[\w.-]+\.cjs(?:\.map)?$/
+    const entries = ENTRIES.flatMap((entry) =>
+      ['cjs', 'd.cts', 'd.ts', 'js'].map((end) => `package/dist/entries/${fileOf(entry)}.${end}`),
+    )
     expect(files.filter((file) => !declared.test(file) && !bundled.test(file)).toSorted()).toEqual([
       'package/LICENSE',
       'package/README.md',
       'package/dist/bundle/LICENSES.txt',
       'package/dist/bundle/console.json',
+      ...entries.toSorted(),
       'package/dist/member/src/entry.js',
       'package/dist/member/src/main.js',
-      'package/member/package/embed.cjs',
-      'package/member/package/embed.js',
       'package/member/package/refuse-old-node.cjs',
-      'package/member/package/simulator.cjs',
-      'package/member/package/simulator.js',
-      'package/member/package/testing.cjs',
-      'package/member/package/testing.js',
       'package/member/raftbase.js',
       'package/package.json',
     ])

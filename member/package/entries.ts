@@ -1,0 +1,20 @@
+// The entry points of the npm package. The bundle, the declarations, the reference and the tests of
+// the package all follow this table, and package.json exports whatever the build writes from it.
+
+export interface PackageEntry {
+  /** The name that a program imports. */
+  readonly name: string
+  /** The source file, below member/src. */
+  readonly source: string
+}
+
+export const ENTRIES: readonly PackageEntry[] = [
+  { name: 'raftbase', source: 'sdk/index.ts' },
+  { name: 'raftbase/simulator', source: 'simulator/simulate-machine.ts' },
+  { name: 'raftbase/testing', source: 'sdk/testing/testing.ts' },
+]
+
+/** Returns the name of the entry's files in dist/bundle and dist/entries, without an extension. */
+export function fileOf({ name }: PackageEntry): string {
+  return name.split('/')[1] ?? 'embed'
+}

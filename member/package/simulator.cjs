@@ -1,7 +1,0 @@
-// `require('raftbase/simulator')` loads this file. It shares the bundle with simulator.js, so a
-// program that uses both `require` and `import` has one copy of each class.
-
-// oxlint-disable-next-line import/no-unassigned-import -- it has to run before the rest does
-require('./refuse-old-node.cjs')
-
-module.exports = require('../../dist/bundle/simulator.cjs')
