@@ -1,0 +1,56 @@
+// The options that all adapters share. An adapter adds its own to ADAPTER_KINDS.
+
+import type { Cluster } from '../cluster.ts'
+import { checkArgument, checkOptions, type Kind, type Kinds, NAME } from '../options.ts'
+
+/** This is long enough for an election after the leader has failed. */
+export const ADAPTER_TIMEOUT_MS = 2000
+const TIMEOUT_MS_MAX = 3_600_000
+
+/** A structured logger, such as pino or `console`. */
+export interface AdapterLogger {
+  info(fields: object, message: string): void
+  warn(fields: object, message: string): void
+}
+
+export interface AdapterOptions {
+  /** Every key of the adapter begins with this text. */
+  readonly prefix?: string | undefined
+  /** A call waits this long for the cluster. The default is 2,000. */
+  readonly timeoutMs?: number | undefined
+  /** Is told of outages and failures. Without a logger, they become process warnings. */
+  readonly logger?: AdapterLogger | undefined
+}
+
+export const ADAPTER_KINDS: Kinds<AdapterOptions> = {
+  prefix: NAME,
+  timeoutMs: {
+    accepted: 'a number of milliseconds above 0, up to 3,600,000',
+    isValid: (value) => typeof value === 'number' && value > 0 && value <= TIMEOUT_MS_MAX,
+  },
+  logger: {
+    accepted: 'a logger with the methods info and warn, such as pino or console',
+    isValid: (value) => hasMethod(value, 'info') && hasMethod(value, 'warn'),
+  },
+}
+
+/** This tests the shape, because a program may have two copies of the package. */
+export const CLUSTER: Kind = {
+  accepted: 'a member or a client as its first argument: await the result of startMember',
+  isValid: (value) => hasMethod(value, 'watch') && hasMethod((value as Cluster).kv, 'get'),
+}
+
+/** Throws INVALID_ARGUMENT unless an adapter was given a cluster and only these options. */
+export function checkAdapterArguments(
+  adapter: string,
+  cluster: Cluster,
+  options: unknown,
+  kinds: Readonly<Record<string, Kind>>,
+): void {
+  checkArgument(adapter, 'cluster', cluster, CLUSTER)
+  checkOptions(adapter, options, kinds)
+}
+
+function hasMethod(value: unknown, name: string): boolean {
+  return typeof (value as Record<string, unknown> | null | undefined)?.[name] === 'function'
+}

@@ -1,0 +1,148 @@
+// Gives an adapter's calls a short timeout, and fails them at once during an outage. A call that
+// times out starts a probe, which is a read that needs a majority. The circuit is open for as long
+// as the probe fails. The adapter decides what a failure means to its library.
+
+import { type Clock, systemClock } from '../../../../lib/clock.ts'
+import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import { isTransient } from '../../client/failures.ts'
+import type { Cluster } from '../cluster.ts'
+import { ADAPTER_TIMEOUT_MS, type AdapterLogger, type AdapterOptions } from './adapter-options.ts'
+
+/** One slow call is no outage, so new calls wait this long for the first probe. */
+const CONFIRM_MS = 250
+const PROBE_MS = 2000
+/** A probe that fails faster than this was not retried, as on a closed client. */
+const PROBE_MS_MIN = 500
+/** Probing ends this long after the last call, so that it does not keep a program running. */
+const IDLE_MS = 30_000
+/** Failures with the same code are reported at most once in this time. */
+const REPORT_PERIOD_MS = 60_000
+
+export interface BreakerOptions extends AdapterOptions {
+  /** The adapter's name in reports, such as `raftbase/session`. */
+  readonly adapter: string
+  /** The probe reads this key, which the adapter's user is allowed to read. */
+  readonly prefix: string
+  /** What the adapter does during an outage, such as `requests with a session fail`. */
+  readonly consequence: string
+}
+
+export class CircuitBreaker {
+  readonly #cluster: Cluster
+  readonly #options: BreakerOptions
+  readonly #clock: Clock
+  readonly #reportedAtMs = new Map<ErrorCode, number>()
+  /** This is set while the first probe runs. */
+  #confirming: Promise<void> | undefined
+  /** The failure of the last probe. The circuit is open while this is set. */
+  #outage: RaftbaseError | undefined
+  #isOutageReported = false
+  #lastCallMs = 0
+
+  constructor(cluster: Cluster, options: BreakerOptions, clock: Clock = systemClock) {
+    this.#cluster = cluster
+    this.#options = options
+    this.#clock = clock
+  }
+
+  /**
+   * Runs `call`, which must pass its argument on to the cluster. During an outage, it rejects
+   * without running `call`. A RaftbaseError has been reported by the time it is thrown.
+   */
+  async run<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
+    const startMs = this.#clock.monotonicMs()
+    this.#lastCallMs = startMs
+    let timeoutMs = this.#timeoutMs
+    if (this.#confirming !== undefined) {
+      await this.#confirming
+      timeoutMs = Math.max(1, startMs + timeoutMs - this.#clock.monotonicMs())
+    }
+    if (this.#outage !== undefined) throw refusal(this.#outage)
+    try {
+      const result = await call({ timeoutMs })
+      if (this.#outage === undefined) this.#reportRecovery()
+      return result
+    } catch (error) {
+      if (error instanceof RaftbaseError) this.#onFailure(error)
+      throw error
+    }
+  }
+
+  get #timeoutMs(): number {
+    return this.#options.timeoutMs ?? ADAPTER_TIMEOUT_MS
+  }
+
+  #onFailure(error: RaftbaseError): void {
+    if (!isTransient(error)) this.#reportFailure(error)
+    else if (this.#outage === undefined) this.#confirming ??= this.#confirm(error)
+  }
+
+  async #confirm(failure: RaftbaseError): Promise<void> {
+    this.#outage = await this.#probe(Math.min(CONFIRM_MS, this.#timeoutMs))
+    this.#confirming = undefined
+    if (this.#outage === undefined) return this.#reportFailure(failure)
+    this.#reportOutage(this.#outage)
+    void this.#probeWhileCalled()
+  }
+
+  async #probeWhileCalled(): Promise<void> {
+    for (;;) {
+      const startMs = this.#clock.monotonicMs()
+      this.#outage = await this.#probe(Math.max(PROBE_MS, this.#timeoutMs))
+      if (this.#outage === undefined) return this.#reportRecovery()
+      const nowMs = this.#clock.monotonicMs()
+      if (nowMs - startMs < PROBE_MS_MIN || nowMs - this.#lastCallMs > IDLE_MS) break
+    }
+    // Nothing would notice the end of the outage now, so the next call has to try for itself.
+    this.#outage = undefined
+  }
+
+  /** Returns the failure if the cluster is unavailable. The next call will meet any other error. */
+  async #probe(timeoutMs: number): Promise<RaftbaseError | undefined> {
+    try {
+      await this.#cluster.kv.get(this.#options.prefix, { timeoutMs })
+      return undefined
+    } catch (error) {
+      return error instanceof RaftbaseError && isTransient(error) ? error : undefined
+    }
+  }
+
+  #reportOutage(err: RaftbaseError): void {
+    if (this.#isOutageReported) return
+    this.#isOutageReported = true
+    this.#log('warn', `the cluster is unavailable, so ${this.#options.consequence}`, err)
+  }
+
+  #reportRecovery(): void {
+    if (!this.#isOutageReported) return
+    this.#isOutageReported = false
+    this.#log('info', 'the cluster is available again')
+  }
+
+  #reportFailure(err: RaftbaseError): void {
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs - (this.#reportedAtMs.get(err.code) ?? -Infinity) < REPORT_PERIOD_MS) return
+    this.#reportedAtMs.set(err.code, nowMs)
+    this.#log('warn', 'a call to the cluster failed', err)
+  }
+
+  #log(level: keyof AdapterLogger, message: string, err?: RaftbaseError): void {
+    const { adapter, logger } = this.#options
+    try {
+      if (logger !== undefined) return logger[level]({ adapter, ...(err && { err }) }, message)
+    } catch {
+      // The logger's error would end the program, so the warning below takes its place.
+    }
+    if (err === undefined) return
+    const detail = `${err.code}: ${err.message}`
+    process.emitWarning(`${adapter}: ${message}`, { type: 'RaftbaseWarning', detail })
+  }
+}
+
+/** The call was not sent, so its outcome is known even if that of the probe is not. */
+function refusal(cause: RaftbaseError): RaftbaseError {
+  const code = cause.code === 'OUTCOME_UNKNOWN' ? 'TIMEOUT' : cause.code
+  const message = `the call was not sent, because the cluster is unavailable: ${cause.message}`
+  return new RaftbaseError(code, message, { details: cause.details, cause })
+}
