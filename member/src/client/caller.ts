@@ -71,6 +71,10 @@ export class Caller {
     return this.#dependencies.clock
   }
 
+  get timers(): Timers {
+    return this.#dependencies.timers
+  }
+
   get timeObserver(): TimeObserver | undefined {
     return this.#dependencies.timeObserver
   }

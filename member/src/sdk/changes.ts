@@ -96,7 +96,14 @@ export function changesOf(
   options: WatchOptions,
 ): AsyncGenerator<Change, void, void> {
   const watch = new Watch(caller, keys, options)
-  const changes = drain(watch)
+  return readerOf(watch, drain(watch))
+}
+
+/** Closes the watch when `changes`, which reads from it, is ended or dropped. */
+export function readerOf<T>(
+  watch: Watch,
+  changes: AsyncGenerator<T, void, void>,
+): AsyncGenerator<T, void, void> {
   // A generator runs no `finally` if it is ended before its first `next`, and none until a pending
   // `next` has settled.
   const [finish, fail] = [changes.return.bind(changes), changes.throw.bind(changes)]
@@ -116,12 +123,13 @@ async function* drain(watch: Watch): AsyncGenerator<Change, void, void> {
   for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) yield* taken
 }
 
-class Watch {
+export class Watch {
   readonly #caller: Caller
   readonly #keys: Keys
   readonly #options: WatchOptions
   readonly #range: KeyRange
   readonly #closed = new AbortController()
+  readonly #started = Promise.withResolvers<void>()
   /** It delays the client's writes until the start revision is fixed. */
   readonly #hold: WriteHold | undefined
   /** The revision of each key that the reader knows, by `idOf`. It is kept only for a reload. */
@@ -139,6 +147,8 @@ class Watch {
     this.#keys = keys
     this.#options = { ...options }
     this.#range = rangeOf(options)
+    // The reader gets the error too, so nobody has to wait for the start.
+    this.started.catch(() => undefined)
     this.#known = options.missed === 'reload' ? new Map() : undefined
     if (options.signal?.aborted === true) {
       this.#onAbort()
@@ -149,6 +159,11 @@ class Watch {
     this.#hold = since === undefined ? caller.holdWrites() : undefined
     if (startsWithValues(options)) this.#followAfter(this.#load().then((read) => since ?? read))
     else this.#follow(since)
+  }
+
+  /** Resolves once the start revision is fixed or the watch is closed. Rejects if it fails first. */
+  get started(): Promise<void> {
+    return this.#started.promise
   }
 
   /**
@@ -174,7 +189,7 @@ class Watch {
     this.#closed.abort()
     this.#options.signal?.removeEventListener('abort', this.#onAbort)
     this.#stream?.close()
-    this.#hold?.release()
+    this.#markStarted()
     this.#wakeReader?.()
     this.#wakeLoader?.()
   }
@@ -188,14 +203,20 @@ class Watch {
   #fail(error: unknown): void {
     if (this.#closed.signal.aborted) return
     this.#failure = { error }
+    this.#started.reject(error)
     this.close()
+  }
+
+  #markStarted(): void {
+    this.#hold?.release()
+    this.#started.resolve()
   }
 
   #follow(since: number | undefined): void {
     if (this.#closed.signal.aborted) return
     const range = { ...this.#range, since }
     this.#stream = new WatchStream(this.#caller, range, {
-      started: () => this.#hold?.release(),
+      started: () => this.#markStarted(),
       received: (events) => {
         for (const { type, kv } of events) this.#push(type === EventType.PUT, kv!)
         if (this.#fullness >= 1) this.#stream?.flow(false)
@@ -224,7 +245,7 @@ class Watch {
   async #readRevision(): Promise<number> {
     const request = newRangeRequest({ key: this.#range.key, countOnly: true })
     const { header } = await this.#caller.call(RANGE, request, { signal: this.#closed.signal })
-    this.#hold?.release()
+    this.#markStarted()
     return header?.revision ?? 0
   }
 
@@ -264,7 +285,7 @@ class Watch {
     let revision: number | undefined
     for await (const { header, kvs } of pages) {
       revision ??= header?.revision
-      this.#hold?.release()
+      this.#markStarted()
       await this.#waitForRoom()
       for (const kv of kvs) {
         const id = idOf(kv)

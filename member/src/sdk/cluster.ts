@@ -5,7 +5,8 @@ import { type Change, changesOf, checkWatchOptions, type WatchOptions } from './
 import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
 import type { HeldLock } from './held-lock.ts'
-import { Keys } from './keys.ts'
+import type { Value } from './entry.ts'
+import { Keys, type Written } from './keys.ts'
 import { mayFollowFromLoss } from './lock-loss.ts'
 import { Machine, type MachineReadOptions } from './machine/machine.ts'
 import { processWarnings, reportingTo } from './machine/reporting.ts'
@@ -39,6 +40,9 @@ import {
   type TryLockResult,
   type Work,
 } from './locks.ts'
+import { TOPIC } from './topics/layout.ts'
+import { Publisher } from './topics/publisher.ts'
+import { subscribe, type Subscription, type TopicOptions } from './topics/subscription.ts'
 
 export class Cluster {
   readonly kv: Keys
@@ -46,6 +50,7 @@ export class Cluster {
   protected readonly locks: LockManager
   readonly #caller: Caller
   readonly #access: () => Access
+  readonly #publisher: Publisher
 
   /** @internal `holder` names this program in its locks. `access` is used to dial the leader. */
   constructor(caller: Caller, holder: string, access: () => Access = () => ({})) {
@@ -53,6 +58,7 @@ export class Cluster {
     this.#access = access
     this.locks = new LockManager(caller, holder)
     this.kv = new Keys(caller)
+    this.#publisher = new Publisher(caller, this.kv)
   }
 
   /**
@@ -62,6 +68,26 @@ export class Cluster {
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkWatchOptions(options)
     return changesOf(this.#caller, this.kv, options)
+  }
+
+  /**
+   * Sends a message to the current subscribers of a topic. Strings and bytes are sent unchanged, and
+   * other values as JSON. Calls for one topic keep their order, even if they are not awaited.
+   */
+  async publish(topic: string, message: Value, options: CallOptions = {}): Promise<Written> {
+    checkArgument('publish', 'topic', topic, TOPIC)
+    checkOptions('publish', options, CALL_KINDS)
+    return this.#publisher.publish(topic, message, options)
+  }
+
+  /**
+   * Yields each message that is published after this call, once and in the same order as for every
+   * other subscriber. Throws REVISION_COMPACTED if the reader falls too far behind.
+   */
+  subscribe(topic: string, options: TopicOptions = {}): Subscription {
+    checkArgument('subscribe', 'topic', topic, TOPIC)
+    checkOptions('subscribe', options, { signal: CALL_KINDS.signal })
+    return subscribe(this.#caller, this.kv, { topic, signal: options.signal })
   }
 
   /**

@@ -31,13 +31,13 @@ export function keyBytes(key: Key, field = 'key'): Uint8Array {
 }
 
 /** Throws INVALID_ARGUMENT for a value that cannot be stored without loss. */
-export function valueBytes(value: Value): Uint8Array {
+export function valueBytes(value: Value, field = 'value'): Uint8Array {
   if (types.isUint8Array(value)) return value
-  if (typeof value !== 'string') return Buffer.from(jsonText(value, 'value'))
+  if (typeof value !== 'string') return Buffer.from(jsonText(value, field))
   if (value.isWellFormed()) return Buffer.from(value)
-  const message = 'value has a lone surrogate, which UTF-8 cannot store: call toWellFormed() on it'
+  const message = `${field} has a lone surrogate, which UTF-8 cannot store: call toWellFormed() on it`
   throw new RaftbaseError('INVALID_ARGUMENT', message, {
-    details: { field: 'value', path: 'value' },
+    details: { field, path: field },
   })
 }
 

@@ -33,6 +33,7 @@ export type { ClusterMember } from './membership.ts'
 export type { ScheduleOptions, Tick } from './schedule.ts'
 export type { Held } from './held-lock.ts'
 export type { LockOptions, TenureOptions, TryLockResult, Work } from './locks.ts'
+export type { Message, Subscription, TopicOptions } from './topics/subscription.ts'
 export type { Transaction } from './transaction.ts'
 export type { NodeInfo, NodeStatus } from '../node/types.ts'
 export {

@@ -3,7 +3,7 @@
 import type { Caller } from '../client/caller.ts'
 
 /** Node.js fires a timer with a longer delay at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1
+export const TIMER_MS_MAX = 2 ** 31 - 1
 
 /**
  * Aborts `target` when `source` aborts, and returns a function that ends the link. It also ends

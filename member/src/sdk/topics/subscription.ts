@@ -1,0 +1,92 @@
+// Yields the messages of a topic. A subscription is a watch of the publishers' keys, so it has the
+// start, order, bounded buffer and reconnects of a watch.
+
+import { Buffer } from 'node:buffer'
+import { inspect } from 'node:util'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { Caller } from '../../client/caller.ts'
+import { readerOf, Watch } from '../changes.ts'
+import type { Keys } from '../keys.ts'
+import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from './layout.ts'
+
+export interface TopicOptions {
+  /** Ends the subscription, which then throws the signal's reason. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface Subscription extends AsyncGenerator<Message, void, void> {
+  /**
+   * Resolves once a member has registered the subscription, or it has been ended. From then on, it
+   * also gets every message of other clients. It rejects if the subscription fails before that.
+   */
+  readonly started: Promise<void>
+}
+
+/** A message that was published to a topic. */
+export class Message {
+  readonly topic: string
+  /** The revision of the write. Messages that were written together have the same one. */
+  readonly revision: number
+  readonly #bytes: Buffer
+
+  /** @internal */
+  constructor(topic: string, revision: number, bytes: Buffer) {
+    this.topic = topic
+    this.revision = revision
+    this.#bytes = bytes
+  }
+
+  /** The message, decoded as UTF-8. */
+  get value(): string {
+    return this.#bytes.toString()
+  }
+
+  get bytes(): Uint8Array {
+    return this.#bytes
+  }
+
+  /** Parses the message as JSON. Throws SyntaxError if it is not valid JSON. */
+  json(): unknown {
+    return JSON.parse(this.value)
+  }
+
+  /** @internal Returns the fields that `console.log` prints. */
+  [inspect.custom](): object {
+    const { topic, value, revision } = this
+    return { topic, value, revision }
+  }
+}
+
+/** Starts a subscription at once. */
+export function subscribe(
+  caller: Caller,
+  keys: Keys,
+  { topic, signal }: TopicOptions & { readonly topic: string },
+): Subscription {
+  const watch = new Watch(caller, keys, { prefix: prefixOf(topic), signal })
+  return Object.assign(readerOf(watch, drain(watch, topic)), { started: watch.started })
+}
+
+async function* drain(watch: Watch, topic: string): AsyncGenerator<Message, void, void> {
+  const keyLength = Buffer.byteLength(prefixOf(topic)) + PUBLISHER_ID_LENGTH
+  try {
+    for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) {
+      for (const change of taken) {
+        if (change.type !== 'put' || change.entry.keyBytes.length !== keyLength) continue
+        for (const bytes of messagesOf(change.entry)) {
+          yield new Message(topic, change.revision, bytes)
+        }
+      }
+    }
+  } catch (error) {
+    throw hasCode(error, 'REVISION_COMPACTED') ? fellBehind(topic, error) : error
+  } finally {
+    watch.close()
+  }
+}
+
+function fellBehind(topic: string, cause: unknown): RaftbaseError {
+  const message = `the subscriber of ${JSON.stringify(topic)} may have missed messages, because it was slow or disconnected until they were compacted: subscribe again and reload what depends on them; to prevent this, read faster or raise the quota`
+  const details = { reason: 'fellBehind', topic }
+  return new RaftbaseError('REVISION_COMPACTED', message, { details, cause })
+}
