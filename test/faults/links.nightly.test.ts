@@ -3,7 +3,7 @@
 // effect.
 
 import { expect, test, vi } from 'vitest'
-import { connect } from '../../member/src/sdk/index.ts'
+import { connect, RaftbaseError } from '../../member/src/sdk/index.ts'
 import { eventually } from '../support/eventually.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'
@@ -105,7 +105,7 @@ test('a deadline does not move when its leader is isolated, and only the majorit
     run.links.between([leader.name], names(run.members), { cut: true })
     expect(await majority.kv.touch('extended', { ttlSeconds: 600 })).toBeDefined()
     const touch = minority.kv.touch('expires', { ttlSeconds: 600, timeoutMs: REQUEST_MS })
-    await expect(touch).rejects.toThrow()
+    await expect(touch).rejects.toBeInstanceOf(RaftbaseError)
 
     expect((await changes.next()).value).toMatchObject({ type: 'delete' })
     const toMs = performance.now()
