@@ -358,7 +358,8 @@ export class Machine<State, Command, Result> {
     const monotonicMs = this.#caller.clock.monotonicMs()
     this.#timeOffsetMs = Math.max(this.#timeOffsetMs, now - monotonicMs)
     if (!this.#mayTick || this.#aborter.signal.aborted) return
-    this.#timerAlarm.set(monotonicMs + nextTimerMs - this.#now())
+    const delayMs = this.#seniority?.timerDelayMs ?? 0
+    this.#timerAlarm.set(monotonicMs + nextTimerMs + delayMs - this.#now())
   }
 
   /** Any entry fires the timers that are due by its time, so an empty one is enough. */

@@ -5,6 +5,10 @@
 // other voters that have not done so since. Rank 0 requests checkpoints, and the others step in one
 // after another if it does not. Ranks only order the attempts: any program may safely write a
 // snapshot.
+//
+// Clients are too many to list, so they have no ranks. They step in after the first two voters, and
+// the more clients have announced themselves after one, the sooner it does. It then stays ahead of
+// the other clients, so that hundreds of them do not write the same entry at once.
 
 import type { Checkpoints } from './checkpoints.ts'
 import { isTransient } from '../../client/failures.ts'
@@ -19,10 +23,11 @@ const RETRY_MS_MAX = 60_000
 /** An announcement is an item that activates version 1, so it changes no replica. */
 const ANNOUNCEMENT = '{"version":1,"openedBy":'
 
-/** The names of this program's member and of all voters. */
 export interface Roster {
+  /** The name of this program's member or client. */
   readonly name: string
-  voters(): readonly string[]
+  /** Returns the names of all voters. A client leaves it out. */
+  readonly voters?: () => readonly string[]
 }
 
 interface SeniorityOptions extends MachineParts {
@@ -40,6 +45,7 @@ export class Seniority {
    * has announced itself.
    */
   #juniors: Set<string> | undefined
+  #juniorClientCount = 0
   /** The indexes of the last entries with an announcement, and with a command. */
   #announcementIndex = 0
   #commandIndex = 0
@@ -61,10 +67,21 @@ export class Seniority {
     return this.#requestedLastCheckpoint || this.#rank === 0
   }
 
+  /** A client leaves a due timer to the voters and to more senior clients for this long. */
+  get timerDelayMs(): number {
+    const { roster, follower } = this.#options
+    if (roster.voters !== undefined || this.isWriter || follower.ledger.format !== 2) return 0
+    return TURN_MS / Math.log2(2 + this.#juniorClientCount)
+  }
+
   get #rank(): number {
-    const { roster } = this.#options
-    return roster.voters().filter((name) => name !== roster.name && !this.#juniors?.has(name))
-      .length
+    const { voters, name: own } = this.#options.roster
+    return voters?.().filter((name) => name !== own && !this.#juniors?.has(name)).length ?? 1
+  }
+
+  get #turnMs(): number {
+    const isClient = this.#options.roster.voters === undefined
+    return isClient && this.isWriter ? TURN_MS / 2 : TURN_MS + this.timerDelayMs
   }
 
   applied(
@@ -77,8 +94,10 @@ export class Seniority {
     for (const line of lines) {
       if (!line.startsWith(ANNOUNCEMENT)) continue
       this.#announcementIndex = index
-      if (isOwn) this.#juniors = new Set()
-      else this.#juniors?.add((JSON.parse(line) as { openedBy: string }).openedBy)
+      const { openedBy, isClient } = JSON.parse(line) as { openedBy: string; isClient?: true }
+      if (isOwn) [this.#juniors, this.#juniorClientCount] = [new Set(), 0]
+      else if (isClient === undefined) this.#juniors?.add(openedBy)
+      else if (this.#juniors !== undefined) this.#juniorClientCount++
     }
   }
 
@@ -93,7 +112,7 @@ export class Seniority {
       isTaken() || turns >= this.#rank || (this.#requestedLastCheckpoint && checkpoints.isDue)
     let hasWaitedAgain = false
     while (!isOver()) {
-      if (await follower.waiters.until(isOver, TURN_MS)) break
+      if (await follower.waiters.until(isOver, this.#turnMs)) break
       const startMs = caller.clock.monotonicMs()
       await follower.catchUp({})
       // A slow read suggests an outage, in which no senior could act. That turn is repeated once.
@@ -115,7 +134,8 @@ export class Seniority {
           await follower.waiters.until(() => follower.ledger.format === 2, Infinity)
         }
         if (this.#mustAnnounce) {
-          await proposer.propose(`${ANNOUNCEMENT}${JSON.stringify(roster.name)}}`, {})
+          const mark = roster.voters === undefined ? ',"isClient":true' : ''
+          await proposer.propose(`${ANNOUNCEMENT}${JSON.stringify(roster.name)}${mark}}`, {})
           await follower.catchUp({})
         }
         const { storedIndex } = checkpoints
