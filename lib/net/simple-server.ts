@@ -12,7 +12,6 @@ import {
   type ServerResponse,
 } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Logger } from '../telemetry/logger.ts'
 import { parseTarget, type Target } from './request-target.ts'
 
 /** Header names are lower-case. */
@@ -41,7 +40,7 @@ interface SimpleServerOptions {
   readonly failure: ShortResponse
   /** Called when a client starts to speak HTTP/2, which is rejected. */
   readonly onHttp2?: (remoteAddress: string | undefined) => void
-  readonly log: Pick<Logger, 'error'>
+  readonly log: { error(fields: object, message: string): void }
   /** It may be left out where the caller accepts the connections and limits them. */
   readonly connectionsMax?: number
   readonly headerBytesMax: number

@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
+import { readMaterial, type TlsFiles, type TlsMaterial } from '../../../lib/tls/material.ts'
 
 /** Each field takes the contents of a PEM or DER file, not its path. */
 export interface ClientTls {
@@ -56,7 +56,10 @@ export function readTls(tls: ClientTls): Credentials {
     const field = FIELD_OF_ROLE[role]!
     throw invalid(field, whyPath(tls[field]!) ?? reason)
   }
-  const { client, trustedCas } = read.material
+  return credentialsIn(read.material)
+}
+
+export function credentialsIn({ client, trustedCas }: TlsMaterial): Credentials {
   return {
     ...(trustedCas === undefined ? {} : { ca: trustedCas.pem }),
     ...(client === undefined ? {} : { cert: client.pem, key: client.keyPem }),

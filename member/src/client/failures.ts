@@ -7,6 +7,8 @@ import type { Reply } from './channel.ts'
 
 const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
 
+export const WRONG_PASSWORD = 'authentication failed, invalid user ID or password'
+
 export const FENCE_LOST = 'the write was not applied, because its lock is no longer held'
 
 /** The etcd messages that a program can get, reworded for readers who do not know etcd. */
@@ -67,10 +69,7 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
     ],
   ],
   ['user name is empty', ['UNAUTHENTICATED', 'authentication is on: give user and password']],
-  [
-    'authentication failed, invalid user ID or password',
-    ['UNAUTHENTICATED', 'the user or the password is wrong'],
-  ],
+  [WRONG_PASSWORD, ['UNAUTHENTICATED', 'the user or the password is wrong']],
   [
     'auth: authentication failed, password was given for no password user',
     [

@@ -43,7 +43,7 @@ interface ChannelOptions {
 }
 
 export class Http2Channel implements Channel {
-  readonly #options: ChannelOptions
+  #options: ChannelOptions
   #next: number
   #connection: Connection | undefined
   /** This includes earlier connections, which stay open for their calls in flight. */
@@ -112,6 +112,12 @@ export class Http2Channel implements Channel {
       },
     })
     return call
+  }
+
+  /** The changes apply to later connections. The current one stays in use. */
+  redirect(changes: Partial<Pick<ChannelOptions, 'endpoints' | 'credentials'>>): void {
+    this.#options = { ...this.#options, ...changes }
+    this.#unusable.clear()
   }
 
   close(): void {

@@ -29,8 +29,8 @@ export class ConnectedCluster extends Cluster {
   readonly #caller: Caller
 
   /** @internal */
-  constructor(caller: Caller, access: Access) {
-    super(caller, `${hostname()}/${process.pid}`, () => access)
+  constructor(caller: Caller, access: Access, holder = processName()) {
+    super(caller, holder, () => access)
     this.#caller = caller
   }
 
@@ -67,13 +67,26 @@ export const CONNECT_KINDS: Kinds<ConnectOptions> = {
  */
 export function connect(options: ConnectOptions): ConnectedCluster {
   checkOptions('connect', options, CONNECT_KINDS)
-  const { endpoints, tls = {} } = options
-  const account = accountOf('connect', options)
-  const credentials = readTls(tls)
-  const access = { credentials, account }
-  const urls = urlsOf(endpoints, credentials)
-  warnOfUnusedTls('connect', tls, urls)
+  const { urls, access } = readConnectOptions('connect', options)
   return new ConnectedCluster(dial(urls, access), access)
+}
+
+/** @internal `call` names the function in errors. */
+export function readConnectOptions(
+  call: string,
+  options: ConnectOptions,
+): { readonly urls: readonly string[]; readonly access: Access } {
+  const { endpoints, tls = {} } = options
+  const account = accountOf(call, options)
+  const credentials = readTls(tls)
+  const urls = urlsOf(endpoints, credentials)
+  warnOfUnusedTls(call, tls, urls)
+  return { urls, access: { credentials, account } }
+}
+
+/** The default name of a client. */
+export function processName(): string {
+  return `${hostname()}/${process.pid}`
 }
 
 /**

@@ -42,6 +42,7 @@ export {
 } from './embed/member.ts'
 export type { MemberLogger } from './embed/logger.ts'
 export { type MemberOptions, startMember } from './embed/start-member.ts'
+export { openCluster, type OpenedCluster, type OpenOptions } from './open/open-cluster.ts'
 export type { SavedSnapshot, SnapshotOptions } from './embed/save-snapshot.ts'
 export type { MemberSettings } from './embed/settings.gen.ts'
 export type { MemberState } from './embed/port-messages.ts'

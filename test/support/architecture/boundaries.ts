@@ -191,7 +191,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/rest/',
-    facade: ['app.ts', 'application.ts', 'contract.ts'],
+    facade: ['app.ts', 'application.ts', 'contract.ts', 'errors.ts'],
     imports: [
       LIB,
       LIMITS,
@@ -302,6 +302,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
   { root: 'member/src/sdk/embed/' },
+  { root: 'member/src/sdk/open/' },
   { root: 'member/src/sdk/testing/' },
   { root: 'member/src/sdk/index.ts' },
   {

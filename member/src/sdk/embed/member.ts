@@ -20,7 +20,7 @@ import { checkDefinition, type MachineDefinition } from '../machine/definition.t
 import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_KINDS, checkOptions } from '../options.ts'
 import { guarded, logLine, type MemberLogger } from './logger.ts'
-import type { MachineRegistry } from './managed/machine-registry.ts'
+import { type ManagedMachines, managedHost } from './managed/machine-registry.ts'
 import { followThread } from './member-thread.ts'
 import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
@@ -47,7 +47,7 @@ export interface Host {
   readonly credentials: () => Credentials
   /** A test cluster supplies its own clock. */
   readonly dependencies?: ClientDependencies
-  readonly managed?: { readonly machines: MachineRegistry; readonly hasOperator: boolean }
+  readonly managed?: ManagedMachines
 }
 
 /** A leaving member waits this long for a new leader, and as long again for its own shutdown. */
@@ -201,13 +201,10 @@ export class EmbeddedMember extends Cluster {
       (this.#state?.status.members ?? []).flatMap(({ name, role }) =>
         role === 'voter' ? name : [],
       )
-    const defer = (): void =>
-      this.#log.info({ machine }, 'new rules wait for the operator to activate them')
     return {
       ...reporting,
+      ...managedHost(managed, this.#log, machine),
       roster: { name: this.name, voters },
-      onChange: () => managed.machines.report(),
-      deferActivation: managed.hasOperator ? defer : undefined,
     }
   }
 

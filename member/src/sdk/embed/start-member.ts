@@ -1,5 +1,6 @@
 // Starts an embedded member from its options, by joining a cluster, or from the environment.
 
+import { RaftbaseError } from '../../../../lib/errors.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import type { JoinOptions } from '../connect.ts'
 import { accountOf, type LoginOptions } from '../login-options.ts'
@@ -7,7 +8,7 @@ import { CALL_KINDS, checkArgument } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { credentialsOf, Join, readJoin } from './join.ts'
 import { type MemberLogger, mustLog } from './logger.ts'
-import { isManaged } from './managed/settings.ts'
+import { isClientInstance, isManaged } from './managed/settings.ts'
 import { startManagedMember } from './managed/start.ts'
 import { EmbeddedMember, type Host } from './member.ts'
 import { configOf } from './member-settings.ts'
@@ -43,6 +44,11 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
   if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
   signal?.throwIfAborted()
   if (logger !== undefined) mustLog(logger)
+  if (isClientInstance()) {
+    const message =
+      'this instance is a client and has no member: call openCluster() instead of startMember(), because it works in both kinds of instance'
+    throw new RaftbaseError('CONFIG_INVALID', message)
+  }
   if (isManaged()) {
     return startManagedMember(settings, {
       logger,

@@ -1,12 +1,12 @@
-// Keeps track of the machines that the program of a managed member has opened. It reports them to
-// the member's thread, and carries out the operator's activations.
+// Keeps track of the machines that the program of a managed member or client has opened. It reports
+// them for the status, and carries out the operator's activations.
 
 import type { MachineReport } from '../../../../../lib/contracts/application.ts'
 import { defined } from '../../../../../lib/defined.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import { terminationMessage } from '../../../../../lib/process/termination-message.ts'
 import { isTransient } from '../../../client/failures.ts'
-import type { Machine } from '../../machine/machine.ts'
+import type { Machine, MachineHost } from '../../machine/machine.ts'
 import type { MemberLogger } from '../logger.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
 import { serializeError } from '../serialized-error.ts'
@@ -32,6 +32,22 @@ interface Tracked {
   hasStopped?: true
   /** The failure is visible without a login, and is copied into Kubernetes objects. */
   failure?: RaftbaseError | undefined
+}
+
+export interface ManagedMachines {
+  readonly machines: MachineRegistry
+  readonly hasOperator: boolean
+}
+
+/** Returns the options with which a machine reports its changes and leaves new rules to the operator. */
+export function managedHost(
+  { machines, hasOperator }: ManagedMachines,
+  log: MemberLogger,
+  machine: string,
+): MachineHost {
+  const defer = (): void =>
+    log.info({ machine }, 'new rules wait for the operator to activate them')
+  return { onChange: () => machines.report(), deferActivation: hasOperator ? defer : undefined }
 }
 
 export class MachineRegistry {
@@ -103,7 +119,7 @@ export class MachineRegistry {
   async #activate({ name, version, timeoutMs }: Activation): Promise<number> {
     const { machine } = [...this.#tracked].find((one) => one.name === name && !one.hasStopped) ?? {}
     if (machine === undefined) {
-      const message = `the program of this member does not have the machine ${name} open: see application.machines in /v1/status`
+      const message = `the program of this instance does not have the machine ${name} open: see application.machines in /v1/status`
       throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'name' } })
     }
     await machine.activateVersion(version, { timeoutMs })

@@ -1,5 +1,5 @@
-// Connects the thread of a managed member to its program. The status and the probe are served from
-// the program's last report, so they never wait for the program's event loop.
+// Connects the status and the probe of a managed member or client to its program. They are served
+// from the program's last report, so a member's never wait for the program's event loop.
 
 import type { ApplicationReport } from '../../../../../lib/contracts/application.ts'
 import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'
@@ -7,7 +7,7 @@ import { defined } from '../../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Application } from '../../../rest/application.ts'
 import type { ActivateMachineRequest } from '../../../rest/contract.ts'
-import type { FromMember, ProgramMessage } from '../port-messages.ts'
+import type { Activation, ProgramMessage } from '../port-messages.ts'
 import { deserializeError } from '../serialized-error.ts'
 
 const READY_PERIOD_MS = 1000
@@ -16,7 +16,7 @@ const ACTIVATIONS_MAX = 64
 const STARTING = 'the program is starting'
 
 interface LinkOptions {
-  readonly send: (message: FromMember) => void
+  readonly send: (message: Activation) => void
   /** Resolves with the reason why the program is not ready. */
   readonly check: (() => Promise<string | undefined>) | undefined
   readonly timers: Timers

@@ -6,6 +6,7 @@ import {
   MEMBER_ARGS_VARIABLE,
   READINESS_CHECK_VARIABLE,
 } from '../../../../../lib/contracts/application.ts'
+import { CLIENT_VARIABLE } from '../../../../../lib/contracts/client-pod.ts'
 import { type ConfigProblem, describeProblem } from '../../../../../lib/config/config.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { readTextFile } from '../../../../../lib/config/text-file.ts'
@@ -41,6 +42,10 @@ export interface ManagedSettings {
 
 export function isManaged(): boolean {
   return (process.env[MEMBER_ARGS_VARIABLE] ?? '') !== ''
+}
+
+export function isClientInstance(): boolean {
+  return (process.env[CLIENT_VARIABLE] ?? '') !== ''
 }
 
 /** Throws CONFIG_INVALID, which it also leaves as the termination message. */

@@ -5,14 +5,16 @@ import { systemTimers } from '../../../../../lib/clock.ts'
 import { createLogger } from '../../../../../lib/telemetry/logger.ts'
 import { closedError } from '../../../client/caller.ts'
 import type { Account } from '../../../client/login.ts'
+import { STOP_TIMEOUT_MS } from '../../../config/limits.ts'
 import { credentialsOf } from '../join.ts'
 import { guarded, type MemberLogger } from '../logger.ts'
 import { EmbeddedMember } from '../member.ts'
 import { startMemberThread } from '../member-thread.ts'
+import type { ToMember } from '../port-messages.ts'
 import type { MemberSettings } from '../settings.gen.ts'
 import { MachineRegistry } from './machine-registry.ts'
 import { readManagedSettings } from './settings.ts'
-import { mustBeOnlyMember, Supervisor } from './supervisor.ts'
+import { mustBeOnlyInstance, Supervisor } from './supervisor.ts'
 
 interface ManagedOptions {
   readonly logger: MemberLogger | undefined
@@ -26,7 +28,7 @@ export async function startManagedMember(
   own: MemberSettings,
   { logger, account, signal, hasJoin }: ManagedOptions,
 ): Promise<EmbeddedMember> {
-  mustBeOnlyMember()
+  mustBeOnlyInstance()
   const standardLog = createLogger({ level: 'info' })
   const log = guarded(logger ?? standardLog)
   const settings = readManagedSettings(own, log)
@@ -51,7 +53,12 @@ export async function startManagedMember(
     credentials: () => credentialsOf(config, undefined),
     managed: { machines, hasOperator },
   })
-  const supervisor = new Supervisor({ member, worker, machines, ended, terminationLog, log })
+  const stopAtExit = (): void => {
+    worker.postMessage([{ type: 'stop' } satisfies ToMember], [])
+    Atomics.wait(ended, 0, 0, STOP_TIMEOUT_MS)
+  }
+  const supervisor = new Supervisor({ instance: member, stopAtExit, machines, terminationLog, log })
+  member.events.once('failed', (error) => supervisor.fail(error))
   await member.waitForStart(untilReady(member), signal)
   supervisor.started()
   // The first report lists the machines that the program opens right after this call.

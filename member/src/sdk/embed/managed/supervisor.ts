@@ -1,7 +1,7 @@
-// Ties a managed member to its process, which is process 1 of a container. The member stops before
+// Ties a managed member or client to its process, which is process 1 of a container. It stops before
 // the process exits, a failed member ends the process, and the termination message says why.
 
-import { isMainThread, type Worker } from 'node:worker_threads'
+import { isMainThread } from 'node:worker_threads'
 import { systemTimers } from '../../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../../../lib/process/exit-codes.ts'
@@ -9,34 +9,32 @@ import { collectBeforeExit } from '../../../../../lib/process/exit-collection.ts
 import { recordFailure } from '../../../boot/process-duties.ts'
 import { STOP_TIMEOUT_MS } from '../../../config/limits.ts'
 import type { MemberLogger } from '../logger.ts'
-import type { EmbeddedMember } from '../member.ts'
-import type { ToMember } from '../port-messages.ts'
 import type { MachineRegistry } from './machine-registry.ts'
 
-/** This variable names the process that runs the member. Its child processes inherit it. */
+/** This variable names the process that runs the member or client. Its child processes inherit it. */
 const OWNER_VARIABLE = 'RAFTCLUSTER_MEMBER_PID'
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const
 /** A program gets this long to react to the failure of its member. */
 const FAILURE_GRACE_MS = 1000
 
 interface SupervisorOptions {
-  readonly member: EmbeddedMember
-  readonly worker: Worker
+  readonly instance: { readonly closed: Promise<void>; close(): Promise<void> }
+  /** Stops a member while the process exits, when no promise can settle any more. */
+  readonly stopAtExit?: () => void
   readonly machines: MachineRegistry
-  readonly ended: Int32Array
   readonly terminationLog: string | undefined
   readonly log: MemberLogger
 }
 
 /** Throws CONFIG_INVALID. A second member would either collide or bootstrap its own cluster. */
-export function mustBeOnlyMember(): void {
+export function mustBeOnlyInstance(): void {
   const owner = process.env[OWNER_VARIABLE]
   if (owner === undefined && isMainThread) return
   const cause =
     owner === undefined
       ? 'a worker thread receives no signals'
-      : `process ${owner} already runs the member of this instance`
-  const message = `${cause}: call startMember once, in the main thread, and use connect() elsewhere`
+      : `process ${owner} already runs the member or client of this instance`
+  const message = `${cause}: call openCluster or startMember once, in the main thread, and use connect() elsewhere`
   throw new RaftbaseError('CONFIG_INVALID', message)
 }
 
@@ -64,17 +62,16 @@ export class Supervisor {
     for (const signal of STOP_SIGNALS) process.prependListener(signal, this.#onSignal)
     process.on('exit', this.#onExit)
     collectBeforeExit()
-    options.member.events.once('failed', (error) => this.#onFailure(error))
-    options.member.closed.then(this.#onClosed, this.#onClosed)
+    options.instance.closed.then(this.#onClosed, this.#onClosed)
   }
 
-  /** From now on the program has the member, and can close it. */
+  /** From now on the program has the instance, and can close it. */
   started(): void {
     if (this.#state === 'starting') this.#state = 'running'
   }
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
-    const { member, log } = this.#options
+    const { instance, log } = this.#options
     if (this.#state === 'exiting') return
     const hasHandler = process.listenerCount(signal) > 1 + passiveListenerCount()
     log.info({ reason: signal }, hasHandler ? 'the program handles the signal' : 'stopping')
@@ -84,13 +81,14 @@ export class Supervisor {
       // The program's calls reject from now on, which it has no reason to expect.
       process.on('uncaughtException', (err) => log.info({ err }, 'program interrupted by the stop'))
       systemTimers.after(STOP_TIMEOUT_MS, () => {
-        this.#onFailure(new RaftbaseError('TIMEOUT', 'stop took too long'))
+        this.fail(new RaftbaseError('TIMEOUT', 'stop took too long'))
       })
     }
-    void member.close()
+    void instance.close()
   }
 
-  #onFailure(err: Error): void {
+  /** Records the error, and ends the process once the program has had time to react. */
+  fail(err: Error): void {
     const { log, terminationLog } = this.#options
     // A cancelled startup ends with this code.
     if (hasCode(err, 'SHUTTING_DOWN')) return
@@ -112,11 +110,9 @@ export class Supervisor {
 
   /** The member's thread still runs here, so even a program that crashes transfers leadership. */
   readonly #onExit = (): void => {
-    const { worker, ended } = this.#options
     if (this.#hasFailed) return
     this.#recordMachineFailure()
-    worker.postMessage([{ type: 'stop' } satisfies ToMember], [])
-    Atomics.wait(ended, 0, 0, STOP_TIMEOUT_MS)
+    this.#options.stopAtExit?.()
   }
 
   #recordMachineFailure(): void {

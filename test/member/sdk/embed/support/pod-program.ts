@@ -11,20 +11,22 @@ export interface PodProgram {
   /** Programs with different steps have different rules. */
   readonly step?: number
   readonly hasHandler?: boolean
+  /** The program calls `openCluster` instead of `startMember`. */
+  readonly opens?: boolean
   readonly ignoresErrors?: boolean
   readonly options?: Raftbase.MemberOptions
 }
 
 const given = JSON.parse(process.argv[2]!) as PodProgram
 const { version = 1, step = 1 } = given
-const { startMember } = createRequire(import.meta.url)(given.bundle) as typeof Raftbase
+const { openCluster, startMember } = createRequire(import.meta.url)(given.bundle) as typeof Raftbase
 
 if (given.ignoresErrors === true) {
   process.on('uncaughtException', (error) => console.log(`ignored: ${error.message}`))
   setInterval(() => undefined, 1000)
 }
 
-const member = await startMember(given.options)
+const member = await (given.opens === true ? openCluster : startMember)(given.options)
 const counter = await member.machine({
   name: 'counter',
   version,
@@ -37,6 +39,12 @@ const ROUTES: Readonly<Record<string, () => Promise<unknown>>> = {
   '/ready': async () => 'ok',
   '/add': () => counter.propose(null),
   '/put': () => member.kv.put('key', 'value').then(() => 'ok'),
+  '/lock': () =>
+    new Promise((resolve, reject) => {
+      member
+        .lock('job', () => new Promise(() => resolve(member.name)), { ttlSeconds: 600 })
+        .catch(reject)
+    }),
   '/again': () => startMember(),
   '/exit': () => process.exit(7),
 }

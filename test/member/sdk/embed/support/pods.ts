@@ -13,7 +13,7 @@ import { OperatedCluster } from '../../../../support/operated-cluster.ts'
 import { freePorts, type MemberProcess } from '../../../../support/process-cluster.ts'
 import type { PodProgram } from './pod-program.ts'
 
-const bundle = join(BUNDLED_MEMBER, '../plain/bundle/embed.cjs')
+export const bundle = join(BUNDLED_MEMBER, '../plain/bundle/embed.cjs')
 
 export async function scene(count: number) {
   const operated = await OperatedCluster.create(count)

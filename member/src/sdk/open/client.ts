@@ -1,0 +1,61 @@
+// The client that `openCluster` returns. Like a member, it has a name, tells when it has closed, and
+// takes turns with the other programs that run its machines.
+
+import type { Caller } from '../../client/caller.ts'
+import type { Access } from '../../client/dial.ts'
+import { ConnectedCluster, processName } from '../connect.ts'
+import { guarded, type MemberLogger } from '../embed/logger.ts'
+import { type ManagedMachines, managedHost } from '../embed/managed/machine-registry.ts'
+import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
+import { Machine, MACHINE_READ_KINDS, type MachineReadOptions } from '../machine/machine.ts'
+import { processWarnings, reportingTo } from '../machine/reporting.ts'
+import { checkOptions } from '../options.ts'
+
+interface ClientHost {
+  readonly name?: string
+  readonly logger: MemberLogger | undefined
+  readonly managed?: ManagedMachines
+  /** Stops everything else that belongs to the client. It must be idempotent. */
+  readonly stop?: () => void
+}
+
+export class OpenedClient extends ConnectedCluster {
+  readonly name: string
+  readonly #caller: Caller
+  readonly #host: ClientHost
+  readonly #closing = Promise.withResolvers<void>()
+  readonly closed = this.#closing.promise
+
+  constructor(caller: Caller, access: Access, host: ClientHost) {
+    const { name = processName() } = host
+    super(caller, access, name)
+    this.name = name
+    this.#caller = caller
+    this.#host = host
+  }
+
+  override async machine<State, Command, Result>(
+    definition: MachineDefinition<State, Command, Result>,
+    options: MachineReadOptions = {},
+  ): Promise<Machine<State, Command, Result>> {
+    checkDefinition(definition)
+    checkOptions('machine', options, MACHINE_READ_KINDS)
+    const { name, version } = definition
+    const { logger, managed } = this.#host
+    const log = guarded(logger)
+    const host = {
+      ...reportingTo(logger === undefined ? processWarnings() : log, name),
+      ...(managed && managedHost(managed, log, name)),
+      roster: { name: this.name },
+    }
+    const opening = Machine.open(this.#caller, this.kv, definition, host, options)
+    void managed?.machines.track(name, version, opening, options.signal)
+    return opening
+  }
+
+  override async close(): Promise<void> {
+    await super.close()
+    this.#host.stop?.()
+    this.#closing.resolve()
+  }
+}

@@ -1,0 +1,63 @@
+// Opens a cluster as a member or as a client, so that one program runs in every kind of instance.
+
+import { isClientInstance } from '../embed/managed/settings.ts'
+import { dial } from '../../client/dial.ts'
+import type { Cluster } from '../cluster.ts'
+import { CONNECT_KINDS, type ConnectOptions, readConnectOptions } from '../connect.ts'
+import { mustLog } from '../embed/logger.ts'
+import { type MemberOptions, startMember } from '../embed/start-member.ts'
+import { CALL_KINDS, checkArgument, checkOptions, type Kind } from '../options.ts'
+import { OpenedClient } from './client.ts'
+import { openManagedClient } from './managed-client.ts'
+
+export interface OpenOptions extends MemberOptions {
+  /**
+   * Makes the program a client of the members with these client URLs, even in a pod. The settings
+   * of a member cannot be combined with it.
+   */
+  readonly endpoints?: ConnectOptions['endpoints'] | undefined
+  /** The TLS settings for https endpoints. */
+  readonly tls?: ConnectOptions['tls']
+}
+
+/** The API that a member and a client have in common. A member is an `EmbeddedMember`. */
+export interface OpenedCluster extends Cluster {
+  /** The name of the member, or of the client's pod. Other clients are named `HOST/PID`. */
+  readonly name: string
+  /** Resolves after `close`, and rejects if the program's member fails. */
+  readonly closed: Promise<void>
+  /** Releases this program's locks and leaderships, and stops its member or client. Never rejects. */
+  close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+const OBJECT: Kind = {
+  accepted: 'an object',
+  isValid: (value) => typeof value === 'object' && value !== null,
+}
+const CLIENT_KINDS = { ...CONNECT_KINDS, logger: OBJECT, signal: CALL_KINDS.signal }
+const NEEDS_ENDPOINTS: Kind = {
+  accepted: 'nothing unless endpoints is given',
+  isValid: (value) => value === undefined,
+}
+
+/**
+ * Opens the cluster. With `endpoints`, the program is a client, as with `connect`. In a pod of a
+ * RaftCluster and under `raftbase dev`, the environment says whether it is a member or a client, and
+ * the call resolves once the cluster serves it. Otherwise the call acts as `startMember`.
+ */
+export async function openCluster(options: OpenOptions = {}): Promise<OpenedCluster> {
+  checkArgument('openCluster', 'options', options, OBJECT)
+  const { endpoints, tls, ...memberOptions } = options
+  const { logger, signal, user, password } = options
+  if (logger !== undefined) mustLog(logger)
+  if (signal !== undefined) checkArgument('openCluster', 'signal', signal, CALL_KINDS.signal)
+  signal?.throwIfAborted()
+  if (endpoints === undefined) {
+    checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
+    return isClientInstance() ? openManagedClient(memberOptions) : startMember(memberOptions)
+  }
+  checkOptions('openCluster', options, CLIENT_KINDS)
+  const { urls, access } = readConnectOptions('openCluster', { endpoints, tls, user, password })
+  return new OpenedClient(dial(urls, access), access, { logger })
+}
