@@ -34,8 +34,8 @@ members whenever a leader is elected. Ctrl-C stops all members and keeps their d
 --tls, it issues new certificates in the data directory at each start and shows how to connect with them.
 
 "raftbase dev [flags] -- COMMAND...", such as "raftbase dev -- node main.ts", runs your program once for
-each member. Its startMember() gets that member's settings, and the variable PORT is 3000, 3001 and so on.
-Its output appears under the member's name.`,
+each member, and once for each of --clients. Its openCluster() gets that instance's settings, and the
+variable PORT is 3000, 3001 and so on. Its output appears under the instance's name.`,
     exitCodes: '0 stopped cleanly, 1 refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./dev/dev.ts')).runDev(command, argv),
   },

@@ -519,6 +519,7 @@ export const DEV_MEMBER_COUNTS: readonly number[] = [1, 3, 5]
 
 /** The highest port without an offset is 8084. */
 export const DEV_PORT_OFFSET_MAX = 57_000
+export const DEV_CLIENTS_MAX = 100
 
 export const DEV_SETTINGS: readonly Setting[] = [
   {
@@ -527,6 +528,13 @@ export const DEV_SETTINGS: readonly Setting[] = [
     help: 'how many members to start',
     fallback: '3',
     accepted: '1, 3 or 5',
+  },
+  {
+    name: 'clients',
+    aliases: [],
+    help: 'how many further instances of your program to start, which have no member',
+    fallback: '0',
+    accepted: `0 to ${DEV_CLIENTS_MAX}`,
   },
   {
     name: 'data-dir',

@@ -246,6 +246,28 @@ describe('a program', () => {
     await dev.allGone()
   })
 
+  test('also runs as clients, which stop while the members still serve', async () => {
+    const opening = `
+      const cluster = await (await import('${entry}')).openCluster()
+      if (cluster.name !== 'n1') process.once('SIGTERM', async () => {
+        await (await import('node:timers/promises')).setTimeout(300)
+        await cluster.kv.put(cluster.name, '')
+        await cluster.close()
+        console.log('has closed')
+      })
+      console.log('is', cluster.name, 'on', process.env.PORT)`
+    const dev = await startDev(1, ['--clients=2', '--tls', '--', process.execPath, '-e', opening])
+    for (const [i, name] of ['n1', 'c1', 'c2'].entries()) {
+      const line = `${name}  is ${name} on ${3000 + dev.portOffset + i}\n`
+      await expect.poll(() => dev.stdout).toContain(line)
+    }
+    expect(dev.stdout).toMatch(new RegExp(`^c2 +client +${3002 + dev.portOffset}$`, 'm'))
+    dev.child.kill('SIGINT')
+    expect([await dev.ended, dev.stdout.match(/has closed/g)?.length]).toEqual([0, 2])
+    const refused = await run('dev', '--clients=2', `--data-dir=${directory}`)
+    expect(refused.stderr).toContain('-clients needs a program')
+  })
+
   test('does not outlive a parent that is killed', async () => {
     const dev = await startDev(1, command)
     await expect.poll(() => dev.stdout).toContain('has port')

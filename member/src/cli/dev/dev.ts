@@ -1,7 +1,7 @@
 // `raftbase dev` runs a whole cluster on loopback in one terminal. The members are real processes.
 // Their log lines from `warn` up are printed readably under their names, and a table of the members
 // appears whenever the leader changes. With `-- COMMAND`, each process is the user's program, which
-// embeds its member.
+// embeds its member, and further instances may run as clients.
 
 import { readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
@@ -11,13 +11,19 @@ import { stopSignal } from '../../../../lib/process/lifecycle.ts'
 import { printError, printOut } from '../../../../lib/process/terminal.ts'
 import { STOP_TIMEOUT_MS } from '../../config/limits.ts'
 import { integerIn, parseDataDir } from '../../config/setting-values.ts'
-import { DEV_MEMBER_COUNTS, DEV_PORT_OFFSET_MAX } from '../../config/settings.ts'
+import { DEV_CLIENTS_MAX, DEV_MEMBER_COUNTS, DEV_PORT_OFFSET_MAX } from '../../config/settings.ts'
 import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import type { ClientTls } from '../../rest-client/credentials.ts'
 import { certificatePaths, type DevCertificates, makeCertificates } from './certificates.ts'
 import { DevMembers, type MemberEnd, supportedNodeFlags } from './members.ts'
-import { findObstacle, type PlannedMember, planMembers } from './plan.ts'
+import {
+  findObstacle,
+  planClients,
+  type PlannedMember,
+  type PlannedProcess,
+  planMembers,
+} from './plan.ts'
 import { findLeadership, type MemberView, renderConsoleLink, renderViews } from './view.ts'
 import { lifelineCut } from '../member/lifeline.ts'
 import { type LogLine, parseLogLine, renderLogLine } from '../output/log-line.ts'
@@ -51,6 +57,11 @@ export async function runDev(command: Command, argv: readonly string[]): Promise
   }
   const workingDirectory = process.cwd()
   const count = flags.read('members', 3, parseCount)
+  const clientCount = flags.read('clients', 0, integerIn(0, DEV_CLIENTS_MAX))
+  if (clientCount > 0 && program.length === 0) {
+    const reason = 'needs a program to run, as in: raftbase dev --clients 2 -- node main.ts'
+    flags.refuse({ field: '-clients', reason })
+  }
   const portOffset = flags.read('port-offset', 0, integerIn(0, DEV_PORT_OFFSET_MAX))
   // The addresses are part of a cluster's identity, so other addresses need another directory.
   const isSecure = flags.isGiven('tls')
@@ -62,14 +73,15 @@ export async function runDev(command: Command, argv: readonly string[]): Promise
   const refusal = flags.refusal()
   if (refusal !== undefined) return refusal
   const plan = planMembers({ count, dataDir, workingDirectory, portOffset, isSecure, program })
-  const obstacle = await findObstacle(plan, dataDir)
+  const certificates = isSecure ? certificatePaths(dataDir) : undefined
+  const clients = planClients(plan, clientCount, certificates)
+  const obstacle = await findObstacle(plan, dataDir, clients)
   if (obstacle !== undefined) {
     printError(`raftbase dev: ${obstacle}\n`)
     return EXIT_FAILED
   }
-  if (!isSecure) return new DevCluster(plan).run()
-  makeCertificates(dataDir)
-  return new DevCluster(plan, certificatePaths(dataDir)).run()
+  if (isSecure) makeCertificates(dataDir)
+  return new DevCluster(plan, clients, certificates).run()
 }
 
 function parseCount(text: string) {
@@ -81,6 +93,7 @@ function parseCount(text: string) {
 /** Runs the members, polls their status and prints changes of the leader. */
 class DevCluster {
   readonly #plan: readonly PlannedMember[]
+  readonly #clients: readonly PlannedProcess[]
   readonly #members: DevMembers
   readonly #client: MemberClient
   readonly #certificates: DevCertificates | undefined
@@ -95,13 +108,18 @@ class DevCluster {
   #leaderSinceMs = systemClock.monotonicMs()
   #wake = Promise.withResolvers<void>()
 
-  constructor(plan: readonly PlannedMember[], certificates?: DevCertificates) {
+  constructor(
+    plan: readonly PlannedMember[],
+    clients: readonly PlannedProcess[],
+    certificates: DevCertificates | undefined,
+  ) {
+    this.#clients = clients
     this.#plan = plan
     this.#certificates = certificates
     const tls = certificates === undefined ? {} : { tls: clientTls(certificates) }
     this.#client = new MemberClient({ timeoutMs: RESPONSE_TIMEOUT_MS, ...tls })
     this.#members = new DevMembers({
-      plan,
+      plan: [...plan, ...clients],
       program: [process.execPath, ...supportedNodeFlags(), process.argv[1]!],
       timers: systemTimers,
       onLogLine: (member, line) => this.#onLogLine(member, line),
@@ -122,7 +140,7 @@ class DevCluster {
     await Promise.race([stopWanted, lifeline, this.#allEnded.promise])
     this.#stopping = true
     this.#wake.resolve()
-    const count = this.#members.running.length
+    const count = this.#memberCount
     const killed = await this.#members.stop({ graceMs: STOP_GRACE_MS, leader: this.#leader })
     await watching
     this.#client.close()
@@ -135,7 +153,11 @@ class DevCluster {
     return EXIT_CLEAN
   }
 
-  #onLogLine(member: PlannedMember, line: LogLine): void {
+  get #memberCount(): number {
+    return this.#plan.filter(({ name }) => this.#members.isRunning(name)).length
+  }
+
+  #onLogLine(member: PlannedProcess, line: LogLine): void {
     // Stopping members lose their connections to each other, which is expected during a requested
     // stop.
     if (PRINTED_LEVELS.has(line.level) && !(this.#stopping && line.level === 'warn')) {
@@ -145,14 +167,14 @@ class DevCluster {
   }
 
   /** The embedded member's log is filtered as usual, and the program's own lines are all shown. */
-  #onOutput(member: PlannedMember, text: string, stream: 'stdout' | 'stderr'): void {
+  #onOutput(member: PlannedProcess, text: string, stream: 'stdout' | 'stderr'): void {
     const line = parseLogLine(text)
     if (stream === 'stdout') printOut(`${member.name}  ${text}\n`)
     else if ('ts' in line.fields) this.#onLogLine(member, line)
     else printError(`${member.name}  ${text}\n`)
   }
 
-  #onEnd(member: PlannedMember, { code, signal, lastError }: MemberEnd): void {
+  #onEnd(member: PlannedProcess, { code, signal, lastError }: MemberEnd): void {
     if (!this.#stopping) {
       const how = signal === null ? `exit code ${code}` : `signal ${signal}`
       const why = lastError === undefined ? '' : `: ${renderLogLine(lastError)}`
@@ -160,7 +182,7 @@ class DevCluster {
         code === null && signal === null ? 'cannot start' : `exited unexpectedly (${how})`
       printError(`${member.name}  ${what}${why}\n`)
     }
-    if (this.#members.running.length === 0) this.#allEnded.resolve(undefined)
+    if (this.#memberCount === 0) this.#allEnded.resolve(undefined)
     this.#wake.resolve()
   }
 
@@ -219,7 +241,9 @@ class DevCluster {
     if (leadership === undefined) {
       if (sinceMs >= NO_LEADER_MS && !this.#stopping) {
         const lacksMember = views.some(({ plan, seen }) => plan.program && seen === 'silent')
-        const hint = lacksMember ? ': check that the program calls startMember()' : ''
+        const hint = lacksMember
+          ? ': check that the program calls openCluster() or startMember()'
+          : ''
         printError(`raftbase dev: no leader for ${Math.round(sinceMs / 1000)} s${hint}\n`)
         this.#leaderSinceMs = nowMs
       }
@@ -229,7 +253,11 @@ class DevCluster {
     const waitMs = this.#printedLeader === undefined ? FIRST_AGREEMENT_MS : AGREEMENT_MS
     if (!leadership.isAgreed && sinceMs < waitMs) return false
     const separator = this.#printedLeader === undefined ? '' : '\n'
-    printOut(separator + renderViews(views, leadership))
+    const clients = this.#clients.map((plan) => ({
+      plan,
+      isRunning: this.#members.isRunning(plan.name),
+    }))
+    printOut(separator + renderViews(views, leadership, clients))
     printOut(`\n${renderConsoleLink(views, leadership)}\n`)
     if (this.#certificates !== undefined && this.#printedLeader === undefined) {
       printOut(`\n${howToConnect(this.#certificates, this.#plan[0]!.apiUrl)}\n`)

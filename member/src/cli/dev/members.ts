@@ -6,7 +6,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Timers } from '../../../../lib/clock.ts'
 import { codeOf } from '../../../../lib/net/connection-reason.ts'
-import type { PlannedMember } from './plan.ts'
+import type { PlannedProcess } from './plan.ts'
 import { signalProgram, spawnProgram } from './program.ts'
 import { LIFELINE_VARIABLE } from '../member/lifeline.ts'
 import { type LogLine, parseLogLine } from '../output/log-line.ts'
@@ -49,19 +49,19 @@ export interface MemberEnd {
 }
 
 interface DevMembersOptions {
-  readonly plan: readonly PlannedMember[]
+  readonly plan: readonly PlannedProcess[]
   /** Program and arguments that come before a member's flags. */
   readonly program: readonly [string, ...string[]]
   readonly timers: Timers
-  readonly onLogLine: (member: PlannedMember, line: LogLine) => void
+  readonly onLogLine: (member: PlannedProcess, line: LogLine) => void
   /** The user's program has printed a line. */
-  readonly onOutput: (member: PlannedMember, text: string, stream: 'stdout' | 'stderr') => void
+  readonly onOutput: (member: PlannedProcess, text: string, stream: 'stdout' | 'stderr') => void
   /** A member has exited, whether or not it was asked to. */
-  readonly onEnd: (member: PlannedMember, end: MemberEnd) => void
+  readonly onEnd: (member: PlannedProcess, end: MemberEnd) => void
 }
 
 interface RunningMember {
-  readonly plan: PlannedMember
+  readonly plan: PlannedProcess
   readonly child: ChildProcess
   readonly ended: Promise<void>
 }
@@ -72,10 +72,6 @@ export class DevMembers {
 
   constructor(options: DevMembersOptions) {
     this.#options = options
-  }
-
-  get running(): readonly PlannedMember[] {
-    return [...this.#running.values()].map((member) => member.plan)
   }
 
   isRunning(name: string): boolean {
@@ -103,7 +99,9 @@ export class DevMembers {
     const isLast = ({ plan }: RunningMember) =>
       plan.name === options.leader && plan.program === undefined
     const members = [...this.#running.values()]
-    await stopAll(members.filter((member) => !isLast(member)))
+    // Clients stop first, because they need the majority to release their locks.
+    await stopAll(members.filter(({ plan }) => plan.argv === undefined))
+    await stopAll([...this.#running.values()].filter((member) => !isLast(member)))
     await stopAll(members.filter(isLast))
     timer.cancel()
     return killed
@@ -113,18 +111,18 @@ export class DevMembers {
     for (const member of this.#running.values()) send(member, 'SIGKILL')
   }
 
-  #spawn(plan: PlannedMember): ChildProcess {
+  #spawn(plan: PlannedProcess): ChildProcess {
     const environment = inheritedEnvironment()
-    if (plan.program !== undefined) return spawnProgram(plan.program, { member: plan, environment })
+    if (plan.program !== undefined) return spawnProgram(plan.program, environment)
     const [command, ...before] = this.#options.program
-    return spawn(command, [...before, ...plan.argv], {
+    return spawn(command, [...before, ...(plan.argv ?? [])], {
       detached: true,
       env: { ...NODE_ENVIRONMENT, ...environment, [LIFELINE_VARIABLE]: String(LIFELINE_FD) },
       stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
     })
   }
 
-  #start(plan: PlannedMember): void {
+  #start(plan: PlannedProcess): void {
     const child = this.#spawn(plan)
     const ended = Promise.withResolvers<void>()
     this.#running.set(plan.name, { plan, child, ended: ended.promise })

@@ -1,5 +1,5 @@
-// Plans the names, ports and data directories of the members of `raftbase dev`, and checks that
-// they are available. It starts nothing.
+// Plans the names, ports and data directories of the members and clients of `raftbase dev`, and
+// checks that they are available. It starts nothing.
 
 import {
   accessSync,
@@ -13,9 +13,11 @@ import {
 import { createServer } from 'node:net'
 import { dirname, join, relative } from 'node:path'
 import { whyUnwritable } from '../../../../lib/config/text-file.ts'
+import { MEMBER_ARGS_VARIABLE } from '../../../../lib/contracts/application.ts'
+import { CLIENT_VARIABLE, type ClientSettings } from '../../../../lib/contracts/client-pod.ts'
 import { httpUrl } from '../../config/address.ts'
 import { DEV_MEMBER_COUNTS } from '../../config/settings.ts'
-import { certificateFlags } from './certificates.ts'
+import { certificateFlags, type DevCertificates } from './certificates.ts'
 
 const LOOPBACK = '127.0.0.1'
 /**
@@ -28,26 +30,33 @@ const PEER_PORT = 2380
 const API_PORT = 8080
 const PROGRAM_PORT = 3000
 
-/** A program of the user's that embeds the member. */
+/** A program of the user's that embeds the member, or is a client. */
 export interface PlannedProgram {
   readonly command: string
   readonly args: readonly string[]
   /** The program gets this as the variable PORT. */
   readonly port: number
+  /** These variables hold the settings of its member or client. */
+  readonly variables: Readonly<Record<string, string>>
 }
 
-export interface PlannedMember {
+export interface PlannedProcess {
   readonly name: string
+  readonly ports: readonly { readonly port: number; readonly use: string }[]
+  /** The member's flags. A client has none. */
+  readonly argv: readonly string[] | undefined
+  readonly program: PlannedProgram | undefined
+}
+
+export interface PlannedMember extends PlannedProcess {
   readonly clientUrl: string
   readonly peerUrl: string
   readonly apiUrl: string
-  readonly ports: readonly { readonly port: number; readonly use: string }[]
   /** The absolute path. */
   readonly dataDir: string
   /** The path as a user would write it. */
   readonly displayDataDir: string
   readonly argv: readonly string[]
-  readonly program: PlannedProgram | undefined
 }
 
 export function planMembers(options: {
@@ -73,7 +82,6 @@ export function planMembers(options: {
     const peer = peerPort(i)
     const api = API_PORT + portOffset + i
     const port = PROGRAM_PORT + portOffset + i
-    const program = command === undefined ? undefined : { command, args, port }
     const dataDir = join(options.dataDir, name)
     const relativePath = relative(options.workingDirectory, dataDir)
     const flags = {
@@ -86,6 +94,9 @@ export function planMembers(options: {
       'initial-cluster-token': 'raftbase-dev',
       ...(isSecure ? certificateFlags(options.dataDir) : {}),
     }
+    const argv = Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`)
+    const variables = { [MEMBER_ARGS_VARIABLE]: JSON.stringify(argv) }
+    const program = command === undefined ? undefined : { command, args, port, variables }
     return {
       name,
       clientUrl: url(client),
@@ -100,8 +111,30 @@ export function planMembers(options: {
       program,
       dataDir,
       displayDataDir: relativePath.startsWith('..') ? dataDir : relativePath,
-      argv: Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`),
+      argv,
     }
+  })
+}
+
+/** Clients run the same program as the members, on the ports that follow theirs. */
+export function planClients(
+  members: readonly PlannedMember[],
+  count: number,
+  certificates: DevCertificates | undefined,
+): readonly PlannedProcess[] {
+  const last = members.at(-1)?.program
+  if (last === undefined) return []
+  const endpoints = members.map(({ clientUrl }) => clientUrl)
+  const tls = certificates && {
+    caFile: certificates.caFile,
+    certFile: certificates.client.certificate,
+    keyFile: certificates.client.key,
+  }
+  return Array.from({ length: count }, (_, i) => {
+    const [name, port] = [`c${i + 1}`, last.port + 1 + i]
+    const settings: ClientSettings = { name, endpoints, ...tls }
+    const program = { ...last, port, variables: { [CLIENT_VARIABLE]: JSON.stringify(settings) } }
+    return { name, ports: [{ port, use: `PORT of ${name}` }], argv: undefined, program }
   })
 }
 
@@ -112,9 +145,10 @@ export function planMembers(options: {
 export async function findObstacle(
   members: readonly PlannedMember[],
   dataDir: string,
+  clients: readonly PlannedProcess[] = [],
 ): Promise<string | undefined> {
   const taken: string[] = []
-  for (const { port, use } of members.flatMap((member) => member.ports)) {
+  for (const { port, use } of [...members, ...clients].flatMap(({ ports }) => ports)) {
     for (const host of LOOPBACKS) {
       const refusal = await whyRefused(host, port)
       if (refusal === undefined) continue

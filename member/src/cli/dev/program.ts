@@ -2,27 +2,19 @@
 // wrapper such as `npm start`, so signals go to its whole process group.
 
 import { type ChildProcess, spawn } from 'node:child_process'
-import { MEMBER_ARGS_VARIABLE } from '../../../../lib/contracts/application.ts'
 import { codeOf } from '../../../../lib/net/connection-reason.ts'
-import type { PlannedMember, PlannedProgram } from './plan.ts'
+import type { PlannedProgram } from './plan.ts'
 
 /** Windows has no process groups, and ends attached children together with their parent. */
 const HAS_GROUPS = process.platform !== 'win32'
 
 export function spawnProgram(
-  { command, args, port }: PlannedProgram,
-  {
-    member,
-    environment,
-  }: { readonly member: PlannedMember; readonly environment: NodeJS.ProcessEnv },
+  { command, args, port, variables }: PlannedProgram,
+  environment: NodeJS.ProcessEnv,
 ): ChildProcess {
   const child = spawn(command, args, {
     detached: HAS_GROUPS,
-    env: {
-      ...environment,
-      PORT: String(port),
-      [MEMBER_ARGS_VARIABLE]: JSON.stringify(member.argv),
-    },
+    env: { ...environment, PORT: String(port), ...variables },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   if (HAS_GROUPS && child.pid !== undefined) startWatchdog(child)

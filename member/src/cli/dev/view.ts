@@ -2,7 +2,7 @@
 // table.
 
 import type { Status } from '../../rest/contract.ts'
-import type { PlannedMember } from './plan.ts'
+import type { PlannedMember, PlannedProcess } from './plan.ts'
 import { renderTable } from '../output/table.ts'
 
 /**
@@ -12,6 +12,11 @@ import { renderTable } from '../output/table.ts'
 export interface MemberView {
   readonly plan: PlannedMember
   readonly seen: Status | 'silent' | 'refusing' | 'down'
+}
+
+export interface ClientView {
+  readonly plan: PlannedProcess
+  readonly isRunning: boolean
 }
 
 export interface Leadership {
@@ -39,7 +44,11 @@ export function findLeadership(views: readonly MemberView[]): Leadership | undef
   return { leader: leader.name, isAgreed }
 }
 
-export function renderViews(views: readonly MemberView[], leadership: Leadership): string {
+export function renderViews(
+  views: readonly MemberView[],
+  leadership: Leadership,
+  clients: readonly ClientView[] = [],
+): string {
   const headings = 'NAME,ROLE,CLIENT URL,PEER URL,API URL,DATA DIRECTORY'.split(',')
   if (views[0]?.plan.program !== undefined) headings.splice(2, 0, 'PORT')
   const rows = views.map((view) => {
@@ -47,6 +56,9 @@ export function renderViews(views: readonly MemberView[], leadership: Leadership
     const port = program === undefined ? [] : [String(program.port)]
     return [name, roleOf(view, leadership), ...port, clientUrl, peerUrl, apiUrl, displayDataDir]
   })
+  for (const { plan, isRunning } of clients) {
+    rows.push([plan.name, isRunning ? 'client' : 'down', String(plan.program?.port)])
+  }
   return renderTable(headings, rows)
 }
 
