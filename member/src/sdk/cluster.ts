@@ -6,6 +6,14 @@ import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
 import type { HeldLock } from './held-lock.ts'
 import type { Value } from './entry.ts'
+import {
+  type Instance,
+  instanceOf,
+  listInstances,
+  watchInstances,
+} from './instances/instance-list.ts'
+import { copyOfData, INSTANCE_KINDS, type InstanceOptions } from './instances/instance-options.ts'
+import { Registration } from './instances/registration.ts'
 import { Keys, type Written } from './keys.ts'
 import { mayFollowFromLoss } from './lock-loss.ts'
 import { Machine, type MachineReadOptions } from './machine/machine.ts'
@@ -48,15 +56,23 @@ export class Cluster {
   readonly kv: Keys
   /** @internal */
   protected readonly locks: LockManager
+  /** @internal */
+  readonly registration: Registration
   readonly #caller: Caller
   readonly #access: () => Access
   readonly #publisher: Publisher
 
   /** @internal `holder` names this program in its locks. `access` is used to dial the leader. */
-  constructor(caller: Caller, holder: string, access: () => Access = () => ({})) {
+  constructor(
+    caller: Caller,
+    holder: string,
+    access: () => Access = () => ({}),
+    kind: Instance['kind'] = 'client',
+  ) {
     this.#caller = caller
     this.#access = access
     this.locks = new LockManager(caller, holder)
+    this.registration = new Registration(caller, { name: holder, kind })
     this.kv = new Keys(caller)
     this.#publisher = new Publisher(caller, this.kv)
   }
@@ -170,6 +186,35 @@ export class Cluster {
     options: ScheduleOptions = {},
   ): Promise<void> {
     await new Schedule(this.#caller, { name, cron, work, options }).run(this.locks)
+  }
+
+  /** Lists the running programs that have registered, oldest first. */
+  async instances(options: CallOptions = {}): Promise<Instance[]> {
+    checkOptions('instances', options, CALL_KINDS)
+    return listInstances(this.#caller, this.registration, options)
+  }
+
+  /**
+   * Yields the list of instances at once, and again whenever it has changed. Throws the signal's
+   * reason if it aborts.
+   */
+  watchInstances(
+    options: { readonly signal?: AbortSignal | undefined } = {},
+  ): AsyncGenerator<Instance[], void, void> {
+    checkOptions('watchInstances', options, { signal: CALL_KINDS.signal })
+    return watchInstances(this.#caller, this.registration, options.signal)
+  }
+
+  /**
+   * Adds this program to the instances until it closes. If it is registered already, the given
+   * fields are replaced, and the others stay.
+   */
+  async register(options: InstanceOptions & CallOptions = {}): Promise<Instance> {
+    checkOptions('register', options, { ...INSTANCE_KINDS, ...CALL_KINDS })
+    const { signal, timeoutMs, ...fields } = options
+    const checked = { ...fields, data: copyOfData(fields.data) }
+    const record = await this.registration.register(checked, { signal, timeoutMs })
+    return instanceOf(structuredClone(record), record.id)
   }
 
   /** Opens a replicated state machine that the application defines. The options apply to loading it. */

@@ -7,6 +7,7 @@ import type { Caller } from '../client/caller.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
+import { INSTANCE, type InstanceOptions, readInstanceOption } from './instances/instance-options.ts'
 import { accountOf, LOGIN_KINDS, type LoginOptions } from './login-options.ts'
 import { checkOptions, type Kinds } from './options.ts'
 
@@ -17,10 +18,12 @@ export interface ConnectOptions extends LoginOptions {
   readonly endpoints: string | readonly string[]
   /** The TLS settings for https endpoints. */
   readonly tls?: ClientTls | undefined
+  /** Registers this program, so that `instances()` lists it. By default it does not register. */
+  readonly instance?: boolean | InstanceOptions | undefined
 }
 
 /** `user`, `password` and `tls` default to the member's own user and certificate files. */
-export interface JoinOptions extends ConnectOptions {
+export interface JoinOptions extends Omit<ConnectOptions, 'instance'> {
   /** The whole join may take this long, including the copy of the data. The default is 60,000. */
   readonly timeoutMs?: number | undefined
 }
@@ -36,9 +39,9 @@ export class ConnectedCluster extends Cluster {
 
   /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */
   async close(): Promise<void> {
-    const released = this.locks.close()
+    const released = Promise.all([this.locks.close(), this.registration.close()])
     // A client that holds nothing is closed before this call returns.
-    if (this.locks.hasLeases) await released
+    if (this.locks.hasLeases || this.registration.hasLease) await released
     this.#caller.close()
   }
 
@@ -52,7 +55,7 @@ export class ConnectedCluster extends Cluster {
 }
 
 /** These check only the types. The values are validated where they are parsed. */
-export const CONNECT_KINDS: Kinds<ConnectOptions> = {
+export const CONNECT_KINDS: Kinds<Omit<ConnectOptions, 'instance'>> = {
   endpoints: { accepted: 'the client URLs of members', isValid: () => true },
   tls: {
     accepted: '{ ca, cert, key }',
@@ -66,9 +69,12 @@ export const CONNECT_KINDS: Kinds<ConnectOptions> = {
  * `tls` is invalid.
  */
 export function connect(options: ConnectOptions): ConnectedCluster {
-  checkOptions('connect', options, CONNECT_KINDS)
+  checkOptions('connect', options, { ...CONNECT_KINDS, instance: INSTANCE })
+  const instance = readInstanceOption('connect', options.instance)
   const { urls, access } = readConnectOptions('connect', options)
-  return new ConnectedCluster(dial(urls, access), access)
+  const cluster = new ConnectedCluster(dial(urls, access), access)
+  if (instance !== undefined) cluster.registration.start(instance)
+  return cluster
 }
 
 /** @internal `call` names the function in errors. */

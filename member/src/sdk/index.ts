@@ -25,6 +25,8 @@ export {
   type Written,
 } from './keys.ts'
 export type { ClientTls } from '../client/credentials.ts'
+export type { Instance } from './instances/instance-list.ts'
+export type { InstanceOptions } from './instances/instance-options.ts'
 export type { LoginOptions } from './login-options.ts'
 export type { Machine, MachineReadOptions } from './machine/machine.ts'
 export type { AppliedCommand, SubscribeOptions } from './machine/subscriptions.ts'

@@ -14,12 +14,12 @@ import { LockQueue, type Ticket } from './lock-queue.ts'
 import { CALL_KINDS, isWhole, type Kinds } from './options.ts'
 import { abortWith, longPause, unlessAborted } from './signals.ts'
 
-const TTL_SECONDS = 10
+export const TTL_SECONDS = 10
 /** Members refuse a longer lease. */
 const TTL_SECONDS_MAX = 9_000_000_000
-const RETRY_MS = 300
+export const RETRY_MS = 300
 /** A contender waits this long for all initial members of a new cluster to start. */
-const BOOTSTRAP_WAIT_MS = 60_000
+export const BOOTSTRAP_WAIT_MS = 60_000
 /** A nested call is reported once it has waited this long for the work that started it. */
 const NESTED_WARNING_MS = 1000
 
@@ -264,7 +264,7 @@ export class LockManager {
 }
 
 /** Returns true if a program that waits for a lock should retry after this error. */
-function shouldKeepWaiting(error: unknown, mayBeBootstrapping: boolean): boolean {
+export function shouldKeepWaiting(error: unknown, mayBeBootstrapping: boolean): boolean {
   if (!(error instanceof RaftbaseError)) return false
   // Leases need every member of a new cluster to have started once.
   if (error.code === 'LEVEL_UNSUPPORTED') return mayBeBootstrapping

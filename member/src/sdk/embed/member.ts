@@ -83,10 +83,8 @@ export class EmbeddedMember extends Cluster {
     const { dependencies = SYSTEM_DEPENDENCIES } = options
     const asUser = withLogin(channel, options.account, dependencies)
     const caller = new Caller(asUser, dependencies)
-    super(caller, options.name, () => ({
-      credentials: options.credentials(),
-      account: options.account,
-    }))
+    const access = () => ({ credentials: options.credentials(), account: options.account })
+    super(caller, options.name, access, 'member')
     this.#caller = caller
     this.#host = options
     this.name = options.name
@@ -167,6 +165,7 @@ export class EmbeddedMember extends Cluster {
     this.#leaving ??= this.#leave(options).catch((error: unknown) => {
       this.#leaving = undefined
       this.locks.resume()
+      this.registration.resume()
       throw error
     })
     await this.#leaving
@@ -184,7 +183,7 @@ export class EmbeddedMember extends Cluster {
    */
   async close(): Promise<void> {
     this.#missingMachines.stop()
-    await this.locks.close()
+    await Promise.all([this.locks.close(), this.registration.close()])
     this.#channel.stop()
     await this.closed.catch(() => undefined)
   }
@@ -216,7 +215,7 @@ export class EmbeddedMember extends Cluster {
       const members = await listMembers(caller, deadline.call)
       const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
       // Locks are released first, because a removed member cannot forward lease revocations.
-      await this.locks.suspend()
+      await Promise.all([this.locks.suspend(), this.registration.suspend()])
       if (this.#state?.status.role === 'leader') {
         const move = { to: undefined, access: () => ({ account, credentials: credentials() }) }
         const timeoutMs = Math.min(LEAVE_STEP_MS, deadline.leftMs / 2)
@@ -283,6 +282,7 @@ export class EmbeddedMember extends Cluster {
     this.#failure = error
     this.#missingMachines.stop()
     this.#channel.close(error)
+    void this.registration.close()
     this.#starting.reject(error)
     this.events.emit('failed', error)
   }
@@ -290,6 +290,7 @@ export class EmbeddedMember extends Cluster {
   #onStopped(): void {
     this.#missingMachines.stop()
     this.#channel.close()
+    void this.registration.close()
     this.#starting.reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))
     if (this.#failure === undefined) this.#closing.resolve()
     else this.#closing.reject(this.#failure)

@@ -3,6 +3,7 @@
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import type { JoinOptions } from '../connect.ts'
+import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { accountOf, type LoginOptions } from '../login-options.ts'
 import { CALL_KINDS, checkArgument } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
@@ -27,6 +28,8 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
    * and under `raftbase dev`. Otherwise it logs nothing.
    */
   readonly logger?: MemberLogger | undefined
+  /** Registers this program, so that `instances()` lists it. By default it does not register. */
+  readonly instance?: boolean | InstanceOptions | undefined
   /** Cancels the startup. */
   readonly signal?: AbortSignal | undefined
 }
@@ -39,6 +42,14 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
  */
 export async function startMember(options: MemberOptions = {}): Promise<EmbeddedMember> {
   mustBeObject(options)
+  const { instance: givenInstance, ...others } = options
+  const instance = readInstanceOption('startMember', givenInstance)
+  const member = await start(others)
+  if (instance !== undefined) member.registration.start(instance)
+  return member
+}
+
+async function start(options: Omit<MemberOptions, 'instance'>): Promise<EmbeddedMember> {
   const { logger, signal, user, password, join: givenJoin, ...settings } = options
   const account = accountOf('startMember', { user, password })
   if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)

@@ -1,0 +1,287 @@
+// Keeps this program's record in the cluster, under one lease that its partitions share. After a
+// lost lease it registers again with the same ID. It sends nothing until it is started.
+
+import { INSTANCE_PREFIX, type InstanceRecord } from '../../wire/instance-record.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { type Caller, closedError, TIMEOUT_MS } from '../../client/caller.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import { PUT, RANGE } from '../../client/methods.ts'
+import { newPutRequest, newRangeRequest } from '../../wire/kv.gen.ts'
+import { keyBytes } from '../entry.ts'
+import { Lease } from '../lock-lease.ts'
+import type { Loss } from '../lock-loss.ts'
+import { BOOTSTRAP_WAIT_MS, RETRY_MS, shouldKeepWaiting, TTL_SECONDS } from '../locks.ts'
+import { abortWith, unlessAborted } from '../signals.ts'
+import type { InstanceOptions } from './instance-options.ts'
+import { Wakeup } from './wakeup.ts'
+
+/** A request that the cluster has refused, such as for a missing permission, is retried this often. */
+export const REFUSAL_RETRY_MS = 5000
+const RECORD_PUT = { ...PUT, isIdempotent: true }
+
+/** The time during which the program is registered under one lease. */
+export interface Session {
+  readonly leaseId: bigint
+  /** It aborts when the lease may have been lost. */
+  readonly signal: AbortSignal
+  /** Reads the clock, and aborts the signal if the lease has run out. */
+  checkLoss(): Loss | undefined
+}
+
+/** Something that depends on the lease. */
+export interface LeaseUser {
+  /** The session, the record or `isStopping` may have changed. */
+  changed(): void
+  /** Resolves, within a bound, once no work of it runs. It never rejects. */
+  drained(): Promise<void>
+}
+
+export class Registration {
+  readonly #caller: Caller
+  readonly #defaults: Pick<InstanceRecord, 'name' | 'kind'>
+  readonly #changed: Wakeup
+  readonly users = new Set<LeaseUser>()
+  #record: InstanceRecord | undefined
+  #ttlSeconds = TTL_SECONDS
+  /** The record that the cluster is known to have under the current lease. */
+  #stored: InstanceRecord | undefined
+  #session: Session | undefined
+  /** The newest lease that the cluster may still have. */
+  #lease: Lease | undefined
+  /** This is set while the registration runs. */
+  #running: AbortController | undefined
+  #stopped: Promise<void> | undefined
+  #isClosed = false
+  /** If false, a refusal ends the registration, because a call rejects with it. */
+  #isPersistent = false
+  #hasTried = false
+  /** The error with which the cluster has refused the latest attempt. */
+  #refusal: { readonly error: unknown } | undefined
+
+  constructor(caller: Caller, defaults: Pick<InstanceRecord, 'name' | 'kind'>) {
+    this.#caller = caller
+    this.#defaults = defaults
+    this.#changed = new Wakeup(caller)
+  }
+
+  get id(): string | undefined {
+    return this.#record?.id
+  }
+
+  get record(): InstanceRecord | undefined {
+    return this.#record
+  }
+
+  get session(): Session | undefined {
+    return this.#session?.checkLoss() === undefined ? this.#session : undefined
+  }
+
+  /** True from `suspend` until `resume`, and after `close`. */
+  get isStopping(): boolean {
+    return this.#stopped !== undefined
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed || this.#caller.isClosed
+  }
+
+  get hasLease(): boolean {
+    return this.#lease !== undefined
+  }
+
+  /** Registers in the background. A refusal becomes a process warning. */
+  start(options: InstanceOptions): void {
+    this.#isPersistent = true
+    this.#update(options)
+  }
+
+  /** Registers or changes the given fields, and resolves once the cluster has the record. */
+  async register(options: InstanceOptions, call: CallOptions): Promise<InstanceRecord> {
+    const { signal, timeoutMs = TIMEOUT_MS } = call
+    signal?.throwIfAborted()
+    if (this.isClosed) throw closedError(this.#caller.failure)
+    const earlier = this.#refusal
+    this.#update(options)
+    const isRefused = (): boolean => this.#refusal !== undefined && this.#refusal !== earlier
+    const isOver = (): boolean => this.#stored === this.#record || isRefused() || this.isClosed
+    await this.#changed.until(isOver, signal, timeoutMs)
+    if (this.isClosed) throw closedError(this.#caller.failure)
+    if (this.#stored === this.#record) return this.#record!
+    signal?.throwIfAborted()
+    if (isRefused()) throw this.#refusal!.error
+    const message = 'the instance was not registered in time, and keeps trying'
+    throw this.#caller.timeoutError(message, 'OUTCOME_UNKNOWN')
+  }
+
+  /** Lets a program that has just started find itself in the list. Returns the time that is left. */
+  async waitForFirstAttempt({ signal, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<number> {
+    const { clock } = this.#caller
+    const begunMs = clock.monotonicMs()
+    await this.#changed.until(
+      () => this.#running === undefined || this.#hasTried,
+      signal,
+      timeoutMs,
+    )
+    return Math.max(1, timeoutMs - (clock.monotonicMs() - begunMs))
+  }
+
+  /** Waits for the users' work to end, and then revokes the lease. It never rejects. */
+  suspend(): Promise<void> {
+    if (this.#stopped !== undefined) return this.#stopped
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#stopped = promise
+    this.#notify()
+    resolve(this.#stop())
+    return promise
+  }
+
+  /** It must not be called before `suspend` has resolved. */
+  resume(): void {
+    if (this.#isClosed) return
+    this.#stopped = undefined
+    if (this.#record !== undefined && this.#isPersistent) this.#update({})
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true
+    this.#notify()
+    return this.suspend()
+  }
+
+  async #stop(): Promise<void> {
+    if (this.users.size > 0) await Promise.all([...this.users].map((user) => user.drained()))
+    this.#running?.abort()
+    this.#running = undefined
+    await this.#lease?.surrender()
+    this.#lease = undefined
+  }
+
+  #update({ ttlSeconds, ...fields }: InstanceOptions): void {
+    if (this.#running !== undefined && (ttlSeconds ?? this.#ttlSeconds) !== this.#ttlSeconds) {
+      const message = `ttlSeconds cannot change, because this instance is already registered with ${this.#ttlSeconds}: pass it in the option instance of openCluster, connect or startMember`
+      throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'ttlSeconds' } })
+    }
+    this.#ttlSeconds = ttlSeconds ?? this.#ttlSeconds
+    const startedAtMs = Math.floor(this.#caller.clock.wallMs())
+    const before = this.#record ?? { id: this.#caller.newId(), ...this.#defaults, startedAtMs }
+    const { name = before.name, address = before.address, data = before.data } = fields
+    const after = { ...before, name, address, data }
+    if (JSON.stringify(after) !== JSON.stringify(this.#record)) this.#record = after
+    if (this.#running === undefined && !this.isStopping) {
+      this.#running = new AbortController()
+      this.#refusal = undefined
+      void this.#run(this.#running.signal)
+    }
+    this.#notify()
+  }
+
+  #notify(): void {
+    this.#changed.notify()
+    for (const user of this.users) user.changed()
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const caller = this.#caller
+    const begunMs = caller.clock.monotonicMs()
+    while (!signal.aborted && !caller.isClosed) {
+      let pauseMs = RETRY_MS
+      try {
+        await this.#holdLease(signal)
+      } catch (error) {
+        if (signal.aborted) break
+        const mayBeBootstrapping = caller.clock.monotonicMs() - begunMs < BOOTSTRAP_WAIT_MS
+        if (this.#isRefusal(error, mayBeBootstrapping)) pauseMs = REFUSAL_RETRY_MS
+      }
+      if (pauseMs === REFUSAL_RETRY_MS && !this.#isPersistent) {
+        this.#running = undefined
+        void this.#lease?.revoke()
+        break
+      }
+      await this.#changed.wait(signal, pauseMs)
+    }
+    this.#notify()
+  }
+
+  /** Registers under a new lease, and returns when that is lost. */
+  async #holdLease(running: AbortSignal): Promise<void> {
+    const ended = new AbortController()
+    const { signal } = ended
+    abortWith(ended, running)
+    const [previous, lease] = [this.#lease, new Lease(this.#caller, this.#ttlSeconds)]
+    lease.onLost = () => ended.abort()
+    try {
+      const leaseId = await unlessAborted(lease.granted, signal)
+      this.#lease = lease
+      // A new leader extends all leases, so a lost one would keep its partitions for another TTL.
+      void previous?.revoke()
+      await lease.refresh(signal)
+      await this.#store(leaseId, signal)
+      this.#session = { leaseId, signal, checkLoss: () => lease.checkLoss() }
+      this.#isPersistent = true
+      this.#notify()
+      await this.#keepRecord(leaseId, signal)
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      lease.lose({ reason: 'released' })
+      if (this.#lease !== lease) void lease.revoke()
+      this.#session = undefined
+      this.#stored = undefined
+      for (const user of this.users) user.changed()
+    }
+  }
+
+  /** Writes each change of the record, and once per TTL restores a record that was deleted. */
+  async #keepRecord(leaseId: bigint, signal: AbortSignal): Promise<void> {
+    const request = newRangeRequest({ key: this.#key, keysOnly: true })
+    while (!signal.aborted) {
+      const isOutdated = (): boolean => this.#stored !== this.#record
+      await this.#changed.until(isOutdated, signal, 1000 * this.#ttlSeconds)
+      try {
+        if (!isOutdated()) {
+          const { kvs } = await this.#caller.call(RANGE, request, { signal })
+          if (kvs[0]?.lease === leaseId) continue
+        }
+        await this.#store(leaseId, signal)
+        this.#notify()
+      } catch (error) {
+        if (signal.aborted) return
+        await this.#changed.wait(signal, this.#isRefusal(error) ? REFUSAL_RETRY_MS : RETRY_MS)
+      }
+    }
+  }
+
+  async #store(lease: bigint, signal: AbortSignal): Promise<void> {
+    const record = this.#record
+    const put = newPutRequest({ key: this.#key, value: Buffer.from(JSON.stringify(record)), lease })
+    await this.#caller.call(RECORD_PUT, put, { signal })
+    this.#stored = record
+    this.#refusal = undefined
+    this.#hasTried = true
+  }
+
+  get #key(): Uint8Array {
+    return keyBytes(INSTANCE_PREFIX + this.#record!.id)
+  }
+
+  /** Returns false for an outage. The first refusal after a success is reported. */
+  #isRefusal(error: unknown, mayBeBootstrapping = false): boolean {
+    if (this.#caller.isClosed || shouldKeepWaiting(error, mayBeBootstrapping)) return false
+    if (this.#isPersistent && this.#refusal === undefined) warnOfRefusal(error)
+    this.#refusal = { error }
+    this.#hasTried = true
+    this.#changed.notify()
+    return true
+  }
+}
+
+function warnOfRefusal(error: unknown): void {
+  const remedy = hasCode(error, 'PERMISSION_DENIED')
+    ? `grant its user the prefix ${INSTANCE_PREFIX}, or pass instance: false`
+    : 'it keeps trying'
+  const cause = error instanceof Error ? error.message : String(error)
+  process.emitWarning(`this program could not register as an instance (${cause}): ${remedy}`, {
+    type: 'RaftbaseWarning',
+    code: 'RAFTBASE_NOT_REGISTERED',
+  })
+}

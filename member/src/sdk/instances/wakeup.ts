@@ -1,0 +1,48 @@
+// Lets loops wait for the next change of some state. It keeps nothing of a wait that has ended.
+
+import type { Caller } from '../../client/caller.ts'
+import { abortWith, longPause } from '../signals.ts'
+
+export class Wakeup {
+  readonly #caller: Caller
+  readonly #waits = new Set<AbortController>()
+
+  constructor(caller: Caller) {
+    this.#caller = caller
+  }
+
+  get waitingCount(): number {
+    return this.#waits.size
+  }
+
+  notify(): void {
+    // An explicit reason saves the construction of an error.
+    for (const wait of this.#waits) wait.abort(null)
+  }
+
+  /** Resolves at the next `notify`, when `signal` aborts, or after `timeoutMs`. */
+  async wait(signal: AbortSignal | undefined, timeoutMs = Infinity): Promise<void> {
+    const wait = new AbortController()
+    abortWith(wait, signal)
+    this.#waits.add(wait)
+    await longPause(this.#caller, timeoutMs, wait.signal)
+    this.#waits.delete(wait)
+    wait.abort(null)
+  }
+
+  /** Returns true once `isMet` does, or false after `timeoutMs` or when `signal` aborts. */
+  async until(
+    isMet: () => boolean,
+    signal: AbortSignal | undefined,
+    timeoutMs = Infinity,
+  ): Promise<boolean> {
+    const { clock } = this.#caller
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    while (!isMet()) {
+      const leftMs = deadlineMs - clock.monotonicMs()
+      if (signal?.aborted === true || leftMs <= 0) return false
+      await this.wait(signal, Math.ceil(leftMs))
+    }
+    return true
+  }
+}
