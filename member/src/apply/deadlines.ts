@@ -25,7 +25,8 @@ export function touch(
   if (found?.lease === '') store.moveDeadline(key, deadlineMs)
   else if (found !== undefined) {
     // The lease would still delete the key, and only a new version can leave it.
-    const put = store.put({ key, value: EMPTY_BYTES, ignoreValue: true, deadlineMs })
+    const { disposable = 0 } = found
+    const put = store.put({ key, value: EMPTY_BYTES, ignoreValue: true, deadlineMs, disposable })
     invariant(put.ok, 'a touch of a leased key was refused')
   }
   return { type: 'touch', revision: store.revision, deadlineMs, timeMs }
@@ -33,7 +34,7 @@ export function touch(
 
 export function increment(
   store: Store,
-  { key, by, ttlMs, fence }: IncrementRequest,
+  { key, by, ttlMs, fence, disposable = 0 }: IncrementRequest,
   timeMs: number,
 ): ApplyOutcome | ApplyRefusal {
   if (!isHeld(store, fence)) return 'fenceLost'
@@ -44,7 +45,7 @@ export function increment(
   // A counter that has a lease already expires with it.
   const firstDeadlineMs = ttlMs === 0 || lease !== '' ? 0 : timeMs + ttlMs
   const deadlineMs = found?.deadlineMs ?? firstDeadlineMs
-  const put = store.put({ key, value: Buffer.from(String(value)), lease, deadlineMs })
+  const put = store.put({ key, value: Buffer.from(String(value)), lease, deadlineMs, disposable })
   if (!put.ok) return put.reason
   return { type: 'increment', revision: put.revision, value, lease, deadlineMs, timeMs }
 }

@@ -16,7 +16,7 @@ export const ALARM_LEVEL = 1
 export const AUTH_LEVEL = 1
 export const RAISE_LEVEL = 1
 export const TRIM_LEVEL = 2
-/** Deadlines and counters need this level. */
+/** Deadlines, counters and disposable keys need this level. */
 export const DEADLINE_LEVEL = 3
 
 /** A lease counts as this many bytes against the quota. */
@@ -76,6 +76,8 @@ export interface IncrementRequest {
   readonly by: number
   /** This applies only if the counter has no deadline or lease. With 0, it gets no deadline. */
   readonly ttlMs: number
+  /** This is as for a put. */
+  readonly disposable?: number
   readonly fence?: Fence | undefined
 }
 
@@ -229,8 +231,9 @@ function hasLease({ lease }: PutRequest): boolean {
   return lease !== undefined && lease !== ''
 }
 
-export function expires({ ttlMs = 0, deadlineMs = 0 }: PutRequest): boolean {
-  return ttlMs !== 0 || deadlineMs !== 0
+/** Returns true if the cluster may delete the key by itself, at a deadline or by eviction. */
+export function expires({ ttlMs = 0, deadlineMs = 0, disposable = 0 }: PutRequest): boolean {
+  return ttlMs !== 0 || deadlineMs !== 0 || disposable !== 0
 }
 
 /** Returns true if `holds` is true for a put in any branch, at any depth. */

@@ -30,6 +30,10 @@ export type ApplyRefusal =
   | 'tooManyAlarms'
   /** A TTL or deadline is out of range, or a put has both. */
   | 'invalidTtl'
+  /** A write names a disposable class that does not exist. */
+  | 'unknownClass'
+  /** A disposable write is larger than the whole limit of its class. */
+  | 'exceedsClass'
   /** The key of the request's fence is gone, or has been created again. */
   | 'fenceLost'
   | 'notCounter'

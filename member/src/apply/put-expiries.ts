@@ -1,5 +1,5 @@
-// The TTLs and deadlines of puts. etcd's messages have no field for them, so they travel beside a
-// request, as a list with one element for each of its puts (member/proto/keys.proto).
+// The TTLs, deadlines and disposable classes of puts. etcd's messages have no field for them, so they
+// travel beside a request, as a list with one element for each put (member/proto/keys.proto).
 
 import type { PutRequest, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import type { PutExpiry } from '../wire/keys.gen.ts'
@@ -51,8 +51,8 @@ function isInvalid({ ttlMs = 0, deadlineMs = 0 }: Partial<PutExpiry>): boolean {
   return ttlMs > TTL_MS_MAX || deadlineMs > DEADLINE_MS_MAX || (ttlMs !== 0 && deadlineMs !== 0)
 }
 
-function expiryOf({ ttlMs = 0, deadlineMs = 0 }: PutRequest): PutExpiry {
-  return { ttlMs, deadlineMs }
+function expiryOf({ ttlMs = 0, deadlineMs = 0, disposable = 0 }: PutRequest): PutExpiry {
+  return { ttlMs, deadlineMs, disposable }
 }
 
 function putsOf({ success, failure }: TxnRequest, puts: PutRequest[] = []): PutRequest[] {

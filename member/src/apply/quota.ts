@@ -3,7 +3,7 @@
 // this member's alarm, and is not part of the replicated state: a restarted member learns of it
 // with the next refusal.
 
-import type { Store } from '../mvcc/store.ts'
+import type { KeySizes, Store } from '../mvcc/store.ts'
 import { LEASE_COST_BYTES } from './operations.ts'
 
 /** A key counts this many bytes against the quota in addition to its key and value. */
@@ -28,29 +28,39 @@ export function footprintBytes(
   return store.usedBytes + Math.max(0, heapBytes + store.liveKeyBytes - UNCOUNTED_BYTES)
 }
 
+/** Returns the bytes that these keys count against the quota. */
+export function countedBytes({ liveBytes, keyCount }: KeySizes): number {
+  return liveBytes + keyCount * KEY_OVERHEAD_BYTES
+}
+
+type CountedStore = Pick<Store, 'liveBytes' | 'keyCount' | 'disposables'>
+
 export class Quota {
-  readonly #store: Pick<Store, 'liveBytes' | 'keyCount'>
+  readonly #store: CountedStore
   readonly #leases: { readonly size: number }
   /** The cost of the largest refused write that has not fitted at any time since. */
   #refusedBytes = 0
 
-  constructor(
-    store: Pick<Store, 'liveBytes' | 'keyCount'>,
-    leases: { readonly size: number } = { size: 0 },
-  ) {
+  constructor(store: CountedStore, leases: { readonly size: number } = { size: 0 }) {
     this.#store = store
     this.#leases = leases
   }
 
   get usedBytes(): number {
-    const { liveBytes, keyCount } = this.#store
-    return liveBytes + keyCount * KEY_OVERHEAD_BYTES + this.#leases.size * LEASE_COST_BYTES
+    return countedBytes(this.#store) + this.#leases.size * LEASE_COST_BYTES
+  }
+
+  /** Only these bytes can make a write fail, because disposable keys are evicted to make space. */
+  get durableBytes(): number {
+    let bytes = this.usedBytes
+    for (const sizes of this.#store.disposables) bytes -= countedBytes(sizes)
+    return bytes
   }
 
   /** Returns true if a write of this cost may be applied. A write that costs nothing always may. */
   takes(costBytes: number, quotaBytes: number): boolean {
     if (costBytes === 0) return true
-    if (this.usedBytes + costBytes >= quotaBytes) {
+    if (this.durableBytes + costBytes >= quotaBytes) {
       // A write larger than the whole quota can never fit, so it does not show a full store.
       if (costBytes < quotaBytes) this.#refusedBytes = Math.max(this.#refusedBytes, costBytes)
       return false
@@ -66,6 +76,6 @@ export class Quota {
 
   /** Returns true if the quota is used up, or if a refused write still does not fit. */
   isFull(quotaBytes: number): boolean {
-    return this.usedBytes + this.#refusedBytes >= quotaBytes
+    return this.durableBytes + this.#refusedBytes >= quotaBytes
   }
 }

@@ -304,7 +304,10 @@ function toWire(body: RequestBody): wire.Request['op'] {
     case 'touch':
       return { type: 'touch', value: { ...body, fence: body.fence } }
     case 'increment':
-      return { type: 'increment', value: { ...body, fence: body.fence } }
+      return {
+        type: 'increment',
+        value: { ...body, fence: body.fence, disposable: body.disposable ?? 0 },
+      }
     case 'expire':
       return { type: 'expire', value: {} }
     case 'compaction':

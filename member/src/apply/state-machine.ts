@@ -21,6 +21,7 @@ import type { ConfState, MemberId } from '../raft/types.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
 import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
 import { expire, increment, touch } from './deadlines.ts'
+import { evict, exceedsClass, hasUnknownClass } from './disposable.ts'
 import { levelOfNames } from './long-names.ts'
 import { type AuthorizationState, refusalOfRequest } from './authorization.ts'
 import { operationOf } from './operations.ts'
@@ -50,6 +51,7 @@ import { isMalformed } from '../wire/reader.ts'
 export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
 export { EXPIRY_BATCH } from './deadlines.ts'
+export { disposableUsage, isDisposable, someClass } from './disposable.ts'
 export { whyNameTooLong } from './long-names.ts'
 export {
   type AuthorizationState,
@@ -96,6 +98,9 @@ interface RestoredPosition extends RestoredTime {
 
 /** Members that publish a lower level are of releases that kept all history by default. */
 const COMPACTING_LEVEL = 3
+
+/** Only these entries evict. Those that members propose for themselves may carry no quota. */
+const MAY_ADD_KEYS: ReadonlySet<ApplyOutcome['type']> = new Set(['put', 'txn', 'increment'])
 
 export class StateMachine {
   readonly #store: Store
@@ -203,6 +208,11 @@ export class StateMachine {
     return this.#quota.usedBytes
   }
 
+  /** The part of `quotaUsedBytes` that cannot be evicted. */
+  get durableBytes(): number {
+    return this.#quota.durableBytes
+  }
+
   get footprintBytes(): number {
     return footprintBytes(this.#store, this.#leases.size)
   }
@@ -291,11 +301,15 @@ export class StateMachine {
     this.#checkKnown(level)
     if (level > this.#level || request === undefined) return this.#refused('unsupported')
     if (level >= DEADLINE_LEVEL && hasInvalidTtl(request)) return this.#refused('invalidTtl')
+    if (level >= DEADLINE_LEVEL && hasUnknownClass(request)) return this.#refused('unknownClass')
     const refusal = refusalOfRequest(this, caller, request) ?? this.#refuse(request, quotaBytes)
     return refusal === undefined ? undefined : this.#refused(refusal)
   }
 
   #resultOf(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): ApplyResult {
+    if (this.#store.revision > revisionBefore && MAY_ADD_KEYS.has(outcome.type)) {
+      evict(this.#store, { quotaBytes: decoded.quotaBytes, durableBytes: this.durableBytes })
+    }
     if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revisionBefore, this.#auth)
     return { origin: decoded.origin, sequence: decoded.sequence, outcome }
   }
@@ -422,6 +436,9 @@ export class StateMachine {
     const costBytes = operation.costBytes(request)
     const alarmed = this.#alarms.refusalOf(operation.whenCorrupt, costBytes)
     if (alarmed !== undefined) return alarmed
+    // This comes first, because a write that the quota refuses raises this member's alarm.
+    const space = { quotaBytes, durableBytes: this.durableBytes }
+    if (exceedsClass(request, costBytes, space)) return 'exceedsClass'
     if (!this.#quota.takes(costBytes, quotaBytes)) return 'noSpace'
     if (request.type === 'put' || request.type === 'increment') {
       return isTooLarge(request) ? 'tooLarge' : undefined

@@ -1,4 +1,4 @@
-// Reads the deadlines of keys, which etcd's Range leaves out.
+// Reads the deadlines and disposable classes of keys, which etcd's Range leaves out.
 
 import { asBuffer } from '../../../lib/bytes.ts'
 import * as wire from '../wire/keys.gen.ts'
@@ -33,13 +33,16 @@ export async function withDeadlines(
 ): Promise<readonly Entry[]> {
   if (page.length === 0) return page
   const query = { key: page[0]!.key, rangeEnd: keyAfter(page.at(-1)!.key), revision }
-  const deadlines = new Map<string, number>()
+  const deadlines = new Map<string, wire.KeyDeadline>()
   let isServed = false
   for await (const keys of deadlinePages(read, query)) {
     isServed = true
-    for (const listed of keys) deadlines.set(versionOf(listed), listed.deadlineMs)
+    for (const listed of keys) deadlines.set(versionOf(listed), listed)
   }
-  return page.map((kv) => ({ ...kv, deadlineMs: isServed ? deadlines.get(versionOf(kv)) : 0 }))
+  return page.map((kv) => {
+    const listed = isServed ? deadlines.get(versionOf(kv)) : { deadlineMs: 0, disposable: 0 }
+    return { ...kv, deadlineMs: listed?.deadlineMs, disposable: listed?.disposable }
+  })
 }
 
 function versionOf({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): string {

@@ -13,6 +13,8 @@ const PAGE_KEYS_MAX = 5000
 export interface Entry extends KeyValue {
   /** This is 0 for none. It is undefined if it was not read, or if the key changed meanwhile. */
   readonly deadlineMs?: number | undefined
+  /** This is the class of a key that may be evicted, or 0. It is undefined with `deadlineMs`. */
+  readonly disposable?: number | undefined
 }
 
 export type Pages = AsyncGenerator<readonly Entry[], void>

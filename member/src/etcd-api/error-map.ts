@@ -7,6 +7,7 @@ import type { ApplyRefusal } from '../apply/state-machine.ts'
 import type { AuthRefusal } from '../auth/auth-store.ts'
 import { status, type Status, type StatusDetails, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { COUNTER_REFUSALS } from '../wire/counter.ts'
+import { DISPOSABLE_REFUSALS } from '../wire/disposable.ts'
 
 export const NO_LEADER = status('unavailable', 'etcdserver: no leader')
 export const STOPPED = status('unavailable', 'etcdserver: server stopped')
@@ -100,6 +101,12 @@ const REFUSALS: Readonly<Record<ApplyRefusal, Status>> = {
     'invalidArgument',
     'a put takes either a TTL of at most 9,000,000,000 seconds or a deadline before the year 10000, and a touch needs a TTL',
   ),
+  unknownClass: status('invalidArgument', DISPOSABLE_REFUSALS.unknownClass),
+  exceedsClass: {
+    ...NO_SPACE,
+    hint: DISPOSABLE_REFUSALS.exceedsClass,
+    details: { reason: 'exceedsClass' },
+  },
   fenceLost: status('failedPrecondition', 'the fence does not hold'),
   notCounter: {
     ...status('invalidArgument', COUNTER_REFUSALS.notCounter),

@@ -2,6 +2,7 @@
 // counted where they happen, and properties of the state are read at each scrape.
 
 import type { Counter, Gauge, Histogram, Registry } from '../../../lib/telemetry/metrics.ts'
+import type { DisposableUsage } from '../wire/disposable.ts'
 import { EtcdMetrics, type ScrapedMember } from './etcd-metrics.ts'
 import type { CountedEvent, NodeObserver, NodeStatus, StateCheckResult } from '../node/types.ts'
 import type { TransportMetrics } from '../transport/peer-transport.ts'
@@ -153,6 +154,7 @@ export class NodeMetrics implements NodeObserver {
     gauge('raftbase_mvcc_live_keys', 'Keys that exist now.', (s) => s.keyCount)
     gauge('raftbase_mvcc_state_bytes', 'Off-heap memory used by the state.', (s) => s.stateBytes)
     this.#observeSpace(member)
+    this.#observeDisposable(member)
     gauge('raftbase_transport_connected_peers', 'Peers with both connections open.', (s) => {
       return s.peers.filter((peer) => peer.connected).length
     })
@@ -194,6 +196,33 @@ export class NodeMetrics implements NodeObserver {
       'raftbase_wal_held_bytes',
       'Size of the log segments that are kept only for an archiver.',
       () => member.serving?.feed.heldBytes,
+    )
+  }
+
+  #observeDisposable(member: ObservedMember): void {
+    const labelNames = ['class']
+    const samplesOf = (field: keyof DisposableUsage) => () =>
+      Object.entries(member.status().disposable ?? {}).map(([name, usage]) => ({
+        labels: [name],
+        value: usage[field],
+      }))
+    const gauge = (name: string, help: string, field: keyof DisposableUsage): void => {
+      this.#registry.gaugeFrom({ name, help, labelNames }, samplesOf(field))
+    }
+    gauge('raftbase_mvcc_disposable_keys', 'Keys that may be evicted.', 'keyCount')
+    gauge(
+      'raftbase_mvcc_disposable_used_bytes',
+      'Bytes that disposable keys count against the quota.',
+      'usedBytes',
+    )
+    gauge(
+      'raftbase_mvcc_disposable_limit_bytes',
+      'Size above which disposable keys are evicted.',
+      'limitBytes',
+    )
+    this.#registry.counterFrom(
+      { name: 'raftbase_mvcc_evicted_keys_total', help: 'Disposable keys evicted.', labelNames },
+      samplesOf('evictedCount'),
     )
   }
 

@@ -1,5 +1,5 @@
-// Carries key deadlines to the target. Like leases, they are added at the switch, because a touch
-// makes no watch event: a key that got its deadline earlier could expire in the target alone.
+// Carries key deadlines and disposable classes to the target. Like leases, they are added at the
+// switch, because a watch shows neither: a key that got them earlier could go in the target alone.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { deadlinePages } from '../bulk/deadlines.ts'
@@ -16,9 +16,10 @@ export interface Expiring {
   readonly key: Uint8Array
   readonly lease: bigint
   readonly deadlineMs: number
+  readonly disposable: number
 }
 
-/** The keys of the source that had a deadline when they were last read. */
+/** The keys of the source that had a deadline or a disposable class when they were last read. */
 export class SourceDeadlines {
   readonly #byKey = new Map<string, Expiring>()
 
@@ -30,17 +31,23 @@ export class SourceDeadlines {
     return this.#byKey.values()
   }
 
+  /** Yields the keys that have a deadline, for a target that cannot evict. */
+  *timedKeys(): Iterable<Expiring> {
+    for (const one of this.keys()) if (one.deadlineMs !== 0) yield one
+  }
+
   /** Reads all deadlines again. Returns a key whose deadline is new, if there is one. */
   async refresh(source: Side): Promise<Uint8Array | undefined> {
     let changed: Uint8Array | undefined
     for await (const page of allDeadlines(source)) {
-      for (const { key, lease, deadlineMs } of page) {
+      for (const { key, lease, deadlineMs, disposable } of page) {
         const text = keyText(key)
-        if (deadlineMs === (this.#byKey.get(text)?.deadlineMs ?? 0)) continue
+        const known = this.#byKey.get(text) ?? { deadlineMs: 0, disposable: 0 }
+        if (deadlineMs === known.deadlineMs && disposable === known.disposable) continue
         // A view would keep its whole page in memory.
         changed = Uint8Array.from(key)
-        if (deadlineMs === 0) this.#byKey.delete(text)
-        else this.#byKey.set(text, { key: changed, lease, deadlineMs })
+        if (deadlineMs === 0 && disposable === 0) this.#byKey.delete(text)
+        else this.#byKey.set(text, { key: changed, lease, deadlineMs, disposable })
       }
     }
     return changed
@@ -56,10 +63,11 @@ export class SourceDeadlines {
   }
 
   writes(checkpoint: Checkpoint): Change[] {
-    return Array.from(this.keys(), ({ key, deadlineMs }) => ({
+    return Array.from(this.keys(), ({ key, deadlineMs, disposable }) => ({
       key,
       value: 'kept',
       deadlineMs,
+      disposable,
       checkpoint,
     }))
   }
@@ -95,7 +103,7 @@ export async function storesDeadlines(target: Side): Promise<boolean> {
   const request = { type: 'requestPut', value: newPutRequest({ key: OWNER_KEY }) } as const
   const txn = newTxnRequest({ failure: [{ request }] })
   try {
-    await target.call(EXPIRING_TXN, { txn, expiries: [{ ttlMs: 0, deadlineMs: 1 }] })
+    await target.call(EXPIRING_TXN, { txn, expiries: [{ ttlMs: 0, deadlineMs: 1, disposable: 0 }] })
     return true
   } catch (error) {
     if (hasCode(error, 'ROUTE_NOT_FOUND') || hasCode(error, 'LEVEL_UNSUPPORTED')) return false

@@ -77,7 +77,10 @@ export function isCopied({ source, target }: Pair): boolean {
   return target.modRevision > source.modRevision && equalBytes(source.value, target.value)
 }
 
-/** True if the key is copied as it must be before the switch: without a lease or a deadline. */
+/** True if the key is copied as it must be before the switch: without a lease, deadline or class. */
 export function isStaged(pair: Pair): boolean {
-  return isCopied(pair) && pair.target?.lease === 0n && pair.target.deadlineMs === 0
+  const { target } = pair
+  return (
+    isCopied(pair) && target?.lease === 0n && target.deadlineMs === 0 && target.disposable === 0
+  )
 }

@@ -59,7 +59,7 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
         await target.write(deadlines.writes(target.checkpoint))
       } else {
         // These leases are kept alive too, so nothing expires and the target stays sealed.
-        await target.write(converted.writes(deadlines.keys(), target.checkpoint))
+        await target.write(converted.writes(deadlines.timedKeys(), target.checkpoint))
       }
       const differing = await findDifference(copy, { grants, converted })
       if (differing !== undefined) {
@@ -89,8 +89,10 @@ async function planLeases(
   sourceGrants: Grants,
 ): Promise<DeadlineLeases> {
   const timeMs = await clusterTimeMs(source)
-  const converted = new DeadlineLeases({ keys: deadlines.keys(), timeMs, sourceGrants })
-  report({ type: 'converting', leases: converted.grants.size, keys: deadlines.count })
+  const keys = [...deadlines.timedKeys()]
+  const converted = new DeadlineLeases({ keys, timeMs, sourceGrants })
+  if (keys.length > 0)
+    report({ type: 'converting', leases: converted.grants.size, keys: keys.length })
   return converted
 }
 
@@ -168,7 +170,10 @@ function isSwitched(
   const { source, target } = pair
   if (source === undefined) return false
   const { lease, deadlineMs = 0 } = source
+  // A target that cannot evict keeps a disposable key as an ordinary one.
+  const disposable = converted === undefined ? (source.disposable ?? 0) : 0
   if (target?.deadlineMs === undefined) {
+    if (disposable !== 0) return true
     return (deadlineMs !== 0 && deadlineMs <= timeMs) || (lease !== 0n && !grants.has(lease))
   }
   const wanted =
@@ -176,6 +181,7 @@ function isSwitched(
       ? { lease, deadlineMs }
       : { lease: converted.leaseOf(deadlineMs), deadlineMs: 0 }
   if (target.lease !== wanted.lease || target.deadlineMs !== wanted.deadlineMs) return false
+  if (target.disposable !== disposable) return false
   return isCopied(pair) || isSameCounter(source, target)
 }
 

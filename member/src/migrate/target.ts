@@ -37,6 +37,7 @@ export interface Change {
   readonly lease?: bigint
   /** A change with a deadline leaves the key's lease as it is. */
   readonly deadlineMs?: number
+  readonly disposable?: number
   /** The checkpoint once this change is made. */
   readonly checkpoint: Checkpoint
 }
@@ -249,7 +250,8 @@ export class Target {
     expiries: readonly PutExpiry[] = [],
   ): Promise<kv.TxnResponse> {
     const txn = { compare, success, failure: READ_BOOKKEEPING }
-    if (expiries.every(({ deadlineMs }) => deadlineMs === 0)) return this.side.call(TXN, txn)
+    if (expiries.every(({ deadlineMs, disposable }) => deadlineMs === 0 && disposable === 0))
+      return this.side.call(TXN, txn)
     return this.side.call(EXPIRING_TXN, { txn, expiries })
   }
 
@@ -302,8 +304,8 @@ function bookkeepingOf({ header, responses }: kv.TxnResponse): Bookkeeping {
 
 /** Returns one for each put among the changes, and one for the checkpoint's. */
 function expiriesOf(changes: readonly Change[]): PutExpiry[] {
-  const deadlines = changes.filter(({ value }) => value !== 'deleted').map((one) => one.deadlineMs)
-  return [...deadlines, 0].map((deadlineMs = 0) => ({ ttlMs: 0, deadlineMs }))
+  const puts: Partial<Change>[] = [...changes.filter(({ value }) => value !== 'deleted'), {}]
+  return puts.map(({ deadlineMs = 0, disposable = 0 }) => ({ ttlMs: 0, deadlineMs, disposable }))
 }
 
 function opOf({ key, value, lease = 0n, deadlineMs }: Change): kv.RequestOp {

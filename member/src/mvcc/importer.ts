@@ -24,7 +24,7 @@ export class StoreImporter {
     if (key.length === 0 || !isCoherent(record)) return 'has contradictory fields'
     const leaseHigh = leaseHalf(lease, 'high')
     const leaseLow = leaseHalf(lease, 'low')
-    const change = { key, value, main, sub, leaseHigh, leaseLow, deadlineMs }
+    const change = { key, value, main, sub, leaseHigh, leaseLow, deadlineMs, disposable: 0 }
     if (!state.adopt({ ...change, createRevision, version })) {
       return 'does not follow from the previous version of its key'
     }

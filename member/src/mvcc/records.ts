@@ -19,6 +19,8 @@ export interface KeyValue {
    * past version has the deadline that it had last.
    */
   readonly deadlineMs?: number
+  /** The class of a key that may be evicted. It is absent for a durable key. */
+  readonly disposable?: number
 }
 
 /** Most values differ within this many bytes, and a loop over them costs less than two views. */
@@ -130,6 +132,11 @@ export class Records {
     return this.#slabs[row]!.deadlineMs(this.#words[row]!)
   }
 
+  /** Returns 0 for a durable key. */
+  disposable(row: number): number {
+    return this.#slabs[row]!.disposable(this.#words[row]!)
+  }
+
   isTombstone(row: number): boolean {
     return this.#slabs[row]!.isTombstone(this.#words[row]!)
   }
@@ -144,7 +151,9 @@ export class Records {
       lease: this.lease(row),
     }
     const deadlineMs = this.deadlineMs(row)
-    return deadlineMs === 0 ? kv : { ...kv, deadlineMs }
+    const disposable = this.disposable(row)
+    const timed = deadlineMs === 0 ? kv : { ...kv, deadlineMs }
+    return disposable === 0 ? timed : { ...timed, disposable }
   }
 
   /** Returns the first `limit` of the given rows, in the given order. */

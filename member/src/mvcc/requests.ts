@@ -59,6 +59,8 @@ export interface PutRequest {
   readonly deadlineMs?: number
   /** The state machine turns this into `deadlineMs`, because the store does not know the time. */
   readonly ttlMs?: number
+  /** The class of a key that may be evicted. If it is 0 or absent, the put makes the key durable. */
+  readonly disposable?: number
 }
 
 export interface DeleteRequest extends Interval {

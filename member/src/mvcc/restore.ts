@@ -5,7 +5,15 @@
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { REMEMBERED_MAX, type Remembered } from './compaction.ts'
 import { WordHash } from './hash.ts'
-import { KEY_BYTES_MASK, LEASED, REWRITTEN, TOMBSTONE, VALUE_BYTES_MAX } from './slab.ts'
+import {
+  DISPOSABLE_MAX,
+  DISPOSABLE_SHIFT,
+  KEY_BYTES_MASK,
+  LEASED,
+  REWRITTEN,
+  TOMBSTONE,
+  VALUE_BYTES_MAX,
+} from './slab.ts'
 import {
   SNAPSHOT_DEADLINE,
   SNAPSHOT_END,
@@ -27,7 +35,8 @@ const RECORD_WORDS_MIN = 5
 /** END, number of records, number of compactions. */
 const TRAILER_WORDS_MIN = 4
 const COMPACTION_WORDS = 5
-const KNOWN_FLAGS = TOMBSTONE | REWRITTEN | LEASED | SNAPSHOT_DEADLINE
+const KNOWN_FLAGS =
+  TOMBSTONE | REWRITTEN | LEASED | SNAPSHOT_DEADLINE | (DISPOSABLE_MAX << DISPOSABLE_SHIFT)
 
 export class StoreRestorer {
   readonly #state = new State()
@@ -164,6 +173,7 @@ export class StoreRestorer {
       leaseHigh: lease < 0 ? 0 : this.#word(lease),
       leaseLow: lease < 0 ? 0 : this.#word(lease + 1),
       deadlineMs: hasDeadline ? this.#long(data - 2) : 0,
+      disposable: flags >>> DISPOSABLE_SHIFT,
       createRevision: isTombstone ? 0 : isRewritten ? this.#long(5) : main,
       version: isTombstone ? 0 : isRewritten ? this.#long(7) : 1,
     })

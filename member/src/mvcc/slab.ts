@@ -27,6 +27,9 @@ export const REWRITTEN = 1 << 25
 export const LEASED = 1 << 26
 /** Carries references to older versions of its key. */
 export const CHAINED = 1 << 27
+/** Two bits hold the class of a key that may be evicted, or 0. They need feature level 3. */
+export const DISPOSABLE_SHIFT = 29
+export const DISPOSABLE_MAX = 3
 export const KEY_BYTES_MASK = (1 << 24) - 1
 /** The maximum size of a value, which is far above what a request may carry. */
 export const VALUE_BYTES_MAX = 2 ** 26
@@ -51,6 +54,7 @@ export interface NewRecord {
   readonly version: number
   readonly leaseHigh: number
   readonly leaseLow: number
+  readonly disposable: number
   /**
    * `previous` and `jump` are sequence numbers of older versions, or -1. `depth` counts the older
    * versions that there have been.
@@ -78,6 +82,7 @@ export function flagsOf(record: NewRecord): number {
   return (
     (record.version === 1 && record.createRevision === record.main ? 0 : REWRITTEN) |
     (record.leaseHigh === 0 && record.leaseLow === 0 ? 0 : LEASED) |
+    (record.disposable << DISPOSABLE_SHIFT) |
     (record.previous < 0 ? 0 : CHAINED)
   )
 }
@@ -234,6 +239,11 @@ export class Slab {
 
   isTombstone(at: number): boolean {
     return (this.words[at]! & TOMBSTONE) !== 0
+  }
+
+  /** Returns the class of a key that may be evicted, or 0. */
+  disposable(at: number): number {
+    return (this.words[at]! >>> DISPOSABLE_SHIFT) & DISPOSABLE_MAX
   }
 
   /** Main revision of the next version of the same key; Infinity for the newest. */

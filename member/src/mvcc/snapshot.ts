@@ -25,7 +25,7 @@ export const SNAPSHOT_MAGIC = 0x53_56_42_52
 export const SNAPSHOT_FORMAT = 1
 /** This format is written only for a store with trimmed prefixes, which needs feature level 2. */
 export const SNAPSHOT_FORMAT_TRIMMED = 2
-/** This is format 2 with deadlines. Older versions would report their record flag as damage. */
+/** This adds deadlines and disposable classes, whose flags older versions would report as damage. */
 export const SNAPSHOT_FORMAT_DEADLINES = 3
 /** This stands in place of a record's first word, which never has all bits set. */
 export const SNAPSHOT_END = 0xffff_ffff
@@ -51,6 +51,8 @@ interface Pinned {
   /** The number of records in the last slab at the capture. Later records are newer. */
   readonly lastCount: number
   readonly remembered: readonly Remembered[]
+  /** True if a record may have a deadline or a disposable class. */
+  readonly hasNewFlags: boolean
 }
 
 export class StoreSnapshot {
@@ -72,7 +74,8 @@ export class StoreSnapshot {
     const deadlines = slabs.map((slab) => slab.captureDeadlines())
     // A deadline takes the place of the two words that refer to a record's next version.
     this.bytes = state.totals.usedBytes
-    this.#pinned = { slabs, deadlines, lastCount, remembered }
+    const hasNewFlags = state.hasHadDisposables || deadlines.some((ofSlab) => ofSlab !== undefined)
+    this.#pinned = { slabs, deadlines, lastCount, remembered, hasNewFlags }
   }
 
   /** The stream in pieces of 4 to `maxBytes` bytes, each made when it is requested. */
@@ -81,8 +84,8 @@ export class StoreSnapshot {
     options: ChunkOptions = {},
   ): Generator<Uint8Array, void, undefined> {
     const out = new WordStream(Math.floor(maxBytes / 4), options)
-    const { slabs, deadlines, lastCount, remembered } = this.#mustBePinned()
-    out.addHeader(this, { hasDeadlines: deadlines.some((ofSlab) => ofSlab !== undefined) })
+    const { slabs, deadlines, lastCount, remembered, hasNewFlags } = this.#mustBePinned()
+    out.addHeader(this, { hasNewFlags })
     let tasks = remembered.filter((entry) => entry.hash === undefined).map(taskOf)
     let count = 0
     let work = 0
@@ -168,10 +171,10 @@ class WordStream {
     if (this.#used > 0) this.#complete()
   }
 
-  addHeader(of: StoreSnapshot, { hasDeadlines }: { readonly hasDeadlines: boolean }): void {
+  addHeader(of: StoreSnapshot, { hasNewFlags }: Pick<Pinned, 'hasNewFlags'>): void {
     const { prefixes, revision } = of.trimmed
     const older = prefixes.length === 0 ? SNAPSHOT_FORMAT : SNAPSHOT_FORMAT_TRIMMED
-    const format = hasDeadlines ? SNAPSHOT_FORMAT_DEADLINES : older
+    const format = hasNewFlags ? SNAPSHOT_FORMAT_DEADLINES : older
     this.#add(SNAPSHOT_MAGIC)
     this.#add(format)
     this.#addLong(of.revision)

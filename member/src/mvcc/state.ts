@@ -4,6 +4,7 @@
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { DeadlineIndex } from './deadline-index.ts'
+import { type KeySizes, newDisposableClasses } from './disposable-keys.ts'
 import { KeyIndex, type Place } from './key-index.ts'
 import { LeasedKeys } from './leased-keys.ts'
 import { type Location, RecordLog } from './record-log.ts'
@@ -22,6 +23,8 @@ export interface Change {
   readonly leaseLow: number
   /** This is 0 for a key without a deadline. */
   readonly deadlineMs: number
+  /** This is 0 for a durable key. */
+  readonly disposable: number
 }
 
 interface Totals {
@@ -30,6 +33,7 @@ interface Totals {
   readonly liveKeyBytes: number
   readonly usedBytes: number
   readonly leasedHeapBytes: number
+  readonly disposables: readonly KeySizes[]
 }
 
 export class State {
@@ -43,6 +47,9 @@ export class State {
   keyCount = 0
   readonly leased = new LeasedKeys()
   readonly deadlines = new DeadlineIndex()
+  readonly disposables = newDisposableClasses()
+  /** True once any record has had a disposable class. It differs between members. */
+  hasHadDisposables = false
   liveBytes = 0
   liveKeyBytes = 0
   #beforeWrite: Totals | undefined
@@ -70,7 +77,18 @@ export class State {
 
   beginSlicedWrite(): void {
     const { keyCount, liveBytes, liveKeyBytes, usedBytes, leasedHeapBytes } = this
-    this.#beforeWrite = { keyCount, liveBytes, liveKeyBytes, usedBytes, leasedHeapBytes }
+    const disposables = this.disposables.map((keys) => ({
+      keyCount: keys.keyCount,
+      liveBytes: keys.liveBytes,
+    }))
+    this.#beforeWrite = {
+      keyCount,
+      liveBytes,
+      liveKeyBytes,
+      usedBytes,
+      leasedHeapBytes,
+      disposables,
+    }
     this.leased.hideChanges()
   }
 
@@ -99,7 +117,7 @@ export class State {
 
   /** Puts a key. Returns the location of the replaced version, or -1 if the put creates the key. */
   put(change: Change): Location {
-    const { key, value, main, sub, leaseHigh, leaseLow } = change
+    const { key, value, main, sub, leaseHigh, leaseLow, disposable } = change
     const place = this.index.seek(key)
     this.#moveLease(change)
     if (!this.index.hit) {
@@ -113,12 +131,13 @@ export class State {
         version: 1,
         leaseHigh,
         leaseLow,
+        disposable,
         previous: -1,
         jump: -1,
         depth: 0,
       })
       this.index.insert(key, added, true)
-      this.#addDeadline(added, change.deadlineMs)
+      this.#indexVersion(added, change)
       return -1
     }
     const previous = this.index.sequenceAt(place)
@@ -140,14 +159,15 @@ export class State {
       version,
       leaseHigh,
       leaseLow,
+      disposable,
       previous,
       jump,
       depth,
     })
     slab.supersede(word, main)
     this.index.update(place, added, true)
-    this.#unindexDeadline(slab, word, previous)
-    this.#addDeadline(added, change.deadlineMs)
+    this.#unindexVersion(slab, word, previous)
+    this.#indexVersion(added, change)
     return isRewrite ? location : -1
   }
 
@@ -170,13 +190,14 @@ export class State {
       version: 0,
       leaseHigh: 0,
       leaseLow: 0,
+      disposable: 0,
       previous: sequence,
       jump,
       depth,
     })
     slab.supersede(word, main)
     this.index.update(place, added, false)
-    this.#unindexDeadline(slab, word, sequence)
+    this.#unindexVersion(slab, word, sequence)
     return key.length
   }
 
@@ -201,7 +222,7 @@ export class State {
       if (version > 0) this.#countLiveKey(key, value)
       const added = this.log.append(chained(record, -1, NO_CHAIN))
       this.index.insert(key, added, version > 0)
-      this.#addDeadline(added, record.deadlineMs)
+      this.#indexVersion(added, record)
       return true
     }
     const previous = this.index.sequenceAt(place)
@@ -220,9 +241,24 @@ export class State {
     const added = this.log.append(chained(record, previous, chain))
     slab.supersede(word, record.main)
     this.index.update(place, added, version > 0)
-    this.#unindexDeadline(slab, word, previous)
-    this.#addDeadline(added, record.deadlineMs)
+    this.#unindexVersion(slab, word, previous)
+    this.#indexVersion(added, record)
     return true
+  }
+
+  #indexVersion(sequence: number, { deadlineMs, disposable }: Change): void {
+    this.#addDeadline(sequence, deadlineMs)
+    if (disposable === 0) return
+    const location = this.log.mustLocate(sequence)
+    const keys = this.disposables[disposable - 1]!
+    keys.add(this.log.slabOf(location), this.log.wordOf(location), sequence)
+    this.hasHadDisposables = true
+  }
+
+  #unindexVersion(slab: Slab, word: number, sequence: number): void {
+    this.#unindexDeadline(slab, word, sequence)
+    const disposable = slab.disposable(word)
+    if (disposable !== 0) this.disposables[disposable - 1]!.remove(slab, word, sequence)
   }
 
   #addDeadline(sequence: number, deadlineMs: number): void {
@@ -277,7 +313,17 @@ const NO_CHAIN = { jump: -1, depth: 0 } as const
  * a second shape.
  */
 function chained(
-  { key, value, main, sub, createRevision, version, leaseHigh, leaseLow }: AdoptedRecord,
+  {
+    key,
+    value,
+    main,
+    sub,
+    createRevision,
+    version,
+    leaseHigh,
+    leaseLow,
+    disposable,
+  }: AdoptedRecord,
   previous: number,
   { jump, depth }: { readonly jump: number; readonly depth: number },
 ): NewRecord {
@@ -290,6 +336,7 @@ function chained(
     version,
     leaseHigh,
     leaseLow,
+    disposable,
     previous,
     jump,
     depth,

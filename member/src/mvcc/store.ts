@@ -14,6 +14,7 @@ import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { Compactor, type HashResult, type Remembered } from './compaction.ts'
 import type { DeadlineIndex } from './deadline-index.ts'
+import type { KeySizes } from './disposable-keys.ts'
 import { fingerprintOf } from './fingerprint.ts'
 import { Hashing } from './hashing.ts'
 import { OperationCounts } from './operation-counts.ts'
@@ -43,6 +44,7 @@ export { isReadOnlyTxn } from './txn.ts'
 export type { TxnOpResult, TxnOptions, TxnResult } from './txn.ts'
 export { checkDelete, checkPut, checkRange, validateTxn } from './request-shape.ts'
 export type { HashResult } from './compaction.ts'
+export type { KeySizes } from './disposable-keys.ts'
 export type { Hashing } from './hashing.ts'
 export { type Group, LABEL_BYTES_MAX, PrefixTree, type Sums } from './prefix-tree.ts'
 export type { RangeResult } from './range.ts'
@@ -70,6 +72,7 @@ export type StoreWrite =
   | `${'delete' | 'deleteLeased' | 'txn'}${'' | 'InSlices'}`
   | 'begin'
   | 'compact'
+  | 'evict'
   | 'expire'
   | 'maybeTrim'
   | 'moveDeadline'
@@ -136,8 +139,14 @@ export class Store {
 
   /** The allocated memory in bytes. It differs between members with their compaction progress. */
   get bytes(): number {
-    const { log, index, deadlines } = this.#state
-    return log.allocatedBytes + index.allocatedBytes + deadlines.allocatedBytes
+    const { log, index, deadlines, disposables } = this.#state
+    const parts = [log, index, deadlines, ...disposables]
+    return parts.reduce((sum, part) => sum + part.allocatedBytes, 0)
+  }
+
+  /** The live keys of each disposable class. Class N is at position N - 1. */
+  get disposables(): readonly KeySizes[] {
+    return this.#state.totals.disposables
   }
 
   /** The deadlines of the live keys. They include the changes of an open write in slices. */
@@ -307,6 +316,33 @@ export class Store {
     }
     txn.commit()
     return count
+  }
+
+  /**
+   * Deletes the least recently written keys of a class while `isOver` holds, until their number or
+   * size reaches a limit. The deletions join the newest revision and spare its keys, so the caller
+   * must have written that revision in the same synchronous step.
+   */
+  evict(
+    disposable: number,
+    isOver: (sizes: KeySizes) => boolean,
+    limits: { readonly keys: number; readonly keyBytes: number },
+  ): void {
+    this.#checkWritable()
+    const state = this.#state
+    const { log, index, revision } = state
+    const keys = state.disposables[disposable - 1]!
+    const last = log.slabs.at(-1)
+    invariant(last?.lastMain === revision, 'eviction without a write', { revision })
+    const firstSub = last.sub(last.offsetAt(last.count - 1)) + 1
+    let [count, bytes] = [0, 0]
+    while (keys.keyCount > 0 && isOver(keys) && count < limits.keys && bytes < limits.keyBytes) {
+      const location = log.mustLocate(keys.oldestSequence)
+      const [slab, word] = [log.slabOf(location), log.wordOf(location)]
+      if (slab.main(word) === revision) break
+      bytes += state.delete(index.seek(slab.key(word)), revision, firstSub + count++)
+    }
+    this.#counts.evicted[disposable - 1]! += count
   }
 
   /** Returns the keys that are attached to the lease, in key order. */

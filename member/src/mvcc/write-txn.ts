@@ -128,7 +128,7 @@ export function putInto(
 ): PutResult | Refusal {
   const reason = checkPut(request)
   if (reason !== undefined) return refuse(reason, state)
-  const { key } = request
+  const { key, disposable = 0 } = request
   let { value, deadlineMs = 0 } = request
   let leaseHigh = leaseHalf(request.lease, 'high')
   let leaseLow = leaseHalf(request.lease, 'low')
@@ -145,7 +145,7 @@ export function putInto(
     }
   }
   const { main, sub } = at
-  const replaced = state.put({ main, sub, key, value, leaseHigh, leaseLow, deadlineMs })
+  const replaced = state.put({ main, sub, key, value, leaseHigh, leaseLow, deadlineMs, disposable })
   if (replaced < 0) {
     return { ok: true, revision: main, createRevision: main, version: 1, prevKv: undefined }
   }

@@ -1,7 +1,7 @@
 // Builds a member's status from its parts. It only reads memory, and never waits for the disk or
 // the network.
 
-import type { StateMachine } from '../apply/state-machine.ts'
+import { disposableUsage, type StateMachine } from '../apply/state-machine.ts'
 import type { RawNode } from '../raft/raw-node.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { PeerConnectionStatus } from '../transport/transport.ts'
@@ -95,7 +95,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
   const { identity, state, stateMachine } = parts
   const { clusterId, memberId, name, incarnation } = identity
   const raft = parts.raft.status()
-  const { store, confState } = stateMachine
+  const { store, confState, durableBytes } = stateMachine
   return {
     clusterId,
     memberId,
@@ -132,6 +132,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
     quotaBytes: Number.isFinite(parts.quotaBytes) ? parts.quotaBytes : undefined,
     quotaUsedBytes: Math.max(stateMachine.quotaUsedBytes, stateMachine.footprintBytes),
     compactsAtQuota: parts.compactsAtQuota,
+    disposable: disposableUsage(store, { quotaBytes: parts.quotaBytes, durableBytes }),
     snapshotIndex: parts.snapshotIndex,
     members: membersOf(stateMachine),
     peers: peersOf(parts),

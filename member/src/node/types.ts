@@ -4,6 +4,7 @@ import type { TlsStatus } from '../tls/holder.ts'
 import type { Caller } from '../auth/auth-store.ts'
 import type { KeyValue as StoredKeyValue } from '../mvcc/store.ts'
 import type { MemberId, Role } from '../raft/types.ts'
+import type { DisposableUsage } from '../wire/disposable.ts'
 
 export type MemberPhase =
   /** The member has not yet verified that the data directory is its own. */
@@ -246,6 +247,8 @@ export interface NodeStatus {
   readonly quotaUsedBytes: number
   /** True if the oldest history is compacted before it fills the quota. Absent until the log is read. */
   readonly compactsAtQuota?: boolean
+  /** The keys that may be evicted, by class. Absent until the log is read. */
+  readonly disposable?: Readonly<Record<'cache' | 'counter' | 'message', DisposableUsage>>
   readonly snapshotIndex: number
   readonly members: readonly ConfiguredMember[]
   readonly peers: readonly PeerInfo[]

@@ -6,40 +6,60 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { DEADLINES, EXPIRING_TXN, INCREMENT, TOUCH, TXN } from '../client/methods.ts'
+import { type DisposableName, disposableNumber } from '../wire/disposable.ts'
 import { type Fence, newDeadlinesRequest } from '../wire/keys.gen.ts'
 import type { PutRequest, TxnRequest, TxnResponse } from '../wire/kv.gen.ts'
 import type { LockOwnership } from './compares.ts'
 import { type Expiry, expiryOf, type Incremented } from './expiry.ts'
 import { type Increment, LeaseFallback, type WriteIf } from './lease-fallback.ts'
 import { Deadline } from './membership.ts'
+import { SpaceGuard } from './space-guard.ts'
 
-/** The TTL in seconds of each put that has one. */
-export type Ttls = ReadonlyMap<PutRequest, number>
+export interface Lifetime {
+  readonly ttlSeconds: number | undefined
+  readonly disposable?: DisposableName | undefined
+}
+
+/** The lifetime of each put whose key expires or may be evicted. */
+export type Lifetimes = ReadonlyMap<PutRequest, Lifetime>
 
 export class ExpiringKeys {
   readonly #caller: Caller
   readonly #fence: Fence | undefined
   readonly #fallback: LeaseFallback
+  readonly #guard: SpaceGuard
 
   constructor(caller: Caller, ownership: LockOwnership | undefined, writeIf: WriteIf) {
     this.#caller = caller
     this.#fence = ownership && { key: ownership.key, createRevision: ownership.token }
     this.#fallback = new LeaseFallback(caller, writeIf)
+    this.#guard = new SpaceGuard(caller)
   }
 
   /** Commits a transaction whose puts are all directly in its success branch. */
-  commit(txn: TxnRequest, ttls: Ttls | undefined, options: CallOptions): Promise<TxnResponse> {
-    if (ttls === undefined) return this.#caller.call(TXN, txn, options)
-    const expiries = txn.success.flatMap(({ request }) =>
-      request?.type === 'requestPut'
-        ? [{ ttlMs: 1000 * (ttls.get(request.value) ?? 0), deadlineMs: 0 }]
-        : [],
+  commit(
+    txn: TxnRequest,
+    lifetimes: Lifetimes | undefined,
+    options: CallOptions,
+  ): Promise<TxnResponse> {
+    if (lifetimes === undefined) return this.#caller.call(TXN, txn, options)
+    const puts = txn.success.flatMap(({ request }) =>
+      request?.type === 'requestPut' ? [request.value] : [],
     )
-    if (expiries.every(({ ttlMs }) => ttlMs === 0)) return this.#caller.call(TXN, txn, options)
+    if (!puts.some((put) => lifetimes.has(put))) return this.#caller.call(TXN, txn, options)
+    const expiries = puts.map((put) => {
+      const { ttlSeconds = 0, disposable } = lifetimes.get(put) ?? {}
+      return { ttlMs: 1000 * ttlSeconds, deadlineMs: 0, disposable: disposableNumber(disposable) }
+    })
     return this.#orFallback(
       options,
       () => this.#caller.call(EXPIRING_TXN, { txn, expiries }, options),
-      (deadline) => this.#fallback.commit(txn, ttls, deadline),
+      async (deadline) => {
+        for (const [{ key, value }, { disposable }] of lifetimes) {
+          if (disposable !== undefined) await this.#guard.admit(key.length + value.length, deadline)
+        }
+        return this.#fallback.commit(txn, lifetimes, deadline)
+      },
     )
   }
 
@@ -55,9 +75,10 @@ export class ExpiringKeys {
     )
   }
 
-  increment(increment: Increment, options: CallOptions): Promise<Incremented> {
+  increment(increment: Increment & Lifetime, options: CallOptions): Promise<Incremented> {
     const { key, by, ttlSeconds = 0 } = increment
-    const request = { key, by, ttlMs: 1000 * ttlSeconds, fence: this.#fence }
+    const disposable = disposableNumber(increment.disposable)
+    const request = { key, by, ttlMs: 1000 * ttlSeconds, fence: this.#fence, disposable }
     return this.#orFallback(
       options,
       async (deadline) => {
@@ -67,7 +88,10 @@ export class ExpiringKeys {
           expiryOf(deadlineMs, timeMs) ?? (await this.#fallback.expiryAfterWrite(lease, deadline))
         return { value, revision: header?.revision ?? 0, expiry }
       },
-      (deadline) => this.#fallback.increment(increment, deadline),
+      async (deadline) => {
+        if (disposable !== 0) await this.#guard.admit(key.length, deadline)
+        return this.#fallback.increment(increment, deadline)
+      },
     )
   }
 

@@ -38,6 +38,7 @@ export type { LockOptions, TenureOptions, TryLockResult, Work } from './locks.ts
 export type { Message, Subscription, TopicOptions } from './topics/subscription.ts'
 export type { Transaction } from './transaction.ts'
 export type { NodeInfo, NodeStatus } from '../node/types.ts'
+export type { DisposableUsage } from '../wire/disposable.ts'
 export {
   EmbeddedMember,
   type MemberEvents,

@@ -13,6 +13,7 @@ import {
   type RequestOp,
   type TxnResponse,
 } from '../wire/kv.gen.ts'
+import { DISPOSABLE_CLASSES } from '../wire/disposable.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { FENCE_LOST } from '../client/failures.ts'
@@ -27,7 +28,7 @@ import {
   type Value,
   valueBytes,
 } from './entry.ts'
-import { ExpiringKeys, type Ttls } from './expiring-keys.ts'
+import { ExpiringKeys, type Lifetimes } from './expiring-keys.ts'
 import { type Expiry, type Incremented, TTL } from './expiry.ts'
 import { DELETE_RANGE, PUT, RANGE } from '../client/methods.ts'
 import {
@@ -71,8 +72,8 @@ export interface WriteOptions extends CallOptions {
 }
 
 /**
- * The class of a key that the cluster may evict. Each class has its own share of the quota. A write
- * that exceeds the share deletes the least recently written keys of that class, and no others.
+ * The class of a key that the cluster may evict. Each class has its own share of the space that
+ * durable keys leave in the quota, and loses its least recently written keys when it exceeds that.
  */
 export type DisposableClass = 'cache' | 'counter' | 'message'
 
@@ -111,7 +112,7 @@ const LIST_KINDS: Kinds<ListOptions> = {
 const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
 const DISPOSABLE: Kind = {
   accepted: "'cache', 'counter' or 'message'",
-  isValid: (value) => value === 'cache' || value === 'counter' || value === 'message',
+  isValid: (value) => DISPOSABLE_CLASSES.some((name) => name === value),
 }
 const PUT_KINDS: Kinds<PutOptions> = {
   ttlSeconds: TTL,
@@ -205,16 +206,17 @@ export class Keys {
   /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
   async put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
     checkOptions('kv.put', options, PUT_KINDS)
-    const { ttlSeconds, ifRevision, keepTtl: ignoreLease = false } = options
+    const { ttlSeconds, disposable, ifRevision, keepTtl: ignoreLease = false } = options
     if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
     const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value), ignoreLease })
-    const isPlain = ttlSeconds === undefined && ifRevision === undefined && !ignoreLease
+    const isLasting = ttlSeconds === undefined && disposable === undefined
+    const isPlain = isLasting && ifRevision === undefined && !ignoreLease
     if (isPlain && this.#ownership === undefined) {
       return writtenAt(await this.#caller.call(PUT, put, options))
     }
     const op = { request: { type: 'requestPut', value: put } } as const
-    const ttls = ttlSeconds === undefined ? undefined : new Map([[put, ttlSeconds]])
-    const done = await this.#writeIf(conditionsOf(put.key, ifRevision), [op], options, ttls)
+    const lifetimes = isLasting ? undefined : new Map([[put, { ttlSeconds, disposable }]])
+    const done = await this.#writeIf(conditionsOf(put.key, ifRevision), [op], options, lifetimes)
     return { revision: done.revision }
   }
 
@@ -240,8 +242,8 @@ export class Keys {
    */
   async increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
     checkOptions('kv.increment', options, INCREMENT_KINDS)
-    const { by = 1, ttlSeconds } = options
-    return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds }, options)
+    const { by = 1, ttlSeconds, disposable } = options
+    return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds, disposable }, options)
   }
 
   /** Deletes one key, or all keys with a prefix. */
@@ -290,12 +292,12 @@ export class Keys {
         await retries.afterConflict(undefined)
         continue
       }
-      const { compares, writes, ttls } = transaction.finish()
+      const { compares, writes, lifetimes } = transaction.finish()
       if (writes.length === 0) return result
       const reads = compares.map(({ key }) => readOf(key))
       const response = await this.#commit(
         compares,
-        { success: writes, failure: reads, ttls },
+        { success: writes, failure: reads, lifetimes },
         options,
       )
       if (response.succeeded) return result
@@ -318,9 +320,9 @@ export class Keys {
     conditions: readonly Compare[],
     success: readonly RequestOp[],
     options: CallOptions,
-    ttls?: Ttls,
+    lifetimes?: Lifetimes,
   ): Promise<Written & { readonly deleted: number }> {
-    const response = await this.#commit(conditions, { success, failure: [], ttls }, options)
+    const response = await this.#commit(conditions, { success, failure: [], lifetimes }, options)
     const first = response.responses[0]?.response
     if (response.succeeded) {
       const deleted = first?.type === 'responseDeleteRange' ? first.value.deleted : 0
@@ -337,7 +339,7 @@ export class Keys {
     branches: {
       readonly success: readonly RequestOp[]
       readonly failure: readonly RequestOp[]
-      readonly ttls: Ttls | undefined
+      readonly lifetimes: Lifetimes | undefined
     },
     options: CallOptions,
   ): Promise<TxnResponse> {
@@ -346,7 +348,7 @@ export class Keys {
     const failure = [...branches.failure, ...(ownership ? [readOf(ownership.key)] : [])]
     const request = newTxnRequest({ compare, success: branches.success, failure })
     const response = await this.#expiring
-      .commit(request, branches.ttls, options)
+      .commit(request, branches.lifetimes, options)
       .catch(explainMissingKey)
     if (response.succeeded || ownership === undefined) return response
     if (foundAt(response, failure.length - 1)?.createRevision !== ownership.token) throw lockLost()

@@ -51,13 +51,13 @@ export class LeaseFallback {
 
   async commit(
     txn: TxnRequest,
-    ttls: ReadonlyMap<PutRequest, number>,
+    lifetimes: ReadonlyMap<PutRequest, Pick<Increment, 'ttlSeconds'>>,
     deadline: Deadline,
   ): Promise<TxnResponse> {
     const success: RequestOp[] = []
     for (const op of txn.success) {
       const put = op.request?.type === 'requestPut' ? op.request.value : undefined
-      const ttlSeconds = put && ttls.get(put)
+      const ttlSeconds = put && lifetimes.get(put)?.ttlSeconds
       if (ttlSeconds === undefined) success.push(op)
       else success.push(putOp({ ...put, lease: await this.#leaseFor(ttlSeconds, deadline) }))
     }

@@ -12,7 +12,7 @@ import {
 } from '../wire/kv.gen.ts'
 import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } from './entry.ts'
 import { unchanged } from './compares.ts'
-import type { Ttls } from './expiring-keys.ts'
+import type { Lifetime, Lifetimes } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
 import { absentBeside, checkArgument, checkOptions, FLAG, type Kind } from './options.ts'
 
@@ -31,7 +31,7 @@ export class Transaction {
   readonly #read: Read
   readonly #compares = new Map<string, Compare>()
   readonly #writes = new Map<string, RequestOp>()
-  readonly #ttls = new Map<PutRequest, number>()
+  readonly #lifetimes = new Map<PutRequest, Lifetime>()
   #revision: Promise<number> | undefined
   #hasEnded = false
   readonly #compactedReads = new Set<unknown>()
@@ -75,7 +75,7 @@ export class Transaction {
       value: Buffer.from(valueBytes(value)),
       ignoreLease: keepTtl,
     })
-    if (ttlSeconds !== undefined) this.#ttls.set(put, ttlSeconds)
+    if (ttlSeconds !== undefined) this.#lifetimes.set(put, { ttlSeconds })
     this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
   }
 
@@ -115,13 +115,13 @@ export class Transaction {
   finish(): {
     readonly compares: readonly Compare[]
     readonly writes: readonly RequestOp[]
-    readonly ttls: Ttls
+    readonly lifetimes: Lifetimes
   } {
     this.#hasEnded = true
     return {
       compares: [...this.#compares.values()],
       writes: [...this.#writes.values()],
-      ttls: this.#ttls,
+      lifetimes: this.#lifetimes,
     }
   }
 }

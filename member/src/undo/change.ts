@@ -43,8 +43,12 @@ export function unpack(text: string): Buffer {
   return Buffer.from(text, 'latin1')
 }
 
-/** Returns the change that makes the target equal to the source, or undefined if they are equal. */
+/**
+ * Returns the change that makes the target equal to the source, or undefined if they are equal.
+ * Disposable keys are left alone: writing one back would deliver an old message a second time.
+ */
 export function changeOf({ key, source: wanted, target: found }: Pair): Change | undefined {
+  if (((wanted ?? found)?.disposable ?? 0) !== 0) return undefined
   const isInBoth = wanted !== undefined && found !== undefined
   if (isInBoth && isSame(wanted, found)) return undefined
   const isLeasedSince =
@@ -68,6 +72,7 @@ export function statusGiven(change: Change, current: Entry | undefined): Status 
       ? current === undefined
       : current?.lease === change.lease &&
         current.deadlineMs === change.deadlineMs &&
+        (current.disposable ?? 0) === 0 &&
         pack(current.value) === change.value
   return isAsWanted ? 'done' : 'conflict'
 }
@@ -90,6 +95,7 @@ export function markExpired(changes: readonly Change[], clusterTimeMs: number): 
 }
 
 function isSame(a: Entry, b: Entry): boolean {
+  if ((a.disposable ?? 0) !== (b.disposable ?? 0)) return false
   return a.lease === b.lease && a.deadlineMs === b.deadlineMs && equalBytes(a.value, b.value)
 }
 

@@ -109,7 +109,7 @@ export class Writer {
     const txn = transactionOf(batch)
     if (batch.every(({ deadlineMs }) => deadlineMs === 0)) return this.#cluster.call(WRITE, txn)
     const puts = batch.filter(({ action }) => action !== 'delete')
-    const expiries = puts.map(({ deadlineMs }) => ({ ttlMs: 0, deadlineMs }))
+    const expiries = puts.map(({ deadlineMs }) => ({ ttlMs: 0, deadlineMs, disposable: 0 }))
     return this.#cluster.call(EXPIRING_WRITE, { txn, expiries })
   }
 

@@ -13,10 +13,15 @@ import {
 import { Reader } from './reader.ts'
 import { Writer } from './writer.ts'
 
-/** When the key of a put expires. At most one field may be set. */
+/**
+ * When the key of a put expires, and whether it may be evicted earlier. A put cannot have both a TTL
+ * and a deadline.
+ */
 export interface PutExpiry {
   readonly ttlMs: number
   readonly deadlineMs: number
+  /** The key's class: 1 for cache, 2 for counter, 3 for message, or 0 if the key is durable. */
+  readonly disposable: number
 }
 
 /** A PutExpiry with every field that `fields` does not name at its default. */
@@ -24,6 +29,7 @@ export function newPutExpiry(fields: Partial<PutExpiry> = {}): PutExpiry {
   return {
     ttlMs: fields.ttlMs ?? 0,
     deadlineMs: fields.deadlineMs ?? 0,
+    disposable: fields.disposable ?? 0,
   }
 }
 
@@ -36,11 +42,16 @@ export function writePutExpiry(w: Writer, m: PutExpiry): void {
     w.byte(16)
     w.safeUint(m.deadlineMs)
   }
+  if (m.disposable !== 0) {
+    w.byte(24)
+    w.uint32(m.disposable)
+  }
 }
 
 export function readPutExpiry(r: Reader): PutExpiry {
   let ttlMs = 0
   let deadlineMs = 0
+  let disposable = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -49,11 +60,14 @@ export function readPutExpiry(r: Reader): PutExpiry {
       case 16:
         deadlineMs = r.safeUint()
         break
+      case 24:
+        disposable = r.uint32()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { ttlMs, deadlineMs }
+  return { ttlMs, deadlineMs, disposable }
 }
 
 export function encodePutExpiry(m: PutExpiry): Uint8Array {
@@ -328,6 +342,8 @@ export interface IncrementRequest {
   readonly by: number
   readonly ttlMs: number
   readonly fence: Fence | undefined
+  /** This is as in PutExpiry. */
+  readonly disposable: number
 }
 
 /** A IncrementRequest with every field that `fields` does not name at its default. */
@@ -337,6 +353,7 @@ export function newIncrementRequest(fields: Partial<IncrementRequest> = {}): Inc
     by: fields.by ?? 0,
     ttlMs: fields.ttlMs ?? 0,
     fence: fields.fence,
+    disposable: fields.disposable ?? 0,
   }
 }
 
@@ -359,6 +376,10 @@ export function writeIncrementRequest(w: Writer, m: IncrementRequest): void {
     writeFence(w, m.fence)
     w.end(mark)
   }
+  if (m.disposable !== 0) {
+    w.byte(40)
+    w.uint32(m.disposable)
+  }
 }
 
 export function readIncrementRequest(r: Reader): IncrementRequest {
@@ -366,6 +387,7 @@ export function readIncrementRequest(r: Reader): IncrementRequest {
   let by = 0
   let ttlMs = 0
   let fence: Fence | undefined
+  let disposable = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 10:
@@ -383,11 +405,14 @@ export function readIncrementRequest(r: Reader): IncrementRequest {
         r.leave(outerEnd)
         break
       }
+      case 40:
+        disposable = r.uint32()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { key, by, ttlMs, fence }
+  return { key, by, ttlMs, fence, disposable }
 }
 
 export function encodeIncrementRequest(m: IncrementRequest): Uint8Array {
@@ -576,6 +601,8 @@ export interface KeyDeadline {
   readonly deadlineMs: number
   readonly modRevision: number
   readonly lease: bigint
+  /** This is as in PutExpiry. */
+  readonly disposable: number
 }
 
 /** A KeyDeadline with every field that `fields` does not name at its default. */
@@ -585,6 +612,7 @@ export function newKeyDeadline(fields: Partial<KeyDeadline> = {}): KeyDeadline {
     deadlineMs: fields.deadlineMs ?? 0,
     modRevision: fields.modRevision ?? 0,
     lease: fields.lease ?? 0n,
+    disposable: fields.disposable ?? 0,
   }
 }
 
@@ -605,6 +633,10 @@ export function writeKeyDeadline(w: Writer, m: KeyDeadline): void {
     w.byte(32)
     w.int64(m.lease)
   }
+  if (m.disposable !== 0) {
+    w.byte(40)
+    w.uint32(m.disposable)
+  }
 }
 
 export function readKeyDeadline(r: Reader): KeyDeadline {
@@ -612,6 +644,7 @@ export function readKeyDeadline(r: Reader): KeyDeadline {
   let deadlineMs = 0
   let modRevision = 0
   let lease = 0n
+  let disposable = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 10:
@@ -626,11 +659,14 @@ export function readKeyDeadline(r: Reader): KeyDeadline {
       case 32:
         lease = r.int64()
         break
+      case 40:
+        disposable = r.uint32()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { key, deadlineMs, modRevision, lease }
+  return { key, deadlineMs, modRevision, lease, disposable }
 }
 
 export function encodeKeyDeadline(m: KeyDeadline): Uint8Array {

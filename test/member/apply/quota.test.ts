@@ -6,7 +6,7 @@ import { Quota } from '../../../member/src/apply/quota.ts'
 const QUOTA_BYTES = 10_000
 
 function quotaOver(store: { liveBytes: number; keyCount: number }) {
-  return new Quota(store)
+  return new Quota(Object.assign(store, { disposables: [] }))
 }
 
 describe('a store that is close to its quota', () => {

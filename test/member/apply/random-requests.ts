@@ -212,7 +212,10 @@ export function randomEntryData(prng: Prng, revision: number, sequence: number):
   const kind = prng.next(40)
   if (kind === 0) return new Uint8Array(0)
   const quotaBytes = prng.next(6) === 0 ? 1000 + prng.next(2000) : Number.POSITIVE_INFINITY
-  const request = randomTimedBody(prng, revision)
+  const body = randomTimedBody(prng, revision)
+  // The classes go from durable to one that does not exist.
+  const hasClass = (body.type === 'put' || body.type === 'increment') && kind > 30
+  const request = hasClass ? { ...body, disposable: kind % 5 } : body
   const timeMs = prng.next(3) === 0 ? 0 : 20 * sequence + prng.next(100)
   const data = encodeRequest({ origin: ORIGIN, sequence, quotaBytes, request, timeMs }).slice()
   if (kind === 1) return data.subarray(0, prng.next(data.length))

@@ -43,6 +43,8 @@ export class ApplyingMember {
   clusterId = 'c1'
   leader: string | undefined = this.memberId
   term = 1
+  /** Only the status reports it. */
+  quotaBytes: number | undefined
   /**
    * Writes that another member has acknowledged. They are applied here before the next write or
    * confirmed read.
@@ -120,8 +122,11 @@ export class ApplyingMember {
     return this.timers.wallMs()
   }
 
-  status(): { readonly alarms: readonly string[] } {
-    return { alarms: [] }
+  status() {
+    const { quotaUsedBytes, appliedIndex: applied, store } = this.stateMachine
+    const { quotaBytes, leader, term } = this
+    const position = { leader, term, applied, committed: applied }
+    return { alarms: [], ...position, stateBytes: store.bytes, quotaBytes, quotaUsedBytes }
   }
 
   /** Applies the request and returns the resulting revision. */

@@ -7,6 +7,8 @@ import { NodeMetrics } from '../../../member/src/metrics/member-metrics.ts'
 import type { NodeStatus } from '../../../member/src/node/types.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
+const USAGE = { keyCount: 15, usedBytes: 16, limitBytes: 17, evictedCount: 18 }
+
 function scene(changed: Partial<NodeStatus>) {
   const registry = new Registry()
   const metrics = new NodeMetrics(registry)
@@ -35,6 +37,7 @@ test("a scrape reports the values of the member's status", async () => {
     stateBytes: 10,
     quotaBytes: 11,
     quotaUsedBytes: 12,
+    disposable: { cache: USAGE, counter: { ...USAGE, keyCount: 19 }, message: USAGE },
     disk: { sizeBytes: 14, freeBytes: 13 },
     alarms: ['NOSPACE'],
     role: 'follower',
@@ -52,6 +55,11 @@ test("a scrape reports the values of the member's status", async () => {
     raftbase_mvcc_state_bytes: 10,
     raftbase_node_quota_bytes: 11,
     raftbase_node_quota_used_bytes: 12,
+    'raftbase_mvcc_disposable_keys{class="cache"}': 15,
+    'raftbase_mvcc_disposable_used_bytes{class="cache"}': 16,
+    'raftbase_mvcc_disposable_limit_bytes{class="cache"}': 17,
+    'raftbase_mvcc_evicted_keys_total{class="cache"}': 18,
+    'raftbase_mvcc_disposable_keys{class="counter"}': 19,
     raftbase_node_disk_free_bytes: 13,
     raftbase_node_disk_size_bytes: 14,
     raftbase_node_no_space_bool: 1,

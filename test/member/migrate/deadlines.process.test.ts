@@ -2,9 +2,10 @@
 
 import { execFileSync } from 'node:child_process'
 import { expect, onTestFinished, test } from 'vitest'
-import { EXPIRING_TXN } from '../../../member/src/client/methods.ts'
+import { DEADLINES, EXPIRING_TXN } from '../../../member/src/client/methods.ts'
 import { dial } from '../../../member/src/client/dial.ts'
 import { connect } from '../../../member/src/sdk/index.ts'
+import { newDeadlinesRequest } from '../../../member/src/wire/keys.gen.ts'
 import { newPutRequest, newTxnRequest } from '../../../member/src/wire/kv.gen.ts'
 import { bytes, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD } from '../../etcd-api/support/etcd-cluster.ts'
@@ -32,6 +33,14 @@ async function deadlinesOf(server: Server): Promise<Record<string, Date | undefi
   const keys = (await keysOf(server)).map(({ key }) => text(key))
   const entries = keys.map(async (key) => [key, (await kv.expiry(key))?.expiresAt] as const)
   return Object.fromEntries(await Promise.all(entries))
+}
+
+async function classesOf({ url }: Server): Promise<Record<string, number>> {
+  const caller = dial([url], { credentials: {}, account: undefined })
+  onTestFinished(() => caller.close())
+  const request = newDeadlinesRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) })
+  const { keys } = await caller.call(DEADLINES, request, { timeoutMs: 30_000 })
+  return Object.fromEntries(keys.map(({ key, disposable }) => [text(key), disposable]))
 }
 
 /** Touches synchronously, so that the migration stalls until the server has responded. */
@@ -75,11 +84,13 @@ test(
 )
 
 test(
-  'a deadline that differs in the target fails the switch, and a rescan removes it',
+  'a deadline that differs in the target fails the switch, and a rescan carries deadlines and classes',
   async () => {
     const [source, target] = await startBoth('raftbase', 'raftbase')
     await kvOf(source).put('permanent', 'v')
     await kvOf(source).put('expiring', 'v', { ttlSeconds: 600 })
+    await kvOf(source).put('cached', 'v', { disposable: 'cache' })
+    await kvOf(source).increment('counted', { disposable: 'counter', ttlSeconds: 600 })
     for (const step of ['waiting', 'leasing'] as const) {
       const options = { overwrites: true, ...at(step, () => touchNow(target, 'permanent')) }
       await expect(run(source, target, options)).rejects.toThrow(
@@ -88,6 +99,7 @@ test(
     }
     await run(source, target)
     expect(await deadlinesOf(target)).toEqual(await deadlinesOf(source))
+    expect(await classesOf(target)).toEqual({ cached: 1, counted: 2, expiring: 0, permanent: 0 })
   },
   TEST_MS,
 )
@@ -97,7 +109,8 @@ test.skipIf(ETCD === undefined)(
   async () => {
     const [source, target] = await startBoth('raftbase', 'etcd')
     const kv = kvOf(source)
-    await kv.put('permanent', 'v')
+    // Without a TTL, a disposable key becomes an ordinary one in etcd.
+    await kv.put('permanent', 'v', { disposable: 'cache' })
     for (const key of ['day/1', 'day/2']) await kv.put(key, 'v', { ttlSeconds: 86_400 })
     await kv.put('minutes', 'v', { ttlSeconds: 250 })
     await source.client.grant({ ID: 1n, TTL: 900n })
@@ -144,7 +157,7 @@ test.skipIf(ETCD === undefined)(
     await source.client.grant({ ID: 1n, TTL: 900n })
     const value = newPutRequest({ key: bytes('both'), lease: 1n })
     const txn = newTxnRequest({ success: [{ request: { type: 'requestPut', value } }] })
-    const expiries = [{ ttlMs: 600_000, deadlineMs: 0 }]
+    const expiries = [{ ttlMs: 600_000, deadlineMs: 0, disposable: 0 }]
     await caller.call(EXPIRING_TXN, { txn, expiries }, { timeoutMs: 30_000 })
     await expect(run(source, target)).rejects.toThrow('"both" has both a lease and a deadline')
     expect(await revisionOf(target)).toBe(1)

@@ -97,7 +97,10 @@ test('a lease for a deadline is never too short, under 1% too long, and one of f
 })
 
 test('a lease for a deadline never has the ID of a lease of the source', () => {
-  const options = { keys: [{ key: Buffer.from('k'), lease: 0n, deadlineMs: 9000 }], timeMs: 0 }
+  const options = {
+    keys: [{ key: Buffer.from('k'), lease: 0n, deadlineMs: 9000, disposable: 0 }],
+    timeMs: 0,
+  }
   const earlier = new DeadlineLeases({ ...options, sourceGrants: new Map() })
   const later = new DeadlineLeases({ ...options, sourceGrants: earlier.grants })
   expect(new Map([...earlier.grants, ...later.grants]).size).toBe(2)

@@ -77,6 +77,7 @@ test('two small neighbouring leaves are joined, whichever became small first', (
         leaseHigh: 0,
         leaseLow: 0,
         deadlineMs: 0,
+        disposable: 0,
       }
       state.put({ ...change, main: 2 + i, sub: 0 })
     }
@@ -107,7 +108,14 @@ test('an empty leaf is removed, however full its neighbours are', () => {
     const keys = Array.from({ length: 3 * LEAF_ENTRIES_MAX }, (_, i) => keyOf(i))
     const lost = keys.splice(emptied * LEAF_ENTRIES_MAX, LEAF_ENTRIES_MAX)
     for (const [i, key] of [...keys, ...lost].toSorted().entries()) {
-      const change = { key: bytes(key), value: NO_BYTES, leaseHigh: 0, leaseLow: 0, deadlineMs: 0 }
+      const change = {
+        key: bytes(key),
+        value: NO_BYTES,
+        leaseHigh: 0,
+        leaseLow: 0,
+        deadlineMs: 0,
+        disposable: 0,
+      }
       state.put({ ...change, main: 2 + i, sub: 0 })
     }
     for (const key of lost) index.remove(index.seek(bytes(key)))
@@ -124,7 +132,14 @@ test('an index that is filled and emptied again and again does not grow', () => 
   for (let round = 0; round < 5; round++) {
     const keys = Array.from({ length: 2500 }, (_, i) => `${prefix}${(i * 7) % 2500}`)
     for (const key of keys) {
-      const change = { key: bytes(key), value: NO_BYTES, leaseHigh: 0, leaseLow: 0, deadlineMs: 0 }
+      const change = {
+        key: bytes(key),
+        value: NO_BYTES,
+        leaseHigh: 0,
+        leaseLow: 0,
+        deadlineMs: 0,
+        disposable: 0,
+      }
       state.put({ ...change, main: main++, sub: 0 })
     }
     expect(keysOf(state)).toEqual(keys.toSorted())

@@ -9,7 +9,7 @@ test('small records fill one slab after the other, none beyond its bounds', () =
   const log = new RecordLog()
   const count = 6 * SLAB_RECORDS_MAX
   for (let main = 2; main < 2 + count; main++) {
-    const lease = { leaseHigh: 0, leaseLow: 0 }
+    const lease = { leaseHigh: 0, leaseLow: 0, disposable: 0 }
     const history = { createRevision: main, version: 1, previous: -1, jump: -1, depth: 0 }
     log.append({ key: bytes('k'), value: NO_BYTES, main, sub: 0, ...lease, ...history })
   }

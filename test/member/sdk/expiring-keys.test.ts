@@ -132,3 +132,19 @@ test('an increment is retried only if it was certainly not applied', async () =>
   expect([retried, lost]).toMatchObject([{ value: { value: 1 } }, { error: 'OUTCOME_UNKNOWN' }])
   expect((await kv.get('n')).value).toBe('2')
 })
+
+test('below feature level 3, disposable keys are ordinary ones that stop at half of the quota', async () => {
+  const { member, kv } = programAt(2)
+  member.quotaBytes = 20_000
+  const options = { disposable: 'cache', ttlSeconds: 5 } as const
+  const names = Array.from({ length: 100 }, (_, i) => `k${i}`)
+  await Promise.allSettled(names.map((name) => kv.put(name, 'v', options)))
+  expect(member.store.keyCount).toBe(22)
+  const refusal = { code: 'NO_SPACE', details: { reason: 'cannotEvict' } }
+  await expect(kv.increment('n', { disposable: 'counter' })).rejects.toMatchObject(refusal)
+  await kv.put('durable', 'v', { ttlSeconds: 5 })
+  await kv.delete({ prefix: 'k' })
+  member.timers.advance(1000)
+  await kv.put('k', 'v', options)
+  expect((await kv.expiry('k'))?.remainingMs).toBe(6000)
+})

@@ -185,6 +185,19 @@ test('a key comes back with the deadline that it had, unless that has passed', a
   expect(exceptions(resumed)).toEqual({ ...skipped, 'ttl/deleted': 'conflict' })
 })
 
+test('an undo leaves disposable keys alone, and makes a key durable again', async () => {
+  const client = connectClient({ endpoints: site.url })
+  onTestFinished(() => client.close())
+  const { kv } = client
+  const message = { disposable: 'message' } as const
+  for (const key of ['class/deleted', 'class/changed']) await kv.put(key, 'old', message)
+  const { revision: to } = await kv.put('class/durable', 'new')
+  await kv.delete('class/deleted')
+  for (const key of ['changed', 'durable', 'since']) await kv.put(`class/${key}`, 'new', message)
+  const { plan } = await site.undo('class/', to)
+  expect(plan.changes).toMatchObject([{ key: 'class/durable', action: 'revert', status: 'done' }])
+})
+
 test.skipIf(ETCD === undefined)("an undo warns that etcd's proxy hides deadlines", async () => {
   const to = await site.lose('proxied/', 1)
   const address = `127.0.0.1:${(await freePorts(1))[0]}`

@@ -125,6 +125,7 @@ function respondWithPage(
       deadlineMs: kvs.deadlineMs(row),
       modRevision: kvs.modRevision(row),
       lease: fromLease(kvs.lease(row)),
+      disposable: kvs.disposable(row),
     })
     bytes += kvs.keyLength(row)
   }

@@ -21,6 +21,7 @@ import type {
   PutResult,
 } from '../types.ts'
 import { COUNTER_REFUSALS } from '../../wire/counter.ts'
+import { DISPOSABLE_REFUSALS } from '../../wire/disposable.ts'
 import type { NodeSettings } from '../settings.ts'
 import { compactsAtQuota } from '../status.ts'
 
@@ -94,6 +95,8 @@ const REFUSALS = {
     'INVALID_ARGUMENT',
     'the time to live must be between 1 ms and 9,000,000,000 seconds',
   ],
+  unknownClass: ['INVALID_ARGUMENT', DISPOSABLE_REFUSALS.unknownClass],
+  exceedsClass: ['NO_SPACE', DISPOSABLE_REFUSALS.exceedsClass],
   fenceLost: ['LOCK_LOST', 'the lock that guards the write is no longer held'],
   notCounter: ['INVALID_ARGUMENT', COUNTER_REFUSALS.notCounter],
   counterOverflow: ['INVALID_ARGUMENT', COUNTER_REFUSALS.counterOverflow],
@@ -249,6 +252,15 @@ export function historyFull(
     : `keys and their history fill the quota: compact the history (raftbase compaction ${revision}), set -compact-at-quota to do that automatically, revoke unused leases, or raise -quota-backend-bytes`
   return new RaftbaseError('NO_SPACE', message, {
     details: { reason: 'history', revision, compactRevision },
+  })
+}
+
+/** The write was definitely not applied, and durable writes still succeed. */
+export function disposableHistoryFull({ store }: StateMachine): RaftbaseError {
+  const { revision, compactRevision } = store
+  const message = `disposable writes are refused, because their history would take the space of durable keys: set -compact-at-quota, or compact the history (raftbase compaction ${revision})`
+  return new RaftbaseError('NO_SPACE', message, {
+    details: { reason: 'disposableHistory', revision, compactRevision },
   })
 }
 

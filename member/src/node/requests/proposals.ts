@@ -92,6 +92,10 @@ export class Proposals<Result> {
     return this.#pending.size
   }
 
+  get pendingBytes(): number {
+    return this.#bytes
+  }
+
   get hasUnsent(): boolean {
     return this.#unsent.length > 0
   }

@@ -57,7 +57,7 @@ export class QuotaCompactor {
   canMakeSpace(costBytes: number): boolean {
     const { settings } = this.#options
     const state = this.#options.stateMachine()
-    if (!this.#isAllowed || state.quotaUsedBytes + costBytes >= settings.quotaBytes) return false
+    if (!this.#isAllowed || state.durableBytes + costBytes >= settings.quotaBytes) return false
     if (state.store.historyBytes < GAIN_PART_MIN * settings.quotaBytes) return false
     return this.#isProposing || !state.store.isSwept || this.#hasNewHistory()
   }

@@ -14,7 +14,13 @@ import {
   RequestEncoder,
 } from '../../apply/request.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
-import { type ApplyResult, refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
+import {
+  type ApplyResult,
+  isDisposable,
+  refusalOfRequest,
+  someClass,
+  type StateMachine,
+} from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
 import { confinedUserOf } from '../../auth/user-shares.ts'
 import type { Slices } from '../../mvcc/store.ts'
@@ -23,7 +29,12 @@ import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
 import { copiedBytes, PendingCopies } from './copied-values.ts'
 import { CostlyReads } from './costly-reads.ts'
-import { compactionResult, deadlinesUnsupported, historyFull } from './outcomes.ts'
+import {
+  compactionResult,
+  deadlinesUnsupported,
+  disposableHistoryFull,
+  historyFull,
+} from './outcomes.ts'
 import type { PendingProposal, Proposals, SpaceUse } from './proposals.ts'
 import { QuotaCompactor } from './quota-compactor.ts'
 import type { Reads, WaitingRead } from './reads.ts'
@@ -31,11 +42,19 @@ import { whyTooLarge } from './request-size.ts'
 import { StoredShares } from './stored-shares.ts'
 import { whyTxnRefused } from './txn-limits.ts'
 import type { NodeSettings } from '../settings.ts'
-import { isFullOfHistory } from '../status.ts'
+import { compactsAtQuota, isFullOfHistory } from '../status.ts'
+import { disposableNumber } from '../../wire/disposable.ts'
 import { LoadSampler } from '../usage/load-sampler.ts'
 
 /** How long a costly read may be queued, whatever its client's timeout is. */
 const QUEUED_READ_MS_MAX = 5000
+/**
+ * Where nothing compacts at the quota, disposable writes leave this part of the space for durable
+ * keys unused. A cache stops earlier, so that a flood of it does not stop counters and messages.
+ */
+const RESERVED_PART = 1 / 2
+const RESERVED_PART_FROM_CACHE = 9 / 16
+const CACHE = disposableNumber('cache')
 
 interface RequestsOptions {
   readonly clock: Clock
@@ -172,16 +191,29 @@ export class Requests {
 
   #raisesAlarm(request: RequestBody, caller: Caller | undefined): boolean {
     const stateMachine = this.#options.stateMachine()
-    const { quotaUsedBytes, footprintBytes, level } = stateMachine
+    const { durableBytes, footprintBytes, level } = stateMachine
     const costBytes = requestCost(request)
-    const usedBytes = Math.max(quotaUsedBytes, footprintBytes)
+    const usedBytes = Math.max(durableBytes, footprintBytes)
     return (
       level >= ALARM_LEVEL &&
       costBytes > 0 &&
+      !isDisposable(request) &&
       usedBytes + costBytes >= this.#options.settings.quotaBytes &&
       !this.quotaCompactor.canMakeSpace(costBytes) &&
       refusalOfRequest(stateMachine, caller, request) === undefined
     )
+  }
+
+  /** Eviction bounds only live keys. Their history stays in memory until it is compacted. */
+  #takesReservedSpace(request: RequestBody): boolean {
+    const { settings, proposals } = this.#options
+    const stateMachine = this.#options.stateMachine()
+    if (!isDisposable(request) || compactsAtQuota(stateMachine, settings)) return false
+    const isCache = someClass(request, (disposable) => disposable === CACHE)
+    const part = isCache ? RESERVED_PART_FROM_CACHE : RESERVED_PART
+    const usedBytes = stateMachine.footprintBytes + proposals.pendingBytes
+    const { quotaBytes } = settings
+    return quotaBytes - usedBytes < part * (quotaBytes - stateMachine.durableBytes)
   }
 
   /** Returns the bytes of the request's entry, or the error that rejects the request. */
@@ -191,6 +223,7 @@ export class Requests {
     if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {
       return deadlinesUnsupported()
     }
+    if (this.#takesReservedSpace(request)) return disposableHistoryFull(stateMachine)
     if (settings.hasStickyAlarms && this.#raisesAlarm(request, caller)) {
       const memberId = this.#options.id
       const alarm = { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' } as const

@@ -179,6 +179,28 @@ describe('a store that is full of live data', () => {
   })
 })
 
+test.each([false, true])(
+  'without compaction, disposable writes leave half of the quota, and a cache stops first (sticky alarms: %s)',
+  async (hasStickyAlarms) => {
+    const cluster = await started(1, { compactAtQuota: false, hasStickyAlarms })
+    const flood = (disposable: number) => puts(200).map((body) => ({ ...body, disposable }))
+    expect(await write(cluster, flood(1))).toEqual(['done', 'NO_SPACE'])
+    expect(await write(cluster, flood(3))).toEqual(['done', 'NO_SPACE'])
+    await expect(send(cluster.leader, flood(2)[0]!)).rejects.toThrow('set -compact-at-quota')
+    expect(
+      await write(
+        cluster,
+        puts(40, (i) => `k${i}`),
+      ),
+    ).toEqual(['done'])
+    expect(cluster.leader.member!.status()).toMatchObject({ alarms: [], compactRevision: 0 })
+    const { revision } = cluster.leader.member!.status()
+    await write(cluster, [{ type: 'compaction', revision }])
+    await cluster.pass(50)
+    expect(await write(cluster, flood(1).slice(0, 1))).toEqual(['done'])
+  },
+)
+
 describe('the default', () => {
   test('of a store from an older release keeps all history, until the owner follows the advice', async () => {
     const cluster = await started(1, { knownLevel: 2 })
