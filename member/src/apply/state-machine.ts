@@ -121,13 +121,15 @@ export class StateMachine {
   #level: number
   #isNew: boolean
   #compactsByDefault: boolean
+  /** True until the first member of a cluster whose whole log is applied here has published. */
+  #awaitsAttributes: boolean
   readonly #leaseExists = (lease: string): boolean => this.#leases.has(lease)
 
   constructor(options: StateMachineOptions) {
     const { members, confState, restored, knownLevel = FEATURE_LEVEL } = options
     this.#knownLevel = knownLevel
     this.#level = restored?.level ?? 0
-    this.#isNew = restored === undefined
+    this.#isNew = this.#awaitsAttributes = restored === undefined
     this.#compactsByDefault = restored?.compactsByDefault ?? false
     this.#store = restored?.store ?? new Store()
     this.#leases = new Map(restored?.leases.map(({ id, ttlSeconds }) => [id, ttlSeconds]))
@@ -540,7 +542,10 @@ export class StateMachine {
     const known = this.#members.get(id)
     if (known === undefined) return this.#refused('memberNotFound')
     if (level < this.#knownLevel) this.#isNew = false
-    this.#compactsByDefault = level >= COMPACTING_LEVEL && (this.#isNew || this.#compactsByDefault)
+    // `isNew` cannot decide this, because a later version must read the same from the same log.
+    this.#compactsByDefault =
+      level >= COMPACTING_LEVEL && (this.#awaitsAttributes || this.#compactsByDefault)
+    this.#awaitsAttributes = false
     const peerUrls = request.peerUrls.length === 0 ? known.peerUrls : request.peerUrls
     this.#members.set(id, { id, name, peerUrls, clientUrls, apiUrls, version, level })
     return { type: 'memberAttributes' }

@@ -116,6 +116,13 @@ test('a cluster is new until an older member publishes its attributes, and never
   expect(machine.isNew).toBe(false)
 })
 
+test('a later version that replays the log of a new cluster still compacts by default', () => {
+  const { members, confState } = bootstrapped()
+  const options = { members: [...members.values()], confState, knownLevel: FEATURE_LEVEL + 1 }
+  const machine = apply(new StateMachine(options), { type: 'memberAttributes', ...record(1, 3) })
+  expect([machine.isNew, machine.compactsByDefault]).toEqual([false, true])
+})
+
 const lease = (ttlSeconds: number) => ({ type: 'leaseGrant', id: ORIGIN, ttlSeconds }) as const
 
 test('a snapshot has the leases and alarms of its moment, and each of them counts in the hash', () => {
