@@ -478,6 +478,7 @@ export const PACKAGE_HOMES: readonly {
   { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-client.ts'] },
   { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
+  { name: 'socket.io-adapter', homes: ['member/src/sdk/adapters/socket-io/'] },
   { name: 'croner', homes: ['lib/cron.ts'] },
   { name: 'jose', homes: ['member/src/login/jwt.ts'] },
   { name: '@prometheus-io/client', homes: ['lib/telemetry/metrics.ts'] },

@@ -69,6 +69,12 @@ export class CircuitBreaker {
     }
   }
 
+  /** Handles the failure of a call that was made without `run`, because nobody waits for it. */
+  report(error: RaftbaseError): void {
+    this.#lastCallMs = this.#clock.monotonicMs()
+    this.#onFailure(error)
+  }
+
   get #timeoutMs(): number {
     return this.#options.timeoutMs ?? ADAPTER_TIMEOUT_MS
   }

@@ -1,0 +1,219 @@
+// Connects one Socket.IO server to the others. All of its namespaces share one subscription and one
+// heartbeat, so a dynamic namespace costs the cluster nothing and knows the other servers at once.
+
+import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { randomId } from '../../../../../lib/prng.ts'
+import { TIMEOUT_MS } from '../../../client/caller.ts'
+import type { CallOptions } from '../../../client/channel.ts'
+import type { Cluster } from '../../cluster.ts'
+import { ADAPTER_TIMEOUT_MS, type AdapterOptions } from '../adapter-options.ts'
+import { CircuitBreaker } from '../circuit-breaker.ts'
+import { decodeEnvelope, encodeEnvelope, type Envelope, type Header } from './envelope.ts'
+import { type Answer, Peers } from './peers.ts'
+
+const HEARTBEAT_MS = 1000
+const RESUBSCRIBE_MS = 1000
+/** A new server's requests wait this long for the others to answer its hello. */
+const DISCOVERY_MS = 500
+/** An answer is sent in parts of this many items, because the size of a message is limited. */
+const PART_ITEMS = 100
+
+export interface LinkOptions extends Omit<AdapterOptions, 'prefix'> {
+  readonly topic: string
+}
+
+export interface LinkListener {
+  received(namespace: string, from: string, body: unknown): void
+  /** The subscription has started again, and messages may have been missed. */
+  missed(): void
+}
+
+export interface Question {
+  readonly namespace: string
+  readonly requestId: string
+  readonly body: unknown
+  readonly timeoutMs: number
+}
+
+export class Link {
+  readonly #id = randomId()
+  readonly #cluster: Cluster
+  readonly #topic: string
+  readonly #timeoutMs: number
+  readonly #listener: LinkListener
+  readonly #breaker: CircuitBreaker
+  readonly #peers = new Peers()
+  readonly #asking = new Set<Promise<void>>()
+  readonly #closed = new AbortController()
+  /** The time at which the first hello was written. */
+  #greetedAtMs: number | undefined
+
+  constructor(cluster: Cluster, options: LinkOptions, listener: LinkListener) {
+    this.#cluster = cluster
+    this.#topic = options.topic
+    this.#timeoutMs = options.timeoutMs ?? ADAPTER_TIMEOUT_MS
+    this.#listener = listener
+    this.#breaker = new CircuitBreaker(cluster, {
+      ...options,
+      adapter: 'raftbase/socket.io',
+      prefix: `topic/${options.topic}/`,
+      consequence: "events reach only this server's clients",
+    })
+    void this.#listen()
+    void this.#keepBeating()
+  }
+
+  get peerCount(): number {
+    return this.#peers.count
+  }
+
+  /** Throws if the body cannot be encoded. Any later failure is reported. */
+  send(namespace: string, body: unknown, to?: string): void {
+    const bytes = this.#encode({ kind: 'message', namespace, to }, body)
+    this.#post(bytes).catch((error: unknown) => this.report(error))
+  }
+
+  /** Adds the answers of all other servers to `items`, which keeps them even after a failure. */
+  ask(question: Question, items: unknown[]): Promise<void> {
+    const asking = this.#ask(question, items).finally(() => this.#asking.delete(asking))
+    this.#asking.add(asking)
+    return asking
+  }
+
+  /** Never rejects. If the items cannot be sent, the other server is told why. */
+  async answer(to: string, requestId: string, items: readonly unknown[]): Promise<void> {
+    const partCount = Math.max(1, Math.ceil(items.length / PART_ITEMS))
+    const post = async (part: Pick<Answer, 'items' | 'failure'>): Promise<void> =>
+      this.#post(this.#encode({ kind: 'answer', to }, { requestId, partCount, ...part }))
+    try {
+      const starts = Array.from({ length: partCount }, (_, part) => part * PART_ITEMS)
+      await Promise.all(starts.map((at) => post({ items: items.slice(at, at + PART_ITEMS) })))
+    } catch (error) {
+      this.report(error)
+      await post({ items: [], failure: String(error) }).catch((cause: unknown) =>
+        this.report(cause),
+      )
+    }
+  }
+
+  report(error: unknown): void {
+    this.#breaker.report(
+      error instanceof RaftbaseError
+        ? error
+        : new RaftbaseError('INTERNAL', String(error), { cause: error }),
+    )
+  }
+
+  /** Finishes the running requests, and waits until earlier messages are written. Never rejects. */
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#asking)
+    if (this.#closed.signal.aborted) return
+    this.#closed.abort()
+    const bye = this.#encode({ kind: 'bye' })
+    // The breaker has reported a failure, and the others then notice the missing heartbeats.
+    await this.#breaker.run((options) => this.#post(bye, options)).catch(() => undefined)
+  }
+
+  async #ask(question: Question, items: unknown[]): Promise<void> {
+    const { namespace, requestId, body, timeoutMs } = question
+    if (this.#closed.signal.aborted) {
+      throw new RaftbaseError('SHUTTING_DOWN', 'the Socket.IO server or its cluster is closed')
+    }
+    const bytes = this.#encode({ kind: 'message', namespace }, body)
+    const greetedAtMs = this.#greetedAtMs ?? (await this.#breaker.run((call) => this.#beat(call)))
+    const leftMs = greetedAtMs + DISCOVERY_MS - systemClock.monotonicMs()
+    if (leftMs > 0) await this.#pause(leftMs)
+    if (this.#peers.count === 0) return
+    const collected = this.#peers.collect(requestId, items, timeoutMs)
+    this.#breaker
+      .run((options) => this.#post(bytes, options))
+      .catch((error: unknown) => this.#peers.fail(requestId, error))
+    await collected
+  }
+
+  /** Ends early when the link closes, so that no timer keeps the process running. */
+  #pause(delayMs: number): Promise<void> {
+    const { signal } = this.#closed
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel()
+        signal.removeEventListener('abort', end)
+        resolve()
+      }
+      const timer = systemTimers.after(delayMs, end)
+      if (signal.aborted) end()
+      else signal.addEventListener('abort', end)
+    })
+  }
+
+  #encode(header: Omit<Header, 'from'>, body?: unknown): Uint8Array {
+    return encodeEnvelope({ ...header, from: this.#id }, body)
+  }
+
+  /** Nobody waits for an event, so by default it may outlast a longer outage than a request. */
+  async #post(bytes: Uint8Array, options?: CallOptions): Promise<void> {
+    const timeoutMs = options?.timeoutMs ?? Math.max(TIMEOUT_MS, this.#timeoutMs)
+    await this.#cluster.publish(this.#topic, bytes, { timeoutMs })
+  }
+
+  /** Returns the time of the first hello. */
+  async #beat(options: CallOptions): Promise<number> {
+    const kind = this.#greetedAtMs === undefined ? 'hello' : 'alive'
+    await this.#post(this.#encode({ kind }), options)
+    this.#greetedAtMs ??= systemClock.monotonicMs()
+    return this.#greetedAtMs
+  }
+
+  async #keepBeating(): Promise<void> {
+    while (!this.#closed.signal.aborted) {
+      await this.#beat({ timeoutMs: this.#timeoutMs }).catch((error: unknown) => {
+        if (!this.#closed.signal.aborted) this.report(error)
+      })
+      await this.#pause(HEARTBEAT_MS)
+    }
+  }
+
+  async #listen(): Promise<void> {
+    const { signal } = this.#closed
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      try {
+        const subscription = this.#cluster.subscribe(this.#topic, { signal })
+        await subscription.started
+        if (!isFirst) this.#listener.missed()
+        for await (const { bytes } of subscription) this.#receive(bytes)
+      } catch (error) {
+        // The cluster may come from another copy of the package, which has its own error class.
+        if ((error as RaftbaseError).code === 'SHUTTING_DOWN') this.#closed.abort()
+        if (signal.aborted) return
+        this.report(error)
+      }
+      await this.#pause(RESUBSCRIBE_MS)
+    }
+  }
+
+  #receive(bytes: Uint8Array): void {
+    try {
+      const envelope = decodeEnvelope(bytes)
+      const { kind, from } = envelope
+      if (from !== this.#id) this.#receiveFromPeer(envelope)
+      else if (kind === 'alive' && envelope.to === undefined) this.#peers.heardOwnHeartbeat()
+    } catch (error) {
+      this.report(error)
+    }
+  }
+
+  #receiveFromPeer(envelope: Envelope): void {
+    const { kind, from, to = this.#id, namespace = '/' } = envelope
+    if (kind === 'hello' || kind === 'alive') this.#peers.add(from)
+    else if (kind === 'bye') this.#peers.remove(from)
+    else this.#peers.heard(from)
+    if (to !== this.#id || this.#closed.signal.aborted) return
+    if (kind === 'message') this.#listener.received(namespace, from, envelope.readBody())
+    else if (kind === 'answer') this.#peers.answer(from, envelope.readBody() as Answer)
+    else if (kind === 'hello') {
+      const reply = this.#encode({ kind: 'alive', to: from })
+      this.#post(reply).catch((error: unknown) => this.report(error))
+    }
+  }
+}

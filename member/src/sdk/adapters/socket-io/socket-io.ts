@@ -1,0 +1,89 @@
+// The entry point of `raftbase/socket.io`, which connects Socket.IO servers through one topic.
+
+import type { Adapter, ClusterMessage } from 'socket.io-adapter'
+import { systemTimers } from '../../../../../lib/clock.ts'
+import type { Cluster } from '../../cluster.ts'
+import type { Kinds } from '../../options.ts'
+import { TOPIC } from '../../topics/layout.ts'
+import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
+import { Link, type LinkOptions } from './link.ts'
+import { answerWithoutNamespace, type Namespace, NamespaceAdapter } from './namespace-adapter.ts'
+
+export interface SocketIoOptions extends Omit<AdapterOptions, 'prefix'> {
+  /** Servers with the same topic share their clients. The default is `socket.io`. */
+  readonly topic?: string | undefined
+}
+
+const { timeoutMs, logger } = ADAPTER_KINDS
+const KINDS: Kinds<SocketIoOptions> = { topic: TOPIC, timeoutMs, logger }
+
+/** Returns the argument for `io.adapter`. Closing the Socket.IO server leaves the cluster open. */
+export function createAdapter(
+  cluster: Cluster,
+  options: SocketIoOptions = {},
+): (namespace: object) => Adapter {
+  checkAdapterArguments('createAdapter', cluster, options, KINDS)
+  const linkOptions = { ...options, topic: options.topic ?? 'socket.io' }
+  const servers = new WeakMap<object, ServerAdapters>()
+  // Socket.IO calls this with `new`, which an arrow function does not allow.
+  return function adapterOf(given) {
+    const namespace = given as Namespace
+    let adapters = servers.get(namespace.server)
+    if (adapters === undefined || adapters.isClosed) {
+      adapters = new ServerAdapters(cluster, linkOptions, namespace.server)
+      servers.set(namespace.server, adapters)
+    }
+    return adapters.add(namespace)
+  }
+}
+
+/** The adapters of one server's namespaces. Their link closes with the last of them. */
+class ServerAdapters {
+  readonly #adapters = new Map<string, NamespaceAdapter>()
+  readonly #link: Link
+  #closing: Promise<void> | undefined
+
+  constructor(cluster: Cluster, options: LinkOptions, server: Namespace['server']) {
+    this.#link = new Link(cluster, options, {
+      received: (nsp, uid, body) => this.#receive({ ...(body as ClusterMessage), nsp, uid }),
+      missed: () => this.#adapters.forEach((adapter) => adapter.dropConnections()),
+    })
+    // oxlint-disable-next-line no-underscore-dangle -- Socket.IO gives its options this name.
+    if (server._opts?.connectionStateRecovery !== undefined) warnOfRecovery(options)
+  }
+
+  get isClosed(): boolean {
+    return this.#closing !== undefined
+  }
+
+  add(namespace: Namespace): NamespaceAdapter {
+    const adapter = new NamespaceAdapter(namespace, this.#link, async () => {
+      // A dynamic namespace may have been created again under the same name.
+      if (this.#adapters.get(namespace.name) === adapter) this.#adapters.delete(namespace.name)
+      if (this.#adapters.size === 0) await (this.#closing ??= this.#link.close())
+    })
+    this.#adapters.set(namespace.name, adapter)
+    return adapter
+  }
+
+  #receive(message: ClusterMessage): void {
+    const adapter = this.#adapters.get(message.nsp)
+    if (adapter === undefined) return answerWithoutNamespace(this.#link, message)
+    try {
+      adapter.receive(message)
+    } catch (error) {
+      // The error of the application's listener is uncaught, as for any other event.
+      systemTimers.endOfTurn(() => {
+        throw error
+      })
+    }
+  }
+}
+
+function warnOfRecovery(options: LinkOptions): void {
+  const adapter = 'raftbase/socket.io'
+  const message =
+    'connectionStateRecovery is not supported, so socket.recovered is always false: remove that option, and send the current state on each connection'
+  if (options.logger !== undefined) options.logger.warn({ adapter }, message)
+  else process.emitWarning(`${adapter}: ${message}`, { type: 'RaftbaseWarning' })
+}

@@ -1,0 +1,159 @@
+// Tests the adapter with real Socket.IO servers and clients, on one in-memory member.
+
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Server, type ServerOptions } from 'socket.io'
+import { expect, onTestFinished, test } from 'vitest'
+import { createAdapter } from '../../../../member/src/sdk/adapters/socket-io/socket-io.ts'
+import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { Program } from '../program.ts'
+import { connectClient } from './support/socket-io-client.ts'
+
+async function startServer(member: ApplyingMember, options: Partial<ServerOptions>) {
+  const program = new Program(member)
+  const warnings: unknown[] = []
+  const warn = ({ err }: { err?: { code: string } }, text: string) =>
+    void warnings.push(err?.code ?? text)
+  const http = createServer()
+  const io = new Server(http, options)
+  io.adapter(createAdapter(program.cluster, { logger: { warn, info() {} } }))
+  io.of(/^\/team-/)
+  onTestFinished(() => io.close())
+  await once(http.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`
+  return { io, program, warnings, url, client: await connectClient(url) }
+}
+
+async function startServers(options: Partial<ServerOptions> = {}) {
+  const member = new ApplyingMember({ level: 3 })
+  const [a, b] = await Promise.all([startServer(member, options), startServer(member, options)])
+  await expect.poll(() => a.io.sockets.adapter.serverCount()).toBe(2)
+  return { member, a, b }
+}
+
+test('joins, events, leaves and disconnects take effect in the order of their calls', async () => {
+  const { a, b } = await startServers()
+  const { io } = a
+  io.socketsJoin('room')
+  io.to('room').emit('both')
+  io.except(a.client.id).emit('remote')
+  io.local.emit('local')
+  io.of('/other').emit('nobody')
+  io.in(b.client.id).socketsLeave('room')
+  io.to('room').emit('left')
+  io.emit('last')
+  io.disconnectSockets()
+  const end = [['last'], ['disconnect', 'io server disconnect']]
+  await expect.poll(() => a.client.seen).toEqual([['both'], ['local'], ['left'], ...end])
+  await expect.poll(() => b.client.seen).toEqual([['both'], ['remote'], ...end])
+})
+
+test('remote clients get the same arguments as local ones', async () => {
+  const { a, b } = await startServers()
+  const shared = { text: 'two\nlines', at: new Date(0), gone: undefined }
+  const view = new Uint8Array([0, 10, 2, 3]).subarray(1, 3)
+  a.io.emit('e', { view, list: [Buffer.alloc(0), new ArrayBuffer(2)], shared }, shared, undefined)
+  a.io.emit('e', { toJSON: () => ({ inner: Buffer.from('x') }) }, { type: 'Buffer', data: [1] })
+  await expect.poll(() => [a.client.seen.length, b.client.seen.length]).toEqual([2, 2])
+  expect(b.client.seen).toEqual(a.client.seen)
+  expect(b.client.seen[0]![1]).toMatchObject({ view: Buffer.of(10, 2) })
+})
+
+test('acknowledgements, sockets and server-side answers come from every server', async () => {
+  const { a, b } = await startServers()
+  a.client.socket.on('who', (ack) => ack('a'))
+  b.client.socket.on('who', (ack) => ack(Buffer.from('b')))
+  expect(await a.io.timeout(5000).emitWithAck('who')).toEqual(['a', Buffer.from('b')])
+  expect(await a.io.local.timeout(5000).emitWithAck('who')).toEqual(['a'])
+  b.io.sockets.sockets.get(b.client.id)!.data.name = 'bob'
+  const [remote] = await a.io.in(b.client.id).fetchSockets()
+  expect(remote).toMatchObject({ id: b.client.id, data: { name: 'bob' } })
+  b.io.on('double', (value: number, ack?: (value: number) => void) => ack?.(2 * value))
+  expect(await a.io.serverSideEmitWithAck('double', 21)).toEqual([42])
+  const heard = once(b.io.sockets, 'double')
+  a.io.serverSideEmit('double', 1)
+  expect(await heard).toEqual([1])
+})
+
+test('fetchSockets returns more sockets than one message holds', async () => {
+  const { a, b } = await startServers()
+  const { sockets, adapter } = b.io.sockets
+  const real = sockets.get(b.client.id)!
+  const ids = Array.from({ length: 8000 }, (_, i) => `many${i}`)
+  for (const id of ids) {
+    sockets.set(id, Object.create(real, { id: { value: id } }))
+    await adapter.addAll(id, new Set(['many']))
+  }
+  const fetched = await a.io.in('many').fetchSockets()
+  for (const id of ids) sockets.delete(id)
+  expect(fetched.map(({ id }) => id)).toEqual(ids)
+  expect(JSON.stringify(fetched.map(({ handshake }) => handshake)).length).toBeGreaterThan(2 ** 21)
+})
+
+test('a dynamic namespace needs no subscription, and may exist on only some servers', async () => {
+  const { member, a, b } = await startServers({ cleanupEmptyChildNamespaces: true })
+  const first = await connectClient(`${a.url}/team-1`)
+  first.socket.on('who', (ack) => ack('first'))
+  const team = a.io.of('/team-1')
+  expect(await team.fetchSockets()).toHaveLength(1)
+  expect(await team.timeout(5000).emitWithAck('who')).toEqual(['first'])
+  expect(await team.serverSideEmitWithAck('anyone')).toEqual([])
+  const second = await connectClient(`${b.url}/team-1`)
+  expect(await b.io.of('/team-1').fetchSockets()).toHaveLength(2)
+  // Socket.IO closes the empty namespace's adapter before it emits this event.
+  team.sockets.get(first.id)!.on('disconnect', () => team.emit('gone'))
+  first.socket.disconnect()
+  await expect.poll(() => second.seen).toEqual([['gone']])
+  expect(member.watching.count).toBe(2)
+})
+
+test('close sends the last events, and the others stop waiting for the server', async () => {
+  const { member, a, b } = await startServers()
+  let fetching: Promise<unknown[]> | undefined
+  a.io.sockets.sockets.get(a.client.id)!.on('disconnect', () => {
+    a.io.emit('left')
+    fetching = a.io.fetchSockets()
+  })
+  await a.io.close()
+  await a.program.cluster.close()
+  expect(await fetching).toHaveLength(1)
+  await expect.poll(() => b.client.seen).toEqual([['left']])
+  expect(await b.io.sockets.adapter.serverCount()).toBe(1)
+  expect([member.watching.count, a.warnings, b.warnings]).toEqual([1, [], []])
+})
+
+test('a server that has missed events reports it, and makes its clients reconnect', async () => {
+  const { member, a, b } = await startServers()
+  b.program.messagesLeft = 0
+  for (const event of ['missed', 'missed too']) {
+    a.io.emit(event)
+    await a.program.pass(0)
+  }
+  member.compact()
+  b.program.disconnect()
+  await b.program.pass(200)
+  await expect.poll(() => b.client.seen).toEqual([['disconnect', 'transport close'], ['connect']])
+  a.io.emit('again')
+  await expect.poll(() => b.client.seen.at(-1)).toEqual(['again'])
+  expect(b.warnings).toEqual(['REVISION_COMPACTED'])
+})
+
+test('what cannot be encoded or decoded gets an error, and stops nothing', async () => {
+  const { a, b } = await startServers()
+  const { data } = b.io.sockets.sockets.get(b.client.id)!
+  data.self = data
+  expect(() => a.io.emit('e', data)).toThrow(/cannot be sent to other servers/)
+  await expect(a.io.fetchSockets()).rejects.toThrow(/could not send its answer.*circular/s)
+  await a.program.cluster.publish('socket.io', 'by hand')
+  await expect.poll(() => a.warnings).toEqual(['INVALID_ARGUMENT'])
+  a.io.emit('next')
+  await expect.poll(() => b.client.seen).toEqual([['next']])
+})
+
+test('connectionStateRecovery gets a warning, and adds no argument to events', async () => {
+  const { a, b } = await startServers({ connectionStateRecovery: {} })
+  a.io.emit('e', 1)
+  await expect.poll(() => [a.client.seen, b.client.seen]).toEqual([[['e', 1]], [['e', 1]]])
+  expect(a.warnings).toEqual([expect.stringMatching(/not supported/)])
+})

@@ -1,0 +1,37 @@
+// Tests the permissions and the space of topics on a real member.
+
+import { expect, test } from 'vitest'
+import { connect, startMember } from '../../../../member/src/sdk/index.ts'
+import { UserAdmin } from '../../../support/user-admin.ts'
+import { settingsOf } from './support/embedded.ts'
+
+test('permissions apply by prefix, and a subscriber needs only to read', async () => {
+  const [settings] = await settingsOf(1)
+  const login = { user: 'chat', password: 'secret' }
+  await using member = await startMember({ ...settings, ...login, bcryptCost: 4 })
+  const admin = new UserAdmin(String(settings!.clientUrl))
+  await admin.addRoot()
+  await admin.addUser('chat', [
+    { may: 'READWRITE', prefix: 'topic/chat/' },
+    { may: 'READ', prefix: 'topic/news/' },
+  ])
+  await admin.turn('on')
+  await admin.setPassword(login)
+  await using client = connect({ endpoints: String(settings!.clientUrl), ...login })
+
+  for (const topic of ['chat', 'chat/lobby']) {
+    const subscription = client.subscribe(topic)
+    await subscription.started
+    await member.publish(topic, 'hello')
+    expect((await subscription.next()).value).toMatchObject({ topic, value: 'hello' })
+    await subscription.return()
+  }
+  const denied = { code: 'PERMISSION_DENIED' }
+  const news = client.subscribe('news')
+  await news.started
+  await news.return()
+  await expect(client.publish('news', '')).rejects.toMatchObject(denied)
+  const other = client.subscribe('chatter')
+  await expect(other.started).rejects.toMatchObject(denied)
+  await expect(other.next()).rejects.toMatchObject(denied)
+})
