@@ -184,6 +184,11 @@ class Connection {
   #goawayReason = ''
   /** True once the member has sent its SETTINGS frame. Until then, requests count as unsent. */
   wasOpen = false
+  /**
+   * Each function writes the message of a call that began before that frame. A message that left
+   * earlier could be applied while it counts as unsent, and then again when it is retried.
+   */
+  readonly #unsent = new Set<() => void>()
 
   constructor(endpoint: string, channel: ChannelOptions) {
     const { credentials, timers } = channel
@@ -202,6 +207,8 @@ class Connection {
     this.#session.once('remoteSettings', () => {
       this.wasOpen = true
       this.#session.setLocalWindowSize(4 * WINDOW_BYTES)
+      for (const send of this.#unsent) send()
+      this.#unsent.clear()
     })
     this.#session.once('goaway', (code, _lastStream, debugData) => {
       if (code !== INADEQUATE_SECURITY) return
@@ -252,15 +259,20 @@ class Connection {
       // A local cancellation does not explain why the connection failed.
       if (!('code' in cause) || cause.code !== 'ERR_HTTP2_STREAM_CANCEL') this.error ??= cause
     })
-    if (opened === undefined) stream.end(framed(request))
-    else {
-      stream.write(framed(request))
-      // A stream closes only when both sides have ended, and not every server resets it.
-      stream.once('end', () => stream.end())
-      opened((next) => {
-        if (stream.writable) stream.write(framed(next))
-      })
+    const send = (): void => {
+      if (!stream.writable) return
+      if (opened === undefined) stream.end(framed(request))
+      else {
+        stream.write(framed(request))
+        // A stream closes only when both sides have ended, and not every server resets it.
+        stream.once('end', () => stream.end())
+        opened((next) => {
+          if (stream.writable) stream.write(framed(next))
+        })
+      }
     }
+    if (this.wasOpen) send()
+    else this.#unsent.add(send)
     return new Http2Call(stream, messageBytesMax)
   }
 

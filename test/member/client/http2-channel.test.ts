@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { createServer, type ServerHttp2Stream } from 'node:http2'
 import {
   type AddressInfo,
+  connect,
   createServer as createTcpServer,
   type Server,
   type Socket,
@@ -125,6 +126,26 @@ test('a client fails over from a member that never responds, and counts the requ
   const reply = call('/5')
   timers.advance(2000)
   expect([(await reply).isUnsent, await whoAnswers()]).toEqual([true, 'b'])
+})
+
+test('a request that counts as unsent has not reached a member whose responses are delayed (guarantee 4)', async () => {
+  const [arrived, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  let receivedBytes = 0
+  const server = createServer().on('stream', (stream: ServerHttp2Stream) => {
+    stream.on('error', () => undefined).on('close', closed.resolve)
+    stream.on('data', (chunk: Buffer) => (receivedBytes += chunk.length))
+    arrived.resolve()
+  })
+  const port = Number(new URL(await urlOf(server)).port)
+  const oneWay = createTcpServer((socket) => {
+    socket.pipe(connect(port, '127.0.0.1').on('error', () => undefined)).resume()
+  })
+  const { call, timers } = channelTo([await urlOf(oneWay)])
+  const reply = call('/write')
+  await arrived.promise
+  timers.advance(2000)
+  await closed.promise
+  expect([(await reply).isUnsent, receivedBytes]).toEqual([true, 0])
 })
 
 const stranger = (): Promise<string> =>
