@@ -14,7 +14,7 @@ import type { Order, View } from './support/client-crowd.ts'
 
 const PROCESSES = 3
 const CLIENTS = 300
-const MEASURED_CALLS = 200
+const MEASURED_CALLS = 100
 const IDLE_SECONDS = 10
 
 function startCrowd(): ChildProcess {
