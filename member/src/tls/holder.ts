@@ -82,13 +82,14 @@ export class TlsHolder {
   }
 
   get status(): TlsStatus {
-    const { server, trustedCas } = this.#material
+    const { server, client, trustedCas } = this.#material
+    const own = server ?? client
     const problem = this.#problem === undefined ? {} : { problem: this.#problem }
     const trusts =
       trustedCas === undefined ? {} : { trusts: trustedCas.certificates.map(fingerprintOf) }
-    if (server === undefined) return { ...trusts, ...problem }
-    const notAfter = server.leaf.validToDate.toISOString()
-    const certificate = { sha256: fingerprintOf(server.leaf), notAfter }
+    if (own === undefined) return { ...trusts, ...problem }
+    const notAfter = own.leaf.validToDate.toISOString()
+    const certificate = { sha256: fingerprintOf(own.leaf), notAfter }
     return { certificate, ...trusts, ...problem }
   }
 

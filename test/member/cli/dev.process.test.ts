@@ -261,7 +261,8 @@ describe('a program', () => {
       const line = `${name}  is ${name} on ${3000 + dev.portOffset + i}\n`
       await expect.poll(() => dev.stdout).toContain(line)
     }
-    expect(dev.stdout).toMatch(new RegExp(`^c2 +client +${3002 + dev.portOffset}$`, 'm'))
+    expect(dev.stdout).toMatch(new RegExp(`^c2 +client +${3002 + dev.portOffset} *$`, 'm'))
+    expect(dev.stderr).not.toContain('certificates')
     dev.child.kill('SIGINT')
     expect([await dev.ended, dev.stdout.match(/has closed/g)?.length]).toEqual([0, 2])
     const refused = await run('dev', '--clients=2', `--data-dir=${directory}`)

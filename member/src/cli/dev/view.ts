@@ -57,7 +57,8 @@ export function renderViews(
     return [name, roleOf(view, leadership), ...port, clientUrl, peerUrl, apiUrl, displayDataDir]
   })
   for (const { plan, isRunning } of clients) {
-    rows.push([plan.name, isRunning ? 'client' : 'down', String(plan.program?.port)])
+    const cells = [plan.name, isRunning ? 'client' : 'down', String(plan.program?.port)]
+    rows.push(headings.map((_, column) => cells[column] ?? ''))
   }
   return renderTable(headings, rows)
 }

@@ -22,6 +22,8 @@ import { isHttpUrl } from './client-settings.ts'
 const VOTERS_PERIOD_MS = 10_000
 const ATTEMPT_MS = 2000
 const RETRY_MS = 500
+/** Members that start together with the client need a while, which is no reason for a warning. */
+const QUIET_MS = 10_000
 const ACCOUNT_BYTES_MAX = 4096
 /** Every length of the list of endpoints up to ten divides this, so clients spread evenly. */
 const FIRST_ENDPOINT_RANGE = 2520
@@ -45,8 +47,9 @@ export class ClusterLink implements Access {
     ownAccount: Account | undefined,
     log: MemberLogger,
   ): Promise<ClusterLink> {
-    const { caFile: authorities, certFile: certificate, keyFile: key } = settings
-    const files = { authorities, certificate, key, revocations: undefined }
+    const { caFile: authorities, certFile: clientCertificate, keyFile: clientKey } = settings
+    const unused = { certificate: undefined, key: undefined, revocations: undefined }
+    const files = { authorities, clientCertificate, clientKey, ...unused }
     const polling = { clock: systemClock, timers: systemTimers }
     const tls = await TlsHolder.open({ use: 'client', files, isMutual: false, log, ...polling })
     const paths = [settings.userFile, settings.passwordFile].filter((path) => path !== undefined)
@@ -115,13 +118,17 @@ export class ClusterLink implements Access {
   /** Resolves once the cluster has answered, however long that takes. Rejects after `stop`. */
   async reach(): Promise<void> {
     const { signal } = this.#stopped
+    const quietUntilMs = systemClock.monotonicMs() + QUIET_MS
+    let logged: string | undefined
     for (;;) {
       const failure = await this.#learnVoters()
       signal.throwIfAborted()
       if (failure === undefined) break
-      const problem = `the cluster cannot be reached: ${failure.message}`
-      if (problem !== this.problem) this.#log.warn({ err: failure }, 'waiting for the cluster')
-      this.problem = problem
+      this.problem = `the cluster cannot be reached: ${failure.message}`
+      if (this.problem !== logged && systemClock.monotonicMs() >= quietUntilMs) {
+        this.#log.warn({ err: failure }, 'waiting for the cluster')
+        logged = this.problem
+      }
       await this.caller.pause(RETRY_MS, signal)
     }
     this.problem = undefined
