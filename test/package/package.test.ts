@@ -246,6 +246,42 @@ describe('the npm package', () => {
     expect({ status, stdout }).toEqual({ status: 0, stdout: '' })
   })
 
+  test('has types for the cache and the rate limiters that need none of their libraries', () => {
+    const program = `
+      import { connect } from 'raftbase'
+      import { KeyvRaftbase } from 'raftbase/keyv'
+      import { ExpressRateLimitStore, flexibleRateLimiter } from 'raftbase/rate-limit'
+      const cluster = connect({ endpoints: ['http://127.0.0.1:1'] })
+      console.log(new KeyvRaftbase(cluster).opts, new ExpressRateLimitStore(cluster).prefix)
+      try {
+        flexibleRateLimiter(cluster, { points: 1, duration: 1 })
+      } catch (error) {
+        console.log(String(error))
+      }
+      await cluster.close()
+    `
+    writeFileSync(join(folder, 'limits.mts'), program)
+    const flags = [
+      '--strict',
+      '--target',
+      'es2024',
+      '--module',
+      'nodenext',
+      '--skipLibCheck',
+      'false',
+    ]
+    const libraries = [
+      '--lib',
+      'es2024,esnext.disposable',
+      '--typeRoots',
+      join(ROOT, 'node_modules/@types'),
+    ]
+    const argv = [...flags, ...libraries, 'limits.mts']
+    const compiled = spawnSync(join(ROOT, 'node_modules/.bin/tsc'), argv, { cwd: folder })
+    expect(String(compiled.stdout)).toBe('')
+    expect(type('node', 'limits.mjs')).toContain('run npm install rate-limiter-flexible')
+  })
+
   // This test comes last, so that it also covers what the others have run.
   test("writes into the user's cache folder, and nothing into node_modules", () => {
     type('npx', 'raftbase', '--version')

@@ -451,8 +451,11 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
 ]
 
-/** The entry point of the npm package, and the only file that may be a barrel. */
-export const PACKAGE_ENTRY = 'member/src/sdk/index.ts'
+/** Only these entry points of the npm package may be barrels. */
+export const BARRELS: readonly string[] = [
+  'member/src/sdk/index.ts',
+  'member/src/sdk/adapters/rate-limit/rate-limit.ts',
+]
 
 /** A package and the only places that import it, so that replacing it touches one place. */
 export const PACKAGE_HOMES: readonly {

@@ -6,7 +6,7 @@ import {
   BOUNDARIES,
   LAYERS,
   type ModuleBoundary,
-  PACKAGE_ENTRY,
+  BARRELS,
   PACKAGE_HOMES,
 } from './boundaries.ts'
 import { type ImportReference, lineAt, type SourceFile } from './scan.ts'
@@ -286,7 +286,7 @@ function checkBarrels(sources: readonly SourceFile[]): string[] {
   const declaration =
     /^(?:export\s+)?(?:abstract\s+|async\s+)*(?:function|class|const|interface|type\s+\w)/m
   const violations: string[] = []
-  for (const file of sources.filter(({ path }) => path !== PACKAGE_ENTRY)) {
+  for (const file of sources.filter(({ path }) => !BARRELS.includes(path))) {
     if (/(?:^|\/)index\.ts$/.test(file.path)) violations.push(`${file.path}: named index.ts`)
     const reexports = file.imports.filter(({ kind }) => kind === 'export')
     for (const { specifier, line } of reexports) {

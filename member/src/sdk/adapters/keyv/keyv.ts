@@ -1,0 +1,234 @@
+// The entry point of `raftbase/keyv`: a store for Keyv 5 and 6. An entry is a disposable key. Its
+// value begins with a line of JSON, because keys expire in whole seconds and a long key is hashed:
+//
+//    cache/keyv/keyv:greeting    {"expires":1800000000250}\n{"value":"hello",…}
+
+import { systemClock } from '../../../../../lib/clock.ts'
+import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
+import { isTransient } from '../../../client/failures.ts'
+import type { Cluster } from '../../cluster.ts'
+import { TTL_SECONDS_MAX } from '../../expiry.ts'
+import { checkArgument, type Kind } from '../../options.ts'
+import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
+import { boundedKey, keySegment } from '../bounded-key.ts'
+import { CircuitBreaker } from '../circuit-breaker.ts'
+import { StaleKeys } from './stale-keys.ts'
+
+interface Header {
+  /** The deadline by the writer's clock, which Keyv itself also uses. */
+  readonly expires?: number | undefined
+  /** The original of a key that was hashed. */
+  readonly key?: string | undefined
+}
+
+const ADAPTER = 'raftbase/keyv'
+/** A method for many keys has this many calls in flight. */
+const BATCH_KEYS = 64
+const SERIALIZED: Kind = {
+  accepted: "text: leave Keyv's serialization on",
+  isValid: (value) => typeof value === 'string',
+}
+
+/** The `store` of one Keyv. It is a cache: the cluster evicts entries when their space is full. */
+export class KeyvRaftbase {
+  /** Keyv sets this. */
+  namespace: string | undefined = undefined
+  /** Keyv 5 offers `iterator` only for the dialects that it knows. */
+  readonly opts: { dialect: string } = { dialect: 'etcd' }
+  readonly #kv: Cluster['kv']
+  readonly #root: string
+  readonly #breaker: CircuitBreaker
+  readonly #stale: StaleKeys
+  #isKeyv6 = false
+  #ownerCount = 0
+
+  constructor(cluster: Cluster, options: AdapterOptions = {}) {
+    checkAdapterArguments('KeyvRaftbase', cluster, options, ADAPTER_KINDS)
+    const { prefix = 'cache/' } = options
+    this.#kv = cluster.kv
+    this.#root = prefix
+    const report = { adapter: ADAPTER, consequence: 'the cache misses' }
+    this.#breaker = new CircuitBreaker(cluster, { ...options, ...report, prefix })
+    this.#stale = new StaleKeys((target) => this.#remove(target))
+    // Only Keyv 6 reads this property. If it is undefined, Keyv 6 passes relative TTLs as Keyv 5
+    // does, and the two differ only in the result that they expect of `deleteMany`.
+    Object.defineProperty(this, 'capabilities', { get: () => void (this.#isKeyv6 = true) })
+  }
+
+  /** Each Keyv calls this once. The store emits no events, because its methods reject instead. */
+  on(event: string, _listener?: unknown): this {
+    if (event === 'error' && ++this.#ownerCount === 2) {
+      const message = `${ADAPTER}: two Keyv instances share one store, and so its last namespace: create a KeyvRaftbase for each`
+      process.emitWarning(message, { type: 'RaftbaseWarning' })
+    }
+    return this
+  }
+
+  /** Misses while the cluster is unavailable. */
+  async get<Value = string>(key: string): Promise<Value | undefined> {
+    try {
+      return (await this.#read(this.#keyOf(key))) as Value | undefined
+    } catch (error) {
+      if (isTransient(error)) return undefined
+      throw error
+    }
+  }
+
+  async has(key: string): Promise<boolean> {
+    return (await this.get(key)) !== undefined
+  }
+
+  /**
+   * Resolves with false if the cluster is unavailable or has no room for the value, so that the
+   * request that computed the value still succeeds. The key's earlier value is then deleted.
+   */
+  async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
+    checkArgument('KeyvRaftbase.set', 'value', value, SERIALIZED)
+    const prefix = this.#prefix
+    const stored = this.#keyOf(key)
+    const isLasting = ttlMs === undefined || ttlMs === 0 || !(ttlMs <= 1000 * TTL_SECONDS_MAX)
+    const header: Header = {
+      expires: isLasting ? undefined : systemClock.wallMs() + ttlMs,
+      key: stored === prefix + key ? undefined : key,
+    }
+    const text = `${JSON.stringify(header)}\n${value as string}`
+    const ttlSeconds = isLasting ? undefined : Math.max(1, Math.ceil(ttlMs / 1000))
+    try {
+      await this.#stale.replacing(stored, 'key', () =>
+        this.#breaker.run((call) =>
+          this.#kv.put(stored, text, { ttlSeconds, disposable: 'cache', ...call }),
+        ),
+      )
+      return true
+    } catch (error) {
+      this.#stale.addKey(stored, prefix)
+      if (isTransient(error)) return false
+      // The cluster is available, so other instances need not see the old value until a retry.
+      await this.#stale.replacing(stored, 'key', () => this.#remove(stored)).catch(ifUnavailable)
+      if (hasCode(error, 'REQUEST_TOO_LARGE') || hasCode(error, 'NO_SPACE')) return false
+      throw error
+    }
+  }
+
+  /** Rejects while the cluster is unavailable, because false would mean that no value exists. */
+  async delete(key: string): Promise<boolean> {
+    const prefix = this.#prefix
+    const stored = this.#keyOf(key)
+    try {
+      // The key of an expired entry exists for up to a second longer.
+      const wasLive = (await this.#read(stored)) !== undefined
+      const { count } = await this.#stale.replacing(stored, 'key', () => this.#remove(stored))
+      return wasLive && count > 0
+    } catch (error) {
+      this.#stale.addKey(stored, prefix)
+      throw error
+    }
+  }
+
+  /** Deletes the entries of this namespace only. Rejects while the cluster is unavailable. */
+  async clear(): Promise<void> {
+    const prefix = this.#prefix
+    try {
+      await this.#stale.replacing(prefix, 'prefix', () => this.#remove({ prefix }))
+    } catch (error) {
+      this.#stale.addPrefix(prefix)
+      throw error
+    }
+  }
+
+  async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
+    return inBatches(keys, (key) => this.get<Value>(key))
+  }
+
+  async hasMany(keys: string[]): Promise<boolean[]> {
+    return inBatches(keys, (key) => this.has(key))
+  }
+
+  /** Resolves with a boolean for each entry. The two versions of Keyv declare different results. */
+  async setMany<Result = boolean[]>(
+    entries: { key: string; value: unknown; ttl?: number | undefined }[],
+  ): Promise<Result> {
+    return (await inBatches(entries, ({ key, value, ttl }) => this.set(key, value, ttl))) as Result
+  }
+
+  /** Resolves with whether all keys existed for Keyv 5, and with a boolean for each for Keyv 6. */
+  async deleteMany<Result = boolean>(keys: string[]): Promise<Result> {
+    const results = await inBatches(keys, (key) => this.delete(key))
+    return (this.#isKeyv6 ? results : results.every(Boolean)) as Result
+  }
+
+  /** Yields the keys and values of this namespace. Throws while the cluster is unavailable. */
+  async *iterator<Value = string>(): AsyncGenerator<(string | Awaited<Value>)[], void> {
+    const prefix = this.#prefix
+    let entries: ReturnType<Cluster['kv']['list']> | undefined
+    for (;;) {
+      const { done, value: entry } = await this.#breaker.run((call) =>
+        (entries ??= this.#kv.list({ prefix, ...call })).next(),
+      )
+      if (done === true) return
+      const live = this.#stale.has(entry.key) ? undefined : liveEntry(entry.value)
+      if (live !== undefined) yield [live.key ?? entry.key.slice(prefix.length), live.value]
+    }
+  }
+
+  /** Makes a last attempt to delete stale entries. The cluster stays open. */
+  async disconnect(): Promise<void> {
+    await this.#stale.close().catch(ifUnavailable)
+  }
+
+  get #prefix(): string {
+    return `${this.#root}${keySegment(this.namespace ?? '')}/`
+  }
+
+  /** Keyv 6 passes on a key that is a number. */
+  #keyOf(key: unknown): string {
+    return this.#prefix + boundedKey(String(key))
+  }
+
+  async #read(stored: string): Promise<string | undefined> {
+    if (this.#stale.has(stored)) return undefined
+    const { value } = await this.#breaker.run((call) => this.#kv.get(stored, call))
+    return value === undefined ? undefined : liveEntry(value)?.value
+  }
+
+  #remove(target: string | { readonly prefix: string }) {
+    return this.#breaker.run((call) => this.#kv.delete(target, call))
+  }
+}
+
+/** Returns undefined for an entry that has expired. */
+function liveEntry(text: string): (Header & { readonly value: string }) | undefined {
+  const end = text.indexOf('\n')
+  const header = headerOf(text.slice(0, Math.max(0, end)))
+  const isExpired = header.expires !== undefined && systemClock.wallMs() > header.expires
+  return isExpired ? undefined : { ...header, value: text.slice(end + 1) }
+}
+
+function headerOf(line: string): Header {
+  try {
+    return { ...(JSON.parse(line) as Header) }
+  } catch (cause) {
+    const message = `a key below the prefix of ${ADAPTER} was written by something else: give the cache a prefix of its own`
+    throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'prefix' }, cause })
+  }
+}
+
+/** The circuit breaker has reported the outage, and the stale keys are retried. */
+function ifUnavailable(error: unknown): void {
+  if (!isTransient(error)) throw error
+}
+
+/** Every item is tried before the first failure is thrown, so that none is left stale unnoticed. */
+async function inBatches<Item, Result>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const outcomes: PromiseSettledResult<Result>[] = []
+  for (let i = 0; i < items.length; i += BATCH_KEYS) {
+    outcomes.push(...(await Promise.allSettled(items.slice(i, i + BATCH_KEYS).map(work))))
+  }
+  return outcomes.map((outcome) => {
+    if (outcome.status === 'rejected') throw outcome.reason
+    return outcome.value
+  })
+}

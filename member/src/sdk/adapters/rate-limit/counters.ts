@@ -1,0 +1,169 @@
+// The counters of fixed windows that all three rate limiters use. A counter is a disposable key,
+// and its window is that key's time to live.
+
+import { systemClock } from '../../../../../lib/clock.ts'
+import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
+import type { CallOptions } from '../../../client/channel.ts'
+import { isTransient } from '../../../client/failures.ts'
+import type { Cluster } from '../../cluster.ts'
+import { TTL_SECONDS_MAX } from '../../expiry.ts'
+import type { Kinds } from '../../options.ts'
+import { ADAPTER_KINDS, type AdapterOptions } from '../adapter-options.ts'
+import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
+import { CircuitBreaker } from '../circuit-breaker.ts'
+
+export interface RateLimitOptions extends AdapterOptions {
+  /**
+   * Decides about a request that cannot be counted because the cluster is unavailable. The default
+   * is to refuse it, unless the library has been told to pass on errors of its store.
+   */
+  readonly whenUnavailable?: 'allow' | 'refuse' | undefined
+}
+
+export const RATE_LIMIT_KINDS: Kinds<RateLimitOptions> = {
+  whenUnavailable: {
+    accepted: "'allow' or 'refuse'",
+    isValid: (value) => value === 'allow' || value === 'refuse',
+  },
+  ...ADAPTER_KINDS,
+}
+
+export interface Count {
+  readonly value: number
+  /** The time until the window ends. */
+  readonly remainingMs: number
+}
+
+const ADAPTER = 'raftbase/rate-limit'
+
+export class Counters {
+  readonly #kv: Cluster['kv']
+  readonly #prefix: string
+  readonly #breaker: CircuitBreaker
+  #hasWarned = false
+
+  constructor(cluster: Cluster, { prefix = 'rate-limit/', timeoutMs, logger }: AdapterOptions) {
+    this.#kv = cluster.kv
+    this.#prefix = prefix
+    const consequence = 'requests are not counted'
+    const options = { adapter: ADAPTER, consequence, prefix, timeoutMs, logger }
+    this.#breaker = new CircuitBreaker(cluster, options)
+  }
+
+  /** Returns the prefix of a limiter's keys. Only limiters with equal `traits` share it. */
+  prefixOf(traits: readonly unknown[]): string {
+    return `${this.#prefix}${keySegment(traits.map(traitText).join(','))}/`
+  }
+
+  /** Starts a window of `windowMs` if none is running. */
+  add(key: string, by: number, windowMs: number): Promise<Count> {
+    return this.#run((call) => this.#add(key, by, windowMs, call))
+  }
+
+  /** Counts a hit, and restarts the window if `renewalMs` returns a time for the new count. */
+  addAndRenew(
+    key: string,
+    windowMs: number,
+    renewalMs: (value: number) => number | undefined,
+  ): Promise<Count> {
+    return this.#run(async (call) => {
+      const count = await this.#add(key, 1, windowMs, call)
+      const renewedMs = renewalMs(count.value)
+      if (renewedMs === undefined) return count
+      const ttlSeconds = this.#seconds(renewedMs)
+      // The hit is over the limit even if the renewal fails, so it must not be allowed as an outage.
+      const renewed = await this.#kv.touch(key, { ttlSeconds, ...call() }).catch(ifUnavailable)
+      return { value: count.value, remainingMs: renewed?.remainingMs ?? count.remainingMs }
+    })
+  }
+
+  /** Takes a hit back. A refund that comes after its window does not raise the next one's limit. */
+  refund(key: string, windowMs: number): Promise<Count | undefined> {
+    return this.#run(async (call) => {
+      const before = await this.#read(key, call)
+      if (before === undefined || before.value <= 0) return before
+      const after = await this.#add(key, -1, windowMs, call)
+      // Another refund or the end of the window came between the read and the write.
+      return after.value < 0 ? this.#add(key, 1, windowMs, call) : after
+    })
+  }
+
+  read(key: string): Promise<Count | undefined> {
+    return this.#run((call) => this.#read(key, call))
+  }
+
+  async set(key: string, value: number, windowMs: number): Promise<Count> {
+    const ttlSeconds = this.#seconds(windowMs)
+    await this.#run((call) =>
+      this.#kv.put(key, value, { ttlSeconds, disposable: 'counter', ...call() }),
+    )
+    return { value, remainingMs: 1000 * ttlSeconds }
+  }
+
+  /** Resolves with true if a counter existed. */
+  async delete(key: string | { readonly prefix: string }): Promise<boolean> {
+    return (await this.#run((call) => this.#kv.delete(key, call()))).count > 0
+  }
+
+  async #add(key: string, by: number, windowMs: number, call: () => CallOptions): Promise<Count> {
+    const options = { by, ttlSeconds: this.#seconds(windowMs), disposable: 'counter' } as const
+    const { value, expiry } = await this.#kv.increment(key, { ...options, ...call() })
+    return { value, remainingMs: expiry?.remainingMs ?? 0 }
+  }
+
+  async #read(key: string, call: () => CallOptions): Promise<Count | undefined> {
+    const [{ value }, expiry] = await Promise.all([
+      this.#kv.get(key, call()),
+      this.#kv.expiry(key, call()),
+    ])
+    if (value === undefined || expiry === undefined) return undefined
+    return { value: Number(value), remainingMs: expiry.remainingMs }
+  }
+
+  /** All calls of `work` together keep to the adapter's timeout. */
+  #run<T>(work: (call: () => CallOptions) => Promise<T>): Promise<T> {
+    return this.#breaker.run(({ timeoutMs = Infinity }) => {
+      const deadlineMs = systemClock.monotonicMs() + timeoutMs
+      return work(() => ({ timeoutMs: Math.max(1, deadlineMs - systemClock.monotonicMs()) }))
+    })
+  }
+
+  #seconds(ms: number): number {
+    const seconds = Math.min(Math.max(1, Math.ceil(ms / 1000)), TTL_SECONDS_MAX)
+    if (1000 * seconds > ms && !this.#hasWarned) {
+      this.#hasWarned = true
+      const message = `${ADAPTER}: a window of ${ms} ms lasts ${seconds} s, because keys expire in whole seconds: give whole seconds, and scale the limit`
+      process.emitWarning(message, { type: 'RaftbaseWarning' })
+    }
+    return seconds
+  }
+}
+
+/** `client` is usually text, but a key generator may return anything. */
+export function counterKey(prefix: string, client: unknown): string {
+  return prefix + boundedKey(String(client))
+}
+
+/** Returns undefined for an outage, which the circuit breaker reports, and throws other errors. */
+export function ifUnavailable(error: unknown): undefined {
+  if (!isUnavailable(error)) throw error
+  return undefined
+}
+
+/** Express and Fastify respond with an error's `statusCode`, and may show its message. */
+export function refusalFor(cause: unknown): unknown {
+  if (!isUnavailable(cause)) return cause
+  const message = 'the request was refused, because the store of the rate limiter is unavailable'
+  return Object.assign(new RaftbaseError(cause.code, message, { cause }), { statusCode: 503 })
+}
+
+/** A store without room for a counter cannot count either. */
+function isUnavailable(error: unknown): error is RaftbaseError {
+  return isTransient(error) || hasCode(error, 'NO_SPACE')
+}
+
+/** A function is known by its source, which is the same in all instances of a program. */
+function traitText(trait: unknown): string {
+  if (typeof trait === 'function') return digestOf(String(trait)).slice(0, 12)
+  return String(trait).replaceAll('\\', '\\\\').replaceAll(',', '\\,')
+}

@@ -1,0 +1,122 @@
+// The store for express-rate-limit.
+
+import { systemClock } from '../../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import type { Cluster } from '../../cluster.ts'
+import { type Kinds, NAME } from '../../options.ts'
+import { checkAdapterArguments } from '../adapter-options.ts'
+import {
+  type Count,
+  Counters,
+  counterKey,
+  ifUnavailable,
+  RATE_LIMIT_KINDS,
+  type RateLimitOptions,
+  refusalFor,
+} from './counters.ts'
+
+export interface ExpressRateLimitOptions extends RateLimitOptions {
+  /** Limiters with the same name share their counters. By default, those with equal settings do. */
+  readonly name?: string | undefined
+}
+
+/** The options of express-rate-limit that its store uses. */
+export interface ExpressLimiterSettings {
+  readonly windowMs: number
+  readonly limit?: unknown
+  readonly identifier?: unknown
+  readonly skipFailedRequests?: boolean
+  readonly skipSuccessfulRequests?: boolean
+  readonly passOnStoreError?: boolean
+}
+
+export interface ExpressHits {
+  totalHits: number
+  resetTime: Date
+}
+
+const KINDS: Kinds<ExpressRateLimitOptions> = { name: NAME, ...RATE_LIMIT_KINDS }
+
+/** The `store` of one limiter of express-rate-limit. */
+export class ExpressRateLimitStore {
+  /** The prefix of this limiter's keys, which is known once the limiter has been created. */
+  prefix = ''
+  readonly #counters: Counters
+  readonly #options: ExpressRateLimitOptions
+  #settings: ExpressLimiterSettings | undefined
+  #isReused = false
+
+  constructor(cluster: Cluster, options: ExpressRateLimitOptions = {}) {
+    checkAdapterArguments('ExpressRateLimitStore', cluster, options, KINDS)
+    this.#counters = new Counters(cluster, options)
+    this.#options = options
+  }
+
+  init(settings: ExpressLimiterSettings): void {
+    const { name } = this.#options
+    const prefix = this.#counters.prefixOf(
+      name === undefined ? ['express', ...traitsOf(settings)] : ['express', name],
+    )
+    // The library only logs an error of `init`, so each request has to fail instead.
+    this.#isReused ||= this.#settings !== undefined && prefix !== this.prefix
+    this.prefix = prefix
+    this.#settings = settings
+  }
+
+  async increment(key: string): Promise<ExpressHits> {
+    const { windowMs, passOnStoreError } = this.#mustHaveSettings()
+    try {
+      const count = await this.#counters.add(this.#key(key), 1, windowMs)
+      return hitsOf({ ...count, value: Math.max(1, count.value) })
+    } catch (error) {
+      const { whenUnavailable = passOnStoreError === true ? 'allow' : 'refuse' } = this.#options
+      if (whenUnavailable === 'refuse') throw refusalFor(error)
+      return ifUnavailable(error) ?? hitsOf({ value: 1, remainingMs: windowMs })
+    }
+  }
+
+  /** The response has been sent by now, so during an outage the hit stays counted. */
+  async decrement(key: string): Promise<void> {
+    const { windowMs } = this.#mustHaveSettings()
+    await this.#counters.refund(this.#key(key), windowMs).catch(ifUnavailable)
+  }
+
+  async get(key: string): Promise<ExpressHits | undefined> {
+    const count = await this.#counters.read(this.#key(key))
+    return count && hitsOf(count)
+  }
+
+  async resetKey(key: string): Promise<void> {
+    await this.#counters.delete(this.#key(key))
+  }
+
+  async resetAll(): Promise<void> {
+    this.#mustHaveSettings()
+    await this.#counters.delete({ prefix: this.prefix })
+  }
+
+  #key(key: string): string {
+    this.#mustHaveSettings()
+    return counterKey(this.prefix, key)
+  }
+
+  #mustHaveSettings(): ExpressLimiterSettings {
+    if (this.#settings !== undefined && !this.#isReused) return this.#settings
+    const message =
+      'an ExpressRateLimitStore must be the store of exactly one limiter: create one for each call of rateLimit'
+    throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'store' } })
+  }
+}
+
+function traitsOf(settings: ExpressLimiterSettings): readonly unknown[] {
+  const { windowMs, limit, identifier } = settings
+  const skips = (['skipFailedRequests', 'skipSuccessfulRequests'] as const).filter(
+    (name) => settings[name],
+  )
+  return [windowMs, limit, ...skips, ...(typeof identifier === 'string' ? [identifier] : [])]
+}
+
+/** The library compares the time with the local clock, which may differ from the cluster's. */
+function hitsOf({ value, remainingMs }: Count): ExpressHits {
+  return { totalHits: value, resetTime: new Date(systemClock.wallMs() + remainingMs) }
+}
