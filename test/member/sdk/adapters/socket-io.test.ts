@@ -76,19 +76,22 @@ test('acknowledgements, sockets and server-side answers come from every server',
   expect(await heard).toEqual([1])
 })
 
-test('fetchSockets returns more sockets than one message holds', async () => {
+test('a long answer to fetchSockets is split, because the size of a message is limited', async () => {
   const { a, b } = await startServers()
   const { sockets, adapter } = b.io.sockets
   const real = sockets.get(b.client.id)!
-  const ids = Array.from({ length: 8000 }, (_, i) => `many${i}`)
+  const ids = Array.from({ length: 1000 }, (_, i) => `many${i}`)
   for (const id of ids) {
     sockets.set(id, Object.create(real, { id: { value: id } }))
     await adapter.addAll(id, new Set(['many']))
   }
+  const messages = a.program.cluster.subscribe('socket.io')
+  const sizes = Array.fromAsync(messages, ({ bytes }) => bytes.length)
   const fetched = await a.io.in('many').fetchSockets()
   for (const id of ids) sockets.delete(id)
   expect(fetched.map(({ id }) => id)).toEqual(ids)
-  expect(JSON.stringify(fetched.map(({ handshake }) => handshake)).length).toBeGreaterThan(2 ** 21)
+  await messages.return()
+  expect((await sizes).filter((size) => size > 10_000)).toHaveLength(10)
 })
 
 test('a dynamic namespace needs no subscription, and may exist on only some servers', async () => {

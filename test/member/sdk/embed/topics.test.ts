@@ -35,3 +35,12 @@ test('permissions apply by prefix, and a subscriber needs only to read', async (
   await expect(other.started).rejects.toMatchObject(denied)
   await expect(other.next()).rejects.toMatchObject(denied)
 })
+
+test('messages of four times the quota, each to a new topic, leave room for other keys', async () => {
+  const [settings] = await settingsOf(1)
+  const quotaBackendBytes = 8 * 1024 * 1024
+  await using member = await startMember({ ...settings, quotaBackendBytes })
+  const message = Buffer.alloc(quotaBackendBytes / 64)
+  for (let i = 0; i < 4 * 64; i++) await member.publish(`topic ${i}`, message)
+  await member.kv.put('durable', Buffer.alloc(quotaBackendBytes / 8))
+})
