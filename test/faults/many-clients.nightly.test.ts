@@ -1,5 +1,5 @@
 // 300 clients in three processes log in, and share a machine and a topic while the leader is killed.
-// The test prints what a client costs the members, which docs/applications.md quotes.
+// The test prints what a client costs the members, which docs/clients.md quotes.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
@@ -97,7 +97,9 @@ test(`${CLIENTS} clients share a machine and a topic through a failover`, {
   const endpoints = cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`)
   const admin = new UserAdmin(endpoints[0]!)
   await admin.addRoot()
-  const grants = ['machine/', 'topic/'].map((prefix) => ({ may: 'READWRITE', prefix }) as const)
+  const grants = ['machine/', 'topic/', 'instance/'].map(
+    (prefix) => ({ may: 'READWRITE', prefix }) as const,
+  )
   const options = { endpoints, ...(await admin.addUser('shop', grants)) }
   await admin.turn('on')
   using root = connect({ endpoints, ...ROOT_LOGIN })

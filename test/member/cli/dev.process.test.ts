@@ -266,7 +266,7 @@ describe('a program', () => {
     dev.child.kill('SIGINT')
     expect([await dev.ended, dev.stdout.match(/has closed/g)?.length]).toEqual([0, 2])
     const refused = await run('dev', '--clients=2', `--data-dir=${directory}`)
-    expect(refused.stderr).toContain('-clients needs a program')
+    expect(refused.stderr).toContain('-clients: needs a program')
   })
 
   test('does not outlive a parent that is killed', async () => {
