@@ -36,6 +36,8 @@ import {
   type Kind,
   NAME,
 } from './options.ts'
+import { type Partitions, PartitionSets, type PartitionsOptions } from './partitions/partitions.ts'
+import type { HeldPartition } from './partitions/runs.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
 import {
   type Claim,
@@ -58,6 +60,7 @@ export class Cluster {
   protected readonly locks: LockManager
   /** @internal */
   readonly registration: Registration
+  readonly #partitionSets: PartitionSets
   readonly #caller: Caller
   readonly #access: () => Access
   readonly #publisher: Publisher
@@ -73,6 +76,7 @@ export class Cluster {
     this.#access = access
     this.locks = new LockManager(caller, holder)
     this.registration = new Registration(caller, { name: holder, kind })
+    this.#partitionSets = new PartitionSets(caller, this.registration)
     this.kv = new Keys(caller)
     this.#publisher = new Publisher(caller, this.kv)
   }
@@ -215,6 +219,19 @@ export class Cluster {
     const checked = { ...fields, data: copyOfData(fields.data) }
     const record = await this.registration.register(checked, { signal, timeoutMs })
     return instanceOf(structuredClone(record), record.id)
+  }
+
+  /**
+   * Divides `count` partitions evenly among the programs that use this name, and runs `work` for
+   * each one that this program gets. Registers the program, and resolves once it takes part.
+   */
+  partitions(
+    name: string,
+    count: number,
+    work: (held: HeldPartition) => unknown,
+    options: PartitionsOptions = {},
+  ): Promise<Partitions> {
+    return this.#partitionSets.join({ name, count, work, options })
   }
 
   /** Opens a replicated state machine that the application defines. The options apply to loading it. */

@@ -11,7 +11,7 @@ import { keyBytes } from '../entry.ts'
 import { Lease } from '../lock-lease.ts'
 import type { Loss } from '../lock-loss.ts'
 import { BOOTSTRAP_WAIT_MS, RETRY_MS, shouldKeepWaiting, TTL_SECONDS } from '../locks.ts'
-import { abortWith, unlessAborted } from '../signals.ts'
+import { unlessAborted } from '../signals.ts'
 import type { InstanceOptions } from './instance-options.ts'
 import { Wakeup } from './wakeup.ts'
 
@@ -26,6 +26,8 @@ export interface Session {
   readonly signal: AbortSignal
   /** Reads the clock, and aborts the signal if the lease has run out. */
   checkLoss(): Loss | undefined
+  /** Gives up the lease. The program then registers under a new one. */
+  abandon(cause: unknown): void
 }
 
 /** Something that depends on the lease. */
@@ -206,9 +208,10 @@ export class Registration {
   async #holdLease(running: AbortSignal): Promise<void> {
     const ended = new AbortController()
     const { signal } = ended
-    abortWith(ended, running)
     const [previous, lease] = [this.#lease, new Lease(this.#caller, this.#ttlSeconds)]
+    const release = (): void => lease.lose({ reason: 'released' })
     lease.onLost = () => ended.abort()
+    running.addEventListener('abort', release)
     try {
       const leaseId = await unlessAborted(lease.granted, signal)
       this.#lease = lease
@@ -216,14 +219,20 @@ export class Registration {
       void previous?.revoke()
       await lease.refresh(signal)
       await this.#store(leaseId, signal)
-      this.#session = { leaseId, signal, checkLoss: () => lease.checkLoss() }
+      this.#session = {
+        leaseId,
+        signal,
+        checkLoss: () => lease.checkLoss(),
+        abandon: (cause) => lease.lose({ reason: 'unconfirmed', cause }),
+      }
       this.#isPersistent = true
       this.#notify()
       await this.#keepRecord(leaseId, signal)
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
-      lease.lose({ reason: 'released' })
+      running.removeEventListener('abort', release)
+      release()
       if (this.#lease !== lease) void lease.revoke()
       this.#session = undefined
       this.#stored = undefined
