@@ -1,8 +1,10 @@
 // Tests the list of instances over time: registration, crashes, outages and cleanup.
 
+import type { NetworkInterfaceInfo } from 'node:os'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { status } from '../../../member/src/grpc/status.ts'
 import { connect } from '../../../member/src/sdk/connect.ts'
+import { defaultAddress } from '../../../member/src/sdk/instances/default-address.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const DENIED = { status: status('permissionDenied', 'etcdserver: permission denied') }
@@ -107,4 +109,22 @@ test('bad options are refused before anything is sent', async () => {
   expect(await cluster.instances()).toEqual([])
   await cluster.register()
   await expect(cluster.register({ ttlSeconds: 3 })).rejects.toThrow(/registered with 10/)
+})
+
+function infoOf(address: string): NetworkInterfaceInfo {
+  return { address, family: address.includes(':') ? 'IPv6' : 'IPv4' } as NetworkInterfaceInfo
+}
+
+const DEV = { RAFTCLUSTER_MEMBER_ARGS: '[]', PORT: '3000' }
+const POD = { RAFTCLUSTER_CLIENT: '{}', PORT: '3000', POD_NAME: 'a' }
+
+test.each([
+  [{ PORT: '3000' }, ['10.0.0.7'], undefined],
+  [{ ...POD, PORT: undefined }, ['10.0.0.7'], undefined],
+  [DEV, ['10.0.0.7'], 'http://127.0.0.1:3000'],
+  [POD, ['fd00::7', '10.0.0.7'], 'http://10.0.0.7:3000'],
+  [POD, ['fe80::1', 'fd00::7'], 'http://[fd00::7]:3000'],
+])('with %j and the IPs %j, the default address is %s', (environment, ips, expected) => {
+  const interfaces = () => ({ net1: [infoOf('192.168.0.1')], eth0: ips.map(infoOf) })
+  expect(defaultAddress(environment, interfaces)).toBe(expected)
 })

@@ -13,7 +13,10 @@ const TEXT_LENGTH_MAX = 512
 export interface InstanceOptions {
   /** The default is the name of the member or pod, or else `HOST/PID`. */
   readonly name?: string | undefined
-  /** Tells other programs how to reach this one, such as `http://10.0.0.7:3000`. */
+  /**
+   * Tells other programs how to reach this one. In a pod of a RaftCluster and under `raftbase dev`,
+   * the default is `http://IP:PORT`.
+   */
   readonly address?: string | undefined
   /** Any JSON value of up to 8 KiB, such as a version or a zone. */
   readonly data?: Exclude<Value, Uint8Array> | undefined

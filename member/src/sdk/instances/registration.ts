@@ -12,6 +12,7 @@ import { Lease } from '../lock-lease.ts'
 import type { Loss } from '../lock-loss.ts'
 import { BOOTSTRAP_WAIT_MS, RETRY_MS, shouldKeepWaiting, TTL_SECONDS } from '../locks.ts'
 import { unlessAborted } from '../signals.ts'
+import { defaultAddress } from './default-address.ts'
 import type { InstanceOptions } from './instance-options.ts'
 import { Wakeup } from './wakeup.ts'
 
@@ -166,7 +167,11 @@ export class Registration {
     this.#ttlSeconds = ttlSeconds ?? this.#ttlSeconds
     const startedAtMs = Math.floor(this.#caller.clock.wallMs())
     const before = this.#record ?? { id: this.#caller.newId(), ...this.#defaults, startedAtMs }
-    const { name = before.name, address = before.address, data = before.data } = fields
+    const {
+      name = before.name,
+      address = before.address ?? defaultAddress(),
+      data = before.data,
+    } = fields
     const after = { ...before, name, address, data }
     if (JSON.stringify(after) !== JSON.stringify(this.#record)) this.#record = after
     if (this.#running === undefined && !this.isStopping) {

@@ -6,6 +6,7 @@ import type { Cluster } from '../cluster.ts'
 import { CONNECT_KINDS, type ConnectOptions, readConnectOptions } from '../connect.ts'
 import { mustLog } from '../embed/logger.ts'
 import { type MemberOptions, startMember } from '../embed/start-member.ts'
+import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { CALL_KINDS, checkArgument, checkOptions, type Kind } from '../options.ts'
 import { OpenedClient } from './client.ts'
 import { openManagedClient } from './managed-client.ts'
@@ -18,6 +19,8 @@ export interface OpenOptions extends MemberOptions {
   readonly endpoints?: ConnectOptions['endpoints'] | undefined
   /** The TLS settings for https endpoints. */
   readonly tls?: ConnectOptions['tls']
+  /** Describes this program in `instances()`. It registers unless this is false. */
+  readonly instance?: boolean | InstanceOptions | undefined
 }
 
 /** The API that a member and a client have in common. A member is an `EmbeddedMember`. */
@@ -48,6 +51,14 @@ const NEEDS_ENDPOINTS: Kind = {
  */
 export async function openCluster(options: OpenOptions = {}): Promise<OpenedCluster> {
   checkArgument('openCluster', 'options', options, OBJECT)
+  const { instance: givenInstance = true, ...others } = options
+  const instance = readInstanceOption('openCluster', givenInstance)
+  const cluster = await open(others)
+  if (instance !== undefined) cluster.registration.start(instance)
+  return cluster
+}
+
+async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedCluster> {
   const { endpoints, tls, ...memberOptions } = options
   const { logger, signal, user, password } = options
   if (logger !== undefined) mustLog(logger)

@@ -108,6 +108,10 @@ test('a client waits for the cluster, follows the operator and the voters, and s
   expect(await ask(pod, '/lock')).toBe('client-n1')
   await using outside = await openCluster({ endpoints: endpoint })
   expect(await outside.tryLock('job', () => 1)).toEqual({ acquired: false })
+  await using unlisted = await openCluster({ endpoints: endpoint, instance: false })
+  await expect
+    .poll(async () => (await unlisted.instances()).map(({ name }) => name).toSorted())
+    .toEqual(['client-n1', 'client-n2', outside.name].toSorted())
   expect(await clients.kill(pod, 'SIGTERM')).toBe(0)
   expect(await outside.tryLock('job', () => 1)).toEqual({ acquired: true, value: 1 })
 
