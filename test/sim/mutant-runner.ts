@@ -5,6 +5,7 @@
 import { runSeed } from '../transport-sim/run.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
+import { runPartitionOwners } from './partition-owners.ts'
 import { type Plan, planOf } from '../../member/src/simulator/plan.ts'
 import { describeFailure, type RunFailure, runPlan } from './run.ts'
 import { Scenario } from './scenario.ts'
@@ -85,6 +86,9 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
 async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined> {
   const { isTransport, story, with: conditions = {} } = mutant
   if (isTransport === true) return (await runSeed(seed)).failure
+  if (mutant.isPartitions === true) {
+    return runPartitionOwners(seed).then(() => undefined, describeFailure)
+  }
   if (story !== undefined) return runStory(seed, story)
   const { archives = false } = conditions
   return (await runPlan({ plan: conditioned(seed, conditions), archives })).failure

@@ -32,6 +32,8 @@ export interface Mutant {
    * True if the mutant runs in test/transport-sim, where members consist only of their transport.
    */
   readonly isTransport?: boolean
+  /** True if the mutant runs against the programs of partition-owners.ts. */
+  readonly isPartitions?: boolean
   /** The conditions that every run of this mutant has, in addition to those of its seed. */
   readonly with?: MutantConditions
 }

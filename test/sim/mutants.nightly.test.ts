@@ -67,6 +67,7 @@ const CONTROLS = [
   MUTANTS.find(({ name }) => name === 'no-flush')!,
   MUTANTS.find(({ limits }) => limits !== undefined)!,
   MUTANTS.find(({ isTransport }) => isTransport === true)!,
+  MUTANTS.find(({ isPartitions }) => isPartitions === true)!,
   MUTANTS.find(({ story }) => story !== undefined)!,
   MUTANTS.find((mutant) => mutant.with?.archives === true)!,
 ]

@@ -9,6 +9,7 @@ import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
 import type { Mutant } from './mutant.ts'
+import { PARTITION_MUTANTS } from './partition-mutants.ts'
 import { STRAIN_MUTANTS } from './strain-mutants.ts'
 import { USER_MUTANTS } from './user-mutants.ts'
 import { WATCH_MUTANTS } from './watch-mutants.ts'
@@ -441,4 +442,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCH_MUTANTS,
   ...LOST_DISK_MUTANTS,
   ...STRAIN_MUTANTS,
+  ...PARTITION_MUTANTS,
 ]
