@@ -150,7 +150,7 @@ export class PartitionSets {
     const onAbort = (): void => void participant.close(signal?.reason)
     signal?.addEventListener('abort', onAbort)
     this.#byName.set(name, participant)
-    void participant.run(predecessor).then(() => {
+    void participant.run(predecessor).finally(() => {
       signal?.removeEventListener('abort', onAbort)
       if (this.#byName.get(name) === participant) this.#byName.delete(name)
     })
