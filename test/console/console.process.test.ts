@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { ConsoleState } from '../../member/src/console/state.ts'
+import { connect } from '../../member/src/sdk/connect.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
 import {
@@ -120,6 +121,25 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     await page.setViewportSize(PHONE.viewport)
     await expectNoSidewaysScrolling(page)
     await screenshot(page, 'overview-phone-dark')
+  })
+
+  test('instances of both kinds are listed as text, and one that closes disappears', async () => {
+    const member = await follower()
+    const page = await openPage(browser, `${member.api}/console/#instances`, PHONE)
+    await expectText(card(page, 'Instances'), 'No program has registered')
+    const record = { id: 'm', name: 'web-0', kind: 'member', startedAtMs: 1e300 }
+    await put('instance/m', JSON.stringify(record))
+    await put('instance/other', 'not a record')
+    const client = connect({ endpoints: [`http://127.0.0.1:${member.clientPort}`] })
+    onTestFinished(() => client.close())
+    await client.register({ name: '<b>web-clients-5d8f-x41</b>', address: 'http://web:3000' })
+    const both = /1 member and 1 client[^]*web-0\s+Member[^]*<b>web-clients[^]*Client[^]*web:3000/
+    await expectText(card(page, 'Instances'), both)
+    await expectNoSidewaysScrolling(page)
+    await screenshot(page, 'instances')
+    await client.close()
+    await expectText(card(page, 'Instances'), '1 member and 0 clients')
+    for (const id of ['m', 'other']) await fetch(keyUrl(`instance/${id}`), { method: 'DELETE' })
   })
 
   test('reads and writes are counted once each, through REST, gRPC and the JSON gateway', async () => {
@@ -426,6 +446,11 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     expect(
       await page.evaluate('localStorage.length + sessionStorage.length + document.cookie'),
     ).toBe('0')
+    await page.getByRole('link', { name: 'Instances' }).click()
+    await expectText(card(page, 'Instances'), 'You may not read the keys below instance/')
+    await page.setViewportSize(PHONE.viewport)
+    await expectNoSidewaysScrolling(page)
+    await screenshot(page, 'instances-denied')
     await press(page, 'Log out')
     await expectNothingShown()
 

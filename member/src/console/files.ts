@@ -16,7 +16,8 @@ export interface ConsoleFile {
 
 /** Returns the sources that run in the browser. All are served side by side, under their base names. */
 async function scriptSources(): Promise<readonly URL[]> {
-  const sources = [new URL('../../../lib/health.ts', import.meta.url)]
+  const shared = ['../../../lib/health.ts', '../wire/instance-record.ts']
+  const sources = shared.map((path) => new URL(path, import.meta.url))
   for (const path of ['page/', '../display/']) {
     const folder = new URL(path, import.meta.url)
     const names = (await readdir(folder)).filter((name) => name.endsWith('.ts'))

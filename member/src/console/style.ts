@@ -73,7 +73,7 @@ label input, label .muted { font-weight: 400; }
 
 .dashboard, .overview, .usage, .versions, .card, .editor form, .value { display: grid; grid-template-columns: minmax(0, 1fr); gap: 16px; align-content: start; }
 .card { gap: 12px; padding: 16px 20px; background: var(--card); border: 1px solid var(--line); border-radius: 10px; }
-.old .overview, .old .facts { opacity: .55; filter: grayscale(1); }
+.old .overview, .old .instances, .old .facts { opacity: .55; filter: grayscale(1); }
 
 .summary { display: flex; flex-wrap: wrap; gap: 12px 32px; align-items: center; }
 .summary:has([data-tone="warn"]) { border-color: var(--warn); }
@@ -97,6 +97,7 @@ table { width: 100%; border-collapse: collapse; table-layout: fixed; }
 th, td { padding: 9px 20px 9px 0; text-align: left; overflow-wrap: anywhere; }
 thead th { padding-block: 0 6px; color: var(--muted); font-size: 12.5px; font-weight: 400; }
 thead th:nth-child(n + 2):nth-child(-n + 4) { width: 14%; }
+.instances thead th:last-child { width: 36%; }
 tbody tr { border-top: 1px solid var(--line); }
 tbody tr:last-child > * { padding-bottom: 0; }
 tr > :last-child { padding-right: 0; }
@@ -160,7 +161,10 @@ dialog .actions { justify-content: end; }
   header, main { padding-inline: 12px; }
   header { gap: 6px; }
   main { padding-top: 12px; }
-  nav a { padding-inline: 8px; }
+  nav { min-width: 0; overflow-x: auto; }
+  nav a { padding-inline: 5px; }
+  .user { flex: none; }
+  header .brand { font-size: 0; gap: 0; }
   .user span { display: none; }
   .dashboard, .overview, .tiles { gap: 12px; }
   .card { padding-inline: 14px; }
@@ -170,7 +174,6 @@ dialog .actions { justify-content: end; }
   .dashboard:has(.overview[hidden]) .facts { display: none; }
   .value .grow { flex-basis: 100%; }
   .value .tools button:first-of-type { margin-left: -8px; }
-  header:has(.user) .brand { font-size: 0; gap: 0; }
   button, button.quiet { min-height: 40px; }
   /* Phones zoom into a field with smaller letters. */
   input, input.bytes, textarea { font-size: 16px; }

@@ -217,6 +217,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       HEALTH,
       { path: 'member/src/display/' },
+      { path: 'member/src/wire/instance-record.ts' },
       types('member/src/console/state.ts'),
       types('member/src/rest/contract.ts'),
     ],

@@ -74,9 +74,9 @@ export class Api {
     return parse(body) as ConsoleState
   }
 
-  async list(prefix: Bytes, after: string | undefined) {
+  async list(prefix: Bytes, after: string | undefined, limit = PAGE_KEYS) {
     const from = after === undefined ? '' : `&after=${after}`
-    const query = `prefix=${percentEncode(prefix)}&limit=${PAGE_KEYS}${from}&${this.#consistency}`
+    const query = `prefix=${percentEncode(prefix)}&limit=${limit}${from}&${this.#consistency}`
     const { keys, next } = parse((await this.#send(`../v1/kv?${query}`)).body) as KeyList
     const entries = keys.map(
       (entry): Entry => ({

@@ -5,6 +5,7 @@ import type { ConsoleState } from '../state.ts'
 import type { Api } from './api.ts'
 import { html, update } from './dom.ts'
 import { formatCount, formatTime } from '../../display/format.ts'
+import { InstancesView } from './instances-view.ts'
 import { KeyBrowser } from './key-browser.ts'
 import { leadersCard } from './leaders-card.ts'
 import { membersCard } from './members-card.ts'
@@ -13,7 +14,7 @@ import { trafficCards } from './traffic-cards.ts'
 import { UsageView } from './usage-view.ts'
 import { type HealthSummary, healthSummaryOf } from './health-summary.ts'
 
-const VIEWS = ['overview', 'keys', 'usage'] as const
+const VIEWS = ['overview', 'instances', 'keys', 'usage'] as const
 const MARKS = { good: '✓', warn: '!', bad: '✕' } as const
 
 export class Dashboard {
@@ -22,12 +23,14 @@ export class Dashboard {
   readonly keys: KeyBrowser
   readonly #api: Api
   readonly #usage: UsageView
+  readonly #instances: InstancesView
   readonly #rates = new Rates()
   readonly #health = html('div', { class: 'verdict', role: 'status' })
   readonly #facts = html('dl', { class: 'facts' })
   readonly #overview = html('div', { class: 'overview' })
   readonly #links = {
     overview: html('a', { href: '#overview' }, 'Overview'),
+    instances: html('a', { href: '#instances' }, 'Instances'),
     keys: html('a', { href: '#keys' }, 'Keys'),
     usage: html('a', { href: '#usage' }, 'Usage'),
   }
@@ -38,6 +41,7 @@ export class Dashboard {
     this.#api = api
     this.#state = state
     this.keys = new KeyBrowser(api)
+    this.#instances = new InstancesView(api)
     this.#usage = new UsageView(api, (key) => {
       location.hash = '#keys'
       void this.keys.open(key)
@@ -49,6 +53,7 @@ export class Dashboard {
       { class: 'dashboard' },
       summary,
       this.#overview,
+      this.#instances.element,
       this.keys.element,
       this.#usage.element,
     )
@@ -58,12 +63,18 @@ export class Dashboard {
 
   /** Shows the view that the address names. */
   followAddress(): void {
-    const views = { overview: this.#overview, keys: this.keys.element, usage: this.#usage.element }
+    const views = {
+      overview: this.#overview,
+      instances: this.#instances.element,
+      keys: this.keys.element,
+      usage: this.#usage.element,
+    }
     const selected = VIEWS.find((name) => location.hash === `#${name}`) ?? 'overview'
     for (const name of VIEWS) {
       views[name].hidden = name !== selected
       this.#links[name].ariaCurrent = name === selected ? 'page' : null
     }
+    if (selected === 'instances') void this.#instances.maybeRefresh()
     if (selected === 'keys') this.keys.refresh()
     if (selected === 'usage') void this.#usage.refresh()
   }
@@ -73,6 +84,7 @@ export class Dashboard {
     this.#render(state)
     const isOutdated = !wasResponding || readLocally !== this.#api.readsLocally
     if (isOutdated && this.keys.element.hidden === false) this.keys.refresh()
+    if (this.#instances.element.hidden === false) void this.#instances.maybeRefresh()
   }
 
   /**
