@@ -22,7 +22,7 @@ let installCount = 0
 
 beforeAll(async () => {
   if (!CAN_RUN) return
-  server = await ApiServer.start(NO_WATCH_CACHE)
+  server = await ApiServer.start([...NO_WATCH_CACHE, '--runtime-config=autoscaling/v2=true'])
   for (const name of [SERVED, 'other', 'third'])
     await server.must('POST', '/api/v1/namespaces', { body: { metadata: { name } } })
   const installed = await install('raftbase', 'raftbase-system', SERVED)
@@ -107,13 +107,49 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     const grown = { spec: { replicas: 5 } }
     expectRefused(await patch('statefulset', 'demo', grown), 'belongs to the RaftCluster of that')
     const scale = ['scale', 'statefulset', 'demo', '-n', SERVED, '--replicas=5']
-    expectRefused(await run(...scale), 'set its spec.replicas instead')
+    expectRefused(
+      await run(...scale),
+      'set its spec.replicas instead. Aim an autoscaler at Deployment demo-clients',
+    )
     const restart = ['rollout', 'restart', 'statefulset/demo', '-n', SERVED]
-    expectRefused(await run(...restart), 'belongs to the RaftCluster of that name')
+    const refused = await run(...restart)
+    expectRefused(refused, 'kubectl raftbase restart demo')
+    expectRefused(refused, 'restartedAt in its spec.podMetadata.annotations')
     const unlabelled = { metadata: { labels: { 'raftbase.io/cluster': null } }, ...grown }
     expectRefused(await patch('statefulset', 'demo', unlabelled), 'belongs to the RaftCluster')
     expectAllowed(await patch('statefulset', 'demo', { metadata: { labels: { mine: 'yes' } } }))
     expectAllowed(await patch('statefulset', 'demo', grown, OPERATOR))
+  })
+
+  test('an autoscaler of the voters learns where to aim, and a person may scale them', async () => {
+    const account = 'kube-system:horizontal-pod-autoscaler'
+    const role = ['create', 'clusterrolebinding', 'autoscaler', '--clusterrole=cluster-admin']
+    await server.mustKubectl([...role, `--serviceaccount=${account}`])
+    await create(SERVED, cluster('scaled', {}))
+    const aim = 'Aim the autoscaler at Deployment scaled-clients'
+    const scale = (replicas: number, ...flags: string[]) =>
+      run('scale', 'raftcluster', 'scaled', '-n', SERVED, `--replicas=${replicas}`, ...flags)
+    const asAutoscaler = `--as=system:serviceaccount:${account}`
+    await waitFor({ what: 'the permission', timeoutMs: 30_000 }, async () => {
+      const { code } = await scale(3, asAutoscaler)
+      return code === 0 || { notYet: code }
+    })
+    expectRefused(await scale(5, asAutoscaler), aim)
+    expectAllowed(await scale(5))
+    const scaleTargetRef = {
+      apiVersion: 'raftbase.io/v1alpha1',
+      kind: 'RaftCluster',
+      name: 'scaled',
+    }
+    const autoscaler = {
+      apiVersion: 'autoscaling/v2',
+      kind: 'HorizontalPodAutoscaler',
+      metadata: { name: 'scaled', namespace: SERVED },
+      spec: { scaleTargetRef, maxReplicas: 9 },
+    }
+    const created = await server.kubectl(['create', '-f', '-'], JSON.stringify(autoscaler))
+    expect(created).toMatchObject({ code: 0, stderr: expect.stringContaining(aim) })
+    expectAllowed(await run('delete', 'raftcluster', 'scaled', '-n', SERVED))
   })
 
   test("only the operator and garbage collectors may delete a cluster's volumes and ConfigMaps", async () => {

@@ -2,7 +2,7 @@
 {{- if .Values.admissionPolicies.enabled }}
 {{- $name := include "operator.clusterWideName" . }}
 {{- $operator := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "operator.serviceAccountName" .) }}
-{{- $policies := list "deletion-protection" "statefulsets" "scale" "volumes" "pod-authors" }}
+{{- $policies := list "deletion-protection" "statefulsets" "scale" "autoscaled-voters" "autoscalers" "volumes" "pod-authors" }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -57,7 +57,9 @@ spec:
         || oldObject.metadata.?annotations[?'raftbase.io/allow'].orValue('') == 'true'
       reason: Forbidden
       messageExpression: >-
-        'StatefulSet ' + oldObject.metadata.name + ' belongs to the RaftCluster of that name: change that instead'
+        'StatefulSet ' + oldObject.metadata.name + ' belongs to the RaftCluster of that name: change that instead. '
+        + 'To restart its pods, run "kubectl raftbase restart ' + oldObject.metadata.name + '", or change '
+        + 'kubectl.kubernetes.io/restartedAt in its spec.podMetadata.annotations'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -84,7 +86,57 @@ spec:
     - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0)
       reason: Forbidden
       messageExpression: >-
-        'StatefulSet ' + request.name + ' belongs to the RaftCluster of that name: set its spec.replicas instead'
+        'StatefulSet ' + request.name + ' belongs to the RaftCluster of that name: set its spec.replicas instead. '
+        + 'Aim an autoscaler at Deployment ' + request.name + '-clients, which spec.application.clients creates'
+---
+# An autoscaler shows this refusal in its events and conditions.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-autoscaled-voters
+  labels:
+    {{- include "operator.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [raftbase.io]
+        apiVersions: ["*"]
+        resources: [raftclusters/scale]
+        operations: [UPDATE]
+  matchConditions:
+    # KEDA scales to and from zero itself, so it can still hibernate a cluster. It leaves the rest to this controller.
+    - name: an-autoscaler
+      expression: >-
+        request.userInfo.username in ['system:serviceaccount:kube-system:horizontal-pod-autoscaler',
+        'system:kube-controller-manager']
+  validations:
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0)
+      reason: Forbidden
+      messageExpression: >-
+        'RaftCluster ' + request.name + ' counts voters, which must not follow the load. '
+        + 'Aim the autoscaler at Deployment ' + request.name + '-clients, which spec.application.clients creates'
+---
+# This policy only warns whoever applies the autoscaler.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-autoscalers
+  labels:
+    {{- include "operator.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [autoscaling, keda.sh]
+        apiVersions: ["*"]
+        resources: [horizontalpodautoscalers, scaledobjects]
+        operations: [CREATE, UPDATE]
+  validations:
+    - expression: object.spec.?scaleTargetRef.?kind.orValue('') != 'RaftCluster'
+      messageExpression: >-
+        'RaftCluster ' + object.spec.scaleTargetRef.name + ' counts voters, which must not follow the load. '
+        + 'Aim the autoscaler at Deployment ' + object.spec.scaleTargetRef.name + '-clients, which spec.application.clients creates'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -163,7 +215,7 @@ metadata:
     {{- include "operator.labels" $ | nindent 4 }}
 spec:
   policyName: {{ $name }}-{{ . }}
-  validationActions: [Deny]
+  validationActions: [{{ eq . "autoscalers" | ternary "Warn" "Deny" }}]
   {{- if eq $.Values.rbac.scope "Namespaces" }}
   matchResources:
     namespaceSelector:

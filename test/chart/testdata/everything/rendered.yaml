@@ -1044,7 +1044,9 @@ spec:
         || oldObject.metadata.?annotations[?'raftbase.io/allow'].orValue('') == 'true'
       reason: Forbidden
       messageExpression: >-
-        'StatefulSet ' + oldObject.metadata.name + ' belongs to the RaftCluster of that name: change that instead'
+        'StatefulSet ' + oldObject.metadata.name + ' belongs to the RaftCluster of that name: change that instead. '
+        + 'To restart its pods, run "kubectl raftbase restart ' + oldObject.metadata.name + '", or change '
+        + 'kubectl.kubernetes.io/restartedAt in its spec.podMetadata.annotations'
 
 ---
 # Source: raftbase-operator/templates/admissionpolicies.yaml
@@ -1079,7 +1081,73 @@ spec:
     - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0)
       reason: Forbidden
       messageExpression: >-
-        'StatefulSet ' + request.name + ' belongs to the RaftCluster of that name: set its spec.replicas instead'
+        'StatefulSet ' + request.name + ' belongs to the RaftCluster of that name: set its spec.replicas instead. '
+        + 'Aim an autoscaler at Deployment ' + request.name + '-clients, which spec.application.clients creates'
+
+---
+# Source: raftbase-operator/templates/admissionpolicies.yaml
+# An autoscaler shows this refusal in its events and conditions.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: raftbase-system-raftbase-operator-autoscaled-voters
+  labels:
+    app.kubernetes.io/name: raftbase-operator
+    app.kubernetes.io/instance: raftbase
+    app.kubernetes.io/version: "(version)"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: raftbase
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: raftbase-operator-(version)
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [raftbase.io]
+        apiVersions: ["*"]
+        resources: [raftclusters/scale]
+        operations: [UPDATE]
+  matchConditions:
+    # KEDA scales to and from zero itself, so it can still hibernate a cluster. It leaves the rest to this controller.
+    - name: an-autoscaler
+      expression: >-
+        request.userInfo.username in ['system:serviceaccount:kube-system:horizontal-pod-autoscaler',
+        'system:kube-controller-manager']
+  validations:
+    - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0)
+      reason: Forbidden
+      messageExpression: >-
+        'RaftCluster ' + request.name + ' counts voters, which must not follow the load. '
+        + 'Aim the autoscaler at Deployment ' + request.name + '-clients, which spec.application.clients creates'
+
+---
+# Source: raftbase-operator/templates/admissionpolicies.yaml
+# This policy only warns whoever applies the autoscaler.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: raftbase-system-raftbase-operator-autoscalers
+  labels:
+    app.kubernetes.io/name: raftbase-operator
+    app.kubernetes.io/instance: raftbase
+    app.kubernetes.io/version: "(version)"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: raftbase
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: raftbase-operator-(version)
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [autoscaling, keda.sh]
+        apiVersions: ["*"]
+        resources: [horizontalpodautoscalers, scaledobjects]
+        operations: [CREATE, UPDATE]
+  validations:
+    - expression: object.spec.?scaleTargetRef.?kind.orValue('') != 'RaftCluster'
+      messageExpression: >-
+        'RaftCluster ' + object.spec.scaleTargetRef.name + ' counts voters, which must not follow the load. '
+        + 'Aim the autoscaler at Deployment ' + object.spec.scaleTargetRef.name + '-clients, which spec.application.clients creates'
 
 ---
 # Source: raftbase-operator/templates/admissionpolicies.yaml
@@ -1232,6 +1300,56 @@ metadata:
 spec:
   policyName: raftbase-system-raftbase-operator-scale
   validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+            - prod
+
+---
+# Source: raftbase-operator/templates/admissionpolicies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: raftbase-system-raftbase-operator-autoscaled-voters
+  labels:
+    app.kubernetes.io/name: raftbase-operator
+    app.kubernetes.io/instance: raftbase
+    app.kubernetes.io/version: "(version)"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: raftbase
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: raftbase-operator-(version)
+spec:
+  policyName: raftbase-system-raftbase-operator-autoscaled-voters
+  validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+            - prod
+
+---
+# Source: raftbase-operator/templates/admissionpolicies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: raftbase-system-raftbase-operator-autoscalers
+  labels:
+    app.kubernetes.io/name: raftbase-operator
+    app.kubernetes.io/instance: raftbase
+    app.kubernetes.io/version: "(version)"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: raftbase
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: raftbase-operator-(version)
+spec:
+  policyName: raftbase-system-raftbase-operator-autoscalers
+  validationActions: [Warn]
   matchResources:
     namespaceSelector:
       matchExpressions:
