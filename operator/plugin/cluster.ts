@@ -2,7 +2,7 @@
 
 import { newestFirst, type RaftBackup, readRaftBackup } from '../src/api/backup.ts'
 import type { KubeObject, ResourceType } from '../src/api/kube-object.ts'
-import { selectorText } from '../src/api/labels.ts'
+import { CLUSTER_LABEL, RESTARTED_AT_ANNOTATION, selectorText } from '../src/api/labels.ts'
 import { type FlaggedContainer, hasMemberFlag } from '../src/api/member-flags.ts'
 import { ordinalOf } from '../src/api/names.ts'
 import type { RaftCluster } from '../src/api/raft-cluster.ts'
@@ -11,7 +11,10 @@ import { readRaftCluster } from '../src/api/validate.ts'
 import { Failure, isFailure, orFailure } from './failure.ts'
 import type { KubeApi } from './kube/api.ts'
 
+/** A client pod's container has this name too. */
 export const MEMBER_CONTAINER = 'member'
+const COMPONENT_LABEL = 'app.kubernetes.io/component'
+const CLIENTS_COMPONENT = 'clients'
 
 export interface MemberPod {
   readonly name: string
@@ -19,6 +22,10 @@ export interface MemberPod {
   readonly node: string | undefined
   readonly restarts: number
   readonly isRunning: boolean
+  readonly isReady: boolean
+  readonly image: string | undefined
+  /** Identifies the last restart that was requested before the pod was created. */
+  readonly restartedAt: string | undefined
   /** `Running`, `Pending`, `CrashLoopBackOff`, … */
   readonly state: string
   /** The mode with which the pod was started, which can differ from the spec during a rollout. */
@@ -29,10 +36,11 @@ interface Pod {
   readonly metadata: KubeObject['metadata']
   readonly spec: {
     readonly nodeName?: string
-    readonly containers: readonly FlaggedContainer[]
+    readonly containers: readonly (FlaggedContainer & { readonly image?: string })[]
   }
   readonly status?: {
     readonly phase?: string
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[]
     readonly containerStatuses?: readonly {
       readonly name: string
       readonly restartCount: number
@@ -76,6 +84,32 @@ export async function podsOf(api: KubeApi, cluster: string): Promise<readonly Me
     .map(memberPodOf)
 }
 
+/** Lists the client pods of an application, those that are not ready first. */
+export async function clientPodsOf(
+  api: KubeApi,
+  { metadata, spec, status }: RaftCluster,
+): Promise<readonly MemberPod[]> {
+  if ((spec.application?.clients ?? status.application?.clients) === undefined) return []
+  const labelSelector = `${CLUSTER_LABEL}=${metadata.name},${COMPONENT_LABEL}=${CLIENTS_COMPONENT}`
+  const pods = await api.list<Pod>(PODS, { labelSelector })
+  return pods
+    .map(memberPodOf)
+    .toSorted((left, right) => Number(left.isReady) - Number(right.isReady))
+}
+
+export function isClientPod({ metadata }: KubeObject): boolean {
+  return metadata.labels?.[COMPONENT_LABEL] === CLIENTS_COMPONENT
+}
+
+/** Lists the member pods, and then the client pods. */
+export async function instancesOf(
+  api: KubeApi,
+  cluster: RaftCluster,
+): Promise<readonly MemberPod[]> {
+  const tiers = [podsOf(api, cluster.metadata.name), clientPodsOf(api, cluster)]
+  return (await Promise.all(tiers)).flat()
+}
+
 export function podNamed(pods: readonly MemberPod[], name: string, flag: string): MemberPod {
   const pod = pods.find((one) => one.name === name || one.name.endsWith(`-${name}`))
   if (pod !== undefined) return pod
@@ -100,6 +134,7 @@ function memberPodOf({ metadata, spec, status }: Pod): MemberPod {
   const has = (flag: string) => hasMemberFlag(member, flag)
   const [detail] = Object.values(container?.state ?? {})
   const restarts = container?.restartCount ?? 0
+  const ready = status?.conditions?.find(({ type }) => type === 'Ready')
   const isTerminating = metadata.deletionTimestamp !== undefined
   return {
     name: metadata.name,
@@ -107,6 +142,9 @@ function memberPodOf({ metadata, spec, status }: Pod): MemberPod {
     node: spec.nodeName,
     restarts,
     isRunning: container?.state?.['running'] !== undefined,
+    isReady: !isTerminating && ready?.status === 'True',
+    image: member?.image,
+    restartedAt: metadata.annotations?.[RESTARTED_AT_ANNOTATION],
     state: isTerminating ? 'Terminating' : (detail?.reason ?? status?.phase ?? 'Pending'),
     tls: has('-trusted-ca-file') ? 'mutual' : has('-cert-file') ? 'server' : 'none',
   }

@@ -14,6 +14,7 @@ import { CONSOLE } from './commands/console.ts'
 import { LOGS } from './commands/logs.ts'
 import { RECOVER } from './commands/recover.ts'
 import { REPORT } from './commands/report.ts'
+import { RESTART } from './commands/restart.ts'
 import { RESTORE } from './commands/restore.ts'
 import { SHELL } from './commands/shell.ts'
 import { STATUS } from './commands/status.ts'
@@ -30,6 +31,7 @@ export const COMMANDS: readonly Command[] = [
   LOGS,
   SHELL,
   CONSOLE,
+  RESTART,
   TRANSFER_LEADER,
   COMPACT,
   BACKUP,

@@ -27,7 +27,7 @@ interface Awaited<T> {
   readonly timeoutMs: number
   readonly read: (object: KubeObject) => T
   /** Describes the current step, or returns undefined once the work has succeeded or failed. */
-  readonly stepOf: (seen: T) => string | undefined
+  readonly stepOf: (seen: T) => string | undefined | Promise<string | undefined>
 }
 
 /** Returns undefined if the command should not wait. Call this before changing anything. */
@@ -47,7 +47,7 @@ export async function waitFor<T>({ api, output }: Invocation, awaited: Awaited<T
     if (isFailure(found) ? found.kind === 'notFound' : found.metadata.uid !== uid) {
       throw new Failure('notFound', `${type.kind} ${name} has been deleted meanwhile`)
     }
-    const step = isFailure(found) ? `${found.message}; trying again` : stepOf(read(found))
+    const step = isFailure(found) ? `${found.message}; trying again` : await stepOf(read(found))
     if (step === undefined && !isFailure(found)) return read(found)
     if (step !== printed) output.remark(`  ${step}`)
     printed = step

@@ -11,6 +11,7 @@ import { conventionCases } from './cases/conventions.ts'
 import { logCases } from './cases/logs.ts'
 import { lossCases, recoverCases } from './cases/recover.ts'
 import { reportCases } from './cases/report.ts'
+import { restartCases } from './cases/restart.ts'
 import { brokenTunnelCases, shellCases } from './cases/shell.ts'
 import { compactCases, leaderCases, statusCases } from './cases/status.ts'
 import { Scene } from './support/scene.ts'
@@ -41,6 +42,9 @@ describe.runIf(CAN_RUN)('kubectl raftbase', { timeout: 300_000 }, () => {
     })
     describe('recover', () => {
       recoverCases(scene)
+    })
+    describe('restart', () => {
+      restartCases(scene)
     })
     describe('report', () => {
       reportCases(scene)

@@ -1,7 +1,8 @@
-// `logs` merges the logs of all members by timestamp.
+// `logs` merges the logs of all members and client pods by timestamp.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
-import { findCluster, type MemberPod, podNamed, podsOf } from '../cluster.ts'
+import type { RaftCluster } from '../../src/api/raft-cluster.ts'
+import { clientPodsOf, findCluster, type MemberPod, podNamed, podsOf } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure, orFailure } from '../failure.ts'
 import type { Flags } from '../flags.ts'
@@ -11,6 +12,8 @@ import { type LogLine, type LogQuery, merged, openLog } from '../logs/lines.ts'
 import { type Output, plainText, type Style } from '../output.ts'
 
 const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
+/** Each pod's log takes a connection to the API server. */
+const CLIENT_PODS_MAX = 30
 const MEMBER_STYLES: readonly Style[] = ['cyan', 'magenta', 'blue', 'green', 'yellow']
 /** Every member log line has these fields, and the printed prefix already conveys them. */
 const HIDDEN_FIELDS = ['level', 'ts', 'msg', 'memberId', 'cluster']
@@ -20,8 +23,8 @@ export const LOGS: Command = {
   argument: '[NAME]',
   summary: 'Print the logs of all members, merged in order',
   description:
-    "Merges the logs of all members by timestamp (UTC, by each node's clock). With --follow, it " +
-    'continues across restarts and picks up new members.',
+    "Merges the logs of all members and client pods by timestamp (UTC, by each node's clock). With " +
+    '--follow, it continues across restarts and picks up new pods.',
   examples: ['demo --since 10m', 'demo -f --level warn', 'demo --previous --member demo-1'],
   flags: [
     { name: 'follow', short: 'f', help: 'stream new lines until Ctrl-C' },
@@ -29,7 +32,8 @@ export const LOGS: Command = {
     { name: 'tail', value: 'LINES', help: 'only the last lines of each member' },
     { name: 'previous', short: 'p', help: 'print the logs from before the last container restart' },
     { name: 'level', value: 'LEVEL', choices: LEVELS, help: 'minimum level to print' },
-    { name: 'member', value: 'MEMBER', help: 'only this member; may be repeated' },
+    { name: 'member', value: 'MEMBER', help: 'only this member or pod; may be repeated' },
+    { name: 'tier', value: 'TIER', choices: ['members', 'clients'], help: 'only these pods' },
     {
       name: 'output',
       short: 'o',
@@ -45,11 +49,8 @@ export const LOGS: Command = {
 async function run(invocation: Invocation): Promise<number> {
   const { api, name, flags, output } = invocation
   const query = queryOf(flags)
-  const cluster = (await findCluster(api, name)).metadata.name
-  const all = await podsOf(api, cluster)
-  const only = flags.all('member').map((member) => podNamed(all, member, 'member').name)
-  const isWanted = (pod: MemberPod) => only.length === 0 || only.includes(pod.name)
-  const first = all.filter(isWanted)
+  const pods = await podLister(invocation, await findCluster(api, name))
+  const first = await pods()
   const print = async (line: LogLine) => {
     const text = render(line, flags, output)
     if (text === undefined) return
@@ -58,7 +59,7 @@ async function run(invocation: Invocation): Promise<number> {
   const follower = new Follower({
     first,
     query,
-    pods: async () => (await podsOf(api, cluster)).filter(isWanted),
+    pods,
     open: (member, logQuery) => openLog(api, member, logQuery),
     print,
     warn: (message) => output.remark(`warning: ${message}`),
@@ -68,6 +69,35 @@ async function run(invocation: Invocation): Promise<number> {
     await print(line)
   }
   return flags.isSet('follow') ? follower.run() : EXIT_CLEAN
+}
+
+/** Returns a function that lists the chosen pods. A client pod stays chosen until it is gone. */
+async function podLister({ api, flags, output }: Invocation, cluster: RaftCluster) {
+  const tier = flags.text('tier')
+  const list = () =>
+    Promise.all([
+      tier === 'clients' ? [] : podsOf(api, cluster.metadata.name),
+      tier === 'members' ? [] : clientPodsOf(api, cluster),
+    ])
+  const named = flags.all('member')
+  const all = named.length === 0 ? [] : (await list()).flat()
+  const only = named.map((member) => podNamed(all, member, 'member').name)
+  let chosen = new Set<string>()
+  let hasWarned = false
+  return async (): Promise<readonly MemberPod[]> => {
+    const [members, clients] = await list()
+    if (only.length > 0) return [...members, ...clients].filter(({ name }) => only.includes(name))
+    const some = clients
+      .toSorted((left, right) => Number(chosen.has(right.name)) - Number(chosen.has(left.name)))
+      .slice(0, CLIENT_PODS_MAX)
+    chosen = new Set(some.map(({ name }) => name))
+    if (some.length < clients.length && !hasWarned) {
+      const share = `${some.length} of ${clients.length} client pods`
+      output.remark(`warning: only ${share} are read; name others with --member`)
+      hasWarned = true
+    }
+    return [...members, ...some]
+  }
 }
 
 function queryOf(flags: Flags): LogQuery {
@@ -98,7 +128,7 @@ async function openAll(
   if (logs.length === 0 && !flags.isSet('follow')) {
     throw new Failure(
       'notFound',
-      `there is no log (${missing.join('; ') || 'no member has a pod'})`,
+      `there is no log (${missing.join('; ') || 'there is no such pod'})`,
     )
   }
   for (const message of missing) output.remark(`warning: ${message}`)
@@ -121,7 +151,8 @@ function render({ member, time, text }: LogLine, flags: Flags, output: Output): 
       const isWord = typeof value === 'string' && /^[^\s"=]+$/.test(value)
       return ` ${field}=${isWord ? value : JSON.stringify(value)}`
     })
-  const ordinal = Number(member.slice(member.lastIndexOf('-') + 1))
+  // The name of a client pod ends in random letters and digits.
+  const ordinal = Number.parseInt(member.slice(member.lastIndexOf('-') + 1), 36)
   const levelStyle = level === 'warn' ? 'yellow' : rank > LEVELS.indexOf('warn') ? 'red' : 'dim'
   const message = typeof fields['msg'] === 'string' ? fields['msg'] : ''
   return [

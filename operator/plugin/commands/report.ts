@@ -57,7 +57,7 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
   const members = new Members({ api, cluster, flags, purpose: 'status' })
   const collector = new Collector(api, cluster)
   const [overview] = await Promise.all([
-    overviewOfCluster({ cluster, members, advice, nowMs }),
+    overviewOfCluster({ api, cluster, members, advice, nowMs }),
     collector.versions(),
     collector.objects(),
   ])

@@ -19,7 +19,7 @@ export const STATUS: Command = {
     'healthy, busy or hibernated, and with 3 when it needs attention.',
   examples: ['demo', 'demo -n prod --verbose', 'demo -o json'],
   flags: [
-    { name: 'verbose', short: 'v', help: 'show every problem in full, and every condition' },
+    { name: 'verbose', short: 'v', help: 'show every problem in full, every condition and pod' },
     OUTPUT_FLAG,
   ],
   permissions: `to query the members directly, also: ${MEMBER_PERMISSIONS}`,
@@ -30,7 +30,7 @@ async function run({ api, name, flags, output, advice }: Invocation): Promise<nu
   const cluster = await findCluster(api, name)
   const members = new Members({ api, cluster, flags, purpose: 'status' })
   const nowMs = api.nowMs()
-  const overview = await overviewOfCluster({ cluster, members, advice, nowMs })
+  const overview = await overviewOfCluster({ api, cluster, members, advice, nowMs })
   const format = flags.text('output')
   const isVerbose = flags.isSet('verbose')
   if (format !== undefined) await output.data(overview, format)

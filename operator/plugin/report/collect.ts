@@ -8,7 +8,7 @@ import { restoreCheckName, restoreJobName } from '../../src/api/names.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import * as kinds from '../../src/api/resource-types.ts'
 import { VERSION } from '../../src/version.ts'
-import { MEMBER_CONTAINER, referringTo } from '../cluster.ts'
+import { isClientPod, MEMBER_CONTAINER, referringTo } from '../cluster.ts'
 import { Failure, isFailure, orFailure } from '../failure.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { objectIn } from '../kube/streams.ts'
@@ -38,8 +38,20 @@ const LOGGED_PODS_MAX = 30
 interface Pod extends KubeObject {
   readonly spec: { readonly containers: readonly { readonly name: string }[] }
   readonly status?: {
-    readonly containerStatuses?: readonly { readonly name: string; readonly restartCount: number }[]
+    readonly containerStatuses?: readonly {
+      readonly name: string
+      readonly ready: boolean
+      readonly restartCount: number
+    }[]
   }
+}
+
+/** Members come first, and last the pods of which there may be many: backups and healthy clients. */
+function rank(pod: Pod): number {
+  const { metadata, spec, status } = pod
+  if (isClientPod(pod)) return status?.containerStatuses?.every(({ ready }) => ready) ? 4 : 2
+  if (spec.containers[0]?.name === MEMBER_CONTAINER) return 0
+  return metadata.labels?.[BACKUP_LABEL] === undefined ? 1 : 3
 }
 
 export class Collector {
@@ -97,10 +109,6 @@ export class Collector {
       this.#api.list(CORE_EVENTS).then((events) => events.filter(isOurs)),
     )
     const pods = lists[0] as readonly Pod[]
-    // Members first, then the Jobs of restores, then those of backups, of which there may be many.
-    const rank = ({ metadata, spec }: Pod) =>
-      Number(spec.containers[0]?.name !== MEMBER_CONTAINER) +
-      Number(metadata.labels?.[BACKUP_LABEL] !== undefined)
     for (const pod of pods.toSorted((a, b) => rank(a) - rank(b)).slice(0, LOGGED_PODS_MAX)) {
       await this.#logs('logs', pod, () => true)
     }

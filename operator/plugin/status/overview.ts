@@ -4,9 +4,10 @@
 
 import type { Status } from '../../../member/src/rest/contract.ts'
 import type { MemberStatus, RaftCluster } from '../../src/api/raft-cluster.ts'
-import type { MemberPod } from '../cluster.ts'
+import { clientPodsOf, type MemberPod } from '../cluster.ts'
 import type { Advice } from '../command.ts'
 import { isFailure, orFailure } from '../failure.ts'
+import type { KubeApi } from '../kube/api.ts'
 import type { Members } from '../members/members.ts'
 import { type Assessment, assessHealth } from './health.ts'
 
@@ -23,11 +24,14 @@ export interface Overview extends Assessment {
   readonly name: string
   readonly namespace: string
   readonly members: readonly MemberOverview[]
+  /** The client pods of an application, those that are not ready first. */
+  readonly clients: readonly MemberPod[]
   readonly notes: readonly string[]
   readonly status: RaftCluster['status']
 }
 
 interface Sources {
+  readonly api: KubeApi
   readonly cluster: RaftCluster
   readonly members: Members
   readonly advice: Advice
@@ -35,6 +39,7 @@ interface Sources {
 }
 
 export async function overviewOfCluster({
+  api,
   cluster,
   members,
   advice,
@@ -49,6 +54,9 @@ export async function overviewOfCluster({
     forbidden === undefined
       ? [...new Set(failures.map(({ message }) => `Not asked directly: ${message}`))]
       : [`The members were not asked directly: ${forbidden.message}`]
+  const clientPods = isFailure(listed) ? [] : await orFailure(clientPodsOf(api, cluster))
+  if (isFailure(clientPods)) notes.push(`The client pods were not listed: ${clientPods.message}`)
+  const clients = isFailure(clientPods) ? [] : clientPods
   const observed = cluster.status.members ?? []
   const overviews = [...new Set([...observed, ...pods].map(({ name }) => name))].map((name) => {
     const answer = responses.get(name)
@@ -62,5 +70,6 @@ export async function overviewOfCluster({
   const answers = overviews.flatMap(({ answer }) => answer ?? [])
   const { name, namespace } = cluster.metadata
   const assessment = assessHealth({ cluster, answers, nowMs, advice })
-  return { name, namespace, ...assessment, members: overviews, notes, status: cluster.status }
+  const { status } = cluster
+  return { name, namespace, ...assessment, members: overviews, clients, notes, status }
 }

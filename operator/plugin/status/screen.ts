@@ -3,8 +3,10 @@
 import type { ArchiveStatus } from '../../src/api/archive.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
+import { clientsName } from '../../src/api/names.ts'
 import { bytesText } from '../../src/api/quantity.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
+import type { MemberPod } from '../cluster.ts'
 import { counted, type Output, plainText, type Style, spanOf, tableOf, wrap } from '../output.ts'
 import type { MemberOverview, Overview } from './overview.ts'
 import { survivorTable } from './recovery.ts'
@@ -20,6 +22,7 @@ const HEADLINES: Readonly<Record<OverallHealth, readonly [string, Style]>> = {
 }
 
 const MESSAGE_LINES_MAX = 3
+const CLIENT_ROWS_MAX = 5
 
 interface ScreenOptions {
   readonly cluster: RaftCluster
@@ -47,6 +50,7 @@ export function screenOf(overview: Overview, options: ScreenOptions): string[] {
     nextSteps(overview, options),
     tableOf(factsOf(overview, options)),
     members.length === 0 ? [] : memberTable(members),
+    clientTable(overview.clients, options),
     status.survivors?.length ? survivorTable(status.survivors, nowMs) : [],
     isVerbose ? tableOf([['CONDITION', 'STATUS', 'REASON', 'MESSAGE'], ...conditions]) : [],
     notes.flatMap((note) => wrap(note, output.width)).map((line) => output.paint('dim', line)),
@@ -112,7 +116,7 @@ function nextSteps(
 }
 
 function factsOf(
-  { status, members }: Overview,
+  { name, status, members }: Overview,
   { cluster: { spec }, nowMs }: ScreenOptions,
 ): string[][] {
   const ago = (time: string) => spanOf(nowMs - Date.parse(time))
@@ -137,6 +141,7 @@ function factsOf(
     Image:
       spec.application &&
       listOf([spec.application.image, status.application?.failed && 'rolled back']),
+    'Client pods': clientCountsOf(name, status),
     Data:
       newest?.revision !== undefined &&
       listOf([
@@ -161,6 +166,13 @@ function factsOf(
       status.connection && `${status.connection.client} (etcd), ${status.connection.api} (REST)`,
   }
   return Object.entries(facts).flatMap(([label, text]) => (text ? [[`${label}:`, text]] : []))
+}
+
+function clientCountsOf(name: string, { application }: RaftCluster['status']): string | undefined {
+  if (application?.clients === undefined) return undefined
+  const { ready, replicas, updatedReplicas } = application.clients
+  const updated = updatedReplicas < replicas && `${updatedReplicas} up to date`
+  return listOf([`${ready} ready`, updated, `Deployment ${clientsName(name)}`])
 }
 
 function windowOf({ window, gapCount = 0 }: ArchiveStatus): string {
@@ -227,6 +239,20 @@ function memberTable(members: readonly MemberOverview[]): string[] {
   ]
   const isKnown = (_: string, column: number) => rows.some((row) => row[column] !== '-')
   return tableOf([headings, ...rows].map((row) => row.filter(isKnown)))
+}
+
+function clientTable(clients: readonly MemberPod[], { isVerbose }: ScreenOptions): string[] {
+  if (clients.length === 0) return []
+  const rows = clients
+    .slice(0, isVerbose ? undefined : CLIENT_ROWS_MAX)
+    .map(({ name, isReady, state, restarts, image = '-', node = '-' }) => {
+      return [name, isReady ? 'Ready' : 'NotReady', image, state, String(restarts), node]
+    })
+  const more = clients.length - rows.length
+  return [
+    ...tableOf([['CLIENT', 'HEALTH', 'IMAGE', 'POD', 'RESTARTS', 'NODE'], ...rows]),
+    ...(more === 0 ? [] : [`and ${more} more (--verbose lists all)`]),
+  ]
 }
 
 function listOf(parts: readonly (string | false | undefined)[]): string {

@@ -74,6 +74,8 @@ export const RESTORED_ANNOTATION = 'raftbase.io/restored'
 export const RESTORE_JOB_LABEL = 'raftbase.io/restore-job'
 /** On a RaftCluster: the renderer revision for which the user approves recreating the pods. */
 export const RESTAMP_ANNOTATION = 'raftbase.io/restamp'
+/** In `spec.podMetadata.annotations`: any text, and changing it restarts the pods. */
+export const RESTARTED_AT_ANNOTATION = 'kubectl.kubernetes.io/restartedAt'
 /** On the StatefulSet: a copy of the fields that otherwise only the RaftCluster's status holds. */
 export const MEMORY_ANNOTATION = 'raftbase.io/memory'
 
@@ -89,7 +91,14 @@ export const ORPHAN_FINALIZER = 'orphan'
  */
 export const FOREGROUND_FINALIZER = 'foregroundDeletion'
 
-const MANAGED_BY_LABEL = 'app.kubernetes.io/managed-by'
+export const MANAGED_BY_LABEL = 'app.kubernetes.io/managed-by'
+/**
+ * During a drain the Services also select this label, which the pods of every release have. The
+ * StatefulSet, the peer Service and the disruption budget never select it.
+ */
+export const SERVING_LABELS = { [MANAGED_BY_LABEL]: 'raftbase-operator' } as const
+/** A pod with this label is draining: it has left the Services, and its member still votes. */
+export const DRAINING_LABELS = { [MANAGED_BY_LABEL]: 'raftbase-operator-draining' } as const
 export const FIELD_MANAGER = 'raftbase-operator'
 export const STATUS_FIELD_MANAGER = 'raftbase-operator-status'
 

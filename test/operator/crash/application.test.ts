@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
+import { RESTARTED_AT_ANNOTATION } from '../../../operator/src/api/labels.ts'
 import { isRunning, tagOf, tagsOf } from './sim-kubernetes.ts'
 import { bootstrap, describeSparseScenarios, isAt, type NamedScenario } from './suite.ts'
 import { ClusterSimulation } from './cluster-simulation.ts'
@@ -81,6 +82,32 @@ test.each([
 
   deploy(world, '2')
   await world.until('the next image gets its attempt', isAt(world, '2'))
+})
+
+test('a restart opens no rollback window, and does not retry a failed image', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
+  const uids = () => world.kubernetes.pods().map(({ metadata }) => metadata.uid)
+  const restartAll = async (at: string): Promise<void> => {
+    const [before, { proven, failed } = {}] = [uids(), world.status.application]
+    world.change('a restart', { podMetadata: { annotations: { [RESTARTED_AT_ANNOTATION]: at } } })
+    await world.until('every pod is new', () => {
+      expect([tagsOf(world.kubernetes.pods()), world.status.rollbackVersion]).toEqual([
+        ['1'],
+        undefined,
+      ])
+      const isNew = uids().every((uid) => !before.includes(uid))
+      return isNew && world.status.ready === '3/3' && world.status.operation === undefined
+    })
+    const after = world.status.application
+    expect([after?.proven, after?.failed]).toEqual([proven, failed])
+  }
+  await bootstrap(world)
+  await restartAll('first')
+  expect(upToDate(world)).not.toContain('may go back')
+  deploy(world, 'unready')
+  await world.until('it is rolled back', () => upToDate(world).startsWith('RolledBack'))
+  await world.runSteps(20)
+  await restartAll('second')
 })
 
 test.each(['2', '1'])('a divergence of image %s holds the rollout after restarts', async (tag) => {

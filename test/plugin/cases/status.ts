@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import type { Overview } from '../../../operator/plugin/status/overview.ts'
 import { VERSION } from '../../../operator/src/version.ts'
 import { eventually } from '../../support/eventually.ts'
-import { type Scene, WAIT } from '../support/scene.ts'
+import { CLIENT_LABELS, type Scene, WAIT } from '../support/scene.ts'
 
 export const READS_CLUSTERS = {
   apiGroups: ['raftbase.io'],
@@ -59,6 +59,36 @@ export function statusCases(scene: Scene): void {
     await scene.allow('reader', 'plain', [READS_CLUSTERS])
     const screen = await succeeds(scene, 'status -n plain --as reader')
     expect(screen).toMatch(/is healthy.*demo-2 .*not asked directly: pods is forbidden/s)
+  })
+
+  test('and logs show the client pods, a failing one first, and only so many', async () => {
+    await scene.namespace('tiers')
+    const clients = { ready: '31/32', replicas: 32, readyReplicas: 31, updatedReplicas: 1 }
+    await scene.create('tiers', 'raftclusters', 'demo', {
+      spec: { version: VERSION, application: { image: 'app:2', clients: {} } },
+      status: { application: { clients } },
+    })
+    for (let i = 10; i < 42; i++) {
+      const name = `demo-clients-5d8f-x${i}`
+      scene.kubelet.pods.set(`tiers/${name}`, { log: () => ['2026-03-01T10:00:00Z hello'] })
+      await scene.create('tiers', 'pods', name, {
+        metadata: { labels: CLIENT_LABELS },
+        spec: { nodeName: 'node-1', containers: [{ name: 'member', image: 'app:2' }] },
+        status: { conditions: [{ type: 'Ready', status: i === 41 ? 'False' : 'True' }] },
+      })
+    }
+    const { stdout } = await scene.plugin.run('status -n tiers')
+    expect(stdout).toMatch(/^Client pods: +31\/32 ready, 1 up to date, Deployment demo-clients$/m)
+    expect(stdout).toMatch(/^CLIENT .*\n\S+-x41 +NotReady +app:2 .*\n(.*\n){4}and 27 more/m)
+    const logs = await scene.plugin.run('logs -n tiers')
+    expect([logs.stdout.match(/hello/g)?.length, logs.stdout, logs.stderr]).toEqual([
+      30,
+      expect.stringContaining('-x41 '),
+      expect.stringContaining('only 30 of 32 client pods'),
+    ])
+    const one = await scene.plugin.run('logs -n tiers --member x40')
+    expect(one.stdout).toMatch(/^\S+ demo-clients-5d8f-x40 .*hello\n$/)
+    expect((await scene.plugin.run('logs -n tiers --tier members')).stdout).toBe('')
   })
 
   test('does not trust a status that no operator has confirmed', async () => {

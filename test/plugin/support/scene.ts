@@ -18,6 +18,10 @@ import { Kubelet } from './kubelet.ts'
 import { Plugin } from './plugin.ts'
 
 export const ROOT_PASSWORD = 'root-password-CANARY'
+export const CLIENT_LABELS = {
+  'raftbase.io/cluster': 'demo',
+  'app.kubernetes.io/component': 'clients',
+}
 export const WAIT = { timeoutMs: 120_000, everyMs: 50 }
 
 const DEFINITIONS = join(import.meta.dirname, '../../../crds')

@@ -4,8 +4,8 @@ import { defined } from '../../../../lib/defined.ts'
 import type { FailedRollout, Release } from '../../api/application.ts'
 import { fingerprint, isSameJson } from '../../api/canonical.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
-import { APPLICATION_ANNOTATION } from '../../api/labels.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import { APPLICATION_ANNOTATION, RESTARTED_AT_ANNOTATION } from '../../api/labels.ts'
+import type { OperationStatus, RaftCluster } from '../../api/raft-cluster.ts'
 import { buildPodTemplate } from '../../resources/pod-template.ts'
 import { IPV6_RENDERER } from '../../resources/render.ts'
 import { applicationProblem } from '../facts/application.ts'
@@ -73,14 +73,23 @@ function failureOf(facts: Facts, stalled: OperationStatus | undefined): FailedRo
   const recorded = cluster.status.application?.failed
   if (recorded === undefined && stalled === undefined) return undefined
   // The revision is fixed, so that a new operator does not retry a failed image.
-  const context = { cluster, options: observed.options, renderer: IPV6_RENDERER }
-  const template = fingerprint(buildPodTemplate(context))
-  if (recorded?.template === template) return recorded
+  const context = { options: observed.options, renderer: IPV6_RENDERER }
+  const markOf = (one: RaftCluster) => fingerprint(buildPodTemplate({ ...context, cluster: one }))
+  const template = markOf(withoutRestart(cluster))
+  // The operator of 0.3.0 recorded the template with that annotation.
+  if (recorded?.template === template || recorded?.template === markOf(cluster)) return recorded
   const awaited = facts.members.find(({ name }) => name === stalled?.member)
   // A pod of the old template that is down says nothing about the new image.
   if (awaited === undefined || (awaited.pod !== undefined && !isUpdated(facts, awaited)))
     return undefined
   return { image: cluster.spec.application?.image ?? '', template, message: stalled?.message ?? '' }
+}
+
+/** A restart is no reason to try a failed image again. */
+function withoutRestart(cluster: RaftCluster): RaftCluster {
+  const { podMetadata } = cluster.spec
+  const { [RESTARTED_AT_ANNOTATION]: _, ...annotations } = podMetadata.annotations ?? {}
+  return { ...cluster, spec: { ...cluster.spec, podMetadata: { ...podMetadata, annotations } } }
 }
 
 /** A release that repairs a rollout, or follows one that never served, waits for no backup. */
