@@ -17,6 +17,8 @@ export interface ApplicationReport {
   /** Why the program is not ready, as a clause such as "port 3000 refuses connections". */
   readonly notReady?: string
   readonly machines: readonly MachineReport[]
+  /** The program's unfinished HTTP requests. It is present only while its member drains. */
+  readonly openRequests?: number
 }
 
 export interface MachineReport {

@@ -100,6 +100,8 @@ export interface MembershipDocument {
   readonly initialCluster: string
   /** All current members, including those that are about to join as learners. */
   readonly members: readonly MembershipEntry[]
+  /** The names of the members that are about to stop serving, and send their clients away. */
+  readonly draining?: readonly string[]
 }
 
 export type ParsedMembership =
@@ -205,7 +207,10 @@ const RECOVERY_FIELDS: typeof FIELDS = {
 
 function problemsOfDocument(value: Readonly<Record<string, unknown>>): string[] {
   const problems = problemsOf(value, FIELDS, '')
-  const { clusterId } = value
+  const { clusterId, draining = [] } = value
+  if (!Array.isArray(draining) || !draining.every(ENTRY_FIELDS['name']!.is)) {
+    problems.push('draining: is not a list of member names')
+  }
   for (const flag of ['formed', 'restored']) {
     if (value[flag] !== undefined && typeof value[flag] !== 'boolean') {
       problems.push(`${flag}: is not true or false`)

@@ -17,6 +17,7 @@ import type { ProbeMetrics } from '../client-url/probe-metrics.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from '../etcd-api/server.ts'
 import type { ConnectionLimit } from '../listener/connection-limit.ts'
+import { HttpDrain } from '../listener/http-drain.ts'
 import type { Listener } from '../listener/listener.ts'
 import { http2Bytes } from './connection-plan.ts'
 import { listening, listenOnAllOfLocalhost } from './listening.ts'
@@ -88,7 +89,27 @@ export async function openClients(
     open: async () => grpc.start(),
     close: () => grpc.stop(GRPC_GRACE_MS),
   })
+  if (options.config.membershipFile !== undefined) await followDrain(options.host, grpc, lifecycle)
   return { grpc, clientPorts }
+}
+
+/** A draining member still serves every request, but keeps no client's connection. */
+async function followDrain(
+  host: MemberHost,
+  grpc: GrpcServer,
+  lifecycle: Lifecycle,
+): Promise<void> {
+  await lifecycle.start({
+    name: 'drain',
+    open: async () => {
+      const drain = new HttpDrain(systemTimers, () => grpc.sendClientsAway())
+      return { drain, unsubscribe: host.onChange(() => drain.set(host)) }
+    },
+    close: async ({ drain, unsubscribe }) => {
+      unsubscribe()
+      drain.close()
+    },
+  })
 }
 
 /** A parked member comes back with a new store, and a watch of the old one would stay silent. */

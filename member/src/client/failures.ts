@@ -11,6 +11,9 @@ export const WRONG_PASSWORD = 'authentication failed, invalid user ID or passwor
 
 export const FENCE_LOST = 'the write was not applied, because its lock is no longer held'
 
+export const MEMBER_REMOVED =
+  "this program's member has been removed from its cluster: use another instance"
+
 /** The etcd messages that a program can get, reworded for readers who do not know etcd. */
 const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ['no leader', ['NO_LEADER', LEADERLESS]],
@@ -41,6 +44,7 @@ const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
     ],
   ],
   ['the fence does not hold', ['LOCK_LOST', FENCE_LOST]],
+  [MEMBER_REMOVED, ['MEMBER_REMOVED', MEMBER_REMOVED]],
   ['member not found', ['NOT_FOUND', 'the cluster has no such member']],
   ['Peer URLs already exists', ['MEMBERSHIP_CONFLICT', 'another member has this peer URL']],
   [

@@ -28,6 +28,11 @@ const WINDOW_BYTES = 4 * 1024 * 1024
 const GRPC = 'application/grpc'
 const CLOSED = status('unavailable', 'the client has been closed')
 const LOST = status('unavailable', 'the connection was lost before an answer came')
+/** HTTP/2 guarantees that a refused stream was not processed (RFC 9113 §8.7). */
+const REFUSED: Status = {
+  ...status('unavailable', 'the member takes no more calls on this connection'),
+  isUndone: true,
+}
 const LATE = status('unavailable', 'no answer came in time')
 const UNREADABLE = status('unavailable', 'the answer is too large, or compressed')
 
@@ -137,6 +142,7 @@ export class Http2Channel implements Channel {
       const connection = new Connection(endpoint, this.#options)
       this.#open.add(connection)
       connection.onClose(() => this.#open.delete(connection))
+      connection.onGoAway(() => this.#leave(connection))
       this.#connection = connection
     }
     return this.#connection
@@ -280,6 +286,13 @@ class Connection {
     this.#session.once('close', listener)
   }
 
+  /** Calls `listener` if the member sends its clients away because it is about to stop serving. */
+  onGoAway(listener: () => void): void {
+    this.#session.once('goaway', (code) => {
+      if (code === constants.NGHTTP2_NO_ERROR) listener()
+    })
+  }
+
   /** Accepts no more calls, and closes the connection when the last one ends. */
   finish(): void {
     if (this.isUsable) this.#session.close()
@@ -333,7 +346,10 @@ class Http2Call implements StreamingCall {
       reader.close()
       stream.close(constants.NGHTTP2_CANCEL)
     })
-    stream.once('close', () => listener.ended(this.#ending ?? LOST))
+    stream.once('close', () => {
+      const isRefused = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM
+      listener.ended(this.#ending ?? (isRefused ? REFUSED : LOST))
+    })
   }
 
   flow(isWanted: boolean): void {

@@ -154,7 +154,7 @@ export class GrpcServer {
     this.#isStopping = true
     for (const timer of this.#timers) timer.cancel()
     this.endLongLivedCalls()
-    for (const connection of this.#connections.keys()) connection.close()
+    this.sendClientsAway()
     if (this.#connections.size === 0) return
     await new Promise<void>((resolve) => {
       const timer = this.#options.timers.after(graceMs, resolve)
@@ -163,6 +163,11 @@ export class GrpcServer {
         resolve()
       }
     })
+  }
+
+  /** Sends GOAWAY, so that clients finish their calls here and make new ones on a new connection. */
+  sendClientsAway(): void {
+    for (const connection of this.#connections.keys()) connection.close()
   }
 
   /** Ends watches and other streams with a status after which their clients open them again. */

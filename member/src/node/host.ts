@@ -104,6 +104,11 @@ export class MemberHost implements MemberNode {
     return this.#member?.access
   }
 
+  /** True while the operator prepares to remove or stop this member. */
+  get isDraining(): boolean {
+    return this.#membershipFile?.().draining === true
+  }
+
   /** The number of this process's requests that wait for their outcome. */
   get pendingCount(): number {
     return this.#member?.pendingCount ?? 0

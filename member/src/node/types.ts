@@ -73,6 +73,7 @@ export interface MembershipFileStatus {
   readonly epoch?: number
   readonly phase?: 'Bootstrapping' | 'Running' | 'Recovering'
   readonly listed?: 'Voter' | 'Learner' | 'absent'
+  readonly draining?: boolean
   readonly problem?: string
 }
 

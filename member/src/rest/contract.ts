@@ -164,6 +164,11 @@ const MembershipFileSchema = Type.Object({
   listed: Type.Optional(
     Type.Enum(['Voter', 'Learner', 'absent'], { description: 'How the file lists this member.' }),
   ),
+  draining: Type.Optional(
+    Type.Boolean({
+      description: 'True while the file tells this member to send its clients away.',
+    }),
+  ),
   problem: Type.Optional(
     Type.String({
       description: 'Why the current file cannot be used. The previous version stays in effect.',
@@ -219,6 +224,7 @@ const ApplicationSchema = Type.Object(
   {
     notReady: Type.Optional(Type.String({ description: 'Why the program is not ready.' })),
     machines: Type.Array(MachineReportSchema),
+    openRequests: Type.Optional(count('Its unfinished HTTP requests, while the member drains.')),
   },
   { description: 'The program that embeds this member, under the operator or `raftbase dev`.' },
 )

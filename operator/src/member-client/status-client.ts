@@ -141,6 +141,7 @@ const FIELDS: Readonly<Record<string, Check>> = {
   application: optional(
     recordOf({
       notReady: optional(isText),
+      openRequests: optional(isCount),
       machines: listOf({
         name: isText,
         knownVersion: isCount,

@@ -153,6 +153,8 @@ export interface PodFacts {
   readonly revision?: string
   readonly roleLabel?: string
   readonly voterLabel?: string
+  /** True if the pod's label takes it out of the Services. */
+  readonly isDraining?: true
   /** The membership file epoch of which the pod's kubelet was last notified. */
   readonly membershipEpoch?: string
   /** The configuration file epoch of which the pod's kubelet was last notified. */

@@ -12,7 +12,7 @@ import { canonicalJson, fingerprint } from '../api/canonical.ts'
 import { APPLICATION_ANNOTATION, selectorLabels, VERSION_ANNOTATION } from '../api/labels.ts'
 import { applicationServiceName } from '../api/names.ts'
 import type { RaftClusterSpec } from '../api/raft-cluster.ts'
-import { type Builder, childMeta } from './render.ts'
+import { type Builder, childMeta, withoutDraining } from './render.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -33,8 +33,9 @@ type Template = {
   }
 }
 
-/** The program keeps serving this long, while the nodes take its pod out of the Service. */
+/** A deleted pod keeps serving this long, while the nodes take it out of the Services. */
 const DRAIN_SECONDS = 2
+export const PRE_STOP = { preStop: { sleep: { seconds: DRAIN_SECONDS } } }
 /** The root file system is read-only, and most programs expect to write here. */
 const TMP_MOUNT = { name: 'raftbase-tmp', mountPath: '/tmp' }
 
@@ -59,7 +60,6 @@ export function withApplication(template: Json, { application, version }: RaftCl
 
 function containerOf(member: Container, application: ApplicationSpec): Json {
   const { command, args, ports = [] } = application
-  const drain = { preStop: { sleep: { seconds: DRAIN_SECONDS } } }
   return defined({
     ...member,
     // The API server drops empty lists, which would look like drift.
@@ -76,7 +76,7 @@ function containerOf(member: Container, application: ApplicationSpec): Json {
       httpGet: { path: APPLICATION_READY_PATH, port: 'metrics' },
       periodSeconds: 1,
     },
-    lifecycle: ports.length === 0 ? undefined : drain,
+    lifecycle: ports.length === 0 ? member['lifecycle'] : PRE_STOP,
   })
 }
 
@@ -118,7 +118,7 @@ export const buildApplicationService: Builder = (context) => {
     }),
     spec: {
       type: 'ClusterIP',
-      selector: selectorLabels(metadata.name),
+      selector: { ...selectorLabels(metadata.name), ...withoutDraining(context) },
       ports: spec.application?.ports?.map(({ name, port }) => {
         // Old pods would not have a port that was renamed.
         return { name, port, protocol: 'TCP', targetPort: port }

@@ -34,7 +34,7 @@ export function membershipDocument(context: RenderContext): MembershipDocument {
     phase: isFirstStart ? 'Bootstrapping' : phase,
     ...(phase === 'Completing' ? { formed: true } : {}),
     ...(isFirstStart && cluster.spec.bootstrap?.restore !== undefined ? { restored: true } : {}),
-    ...defined({ clusterId, recovery: membership.recovery }),
+    ...defined({ clusterId, recovery: membership.recovery, draining: membership.draining }),
     epoch: membership.epoch,
     initialCluster: initialMembers(cluster, initialCount)
       .map(({ name, peerUrl }) => `${name}=${peerUrl}`)

@@ -12,7 +12,7 @@ import {
 } from '../api/labels.ts'
 import { configName, DATA_VOLUME, membershipName, PORTS } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
-import { withApplication } from './application.ts'
+import { PRE_STOP, withApplication } from './application.ts'
 import {
   CERTIFICATE_DIRECTORIES,
   CONFIG_DIRECTORY,
@@ -31,6 +31,7 @@ import {
 import {
   CONFIG_FILE_RENDERER,
   LOCAL_IMAGES_RENDERER,
+  PRE_STOP_RENDERER,
   REQUESTS_RENDERER,
   type TemplateContext,
 } from './render.ts'
@@ -166,6 +167,7 @@ function memberContainer({ cluster, options, renderer }: TemplateContext): OwnCo
     // Liveness never depends on the quorum or the disk, because a restart would fix neither.
     livenessProbe: probe('/livez', { periodSeconds: 10, failureThreshold: 6, timeoutSeconds: 5 }),
     readinessProbe: probe('/readyz', { periodSeconds: 2, failureThreshold: 3, timeoutSeconds: 2 }),
+    ...(renderer >= PRE_STOP_RENDERER ? { lifecycle: PRE_STOP } : {}),
     terminationMessagePath: '/dev/termination-log',
     terminationMessagePolicy: 'FallbackToLogsOnError',
     securityContext: containerSecurityOf(cluster.spec.pod?.containerSecurityContext),

@@ -5,7 +5,7 @@
 import type { MembershipEntry, RecoveryOrder } from '../../../lib/contracts/membership-file.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject, ObjectMeta } from '../api/kube-object.ts'
-import { APPLIED_ANNOTATION, clusterLabels, ownersOf } from '../api/labels.ts'
+import { APPLIED_ANNOTATION, clusterLabels, ownersOf, SERVING_LABELS } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 
 /** The operator's settings that affect the objects that it renders. */
@@ -63,6 +63,8 @@ export interface RenderContext {
      * recovery.
      */
     readonly recovery?: RecoveryOrder
+    /** The pods that have left the Services. It is absent if there are none. */
+    readonly draining?: readonly string[]
   }
   /** The renderer revision for the pods. */
   readonly renderer: number
@@ -92,7 +94,7 @@ export interface Builder {
  * - 2: Settings that can change without a restart are in a mounted file.
  * - 3: Members also listen on IPv6.
  * - 4: Members request CPU and memory by default.
- * - 5: Images that a checkout builds are never pulled.
+ * - 5: Images that a checkout builds are never pulled, and every pod has a preStop hook.
  */
 export const RENDERER_REVISION = 5
 
@@ -107,6 +109,14 @@ export const REQUESTS_RENDERER = 4
 
 /** From this revision on, members never pull an image that a checkout builds. */
 export const LOCAL_IMAGES_RENDERER = 5
+
+/** From this revision on, plain members too leave the Services before they receive SIGTERM. */
+export const PRE_STOP_RENDERER = 5
+
+/** Returns the labels that a Service for clients adds to its selector, to leave out draining pods. */
+export function withoutDraining({ membership }: RenderContext): Readonly<Record<string, string>> {
+  return membership.draining === undefined ? {} : SERVING_LABELS
+}
 
 export function childMeta(
   { cluster }: Pick<RenderContext, 'cluster'>,

@@ -3,7 +3,7 @@
 
 import { ROLE_LABEL, selectorLabels } from '../api/labels.ts'
 import { clientServiceName, leaderServiceName, peerServiceName, PORTS } from '../api/names.ts'
-import { type Builder, childMeta } from './render.ts'
+import { type Builder, childMeta, withoutDraining } from './render.ts'
 
 type PortName = keyof typeof PORTS
 
@@ -47,7 +47,7 @@ export const buildClientService: Builder = (context) => {
     }),
     spec: {
       type: client.type,
-      selector: selectorLabels(name),
+      selector: { ...selectorLabels(name), ...withoutDraining(context) },
       ports: portsOf(['client', 'api']),
     },
   }
@@ -66,7 +66,7 @@ export const buildLeaderService: Builder = (context) => {
     }),
     spec: {
       type: 'ClusterIP',
-      selector: { ...selectorLabels(name), [ROLE_LABEL]: 'leader' },
+      selector: { ...selectorLabels(name), ...withoutDraining(context), [ROLE_LABEL]: 'leader' },
       ports: portsOf(['client', 'api']),
     },
   }

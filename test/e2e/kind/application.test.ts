@@ -71,6 +71,16 @@ function running(script: string): object {
   return { application: { args: ['node', '-e', script] } }
 }
 
+async function withoutFailures(act: () => Promise<unknown>): Promise<void> {
+  const before = await client.acknowledges(2)
+  await act()
+  const { failures, lastFailure } = await client.acknowledges(2)
+  expect({ failures, lastFailure }).toEqual({
+    failures: before.failures,
+    lastFailure: before.lastFailure,
+  })
+}
+
 async function rollOut(image: string) {
   await change({ application: { image } })
   return (await cluster.hasSize(3, STEP_MS_MAX)).status?.application?.machines
@@ -124,9 +134,18 @@ describe.runIf(IS_NIGHTLY)('in the nightly run', () => {
     ).toHaveLength(2)
   })
 
+  test('the application restarts without a failed request or a rollback window', async () => {
+    const before = await cluster.podFingerprints()
+    await withoutFailures(() => plugin('restart', 'jobs'))
+    expect((await cluster.podFingerprints()).filter((one) => before.includes(one))).toEqual([])
+    expect(condition(await cluster.hasSize(3), 'UpToDate')?.message).not.toContain('may go back')
+  })
+
   test.each([5, 3])('the application scales to %i instances', async (replicas) => {
-    await change({ replicas, update: { progressDeadlineSeconds: 600 } })
-    await cluster.hasSize(replicas)
+    await withoutFailures(async () => {
+      await change({ replicas, update: { progressDeadlineSeconds: 600 } })
+      await cluster.hasSize(replicas)
+    })
     for (const fingerprint of await cluster.podFingerprints())
       expect(fingerprint).toContain('after 0 restarts')
   })

@@ -63,7 +63,8 @@ test('a cluster grows from one to three to five, and shrinks back to one, step b
   const steps = new Set(watch.lines.map(({ text }) => text.trim()))
   for (const step of ['AddLearner', 'StartPod', 'Promote'])
     expect(steps).toContain(`ScaleUp ${step}`)
-  for (const step of ['RemoveMember', 'StopPod']) expect(steps).toContain(`ScaleDown ${step}`)
+  for (const step of ['Drain', 'RemoveMember', 'StopPod'])
+    expect(steps).toContain(`ScaleDown ${step}`)
 
   const { longestGapMs } = await writer.settle('1-3-5-3-1')
   expect(longestGapMs).toBeLessThan(GAP_MS_MAX)

@@ -1,12 +1,13 @@
 // Runs in a pod: adds jobs through the job queue's Service, and remembers which were acknowledged.
 // It answers the same questions as writer-pod.mjs, so ClusterWriter drives both.
 
-import { createServer } from 'node:http'
+import { createServer, get } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const { TARGET } = process.env
 /** Repeats measure pauses finely, without exceeding the 10,000 done jobs that the queue keeps. */
 const REPEATS = 6
+const READ_EVERY_MS = 100
 const DONE_MS_MAX = 60_000
 
 const report = {
@@ -35,9 +36,13 @@ async function add(id) {
     lastAckMs = performance.now()
     report.acknowledged = id + 1
   } catch (error) {
-    report.failures++
-    report.lastFailure = String(error.cause ?? error)
+    noteFailure(error)
   }
+}
+
+function noteFailure(error) {
+  report.failures++
+  report.lastFailure = String(error.cause ?? error)
 }
 
 async function verify(target, count) {
@@ -69,6 +74,15 @@ createServer((request, response) => {
     (error) => response.writeHead(500).end(String(error)),
   )
 }).listen(8000)
+
+// Keep-alive connections stay with their pods. These reads use new ones, so they also reach new pods.
+setInterval(() => {
+  const options = { agent: false, signal: AbortSignal.timeout(2000) }
+  get(`${TARGET}/stats`, options, (response) => {
+    response.on('error', noteFailure).resume()
+    if (response.statusCode !== 200) noteFailure(new Error(`/stats: ${response.statusCode}`))
+  }).on('error', noteFailure)
+}, READ_EVERY_MS)
 
 for (;;) {
   const id = report.acknowledged

@@ -2,6 +2,7 @@
 
 import type { StoredObject } from '../../support/fake-api-store.ts'
 import { Messages } from './messages.ts'
+import { Routing } from './routing.ts'
 import type { SideEffect } from './sim-api.ts'
 import { isRunning } from './sim-kubernetes.ts'
 import { CLUSTER, KEY, membershipPhase, replicasOf, type Scene, STATEFUL_SET } from './scene.ts'
@@ -13,6 +14,7 @@ const WATCH_MS = 10_000
 
 export class Invariants {
   readonly truth: Truth
+  readonly routing: Routing
   readonly #world: Scene
   readonly #messages = new Messages()
   #pausedAtMs: number | undefined
@@ -27,6 +29,7 @@ export class Invariants {
   constructor(world: Scene) {
     this.#world = world
     this.truth = new Truth(world)
+    this.routing = new Routing(world)
   }
 
   /** Marks an object as foreign. From now on it must not change. */
@@ -67,6 +70,7 @@ export class Invariants {
     this.#holds(!isOpen || isReal, 'a way back that is open leads somewhere')
     this.#holds(members.clustersOnVolumes().size <= 1, 'volumes of one cluster only (1)')
     this.#checkStatus()
+    this.#checkDrained()
     if (this.#latched !== undefined && this.#world.cluster !== undefined) {
       if (status.clusterId === members.fence.recovered.at(-1))
         this.#latched = status.clusterId ?? this.#latched
@@ -83,6 +87,17 @@ export class Invariants {
         now.metadata.resourceVersion === object.metadata.resourceVersion
       this.#holds(isSame, `the foreign ${path} is left alone`)
     }
+  }
+
+  /** Checks that no member is removed or hibernates while the Service may route clients to it. */
+  #checkDrained(): void {
+    const { members, store, cluster } = this.#world
+    const isAsleep = replicasOf(cluster) === 0 && replicasOf(store.find(STATEFUL_SET)) === 0
+    const isDeleting = cluster?.metadata.deletionTimestamp !== undefined
+    const names = [...(members.raft?.configuration.members.values() ?? [])].map(({ name }) => name)
+    const cut = this.routing.withClients().find((name) => isAsleep || !names.includes(name))
+    this.#holds(cut === undefined || isDeleting, `${cut} is drained before it stops serving`)
+    this.routing.sample()
   }
 
   /** This runs once in each step, and whenever an object has changed. */
@@ -180,8 +195,8 @@ export class Invariants {
   }
 
   /**
-   * Checks that a serving pod is deleted only if a majority keeps serving, and never while it leads
-   * (5, 8).
+   * Checks that a serving pod is deleted only if all other voters keep serving, and never while it
+   * leads (5, 8).
    */
   #checkDisruption({ target }: SideEffect): void {
     const { cluster, kubernetes, members } = this.#world
@@ -197,7 +212,7 @@ export class Invariants {
     // observation.
     const unseen = this.#world.lostPodAtMs === this.#world.nowMs ? 1 : 0
     const left = serving.length - ending.length - 1 + unseen
-    const isSpared = voters === 1 || left >= Math.floor(voters / 2) + 1
+    const isSpared = left >= voters - 1
     this.#holds(isSpared, `${target.name} is taken away with ${left} of ${voters} left (5)`)
     const leads = members.leader?.name === target.name
     this.#holds(

@@ -10,6 +10,7 @@ import { type SimKubernetes, tagOf } from './sim-kubernetes.ts'
 
 export class SimPrograms {
   activeVersion = 1
+  openRequests = 0
   readonly #kubernetes: SimKubernetes
 
   constructor(kubernetes: SimKubernetes) {
@@ -37,6 +38,7 @@ export class SimPrograms {
     }
     const application = {
       machines: [machine],
+      openRequests: this.openRequests,
       ...(tag === 'unready' && { notReady: 'port 3000 refuses connections' }),
     }
     const version = tag === 'newer' ? '0.7.0' : status.version

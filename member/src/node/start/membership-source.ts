@@ -48,7 +48,8 @@ export class MembershipSource {
     if (document === undefined) return problem
     const { epoch, phase, members } = document
     const own = members.find((entry) => entry.name === this.#options.name)
-    return { epoch, phase, listed: own?.state ?? 'absent', ...problem }
+    const draining = document.draining?.includes(this.#options.name) ? { draining: true } : {}
+    return { epoch, phase, listed: own?.state ?? 'absent', ...draining, ...problem }
   }
 
   /** Resolves when the file has been read for the first time, whatever its contents. */

@@ -266,7 +266,16 @@ export class EmbeddedMember extends Cluster {
     const { status, members, isReady } = state
     const { state: phase, role, term, leader } = status
     this.#channel.isLeaderless = leader === undefined
-    const summary = JSON.stringify([phase, role, term, leader, members, isReady])
+    this.#channel.isRemoved = status.dataDirectory.state === 'Tombstoned'
+    const summary = JSON.stringify([
+      phase,
+      role,
+      term,
+      leader,
+      members,
+      isReady,
+      status.membershipFile?.draining,
+    ])
     if (summary === this.#lastSummary) return
     this.#lastSummary = summary
     this.events.emit('change', state)

@@ -3,13 +3,14 @@
 
 import type { Worker } from 'node:worker_threads'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
-import { errorOf } from '../../client/failures.ts'
+import { errorOf, MEMBER_REMOVED } from '../../client/failures.ts'
 import { CODES, status, type Status } from '../../grpc/status.ts'
 import { Outbox } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { withoutFlags } from './setting-names.ts'
 
 const STOPPED = status('unavailable', 'etcdserver: server stopped')
+const REMOVED = status('failedPrecondition', MEMBER_REMOVED)
 const CANCELLED = status('canceled', 'context canceled')
 
 interface Waiting {
@@ -26,6 +27,8 @@ export class PortChannel implements Channel {
   #lastId = 0
   isClosed = false
   isLeaderless = false
+  /** True while the member is parked after its removal, so that retrying a call is pointless. */
+  isRemoved = false
   failure: Error | undefined
 
   constructor(worker: Pick<Worker, 'postMessage'>) {
@@ -38,6 +41,7 @@ export class PortChannel implements Channel {
     { timeoutMs, signal, token }: SendOptions,
   ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: STOPPED, cause: this.failure })
+    if (this.isRemoved) return Promise.resolve({ status: REMOVED })
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
       const finish = (ending: Status, last: Uint8Array | undefined): void => {

@@ -16,6 +16,8 @@ export interface Advance {
   readonly isDone?: boolean
   /** The safety check for which the step is waiting. */
   readonly gate?: Gate
+  /** The members that must be out of the Services (drain.ts). */
+  readonly drains?: readonly string[]
 }
 
 /** Computes an operation's next step from the current facts. Every reconcile derives it again. */

@@ -1,12 +1,14 @@
-// Hibernation. `replicas: 0` stops all members at once and leaves the membership unchanged. Any
-// other value starts the same members on the same volumes, and only then may the size change.
+// Hibernation. `replicas: 0` drains all members, stops them at once and leaves the membership
+// unchanged. Any other value starts them on the same volumes, and only then may the size change.
 // `status.hibernatedReplicas` is set from the start of hibernation until the wake-up has ended.
 
+import { conditionOf } from '../../api/conditions.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import type { Facts } from '../facts/facts.ts'
 import { describeMembers } from '../facts/members.ts'
 import { type Advancing, DONE, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'
+import { afterDrain } from './drain.ts'
 import { isRolloutNeeded } from './rollout.ts'
 import { replicasOf } from './wanted.ts'
 
@@ -30,16 +32,26 @@ function isStopped({ observed, statefulSet }: Facts): boolean {
   return observed.pods.length === 0 && (replicasOf(statefulSet) ?? 0) === 0
 }
 
-export const advanceHibernate: Advancing = (facts) => {
+export const advanceHibernate: Advancing = (facts, operation) => {
   if (isStopped(facts)) return DONE
-  return waiting('StopMembers', 'waiting for every member to stop; the volumes are kept')
+  const final = waiting('StopMembers', 'waiting for every member to stop; the volumes are kept')
+  const { members, statefulSet } = facts
+  if ((replicasOf(statefulSet) ?? 0) === 0) {
+    return { ...final, drains: members.map(({ name }) => name) }
+  }
+  // The first member to stop could take the quorum from the requests of the others.
+  return afterDrain(facts, operation, { members, final })
 }
 
 export const advanceWake: Advancing = (facts, operation) => {
   const { members, electorate, observed, statefulSet } = facts
   const away = members.filter(({ healthy, isVoter }) => isVoter && !healthy)
   const seconds = (Date.parse(observed.now) - Date.parse(operation.startedAt ?? '')) / 1000
-  const isBack = electorate.serves && (away.length === 0 || seconds >= STRAGGLER_SECONDS)
+  // Reconciles read from caches again after the operation, so the caches get one more to catch up.
+  const hasServed =
+    conditionOf(facts.cluster.status.conditions, 'QuorumAvailable')?.status === 'True'
+  const isBack =
+    hasServed && electorate.serves && (away.length === 0 || seconds >= STRAGGLER_SECONDS)
   // A rollout may fix whatever keeps the members from starting.
   const isOver = isBack || isOverdue(facts, operation) || isRolloutNeeded(facts)
   if (isOver && (replicasOf(statefulSet) ?? 0) > 0) return DONE

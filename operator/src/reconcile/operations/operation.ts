@@ -45,6 +45,8 @@ export interface Work {
   readonly deferred?: { readonly member: string; readonly why: string }
   /** The safety check that blocked this reconcile. */
   readonly denied?: Gate
+  /** The members that must be out of the Services. */
+  readonly drains?: readonly string[]
   readonly replacements: readonly ReplacementStatus[]
 }
 
@@ -147,6 +149,7 @@ function continueOperation(facts: Facts, latched: OperationStatus): Work {
     ...(isReversed ? { turned: latched } : {}),
     ...(advance.gate === undefined ? {} : { denied: advance.gate }),
     ...deferredOf(loss, blocker),
+    ...defined({ drains: advance.drains }),
     replacements,
   }
 }

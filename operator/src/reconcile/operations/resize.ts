@@ -28,12 +28,11 @@ import {
   needsNewVolume,
   wantedReplicas,
 } from '../facts/volumes.ts'
-import { type Advance, type Advancing, requesting, denied, DONE, waiting } from './advance.ts'
-import { mayDisrupt } from './gate.ts'
+import { type Advance, type Advancing, DONE, waiting } from './advance.ts'
 import { joinOf } from './join.ts'
 import { isForeign } from './renderer.ts'
 import { restartMember, isRolloutNeeded } from './rollout.ts'
-import { transferLeadership, missingOf, promote, scaleNeeded } from './scale.ts'
+import { missingOf, promote, removeVoter, scaleNeeded } from './scale.ts'
 import { isTemplateApplied } from './wanted.ts'
 
 const SOON_SECONDS = 0.25
@@ -141,32 +140,18 @@ export const advanceResize: Advancing = (facts, operation) => {
     scaleNeeded(facts, wantedReplicas(facts)) !== undefined
   const next = isOtherDue ? undefined : nextToDisrupt(facts)
   if (next === undefined) return DONE
-  if (needsNewVolume(facts, next)) return moveOut(facts, next)
+  if (needsNewVolume(facts, next)) return moveOut(facts, next, operation)
   return restartMember(facts, next, next.pod!, 'its file system grows only when it is remounted')
 }
 
 /**
  * Removes the member, because a volume is deleted only after its member has left the membership.
  */
-function moveOut(facts: Facts, { name }: MemberView): Advance {
-  const voters = votersOf(facts.roster)
-  const staying = voters.filter((entry) => entry.name !== name).map((entry) => entry.name)
-  const blockedBy = mayDisrupt(facts, { subject: name, voters: staying, isPlanned: true })
-  if (facts.electorate.leader?.member.name === name) {
-    return transferLeadership(facts, {
-      name,
-      blockedBy,
-      isBest: (successor) => !needsNewVolume(facts, successor),
-    })
-  }
-  const step = 'RemoveMember'
-  if (blockedBy !== undefined) return denied(step, blockedBy, name)
-  const { raftId } = voters.find((entry) => entry.name === name)!
-  return requesting(facts, {
-    step,
+function moveOut(facts: Facts, { name }: MemberView, operation: OperationStatus): Advance {
+  return removeVoter(facts, operation, {
+    voter: votersOf(facts.roster).find((entry) => entry.name === name)!,
     message: `${name} is removed, and joins again on a new volume`,
-    member: name,
-    change: { type: 'remove', name, id: raftId },
+    isBest: (successor) => !needsNewVolume(facts, successor),
   })
 }
 

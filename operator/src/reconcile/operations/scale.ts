@@ -13,6 +13,7 @@ import {
   DONE,
   waiting,
 } from './advance.ts'
+import { afterDrain } from './drain.ts'
 import { type Blocker, mayDisrupt } from './gate.ts'
 import { joinOf, leastAdvanced } from './join.ts'
 import type { MemberView } from '../facts/members.ts'
@@ -105,7 +106,9 @@ export const advanceScaleDown: Advancing = (facts, operation) => {
   const learner = extra.findLast(({ role }) => role === 'learner')
   if (learner !== undefined) return removeLearner(facts, learner)
   const voter = extra.at(-1)
-  return voter === undefined ? DONE : removeVoter(facts, voter, target)
+  if (voter === undefined) return DONE
+  const message = `${voter.name} is removed`
+  return removeVoter(facts, operation, { voter, message, isBest: (one) => one.ordinal < target })
 }
 
 /** Cleans up the pod and volume of the last removed member before the next one is removed. */
@@ -146,22 +149,30 @@ function removeLearner(facts: Facts, { name, raftId }: RosterEntry): Advance {
   })
 }
 
-function removeVoter(facts: Facts, { name, raftId }: RosterEntry, target: number): Advance {
+/** Removes a working voter: after a leadership transfer to one that `isBest`, and after a drain. */
+export function removeVoter(
+  facts: Facts,
+  operation: OperationStatus,
+  options: {
+    readonly voter: RosterEntry
+    readonly message: string
+    readonly isBest: (member: MemberView) => boolean
+  },
+): Advance {
+  const { voter, message, isBest } = options
+  const { name, raftId } = voter
   const voters = votersOf(facts.roster)
     .filter((entry) => entry.raftId !== raftId)
     .map((entry) => entry.name)
   const blockedBy = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
   if (facts.electorate.leader?.member.name === name) {
-    return transferLeadership(facts, { name, blockedBy, isBest: ({ ordinal }) => ordinal < target })
+    return transferLeadership(facts, { name, blockedBy, isBest })
   }
-  const step = 'RemoveMember'
-  if (blockedBy !== undefined) return denied(step, blockedBy, name)
-  return requesting(facts, {
-    step,
-    message: `${name} is removed`,
-    member: name,
-    change: { type: 'remove', name, id: raftId },
-  })
+  if (blockedBy !== undefined) return denied('AwaitGate', blockedBy, name)
+  const change = { type: 'remove', name, id: raftId } as const
+  const final = requesting(facts, { step: 'RemoveMember', message, member: name, change })
+  const members = facts.members.filter((member) => member.name === name)
+  return afterDrain(facts, operation, { members, final })
 }
 
 /**

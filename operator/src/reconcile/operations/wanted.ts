@@ -16,6 +16,7 @@ import { desired, STATEFUL_SET } from '../../resources/children.ts'
 import { FIRST_EPOCHS, membershipDocument } from '../../resources/config-map.ts'
 import type { RenderContext } from '../../resources/render.ts'
 import { configurationOf } from './configuration.ts'
+import { isDraining } from './drain.ts'
 import type { Facts } from '../facts/facts.ts'
 import { orderOf, withOrderedSurvivor } from '../facts/fence.ts'
 import { membershipEntries, ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
@@ -43,14 +44,17 @@ export function renderContextOf(
     renderer,
     configuration: configurationOf(facts),
   }
+  const draining = observed.pods.flatMap(({ name, isDraining }) => (isDraining ? name : []))
   const contents = {
     entries: withOrderedSurvivor(cluster, token, entriesOf(facts)),
     ...defined({ recovery: orderOf(cluster, facts.recorded) }),
+    ...(draining.length === 0 ? {} : { draining: draining.toSorted() }),
   }
   const drafted = { ...base, replicas: 0, membership: { ...contents, epoch: 0 } }
   const epoch = epochOf(facts, drafted)
   const context = { ...base, membership: { ...contents, epoch } }
-  return { ...context, replicas: isHibernated ? 0 : podCount(facts, operation, context) }
+  const isStopped = isHibernated && !isDraining(operation)
+  return { ...context, replicas: isStopped ? 0 : podCount(facts, operation, context) }
 }
 
 /** The membership file keeps its entries until a leader confirms the current membership. */

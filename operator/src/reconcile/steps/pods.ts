@@ -5,8 +5,10 @@
 import {
   CERTIFICATES_NOTIFIED_ANNOTATION,
   CONFIG_EPOCH_ANNOTATION,
+  DRAINING_LABELS,
   MEMBERSHIP_EPOCH_ANNOTATION,
   ROLE_LABEL,
+  SERVING_LABELS,
   VOTER_LABEL,
 } from '../../api/labels.ts'
 import { FIRST_EPOCHS } from '../../resources/config-map.ts'
@@ -75,6 +77,7 @@ export function planLabels(model: Model): StepResult {
   if (!hasFormed) return history === 'forgotten' ? act(...membershipNudges(model)) : NOTHING
   return act(
     ...views.flatMap((member) => labelsFor(member, electorate.leader?.member.name)),
+    ...views.flatMap((member) => drainLabelFor(model, member)),
     ...membershipNudges(model),
     ...configurationNudges(model),
     ...certificateNudges(model),
@@ -142,6 +145,17 @@ function labelsFor(member: MemberView, leader: string | undefined): readonly Act
   if (voter !== undefined && voter !== pod.voterLabel) labels[VOTER_LABEL] = voter
   if (Object.keys(labels).length === 0) return []
   return [{ type: 'labelPod', name: pod.name, uid: pod.uid, labels }]
+}
+
+/** A pod returns to the Services only if a leader confirms that its member was not removed. */
+function drainLabelFor({ work, isRosterCurrent }: Model, member: MemberView): readonly Action[] {
+  const { name, pod, isVoter } = member
+  if (pod === undefined || pod.isTerminating) return []
+  const mustDrain = work.drains?.includes(name) === true
+  if (mustDrain === (pod.isDraining === true)) return []
+  if (!mustDrain && !(isVoter && isRosterCurrent)) return []
+  const labels = mustDrain ? DRAINING_LABELS : SERVING_LABELS
+  return [{ type: 'labelPod', name, uid: pod.uid, labels }]
 }
 
 /** Returns undefined to keep the label, and null to remove one that is certainly wrong. */

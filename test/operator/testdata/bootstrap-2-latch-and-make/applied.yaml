@@ -233,8 +233,8 @@ metadata:
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
     raftbase.io/renderer: "5"
-    raftbase.io/template: eac98302384e885e
-    raftbase.io/applied: 6cbe64656c684a1a
+    raftbase.io/template: "06771e3819059641"
+    raftbase.io/applied: 58e30dfe0f330fcf
     raftbase.io/version: 0.1.0
     raftbase.io/storage: 8Gi
   ownerReferences:
@@ -353,6 +353,10 @@ spec:
             periodSeconds: 2
             failureThreshold: 3
             timeoutSeconds: 2
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 2
           terminationMessagePath: /dev/termination-log
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

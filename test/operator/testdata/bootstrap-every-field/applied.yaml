@@ -288,8 +288,8 @@ metadata:
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
     raftbase.io/renderer: "5"
-    raftbase.io/template: 2280c8b6331e1ec2
-    raftbase.io/applied: c16f574bdab262f9
+    raftbase.io/template: 7c9b01fc7dca0665
+    raftbase.io/applied: 326751f9ef6c7d75
     raftbase.io/version: 0.1.0
     raftbase.io/storage: 20Gi fast
   ownerReferences:
@@ -432,6 +432,10 @@ spec:
             periodSeconds: 2
             failureThreshold: 3
             timeoutSeconds: 2
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 2
           terminationMessagePath: /dev/termination-log
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

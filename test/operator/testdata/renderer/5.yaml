@@ -95,6 +95,10 @@ little:
             periodSeconds: 2
             failureThreshold: 3
             timeoutSeconds: 2
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 2
           terminationMessagePath: /dev/termination-log
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -254,6 +258,10 @@ much:
             periodSeconds: 2
             failureThreshold: 3
             timeoutSeconds: 2
+          lifecycle:
+            preStop:
+              sleep:
+                seconds: 2
           terminationMessagePath: /dev/termination-log
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

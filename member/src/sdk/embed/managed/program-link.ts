@@ -40,8 +40,8 @@ export class ProgramLink implements Application {
   }
 
   report(): ApplicationReport {
-    const { notReady = this.#checkProblem, machines } = this.#reported
-    return { ...defined({ notReady }), machines }
+    const { notReady = this.#checkProblem, machines, openRequests } = this.#reported
+    return { ...defined({ notReady, openRequests }), machines }
   }
 
   onChange(listener: () => void): void {

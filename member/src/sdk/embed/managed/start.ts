@@ -6,11 +6,12 @@ import { createLogger } from '../../../../../lib/telemetry/logger.ts'
 import { closedError } from '../../../client/caller.ts'
 import type { Account } from '../../../client/login.ts'
 import { STOP_TIMEOUT_MS } from '../../../config/limits.ts'
+import { HttpDrain } from '../../../listener/http-drain.ts'
 import { credentialsOf } from '../join.ts'
 import { guarded, type MemberLogger } from '../logger.ts'
 import { EmbeddedMember } from '../member.ts'
 import { startMemberThread } from '../member-thread.ts'
-import type { ToMember } from '../port-messages.ts'
+import type { ProgramMessage, ToMember } from '../port-messages.ts'
 import type { MemberSettings } from '../settings.gen.ts'
 import { MachineRegistry } from './machine-registry.ts'
 import { readManagedSettings } from './settings.ts'
@@ -44,7 +45,10 @@ export async function startManagedMember(
   const ended = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   const managed = { ...settings, hasLogger: logger !== undefined, isTrusted, ended }
   const worker = startMemberThread({ config, logLevel, managed })
-  const machines = new MachineRegistry((message) => worker.postMessage([message], []), log)
+  const drain = hasOperator ? new HttpDrain(systemTimers, () => machines.report()) : undefined
+  const send = (message: ProgramMessage): void =>
+    worker.postMessage([withOpenRequests(message, drain?.openRequests)], [])
+  const machines: MachineRegistry = new MachineRegistry(send, log)
   const member = new EmbeddedMember(worker, {
     name,
     logger: log,
@@ -59,11 +63,28 @@ export async function startManagedMember(
   }
   const supervisor = new Supervisor({ instance: member, stopAtExit, machines, terminationLog, log })
   member.events.once('failed', (error) => supervisor.fail(error))
+  if (drain !== undefined) followDrain(member, drain, () => machines.report())
   await member.waitForStart(untilReady(member), signal)
   supervisor.started()
   // The first report lists the machines that the program opens right after this call.
   systemTimers.endOfTurn(() => machines.report())
   return member
+}
+
+/** The program's own HTTP servers drain with its member. */
+function followDrain(member: EmbeddedMember, drain: HttpDrain, report: () => void): void {
+  member.events.on('change', ({ status }) => {
+    const before = drain.openRequests
+    drain.set({ isDraining: status.membershipFile?.draining === true })
+    if (drain.openRequests !== before) report()
+  })
+  const close = (): void => drain.close()
+  member.closed.then(close, close)
+}
+
+function withOpenRequests(message: ProgramMessage, openRequests?: number): ProgramMessage {
+  if (message.type !== 'report' || openRequests === undefined) return message
+  return { ...message, report: { ...message.report, openRequests } }
 }
 
 async function untilReady(member: EmbeddedMember): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Raftbase from '../../../../../member/src/sdk/index.ts'
 
 export interface PodProgram {
@@ -45,6 +46,7 @@ const ROUTES: Readonly<Record<string, () => Promise<unknown>>> = {
         .lock('job', () => new Promise(() => resolve(member.name)), { ttlSeconds: 600 })
         .catch(reject)
     }),
+  '/slow': () => sleep(2500).then(() => counter.propose(null)),
   '/again': () => startMember(),
   '/exit': () => process.exit(7),
 }

@@ -27,6 +27,7 @@ export async function scene(count: number) {
   return {
     operated,
     cluster,
+    ports,
     start: (pod: MemberProcess, program: Partial<PodProgram> = {}, flags = operated.flags(pod)) => {
       const port = ports[cluster.members.indexOf(pod)]
       pod.environment = {

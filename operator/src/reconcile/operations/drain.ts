@@ -1,0 +1,58 @@
+// Takes members out of the Services and lets their requests finish before they stop serving. A
+// draining member keeps voting, so a drain never affects the quorum and can be undone at any time.
+// The pod's label is the only record of it: the Services and the membership file follow the label.
+
+import type { OperationStatus } from '../../api/raft-cluster.ts'
+import { isHeld, POD_METADATA } from '../actions.ts'
+import type { Facts } from '../facts/facts.ts'
+import type { MemberView } from '../facts/members.ts'
+import { type Advance, waiting } from './advance.ts'
+
+const LEAVE_SERVICES = 'LeaveServices'
+const DRAIN = 'Drain'
+/** The nodes update their routes within this time, and the member closes its idle connections. */
+const DRAIN_SECONDS_MIN = 5
+/** Neither step waits longer, because some requests never end. */
+const STEP_SECONDS_MAX = 30
+
+/**
+ * Returns `final` once the members have drained, and the step of the drain until then. The members
+ * return to the Services as soon as a reconcile no longer calls this for them.
+ */
+export function afterDrain(
+  facts: Facts,
+  operation: OperationStatus,
+  { members, final }: { readonly members: readonly MemberView[]; readonly final: Advance },
+): Advance {
+  const drains = members.map(({ name }) => name)
+  const serving = members.filter(({ healthy, pod }) => healthy && pod?.isTerminating === false)
+  if (serving.length === 0 || isHeld(facts.observed, POD_METADATA)) return { ...final, drains }
+  const step = operation.member === final.member ? operation.step : undefined
+  const since = operation.stepStartedAt ?? facts.observed.now
+  const seconds = (Date.parse(facts.observed.now) - Date.parse(since)) / 1000
+  const isLate = seconds >= STEP_SECONDS_MAX
+  const wait = (next: string, message: string): Advance => {
+    return { ...waiting(next, message, final.member), drains }
+  }
+  const leaving = wait(LEAVE_SERVICES, 'leaving the Services')
+  const finishing = wait(DRAIN, 'waiting for open requests to finish')
+  if (step === LEAVE_SERVICES) {
+    return isLate || serving.every((member) => hasLeft(facts, member)) ? finishing : leaving
+  }
+  if (step === DRAIN) {
+    const isBusy = serving.some(({ report }) => (report?.application?.openRequests ?? 0) > 0)
+    return isLate || (seconds >= DRAIN_SECONDS_MIN && !isBusy) ? { ...final, drains } : finishing
+  }
+  return step === final.step ? { ...final, drains } : leaving
+}
+
+/** The Services are written before the membership file, so the file proves that they have changed. */
+function hasLeft({ recorded }: Facts, { name, report }: MemberView): boolean {
+  if (recorded?.draining?.includes(name) !== true) return false
+  return (report?.membershipFile?.epoch ?? 0) >= recorded.epoch
+}
+
+/** True while the operation waits for a drain, so that its members must keep running. */
+export function isDraining(operation: OperationStatus | undefined): boolean {
+  return operation?.step === LEAVE_SERVICES || operation?.step === DRAIN
+}
