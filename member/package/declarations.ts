@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { ENTRIES } from './entries.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -34,7 +34,22 @@ export function convertToCommonJs(directory: string): void {
     const path = join(directory, name)
     const text = readFileSync(path, 'utf8')
     const renamed = text.replace(/((?:from|import\(?) ?['"]\.[^'"]*)\.ts(?=['"])/g, '$1.cjs')
-    writeFileSync(path.replace(/ts$/, 'cts'), renamed)
+    writeFileSync(path.replace(/ts$/, 'cts'), augmentingSiblings(renamed, path))
     rmSync(path)
   }
+}
+
+/**
+ * The package depends on one exact Fastify, so npm gives it a private copy if the program has
+ * another. `declare module 'fastify'` then reaches only that copy. It is therefore repeated for the
+ * folder beside the package, which TypeScript ignores in a declaration file if it does not exist.
+ */
+function augmentingSiblings(text: string, path: string): string {
+  const modules = relative(dirname(path), dirname(ROOT)).replaceAll('\\', '/')
+  return text.replaceAll(
+    /^declare module '([^.'][^']*)'( \{$[^]*?^\})/gm,
+    (block, name: string, body: string) => {
+      return `${block}\ndeclare module '${modules}/${name}'${body}`
+    },
+  )
 }

@@ -10,8 +10,10 @@ export interface PackageEntry {
 
 export const ENTRIES: readonly PackageEntry[] = [
   { name: 'raftbase', source: 'sdk/index.ts' },
+  { name: 'raftbase/fastify', source: 'sdk/adapters/fastify.ts' },
   { name: 'raftbase/keyv', source: 'sdk/adapters/keyv/keyv.ts' },
   { name: 'raftbase/rate-limit', source: 'sdk/adapters/rate-limit/rate-limit.ts' },
+  { name: 'raftbase/session', source: 'sdk/adapters/session/session.ts' },
   { name: 'raftbase/simulator', source: 'simulator/simulate-machine.ts' },
   { name: 'raftbase/socket.io', source: 'sdk/adapters/socket-io/socket-io.ts' },
   { name: 'raftbase/testing', source: 'sdk/testing/testing.ts' },

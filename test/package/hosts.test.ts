@@ -4,9 +4,17 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
-import { MARK_EXTERNAL, portsFor, Project, SERVED, TYPED_PROGRAM } from './project.ts'
+import {
+  MARK_EXTERNAL,
+  portsFor,
+  Project,
+  SERVED,
+  STANDALONE_ENTRIES,
+  TYPED_PROGRAM,
+} from './project.ts'
 
 const MODULES = join(import.meta.dirname, '../../node_modules')
+const NAMES = STANDALONE_ENTRIES.map(({ name }) => name)
 const project = new Project()
 
 test('under node --watch, a member serves, and accepts only the right password', async () => {
@@ -35,15 +43,16 @@ test('a bundled member says what to mark as external', async () => {
 
 test('require gives the same objects as import, without loading an ES module', async () => {
   const program = `
-    Promise.all(['raftbase', 'raftbase/simulator', 'raftbase/testing'].map(async (name) => {
+    Promise.all(${JSON.stringify(NAMES)}.map(async (name) => {
       assert.deepStrictEqual({ ...require(name) }, { ...(await import(name)) })
     })).then(() => console.log('served'))`
   const flag = '--no-experimental-require-module'
   expect(await project.run(['node', flag, '--eval', program])).toEqual(SERVED)
 })
 
-test('a CommonJS program has types', async () => {
-  project.write('typed.cts', TYPED_PROGRAM)
+test('a CommonJS program has types, for which no adapter needs its library', async () => {
+  const imports = NAMES.map((name, i) => `export * as entry${i} from '${name}'`)
+  project.write('typed.cts', [TYPED_PROGRAM, ...imports].join('\n'))
   const flags = [
     '--strict',
     '--noEmit',

@@ -19,6 +19,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { ENTRIES, fileOf } from '../../member/package/entries.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/eventually.ts'
+import { MANIFEST, STANDALONE_ENTRIES } from './project.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -81,6 +82,8 @@ describe('the npm package', () => {
     const { packages } = JSON.parse(lock) as { readonly packages: Record<string, object> }
     const installed = Object.entries(packages).filter(([path]) => path !== '')
     expect(installed.length).toBeLessThanOrEqual(PACKAGES_MAX)
+    const peers = Object.keys(MANIFEST.peerDependencies)
+    expect(peers.filter((name) => `node_modules/${name}` in packages)).toEqual([])
     expect(installed.filter(([, entry]) => 'hasInstallScript' in entry)).toEqual([])
   })
 
@@ -95,16 +98,15 @@ describe('the npm package', () => {
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   })
 
-  test.each([
-    ['raftbase', 'sdk/index.ts'],
-    ['raftbase/simulator', 'simulator/simulate-machine.ts'],
-    ['raftbase/testing', 'sdk/testing/testing.ts'],
-  ])('%s exports what its source does', async (name, path) => {
-    const source = (await import(join(ROOT, 'member/src', path))) as object
-    const program = `console.log(Object.keys(await import('${name}')).join())`
-    const names = type(process.execPath, '--input-type=module', '--eval', program)
-    expect(names.trim().split(',')).toEqual(Object.keys(source).toSorted())
-  })
+  test.each(STANDALONE_ENTRIES)(
+    '$name exports what its source does',
+    async ({ name, source: path }) => {
+      const source = (await import(join(ROOT, 'member/src', path))) as object
+      const program = `console.log(Object.keys(await import('${name}')).join())`
+      const names = type(process.execPath, '--input-type=module', '--eval', program)
+      expect(names.trim().split(',')).toEqual(Object.keys(source).toSorted())
+    },
+  )
 
   test('has no library for S3, and says how to get it', () => {
     const env = {

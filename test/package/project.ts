@@ -3,14 +3,22 @@
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { afterAll, beforeAll, onTestFinished } from 'vitest'
+import { ENTRIES } from '../../member/package/entries.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { TARBALL } from './tarball.ts'
 
 const INSTALL_MS = 600_000
+
+export const MANIFEST = JSON.parse(
+  readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'),
+) as Record<'devDependencies' | 'peerDependencies', Record<string, string>>
+
+/** These load in a project without any library. Socket.IO's adapter extends a class of its own. */
+export const STANDALONE_ENTRIES = ENTRIES.filter(({ name }) => name !== 'raftbase/socket.io')
 
 export const SERVED = { status: 0, output: 'served\n' }
 export const MARK_EXTERNAL = /^CONFIG_INVALID: .*mark raftbase as external.*\n$/

@@ -487,6 +487,6 @@ export const PACKAGE_HOMES: readonly {
   { name: 'jose', homes: ['member/src/login/jwt.ts'] },
   { name: '@prometheus-io/client', homes: ['lib/telemetry/metrics.ts'] },
   { name: 'pino', homes: ['lib/telemetry/logger.ts'] },
-  { name: 'fastify', homes: ['member/src/rest/'] },
+  { name: 'fastify', homes: ['member/src/rest/', 'member/src/sdk/adapters/fastify.ts'] },
   { name: 'typebox', homes: ['member/src/rest/', 'lib/config/config.ts'] },
 ]

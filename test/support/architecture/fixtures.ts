@@ -140,7 +140,9 @@ export const FIXTURES: readonly Fixture[] = [
     rule: 'a package is imported',
     shows: 'the HTTP framework beside rest/',
     files: { 'member/src/boot/server.ts': "import { fastify } from 'fastify'" },
-    violation: ["'fastify' is imported in member/src/rest/ only"],
+    violation: [
+      "'fastify' is imported in member/src/rest/, member/src/sdk/adapters/fastify.ts only",
+    ],
   },
   {
     rule: 'time, randomness',

@@ -25,15 +25,20 @@ export class Instances {
     this.#given = given
   }
 
-  /** Resolves once every instance answers HTTP requests and all agree on a leader. */
-  static async started(program: string, given?: unknown): Promise<Instances> {
+  /** Nothing runs yet. */
+  static async created(program: string, given?: unknown): Promise<Instances> {
     const cluster = await ProcessCluster.create(COUNT)
     onTestFinished(() => cluster.destroy())
     cluster.program = program
     cluster.nodeFlags = []
-    const instances = new Instances(cluster, await freePorts(COUNT), given)
-    await Promise.all(cluster.members.map((instance) => instances.start(instance)))
-    await cluster.agreedLeader()
+    return new Instances(cluster, await freePorts(COUNT), given)
+  }
+
+  /** Resolves once every instance answers HTTP requests and all agree on a leader. */
+  static async started(program: string, given?: unknown): Promise<Instances> {
+    const instances = await Instances.created(program, given)
+    await Promise.all(instances.cluster.members.map((instance) => instances.start(instance)))
+    await instances.cluster.agreedLeader()
     return instances
   }
 

@@ -1,0 +1,84 @@
+// A session as a key's value, which is its JSON, and the time to live that its cookie asks for.
+// The key's deadline is the only expiry that a touch moves, so the stored one may be out of date.
+
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { type Expiry, TTL_SECONDS_MAX } from '../../expiry.ts'
+import { checkArgument, type Kind } from '../../options.ts'
+
+/** A session as it is stored: the application's properties, and its cookie. */
+export interface StoredSession {
+  cookie?: { expires?: string | null; originalMaxAge?: number | null }
+  [name: string]: unknown
+}
+
+/** @fastify/session keeps the generation, which a `regenerate` changes, in this property. */
+const FASTIFY_METADATA = '__fastifySessionMetadata'
+
+const SESSION: Kind = {
+  accepted: 'an object',
+  isValid: (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
+}
+
+/** Returns a copy as JSON would restore it, which is what both libraries expect of a store. */
+export function toStored(session: object): StoredSession {
+  checkArgument('SessionStore', 'session', session, SESSION)
+  try {
+    return JSON.parse(JSON.stringify(session)) as StoredSession
+  } catch (cause) {
+    const message = 'the session cannot be stored as JSON: remove its BigInts and its cycles'
+    throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'session' }, cause })
+  }
+}
+
+export function parseSession(value: string): StoredSession {
+  try {
+    const session: unknown = JSON.parse(value)
+    if (SESSION.isValid(session)) return session as StoredSession
+  } catch {
+    // The parser's error quotes the value, which must not reach a log.
+  }
+  const message = 'a key under the prefix of SessionStore is not a session: choose another prefix'
+  throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'prefix' } })
+}
+
+/** Returns how long the cookie lasts after each request, or undefined if it has no `maxAge`. */
+export function maxAgeMsOf({ cookie }: StoredSession): number | undefined {
+  return typeof cookie?.originalMaxAge === 'number' ? cookie.originalMaxAge : undefined
+}
+
+/** Returns the time until the cookie expires, or undefined if it ends with the browser. */
+export function remainingMsOf(session: StoredSession, nowMs: number): number | undefined {
+  const expiresMs = new Date(session.cookie?.expires ?? Number.NaN).getTime()
+  return Number.isNaN(expiresMs) ? maxAgeMsOf(session) : expiresMs - nowMs
+}
+
+/** Rounds up, so that no session ends before its cookie. It returns 0 if the time has passed. */
+export function ttlSecondsOf(ms: number): number {
+  return Math.min(Math.max(0, Math.ceil(ms / 1000)), TTL_SECONDS_MAX)
+}
+
+/** Brings the expiry of a cookie with `maxAge` up to date with the deadline of its key. */
+export function withExpiry(
+  session: StoredSession,
+  expiry: Expiry | undefined,
+  nowMs: number,
+): StoredSession {
+  if (expiry === undefined || maxAgeMsOf(session) === undefined) return session
+  const expires = new Date(nowMs + expiry.remainingMs).toISOString()
+  return { ...session, cookie: { ...session.cookie, expires } }
+}
+
+/** Returns true if the sessions differ in nothing that `withExpiry` does not restore. */
+export function differOnlyInExpiry(one: StoredSession, other: StoredSession): boolean {
+  return withoutExpiry(one) === withoutExpiry(other)
+}
+
+function withoutExpiry(session: StoredSession): string {
+  if (maxAgeMsOf(session) === undefined) return JSON.stringify(session)
+  const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined }
+  return JSON.stringify({ ...session, cookie })
+}
+
+export function generationOf(session: StoredSession, id: string): unknown {
+  return (session[FASTIFY_METADATA] as { generation?: unknown } | undefined)?.generation ?? id
+}

@@ -1,0 +1,206 @@
+// Tests the session store under express-session and @fastify/session, on a member in memory.
+
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import { promisify } from 'node:util'
+import { fastifyCookie } from '@fastify/cookie'
+import fastifySession from '@fastify/session'
+import express from 'express'
+import expressSession from 'express-session'
+import { fastify } from 'fastify'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import {
+  SessionStore,
+  type StoredSession,
+} from '../../../../member/src/sdk/adapters/session/session.ts'
+import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { LOST, Program } from '../program.ts'
+import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session-routes.ts'
+
+const HOUR_MS = 3_600_000
+
+function storeAt(level = 3) {
+  const program = new Program(new ApplyingMember({ level }))
+  const logger = { info() {}, warn() {} }
+  const store = new SessionStore(program.cluster, { logger })
+  const { kv } = program.cluster
+  return {
+    program,
+    store,
+    kv,
+    entries: () => Array.fromAsync(kv.list({ prefix: 'session/' })),
+    get: promisify(store.get.bind(store)<StoredSession>),
+    set: promisify<string, object, void>(store.set.bind(store)),
+    touch: promisify<string, object, void>(store.touch.bind(store)),
+    destroy: promisify(store.destroy.bind(store)),
+  }
+}
+
+function cookieFor(ms: number) {
+  return { cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) } }
+}
+
+/** Starts an application whose route /slow waits until the test opens `gate`. */
+async function serve(library: string, store: SessionStore, resave = false) {
+  const [entered, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const pause = (): Promise<void> => {
+    entered.resolve()
+    return gate.promise
+  }
+  const cookie = { maxAge: HOUR_MS, secure: false }
+  const options = { store, secret: SECRET, cookie, rolling: true, saveUninitialized: false }
+  let url: string
+  if (library === 'express-session') {
+    const app = express().use(expressSession({ ...options, resave }), expressRoutes(pause))
+    const server = app.listen(0, '127.0.0.1')
+    onTestFinished(() => server.close().closeAllConnections())
+    await once(server, 'listening')
+    url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  } else {
+    const app = fastify({ forceCloseConnections: true })
+    onTestFinished(() => app.close())
+    await app.register(fastifyCookie).register(fastifySession, options)
+    fastifyRoutes(app, pause)
+    url = await app.listen({ port: 0, host: '127.0.0.1' })
+  }
+  const browser = new Browser()
+  const visit = async (path: string) => (await browser.visit(url + path)).text
+  return { url, browser, visit, entered: entered.promise, open: gate.resolve }
+}
+
+describe.each([3, 2])('at feature level %i', (level) => {
+  test('sessions are set, listed, counted, destroyed and cleared under their prefix', async () => {
+    const { store, kv, get, set, destroy } = storeAt(level)
+    await kv.put('sessions', 'not ours')
+    const ada = { user: 'ada', at: new Date(0), nothing: undefined, half: '\uD800' }
+    await set('a', ada)
+    await destroy('a')
+    await destroy('a')
+    expect(await get('a')).toBeNull()
+    await Promise.all([set('a', ada), set('a/*', { user: 'bob' })])
+    expect(await promisify(store.all.bind(store))()).toEqual([
+      { id: 'a', user: 'ada', at: '1970-01-01T00:00:00.000Z', half: '\uD800' },
+      { id: 'a/*', user: 'bob' },
+    ])
+    expect(await promisify(store.length.bind(store))()).toBe(2)
+    await promisify(store.clear.bind(store))()
+    expect((await Array.fromAsync(kv.list())).map(({ key }) => key)).toEqual(['sessions'])
+  })
+
+  test('a touch of a session that is gone succeeds, and creates nothing', async () => {
+    const { touch, entries } = storeAt(level)
+    await touch('gone', cookieFor(HOUR_MS))
+    expect(await entries()).toEqual([])
+  })
+
+  describe.each(['express-session', '@fastify/session'])('under %s', (library) => {
+    test('a login lasts until the logout, and its old cookie is useless', async () => {
+      const { store, entries } = storeAt(level)
+      const { url, browser, visit } = await serve(library, store)
+      await visit('/login/ada')
+      const thief = new Browser(browser.cookie)
+      await visit('/login/bob')
+      expect([await visit('/user'), (await thief.visit(`${url}/user`)).text]).toEqual([
+        'bob',
+        'nobody',
+      ])
+      await visit('/logout')
+      expect([await visit('/user'), await entries()]).toEqual(['nobody', []])
+    })
+
+    test('a slow request that changes the session does not undo a logout', async () => {
+      const { store, entries } = storeAt(level)
+      const { visit, entered, open } = await serve(library, store)
+      await visit('/login/ada')
+      const slow = visit('/slow')
+      await entered
+      await visit('/logout')
+      open()
+      expect([await slow, await entries()]).toEqual(['done', []])
+    })
+  })
+})
+
+test.each([
+  ['express-session', false],
+  ['express-session', true],
+  ['@fastify/session', false],
+])('under %s with resave %s, a request moves only the deadline', async (library, resave) => {
+  const { store, kv, entries } = storeAt()
+  const { visit } = await serve(library, store, resave)
+  await visit('/login/ada')
+  const [{ key, value }] = (await entries()) as [Awaited<ReturnType<typeof entries>>[0]]
+  // The stored date has passed, as it has once a session has rolled for longer than its maxAge.
+  const old = value.replace(/"expires":"\d{4}/, '"expires":"2001')
+  const { revision } = await kv.put(key, old, { ttlSeconds: 60 })
+  expect(await visit('/user')).toBe('ada')
+  expect(await entries()).toMatchObject([{ value: old, revision }])
+  expect((await kv.expiry(key))?.remainingMs).toBeGreaterThan(HOUR_MS - 60_000)
+})
+
+test.each([
+  ['maxAge, rounded up', { originalMaxAge: 1 }, 1],
+  ['no expiry', { originalMaxAge: null, expires: null }, 86_400],
+  ['a date that is invalid', { expires: new Date(Number.NaN) }, 86_400],
+  ['the last date', { expires: new Date(8.64e15) }, 9_000_000_000],
+  ['a date that has passed', { originalMaxAge: HOUR_MS, expires: new Date(1) }, undefined],
+  ['a negative maxAge', { originalMaxAge: -1 }, undefined],
+])('a cookie with %s decides the time to live', async (_name, cookie, seconds) => {
+  const { kv, set } = storeAt()
+  await set('a', cookieFor(HOUR_MS))
+  await set('a', { cookie })
+  expect((await kv.expiry('session/a'))?.remainingMs).toBe(seconds && 1000 * seconds)
+})
+
+test('the touch after a response that outlasted its cookie renews the session', async () => {
+  const { kv, set, touch } = storeAt()
+  await set('a', cookieFor(1000))
+  await touch('a', { cookie: { originalMaxAge: HOUR_MS, expires: new Date(1) } })
+  expect((await kv.expiry('session/a'))?.remainingMs).toBe(HOUR_MS)
+})
+
+test('a session whose cookie has expired is not found, even before its key is deleted', async () => {
+  const { kv, get } = storeAt()
+  await kv.put('session/a', { cookie: { expires: new Date(1).toISOString() } }, { ttlSeconds: 1 })
+  expect(await get('a')).toBeNull()
+})
+
+test("load gives one of express-session's own objects, which can be saved", async () => {
+  const { store, get, set } = storeAt()
+  await set('a', { ...cookieFor(HOUR_MS), user: 'ada' })
+  const session = (await promisify(store.load.bind(store)<expressSession.Session>)('a'))!
+  expect(session).toBeInstanceOf(expressSession.Session)
+  await promisify(Object.assign(session, { user: 'bob' }).save.bind(session))()
+  expect(await get('a')).toMatchObject({ user: 'bob' })
+})
+
+test('a regenerate whose answer is lost succeeds, and then excludes the old generation', async () => {
+  const { program, store, get, set } = storeAt()
+  const compareAndSet = promisify(store.compareAndSet.bind(store))
+  const next = { __fastifySessionMetadata: { generation: 'b' } }
+  await set('a', {})
+  program.once('ExpiringTxn', (send) => send().then(() => LOST))
+  await compareAndSet('a', 'a', next)
+  await expect(compareAndSet('a', 'a', { user: 'ada' })).rejects.toMatchObject({ code: 'ENOENT' })
+  expect(await get('a')).toEqual(next)
+})
+
+test('a logout that a failover loses is sent again', async () => {
+  const { program, get, set, destroy } = storeAt()
+  await set('a', {})
+  program.once('DeleteRange', async () => LOST)
+  await destroy('a')
+  expect(await get('a')).toBeNull()
+})
+
+test('bad input is refused with the name of its field, and without its value', async () => {
+  const { program, kv, get, set, touch } = storeAt()
+  await kv.put('session/other', 'secret')
+  const failures = [set('', {}), set('a', { count: 1n }), touch('a', null as never), get('other')]
+  const fields = ['id', 'session', 'session', 'prefix']
+  const reasons = await Promise.all(failures.map((call) => call.catch((error: unknown) => error)))
+  expect(reasons).toMatchObject(fields.map((field) => ({ details: { field } })))
+  expect(String(reasons[3])).not.toContain('secret')
+  expect(() => new SessionStore(Promise.resolve(program.cluster) as never)).toThrow('await')
+  expect(() => new SessionStore(program.cluster, { ttl: 5 } as never)).toThrow('mean ttlSeconds')
+})
