@@ -1,9 +1,11 @@
-// Mutants of key deadlines and counters.
+// Mutants of key deadlines, counters and eviction.
 
 import type { Mutant } from './mutant.ts'
 
 const DEADLINES = 'member/src/apply/deadlines.ts'
 const COMMON = { caughtBy: ['deadlines'], seedsMax: 5, with: { leases: true, deadlines: true } }
+
+const EVICTING = { ...COMMON, with: { ...COMMON.with, evicts: true } }
 
 export const DEADLINE_MUTANTS: readonly Mutant[] = [
   {
@@ -55,5 +57,21 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
     return send().catch((error) => (error.code === 'OUTCOME_UNKNOWN' ? send() : Promise.reject(error)))`,
     ...COMMON,
     seedsMax: 20,
+  },
+  {
+    name: 'evicts-late',
+    what: 'the limit of a disposable class ignores the durable keys',
+    file: 'member/src/apply/disposable.ts',
+    from: 'Math.max(0, quotaBytes - durableBytes)',
+    to: 'quotaBytes',
+    ...EVICTING,
+  },
+  {
+    name: 'class-not-in-snapshot',
+    what: 'a snapshot makes disposable keys durable',
+    file: 'member/src/mvcc/restore.ts',
+    from: 'flags >>> DISPOSABLE_SHIFT',
+    to: '0',
+    ...EVICTING,
   },
 ]

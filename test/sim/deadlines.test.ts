@@ -12,6 +12,20 @@ test.for([2, 3])('keys expire on time and counts are exact, with seed %i', async
   expect(Math.min(...Object.values(counts.deadlines))).toBeGreaterThan(5)
 })
 
+test.for([3])('members evict alike and compact at their quota, with seed %i', async (seed) => {
+  const forced = {
+    leases: true,
+    operates: false,
+    compacts: false,
+    overlaps: false,
+    deadlines: true,
+    evicts: true,
+  }
+  const { failure, counts } = await runPlan({ plan: planOf(seed, forced) })
+  expect(failure?.what).toBeUndefined()
+  expect(Math.min(counts.evictions, counts.compactRevision)).toBeGreaterThan(5)
+})
+
 test('a key expires while clients keep the queue of its leader full', async () => {
   const settings = { raisesNewCluster: true, proposalsMax: 4 }
   const scenario = await Scenario.started({ seed: 1, settings, changesMemory: true })

@@ -6,12 +6,14 @@ import type { Prng } from '../../lib/prng.ts'
 import { OWN_WORK } from '../../member/src/node/auth-node.ts'
 import type { Member } from '../../member/src/node/member.ts'
 import { Keys } from '../../member/src/node/requests/keys.ts'
+import { putResult } from '../../member/src/node/requests/outcomes.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import { pick } from '../../member/src/simulator/plan.ts'
 import { type Deadlines, PREFIX, type Write } from './checkers/deadlines.ts'
 
 export const TTL_MS_MAX = 4000
 const SHARED_KEYS = 4
+const PADDING_BYTES_MAX = 2000
 const REST_MS_MAX = 400
 const CALL = { timeoutMs: 3000, caller: OWN_WORK }
 
@@ -64,7 +66,8 @@ export class ExpiringKeys {
   }
 
   async #write(member: Member, key: Buffer): Promise<void> {
-    const write = this.#draw(key)
+    const drawn = this.#draw(key)
+    const write = this.#checker.evicts ? this.#withClass(drawn) : drawn
     const call = this.#checker.maybeBegin(write, this.#cluster.nowMs)
     if (call === undefined) return
     try {
@@ -75,6 +78,16 @@ export class ExpiringKeys {
       }
       throw error
     }
+  }
+
+  /** Half of the writes become large keys that only an eviction removes. */
+  #withClass(write: Write): Write {
+    const prng = this.#prng
+    if (prng.next(2) === 0)
+      return write.type === 'touch' ? write : { ...write, disposable: prng.next(4) }
+    const key = Buffer.from(`${PREFIX}flood-${this.#count}`)
+    const value = Buffer.from(String(this.#count).padStart(prng.next(PADDING_BYTES_MAX)))
+    return { type: 'put', key, value, disposable: 1 + prng.next(3) }
   }
 
   #draw(key: Buffer): Write {
@@ -103,6 +116,6 @@ async function send(member: Member, write: Write): Promise<number> {
   const keys = new Keys(() => member)
   if (write.type === 'touch') return (await keys.touch(write, CALL)).deadlineMs
   if (write.type === 'increment') return (await keys.increment(write, CALL)).value
-  await member.put(write, CALL)
+  await member.requests.propose(write, CALL, putResult)
   return 0
 }

@@ -55,6 +55,7 @@ function conditioned(seed: number, conditions: MutantConditions): Plan {
     overlaps,
     trims,
     deadlines: conditions.deadlines ?? false,
+    evicts: conditions.evicts ?? false,
     strain: conditions.strain ?? 'none',
     comparesStates: false,
   })

@@ -62,6 +62,8 @@ export interface MutantConditions {
   readonly trims?: boolean
   /** Clients use deadlines and counters. This needs `leases`. */
   readonly deadlines?: boolean
+  /** Disposable keys fill a small quota. This needs `deadlines`. */
+  readonly evicts?: boolean
   /** The run ends with this strain. */
   readonly strain?: Strain
   /** Faults wait for states, and snapshots are slow under heavy writes. */

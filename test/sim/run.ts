@@ -71,6 +71,9 @@ export interface RunCounts {
   /** Acknowledged trims of history. */
   readonly trims: number
   readonly deadlines: Deadlines['counts']
+  readonly evictions: number
+  /** The highest compact revision of a running member. */
+  readonly compactRevision: number
   /** 1 if the run ended with a strain, otherwise 0. */
   readonly strains: number
   readonly events: number
@@ -403,6 +406,10 @@ class Run {
       denied: this.#users.refusedCount,
       trims: this.#clients.trims.acknowledgedCount,
       deadlines: this.#deadlines.counts,
+      evictions: this.#deadlines.evictedCount,
+      compactRevision: Math.max(
+        ...members.map(({ member }) => member?.status().compactRevision ?? 0),
+      ),
       strains: Number(this.#wasStrained),
       events: world.eventCount,
       archive: this.#archived?.counts,

@@ -55,6 +55,8 @@ export interface Plan {
   readonly trims?: boolean
   /** True if clients use deadlines and counters (expiring-keys.ts). */
   readonly deadlines?: boolean
+  /** True if those clients also fill a small quota with disposable keys and their history. */
+  readonly evicts?: boolean
   /**
    * The condition that ends the run (strains.ts). Such a run also has narrow links among its
    * faults.
@@ -121,7 +123,11 @@ const TRIMS_STREAM = 2 ** 45 + 2 ** 44 + 199
 /** This stream decides on deadlines and counters. It is chosen like those above. */
 const DEADLINES_STREAM = 2 ** 46 + 2 ** 45 + 29262
 
+/** A run that evicts has this quota, which its history fills several times. */
+const EVICTING_QUOTA_BYTES = 48 * 1024
+
 interface Forced {
+  readonly evicts?: boolean
   readonly deadlines?: boolean
   readonly strain?: Strain | 'none'
   readonly trims?: boolean
@@ -165,7 +171,10 @@ function withDeadlines(plan: Plan, forced: Forced): Plan {
     return { atMs: prng.next(plan.chaosMs), action }
   })
   const faults = [...plan.faults, ...jumps].toSorted((a, b) => a.atMs - b.atMs)
-  return { ...plan, deadlines: true, settings, faults }
+  const timed = { ...plan, deadlines: true, settings, faults }
+  if (forced.evicts !== true) return timed
+  const quota = { quotaBytes: EVICTING_QUOTA_BYTES, compactAtQuota: true }
+  return { ...timed, evicts: true, settings: { ...settings, ...quota } }
 }
 
 /** Only a cluster that begins at the newest feature level can trim. */

@@ -1,7 +1,8 @@
 // Checks the keys of expiring-keys.ts against a model that follows the log. After each entry, every
-// member must have the model's values and deadlines, so a key cannot go before its deadline. Each
-// write takes effect in at most one entry, between its call and its response, and gets the model's
-// result. Each read returns a state from during its call. Together this is linearizability.
+// member must have the model's values and deadlines, so a key cannot go before its deadline unless
+// the model evicts it. Each write takes effect in at most one entry, between its call and its
+// response, and gets the model's result. Each read returns a state from during its call. Together
+// this is linearizability.
 
 import type { RequestBody } from '../../../member/src/apply/request.ts'
 import type { KeyValue } from '../../../member/src/mvcc/store.ts'
@@ -20,6 +21,12 @@ export const PREFIX = 'ttl-'
 const RANGE = { key: Buffer.from(PREFIX), rangeEnd: Buffer.from('ttl.') }
 /** An entry may share a timestamp that is 10 ms old, and clocks round to milliseconds. */
 const STAMP_ERROR_MS = 12
+/** The share of each disposable class, by its number. */
+const SHARES = new Map([
+  [1, 1 / 4],
+  [2, 1 / 16],
+  [3, 1 / 16],
+])
 
 export type Write = Extract<RequestBody, { type: 'put' | 'touch' | 'increment' }>
 
@@ -27,8 +34,12 @@ interface KeyState {
   readonly value: number
   /** This is Infinity for a key without a deadline. */
   readonly deadlineMs: number
+  readonly disposable: number
+  /** The bytes that the key counts against the quota. */
+  readonly bytes: number
 }
 
+/** The keys are in the order of their last write. */
 type Keys = ReadonlyMap<string, KeyState>
 
 interface Call {
@@ -45,6 +56,8 @@ interface Call {
 export class Deadlines implements Checker {
   readonly name = 'deadlines'
   readonly counts = { expired: 0, touched: 0, incremented: 0, read: 0 }
+  readonly evicts: boolean
+  evictedCount = 0
   readonly #hasExactClocks: boolean
   readonly #calls = new Map<string, Call>()
   /** The keys after each entry that was observed. */
@@ -53,8 +66,10 @@ export class Deadlines implements Checker {
   #loadedIndex = 0
   #index = 0
   #timeMs = 0
+  #revision = 0
 
-  constructor({ clocksDiffer, faults }: Plan) {
+  constructor({ clocksDiffer, faults, evicts = false }: Plan) {
+    this.evicts = evicts
     this.#hasExactClocks =
       !clocksDiffer && faults.every(({ action }) => action.type !== 'jumpClock')
   }
@@ -78,6 +93,7 @@ export class Deadlines implements Checker {
     if (appliedIndex <= this.#index) return this.#compare('a loaded state', appliedIndex, store)
     this.#index = this.#loadedIndex = appliedIndex
     this.#timeMs = timeMs
+    this.#revision = store.revision
     this.#states.set(appliedIndex, keysOf(store))
   }
 
@@ -93,6 +109,7 @@ export class Deadlines implements Checker {
       if (request?.type === 'expire') for (const key of this.dueAt(this.#timeMs)) keys.delete(key)
       this.counts.expired += this.#keys.size - keys.size
       if (call !== undefined && isWrite(request)) call.result = this.#write(keys, request)
+      this.#evict(keys, entry)
       this.#index = index
       this.#states.set(index, keys)
     }
@@ -151,8 +168,9 @@ export class Deadlines implements Checker {
     const { ttlMs = 0 } = write
     const deadlineMs = ttlMs === 0 ? Infinity : this.#timeMs + ttlMs
     const live = (keys.get(key)?.deadlineMs ?? 0) > this.#timeMs ? keys.get(key) : undefined
+    if (write.type !== 'touch') keys.delete(key)
     if (write.type === 'put') {
-      keys.set(key, { value: numberIn(write.value), deadlineMs })
+      keys.set(key, stateOf({ ...write, deadlineMs }))
       return 0
     }
     if (write.type === 'touch') {
@@ -163,9 +181,28 @@ export class Deadlines implements Checker {
     }
     const value = (live?.value ?? 0) + write.by
     const keptMs = live?.deadlineMs ?? Infinity
-    keys.set(key, { value, deadlineMs: keptMs === Infinity ? deadlineMs : keptMs })
+    const counter = { ...write, value: Buffer.from(String(value)) }
+    keys.set(key, stateOf({ ...counter, deadlineMs: keptMs === Infinity ? deadlineMs : keptMs }))
     this.counts.incremented++
     return value
+  }
+
+  /** Any client's write evicts. The unit tests check the size of the durable keys. */
+  #evict(keys: Map<string, KeyState>, { decoded, stateMachine }: AppliedEntry): void {
+    const hasWritten = stateMachine.store.revision > this.#revision
+    this.#revision = stateMachine.store.revision
+    const type = decoded?.request?.type
+    if (!hasWritten || (type !== 'put' && type !== 'txn' && type !== 'increment')) return
+    for (const [disposable, share] of SHARES) {
+      let leftBytes = share * (decoded!.quotaBytes - stateMachine.durableBytes)
+      for (const [name, key] of [...keys].toReversed()) {
+        if (key.disposable !== disposable) continue
+        leftBytes -= key.bytes
+        if (leftBytes >= 0) continue
+        keys.delete(name)
+        this.evictedCount++
+      }
+    }
   }
 
   #compare(where: string, index: number, store: AppliedEntry['stateMachine']['store']): void {
@@ -174,7 +211,12 @@ export class Deadlines implements Checker {
     const found = keysOf(store)
     for (const key of new Set([...expected.keys(), ...found.keys()])) {
       const [is, must] = [found.get(key), expected.get(key)]
-      if (is?.value === must?.value && is?.deadlineMs === must?.deadlineMs) continue
+      if (
+        is?.value === must?.value &&
+        is?.deadlineMs === must?.deadlineMs &&
+        is?.disposable === must?.disposable
+      )
+        continue
       const what = `${key} as ${JSON.stringify(is)} instead of ${JSON.stringify(must)}`
       this.#fail(`after entry ${index}, ${where} has ${what}`)
     }
@@ -199,13 +241,15 @@ function numberIn(value: Uint8Array): number {
   return Number(Buffer.from(value).toString())
 }
 
-function stateOf({ value, deadlineMs = Infinity }: KeyValue): KeyState {
-  return { value: numberIn(value), deadlineMs }
+function stateOf(kv: Pick<KeyValue, 'key' | 'value' | 'deadlineMs' | 'disposable'>): KeyState {
+  const { key, value, deadlineMs = Infinity, disposable = 0 } = kv
+  return { value: numberIn(value), deadlineMs, disposable, bytes: 256 + key.length + value.length }
 }
 
 function keysOf(store: AppliedEntry['stateMachine']['store']): Keys {
   const found = store.range(RANGE)
   if (!found.ok) throw new Error(`the newest revision is ${found.reason}`)
   const kvs = Array.from({ length: found.kvs.length }, (_, row) => found.kvs.at(row))
+  kvs.sort((a, b) => a.modRevision - b.modRevision)
   return new Map(kvs.map((kv) => [Buffer.from(kv.key).toString(), stateOf(kv)]))
 }
