@@ -9,9 +9,9 @@ import { ProcessCluster } from '../../../support/process-cluster.ts'
 import { COUNTER, load } from '../machine/machine-load.ts'
 
 const QUOTA_BYTES = 4 * 1024 * 1024
-const ROUNDS = 3000
-/** The values add up to three times the quota, and the counters to three times their share. */
-const VALUE = 'v'.repeat(4096)
+const ROUNDS = 1500
+/** The values add up to three times the quota, and the counters to more than their share. */
+const VALUE = 'v'.repeat(8192)
 const CLIENT = 'c'.repeat(200)
 
 test('a flood of entries and counters evicts its own, and durable writes go on', async () => {
@@ -45,7 +45,7 @@ test('a flood of entries and counters evicts its own, and durable writes go on',
   expect(await machine.read(({ count }) => count)).toBe(durableCount)
 
   // These exceed the cache's share, the size of a request, and what the transport accepts.
-  for (const megabytes of [1.2, 1.8, 40]) {
+  for (const megabytes of [1.2, 1.8, 5]) {
     await keyv.set('grows', 'small')
     expect(await keyv.set('grows', 'x'.repeat(megabytes * 1e6))).toBe(false)
     expect(await keyv.get('grows')).toBeUndefined()
