@@ -115,7 +115,7 @@ export function readerOf<T>(
     watch.close()
     return fail(error)
   }
-  ABANDONED.register(changes, watch)
+  ABANDONED.register(changes, watch, watch)
   return changes
 }
 
@@ -186,6 +186,8 @@ export class Watch {
   }
 
   close(): void {
+    // The stack trace of the abort refers to the reader, so the registry would keep both for ever.
+    ABANDONED.unregister(this)
     this.#closed.abort()
     this.#options.signal?.removeEventListener('abort', this.#onAbort)
     this.#stream?.close()

@@ -1,7 +1,5 @@
 // Tests where a program's watch starts, and where it resumes after its connection is lost.
 
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import type { Caller } from '../../../member/src/client/caller.ts'
 import { type Change, changesOf } from '../../../member/src/sdk/changes.ts'
@@ -16,6 +14,7 @@ import {
 } from '../../../member/src/wire/watch.gen.ts'
 import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
 import { outcomeOf, pass, Program } from './program.ts'
+import { collectGarbage, countHeld } from '../../support/garbage.ts'
 
 test("a watch resumes after the last change that it received, not at the store's revision", async () => {
   const calls: { readonly from: bigint; readonly listener: Listener }[] = []
@@ -110,9 +109,24 @@ test('a watch that is not read stops receiving, even across connections, and is 
   await program.pass(0)
   expect(member.watching.count).toBe(1)
   held.pop()
-  setFlagsFromString('--expose-gc')
-  const collectGarbage = runInNewContext('gc') as () => void
   await expect.poll(() => (collectGarbage(), member.watching.count)).toBe(0)
+})
+
+test('a watch that has ended is garbage collected', async () => {
+  // The member in memory remembers its calls, so it must be dropped too.
+  const readOne = async (): Promise<WeakRef<object>> => {
+    const program = new Program()
+    program.member.put('a')
+    const changes = program.cluster.watch({ since: 1 })
+    const read = (async () => {
+      await changes.next()
+      await changes.return()
+    })()
+    await program.pass(0)
+    await read
+    return new WeakRef(changes)
+  }
+  expect(await countHeld([await readOne()])).toBe(0)
 })
 
 test('a quiet watch survives a compaction that is followed at once by a lost connection', async () => {
