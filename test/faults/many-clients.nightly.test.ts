@@ -97,10 +97,8 @@ test(`${CLIENTS} clients share a machine and a topic through a failover`, {
   const endpoints = cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`)
   const admin = new UserAdmin(endpoints[0]!)
   await admin.addRoot()
-  const grants = ['machine/', 'topic/', 'instance/'].map(
-    (prefix) => ({ may: 'READWRITE', prefix }) as const,
-  )
-  const options = { endpoints, ...(await admin.addUser('shop', grants)) }
+  const grants = ['machine/', 'topic/'].map((prefix) => ({ may: 'READWRITE', prefix }) as const)
+  const options = { endpoints, instance: false, ...(await admin.addUser('shop', grants)) }
   await admin.turn('on')
   using root = connect({ endpoints, ...ROOT_LOGIN })
   const revision = async () => (await root.kv.put('revision', '')).revision
