@@ -25,8 +25,8 @@ export interface Distribution {
   readonly count: number
   /** The number of partitions that each instance owns, oldest instance first. */
   readonly holdings: readonly number[]
-  /** The partitions without an owner, in ascending order. */
-  readonly free: readonly number[]
+  /** Returns the partitions without an owner, in ascending order. */
+  readonly free: () => readonly number[]
 }
 
 export interface Share {
@@ -44,7 +44,8 @@ export function shareOf({ count, holdings, free }: Distribution, rank: number): 
   const quotaAt = (at: number): number =>
     Math.floor(count / holdings.length) + (at < count % holdings.length ? 1 : 0)
   const deficitAt = (at: number): number => Math.max(0, quotaAt(at) - holdings[at]!)
+  if (deficitAt(rank) === 0) return { quota: quotaAt(rank), claims: [] }
   let first = 0
   for (let at = 0; at < rank; at++) first += deficitAt(at)
-  return { quota: quotaAt(rank), claims: free.slice(first, first + deficitAt(rank)) }
+  return { quota: quotaAt(rank), claims: free().slice(first, first + deficitAt(rank)) }
 }

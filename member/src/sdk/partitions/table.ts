@@ -56,6 +56,8 @@ export class Table implements PrefixCopy {
   readonly #onChange: () => void
   readonly #candidates = new Map<string, Candidate>()
   readonly #owners = new Map<string, Ownership>()
+  /** Every move reaches every instance, so handling one must not take a pass over all owners. */
+  readonly #ownersByLease = new Map<bigint, Set<Ownership>>()
   #byLease = new Map<bigint, Candidate>()
   /** The candidates that use `count`, oldest first. */
   #active: readonly Candidate[] = []
@@ -86,32 +88,33 @@ export class Table implements PrefixCopy {
   }
 
   ownedBy(lease: bigint): Ownership[] {
-    return [...this.#owners.values()].filter((ownership) => ownership.lease === lease)
+    return [...(this.#ownersByLease.get(lease) ?? [])]
   }
 
-  /** Nothing can be claimed while a partition of another count still has an owner. */
   shareOf(lease: bigint): Share {
     const rank = this.#active.findIndex((candidate) => candidate.lease === lease)
     if (rank < 0) return { quota: 0, claims: [] }
     const { count } = this.#active[rank]!
-    const held = new Map<bigint, number>()
+    const holdings = this.#active.map((one) => this.#ownersByLease.get(one.lease)?.size ?? 0)
+    return shareOf({ count, holdings, free: () => this.#free(count) }, rank)
+  }
+
+  /** Nothing can be claimed while a partition of another count still has an owner. */
+  #free(count: number): number[] {
     const isOwned = new Uint8Array(count)
     for (const owner of this.#owners.values()) {
-      if (owner.count !== count) {
-        isOwned.fill(1)
-        continue
-      }
+      if (owner.count !== count) return []
       isOwned[owner.partition] = 1
-      held.set(owner.lease, (held.get(owner.lease) ?? 0) + 1)
     }
-    const free = [...isOwned.keys()].filter((partition) => isOwned[partition] === 0)
-    const holdings = this.#active.map((candidate) => held.get(candidate.lease) ?? 0)
-    return shareOf({ count, holdings, free }, rank)
+    const free: number[] = []
+    for (let at = isOwned.indexOf(0); at >= 0; at = isOwned.indexOf(0, at + 1)) free.push(at)
+    return free
   }
 
   clear(): void {
     this.#candidates.clear()
     this.#owners.clear()
+    this.#ownersByLease.clear()
     this.ownEntry = undefined
   }
 
@@ -124,7 +127,10 @@ export class Table implements PrefixCopy {
       const [count = 0, partition = 0] = key.slice(owners.length).split('/').map(Number)
       const isValid = COUNT.isValid(count) && Number.isInteger(partition) && partition >= 0
       if (!isValid || partition >= count || key !== this.#layout.ownerKey(count, partition)) return
-      this.#owners.set(key, { key, count, partition, token, lease: raw.lease })
+      const ownership = { key, count, partition, token, lease: raw.lease }
+      const siblings = this.#ownersByLease.get(raw.lease) ?? new Set()
+      this.#owners.set(key, ownership)
+      this.#ownersByLease.set(raw.lease, siblings.add(ownership))
     } else if (key.startsWith(instances) && raw.lease !== 0n) {
       const enrolment = parseEnrolment(entry)
       if (enrolment === undefined) return
@@ -137,7 +143,12 @@ export class Table implements PrefixCopy {
   delete(key: string): void {
     if (key === this.ownKey) this.ownEntry = undefined
     this.#candidates.delete(key)
+    const ownership = this.#owners.get(key)
+    if (ownership === undefined) return
+    const siblings = this.#ownersByLease.get(ownership.lease)!
     this.#owners.delete(key)
+    siblings.delete(ownership)
+    if (siblings.size === 0) this.#ownersByLease.delete(ownership.lease)
   }
 
   reached(revision: number): void {
