@@ -2070,6 +2070,18 @@ spec:
                           type: integer
                           format: int32
                           description: The number of client pods that run the current template.
+                        trial:
+                          type: object
+                          description: Set while the client pods run a release whose rollback window is open.
+                          properties:
+                            template:
+                              type: string
+                              maxLength: 64
+                              description: The fingerprint of their template.
+                            since:
+                              type: string
+                              format: date-time
+                              description: They have run without a failure since this time.
                     machines:
                       type: array
                       maxItems: 100

@@ -131,6 +131,7 @@ function build(config: OperatorConfig, access: ClusterAccess, log: Logger) {
     members,
     membership,
     archivers: members,
+    clientPods: members,
     auth: new AuthClient({ timers, trust, mustLead: () => mustLead(election) }),
     streams,
     trust,

@@ -117,12 +117,23 @@ class Demo {
     return { ...connectWith(secret!)!, servername: 'demo-client' }
   }
 
+  /** Returns `USER:PASSWORD` as the client pods would read it. */
+  async clientLogin(): Promise<string> {
+    const secret = await client.get(SECRETS, { ...this.#key, name: 'demo-clients-auth' })
+    const { username = '', password = '' } = secret!['data'] as Record<string, string>
+    return `${atob(username)}:${atob(password)}`
+  }
+
   /**
    * Returns the HTTP status of a read with the applications' certificate, whose name is not a user.
    */
   async answerTo(password: string | undefined, ordinal = 0): Promise<number | undefined> {
-    const url = `https://${this.pods.addressOf(ordinal)}:${PORTS.api}/v1/kv/absent`
-    const login = password === undefined ? {} : { auth: `root:${password}` }
+    return await this.statusOf('/v1/kv/absent', password && `root:${password}`, ordinal)
+  }
+
+  async statusOf(path: string, auth: string | undefined, ordinal = 0): Promise<number | undefined> {
+    const url = `https://${this.pods.addressOf(ordinal)}:${PORTS.api}${path}`
+    const login = auth === undefined ? {} : { auth }
     const options = { ...(await this.#credentials()), ...login }
     // On a busy machine a member may have no leader for a moment.
     const probe = async (): Promise<number | undefined> => {
@@ -195,6 +206,17 @@ describe.runIf(CAN_RUN)('users of real members', () => {
       expect([401, 403]).toContain(await demo.answerTo(undefined, 2))
     },
   )
+
+  test('the user of client pods may use any key, and is not root', TOGETHER, async (context) => {
+    const application = { image: 'app:1', plainVoters: true, clients: {} }
+    const spec = { tls: { client: { source: 'SelfManaged' } }, auth: authWith('root'), application }
+    const demo = await Demo.create('clients', spec, context)
+    await demo.give('root', 'secret')
+    await demo.says('AuthEnabled')
+    const login = await demo.clientLogin()
+    expect(await demo.statusOf('/v1/kv/absent', login)).toBe(LET_IN)
+    expect(await demo.statusOf('/v1/snapshot', login)).toBe(403)
+  })
 
   test(
     'initial members that wait in a wrong DNS domain form a cluster once it is corrected',

@@ -51,6 +51,14 @@ spec:
               app.kubernetes.io/name: raftbase-archive
       ports:
         - { port: status, protocol: TCP }
+    # An application's client pods report their status on this port.
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: raftbase-clients
+      ports:
+        - { port: metrics, protocol: TCP }
 {{- $root := . }}
 {{- $namespaces := $policy.memberNamespaces }}
 {{- if eq .Values.rbac.scope "Namespaces" }}
@@ -132,5 +140,28 @@ spec:
         {{- end }}
       ports:
         - { port: status, protocol: TCP }
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "operator.name" $root }}-clients
+  namespace: {{ . }}
+  labels:
+    {{- include "operator.labels" $root | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: raftbase-clients
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: {{ $root.Release.Namespace }}
+          podSelector:
+            matchLabels:
+              {{- include "operator.selectorLabels" $root | nindent 14 }}
+      ports:
+        - { port: metrics, protocol: TCP }
 {{- end }}
 {{- end }}

@@ -57,9 +57,16 @@ export interface ClientsStatus {
   readonly replicas: number
   readonly readyReplicas: number
   readonly updatedReplicas: number
+  readonly trial?: ClientTrial
 }
 
-/** The next reconcile reads every field except `clients` and `machines` as input. */
+/** Client pods of this template have run without a failure since this time. */
+export interface ClientTrial {
+  readonly template: string
+  readonly since: string
+}
+
+/** The next reconcile reads every field except `machines` and the counts as input. */
 export interface ApplicationStatus {
   /** The last release that proved itself, which a rollback returns to. */
   readonly proven?: Release
@@ -67,4 +74,11 @@ export interface ApplicationStatus {
   readonly divergence?: Divergence
   readonly clients?: ClientsStatus
   readonly machines?: readonly MachineStatus[]
+}
+
+/** Returns the application if the voters run it. */
+export function programOfVoters({
+  application,
+}: Pick<Release, 'application'>): ApplicationSpec | undefined {
+  return application?.plainVoters === true ? undefined : application
 }

@@ -35,6 +35,13 @@ const REFUSALS: ReadonlyMap<string, AuthRefusal> = new Map([
   ['auth: authentication failed, password was given for no password user', 'noPassword'],
 ])
 
+/** In etcd's API, the range from a zero byte to a zero byte covers every key. */
+const ALL_KEYS = {
+  permType: wire.PermissionType.READWRITE,
+  key: Uint8Array.of(0),
+  rangeEnd: Uint8Array.of(0),
+}
+
 const READS: ReadonlySet<AuthRequest['type']> = new Set(['status', 'login', 'getUser'])
 
 interface AuthClientOptions {
@@ -105,6 +112,11 @@ function callOf(request: AuthRequest): readonly [method: string, message: Uint8A
       return ['UserGet', wire.encodeAuthUserGetRequest({ name: request.user })]
     case 'addRole':
       return ['RoleAdd', wire.encodeAuthRoleAddRequest({ name: request.role })]
+    case 'grantAllKeys':
+      return [
+        'RoleGrantPermission',
+        wire.encodeAuthRoleGrantPermissionRequest({ name: request.role, perm: ALL_KEYS }),
+      ]
     case 'addUser':
       return ['UserAdd', wire.encodeAuthUserAddRequest(accountOf(request))]
     case 'deleteUser':

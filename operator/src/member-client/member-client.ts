@@ -2,6 +2,7 @@
 // an observation, not an error, so nothing here throws for it.
 
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
+import type { ClientStatus } from '../../../lib/contracts/client-pod.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 
 export type ArchiverResponse =
@@ -11,6 +12,15 @@ export type ArchiverResponse =
 export interface ArchiverClient {
   /** Resolves within a few seconds, and never rejects. */
   archive(baseUrl: string): Promise<ArchiverResponse>
+}
+
+export type ClientPodResponse =
+  | { readonly kind: 'answered'; readonly status: ClientStatus }
+  | { readonly kind: 'silent'; readonly detail: string }
+
+export interface ClientPodClient {
+  /** Resolves within a few seconds, and never rejects. */
+  clientStatus(baseUrl: string): Promise<ClientPodResponse>
 }
 
 export type MemberResponse =
@@ -87,6 +97,8 @@ export type ChangeResponse =
 export interface ChangeOptions {
   /** The membership epoch to which the change applies. A leadership transfer ignores it. */
   readonly expectedEpoch: number
+  /** A client pod requires this for an activation. */
+  readonly token?: string | undefined
   readonly signal: AbortSignal
 }
 
@@ -104,7 +116,7 @@ export type AuthRequest =
       readonly password: string
     }
   | { readonly type: 'getUser' | 'deleteUser'; readonly user: string }
-  | { readonly type: 'addRole'; readonly role: string }
+  | { readonly type: 'addRole' | 'grantAllKeys'; readonly role: string }
   | { readonly type: 'grantRole'; readonly user: string; readonly role: string }
 
 /** The rejections on which the operator branches. */

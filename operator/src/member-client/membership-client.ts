@@ -44,7 +44,7 @@ export class MembershipClient implements MembershipCaller {
   async change(
     baseUrl: string,
     request: ChangeRequest,
-    { expectedEpoch, signal }: ChangeOptions,
+    { expectedEpoch, token, signal }: ChangeOptions,
   ): Promise<ChangeResponse> {
     const { timers, trust, timeoutMs = TIMEOUT_MS, mustLead } = this.#options
     const route = routeOf(request)
@@ -54,7 +54,10 @@ export class MembershipClient implements MembershipCaller {
     const restRequest = { ...route, path, bytesMax: RESPONSE_BYTES_MAX, timers, timeoutMs, signal }
     mustLead()
     try {
-      return readResponse(await send(this.#pool.to(baseUrl, trust), restRequest))
+      const connection = this.#pool.to(baseUrl, trust)
+      const bearer = token === undefined ? {} : { authorization: `Bearer ${token}` }
+      const headers = { ...connection.headers, ...bearer }
+      return readResponse(await send({ ...connection, headers }, restRequest))
     } catch (error) {
       if (signal.aborted) throw error
       const { reason, detail } = noResponseOf(error)

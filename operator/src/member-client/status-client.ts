@@ -1,7 +1,8 @@
-// Requests the status of a member or an archiver. The response is external input, so it is bounded
-// in size and time, and validated before any decision depends on it.
+// Requests the status of a member, an archiver or a client pod. The response is external input, so
+// it is bounded in size and time, and validated before any decision depends on it.
 
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
+import { CLIENT_PATHS, type ClientStatus } from '../../../lib/contracts/client-pod.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
 import { request } from '../../../member/src/rest-client/request.ts'
@@ -10,6 +11,8 @@ import type { MemberTrust } from './trust.ts'
 import type {
   ArchiverResponse,
   ArchiverClient,
+  ClientPodClient,
+  ClientPodResponse,
   MemberResponse,
   MemberClient,
 } from './member-client.ts'
@@ -22,7 +25,7 @@ interface StatusClientOptions {
   readonly timeoutMs?: number | undefined
 }
 
-export class StatusClient implements MemberClient, ArchiverClient {
+export class StatusClient implements MemberClient, ArchiverClient, ClientPodClient {
   readonly #options: StatusClientOptions
   readonly #pool = new ConnectionPool()
 
@@ -52,15 +55,26 @@ export class StatusClient implements MemberClient, ArchiverClient {
   }
 
   async archive(baseUrl: string): Promise<ArchiverResponse> {
+    const response = await this.#get(baseUrl, '/status', ARCHIVE_FIELDS)
+    if (response.kind === 'silent') return response
+    return { kind: 'answered', report: response.content as ArchiveReport }
+  }
+
+  async clientStatus(baseUrl: string): Promise<ClientPodResponse> {
+    const response = await this.#get(baseUrl, CLIENT_PATHS.status, CLIENT_FIELDS)
+    if (response.kind === 'silent') return response
+    return { kind: 'answered', status: response.content as ClientStatus }
+  }
+
+  async #get(baseUrl: string, path: string, fields: typeof FIELDS) {
     const { timers, trust, timeoutMs = STATUS_TIMEOUT_MS } = this.#options
-    const restRequest = { path: '/status', bytesMax: RESPONSE_BYTES_MAX, timers, timeoutMs }
+    const restRequest = { path, bytesMax: RESPONSE_BYTES_MAX, timers, timeoutMs }
     try {
       const { status, body } = await request(this.#pool.to(baseUrl, trust), restRequest)
       if (status !== 200) return malformed(`it answers ${status}`)
       const content: unknown = JSON.parse(body.toString())
-      const problem = problemOf(content, ARCHIVE_FIELDS)
-      if (problem !== undefined) return malformed(problem)
-      return { kind: 'answered', report: content as ArchiveReport }
+      const problem = problemOf(content, fields)
+      return problem === undefined ? ({ kind: 'answered', content } as const) : malformed(problem)
     } catch (error) {
       return error instanceof SyntaxError
         ? malformed('its response is not JSON')
@@ -160,6 +174,21 @@ const FIELDS: Readonly<Record<string, Check>> = {
     match: optional(isCount),
   }),
   alarms: (value) => Array.isArray(value) && value.every(isText),
+}
+
+const CLIENT_FIELDS: typeof FIELDS = {
+  name: isText,
+  version: isText,
+  application: (value) => value !== undefined && FIELDS['application']!(value),
+  user: optional(isText),
+  tls: optional(
+    recordOf({
+      client: recordOf({
+        certificate: optional(recordOf({ sha256: isText })),
+        trusts: optional((value) => Array.isArray(value) && value.every(isText)),
+      }),
+    }),
+  ),
 }
 
 const isWord: Check = (value) => typeof value === 'string' && value.length <= 64

@@ -74,8 +74,17 @@ function faultOfPassword(name: string, bytes: Buffer): string | undefined {
 
 /** Returns the operator's own password, or undefined if the record has been emptied. */
 export function operatorPasswordIn(record: KubeObject): string | undefined {
-  const password = bytesOf(record, PASSWORD_KEY)?.toString('utf8')
-  return password === '' ? undefined : password
+  return textOf(record, PASSWORD_KEY)
+}
+
+/** Returns undefined for a field that is missing or empty. */
+export function textOf(secret: KubeObject, key: string): string | undefined {
+  const text = bytesOf(secret, key)?.toString('utf8')
+  return text === '' ? undefined : text
+}
+
+export function newPassword(): string {
+  return Array.from({ length: 3 }, randomId).join('')
 }
 
 export function rootRecordIn(record: KubeObject, rootPassword: string | undefined): RootRecord {
@@ -89,8 +98,7 @@ export function rootRecordIn(record: KubeObject, rootPassword: string | undefine
 
 /** Returns the fields to write, where null removes a field. */
 export function begunRecord(): RecordData {
-  const password = Array.from({ length: 3 }, randomId).join('')
-  return { [PASSWORD_KEY]: encode(password), [ROOT_KEY]: null }
+  return { [PASSWORD_KEY]: encode(newPassword()), [ROOT_KEY]: null }
 }
 
 export function changingRecord(): RecordData {

@@ -5,6 +5,7 @@
 import { unreachable } from '../../../lib/assert.ts'
 import { OPERATOR_USER, type RecordState, ROOT_USER } from '../api/auth.ts'
 import type { ProvidedLeafFacts, LeafOrder } from '../api/certificates.ts'
+import { CLIENTS_TITLE, type ClientUser, type RotationPhase } from '../api/clients.ts'
 import type { EventReason } from '../api/event-reasons.ts'
 import type { Gate } from '../api/gates.ts'
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
@@ -90,6 +91,8 @@ export type Action =
       readonly baseUrl: string
       readonly change: MembershipChange
       readonly expectedEpoch: number
+      /** If set, `leader` is a client pod, which activates rules where the voters are plain. */
+      readonly isClient?: true
     }
   | {
       readonly type: 'writeCertificate'
@@ -114,6 +117,26 @@ export type Action =
       readonly replicas: number
       /** The version of the StatefulSet from which `replicas` was derived, if it was. */
       readonly resourceVersion?: string
+    }
+  /** Patches the client Deployment. A null removes an annotation. */
+  | {
+      readonly type: 'scaleClients'
+      readonly name: string
+      readonly uid: string
+      /** If absent, the count stays as it is. */
+      readonly replicas?: number
+      readonly annotations: Readonly<Record<string, string | null>>
+      /** The count that another writer has set against the spec. */
+      readonly driftedTo?: number
+    }
+  | {
+      readonly type: 'writeClientSecret'
+      readonly secret: string
+      /** `new` replaces whatever the Secret holds. */
+      readonly phase: RotationPhase | 'new'
+      /** The user that the Secret names afterwards. */
+      readonly user: ClientUser
+      readonly over?: { readonly uid: string; readonly resourceVersion?: string }
     }
   | { readonly type: 'deleteClaim'; readonly name: string; readonly uid: string }
   /** If the API server refuses the expansion, the claim is annotated as not expandable. */
@@ -150,6 +173,7 @@ export type AuthChange =
   | { readonly type: 'putUser'; readonly user: AuthUser }
   | { readonly type: 'setRootPassword' }
   | { readonly type: 'deleteOperator' }
+  | { readonly type: 'putClientUser' | 'deleteClientUser'; readonly user: ClientUser }
   | { readonly type: 'enable' }
   | { readonly type: 'disable' }
 
@@ -258,6 +282,7 @@ export const SECRET_OWNERS = 'owners of Secrets'
 export const CERTIFICATE_SECRETS = 'certificates'
 export const VOLUME_SIZES = 'sizes of volumes'
 export const AUTH_RECORD = 'record of auth'
+export const CLIENT_SECRET = 'client Secret'
 
 /**
  * Returns the title under which this action is held back if the API server rejects it in a cluster
@@ -277,6 +302,10 @@ export function heldBy(action: Action): string | undefined {
       return CERTIFICATE_SECRETS
     case 'recordAuth':
       return AUTH_RECORD
+    case 'writeClientSecret':
+      return CLIENT_SECRET
+    case 'scaleClients':
+      return CLIENTS_TITLE
     case 'growClaim':
       return VOLUME_SIZES
     case 'apply':
@@ -328,6 +357,10 @@ export function describeAction(action: Action): string {
       return `write into Secret ${action.secret} ${RECORDED[action.state]}`
     case 'scale':
       return `scale StatefulSet ${action.name} to ${action.replicas}`
+    case 'scaleClients':
+      return `scale ${CLIENTS_TITLE} ${action.name} to ${action.replicas ?? 'its present size'}`
+    case 'writeClientSecret':
+      return `write user ${action.user} into Secret ${action.secret} (${action.phase})`
     case 'deleteClaim':
       return `delete volume claim ${action.name}`
     case 'growClaim':
@@ -377,6 +410,10 @@ function describeAuthChange(change: AuthChange): string {
       return 'set the password of root'
     case 'deleteOperator':
       return `delete user ${OPERATOR_USER}`
+    case 'putClientUser':
+      return `create user ${change.user} for the client pods`
+    case 'deleteClientUser':
+      return `delete user ${change.user}`
     case 'enable':
       return 'turn auth on'
     case 'disable':

@@ -5,6 +5,7 @@
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { defined } from '../../../lib/defined.ts'
 import { OPERATOR_USER, ROOT_USER } from '../api/auth.ts'
+import { CLIENT_ROLE } from '../api/clients.ts'
 import type {
   AuthResponse,
   AuthCaller,
@@ -14,7 +15,10 @@ import type {
 import { type AuthAction, type AuthUser, USER_NAMES } from './actions.ts'
 import type { AuthReport } from './observed.ts'
 
-export type Passwords = Readonly<Partial<Record<AuthUser, string>>>
+export type Passwords = Readonly<Partial<Record<AuthUser, string>>> & {
+  /** The keys are the names of the client pods' users. */
+  readonly clients?: Readonly<Record<string, string>>
+}
 
 interface CallContext {
   readonly caller: AuthCaller
@@ -68,6 +72,17 @@ async function tryOperator(context: CallContext): Promise<AuthReport['operator']
   return user.roles?.includes(ROOT_USER) === true ? 'accepted' : 'rejected'
 }
 
+/** Returns whether the user can log in and has its role, or undefined without a response. */
+export async function tryClientUser(
+  account: { readonly user: string; readonly password: string },
+  context: Omit<CallContext, 'passwords'>,
+): Promise<boolean | undefined> {
+  const response = await call(context, { type: 'login', ...account })
+  if (response.kind !== 'done') return reasonOf(response) === undefined ? undefined : false
+  const user = await call(context, { type: 'getUser', user: account.user }, response.token)
+  return user.kind === 'done' ? user.roles?.includes(CLIENT_ROLE) === true : undefined
+}
+
 /** Returns undefined on success, and otherwise why the change failed or its outcome is unknown. */
 export async function changeAuth(
   action: AuthAction,
@@ -108,6 +123,22 @@ function requestsOf(
     }
     case 'setRootPassword':
       return [[{ type: 'setPassword', ...of('root') }], ...verified('root')]
+    case 'putClientUser': {
+      // The user is not recreated, because that would end the streams of pods that use it.
+      const { user } = change
+      const password = passwords.clients?.[user]
+      invariant(password !== undefined, 'a plan needs a password that was not observed', { user })
+      return [
+        [{ type: 'addRole', role: CLIENT_ROLE }, 'exists'],
+        [{ type: 'grantAllKeys', role: CLIENT_ROLE }],
+        [{ type: 'addUser', user, password }, 'exists'],
+        [{ type: 'setPassword', user, password }],
+        [{ type: 'grantRole', user, role: CLIENT_ROLE }],
+        ...(as === undefined ? [] : [[{ type: 'login', user, password }] as const]),
+      ]
+    }
+    case 'deleteClientUser':
+      return [[{ type: 'deleteUser', user: change.user }, 'noUser']]
     case 'deleteOperator':
       return [[{ type: 'deleteUser', user: OPERATOR_USER }, 'noUser']]
     case 'enable':
@@ -129,7 +160,11 @@ function login(context: CallContext, user: AuthUser): Promise<AuthResponse> {
   return call(context, { type: 'login', user: USER_NAMES[user], password })
 }
 
-function call(context: CallContext, request: AuthRequest, token?: string): Promise<AuthResponse> {
+function call(
+  context: Omit<CallContext, 'passwords'>,
+  request: AuthRequest,
+  token?: string,
+): Promise<AuthResponse> {
   const { caller, baseUrl, signal } = context
   return caller.call(baseUrl, request, { token, signal })
 }

@@ -120,10 +120,10 @@ export class AuthManager {
   async change(
     action: AuthAction,
     { metadata: { uid } }: RaftCluster,
-    signal: AbortSignal,
+    { clients, signal }: { readonly clients: Passwords['clients']; readonly signal: AbortSignal },
   ): Promise<string | undefined> {
     const { caller } = this.#options
-    const passwords = this.invalidate(uid)
+    const passwords = defined({ ...this.invalidate(uid), clients })
     const message = await changeAuth(action, { caller, baseUrl: action.baseUrl, passwords, signal })
     if (message === undefined) this.#refusals.delete(uid)
     else this.#refusals.set(uid, { what: describeAction(action), message, atMs: this.#nowMs() })

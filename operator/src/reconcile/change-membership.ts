@@ -2,7 +2,11 @@
 // result, not thrown, because the next reconcile observes the cluster again.
 
 import { unreachable } from '../../../lib/assert.ts'
-import type { ChangeResponse, MembershipCaller } from '../member-client/member-client.ts'
+import type {
+  ChangeOptions,
+  ChangeResponse,
+  MembershipCaller,
+} from '../member-client/member-client.ts'
 import { type Action, describeChange, type MembershipChange, type PlannedEvent } from './actions.ts'
 
 type Change = Extract<Action, { type: 'changeMembership' }>
@@ -18,10 +22,13 @@ interface ChangeOutcome {
 
 export async function changeMembership(
   action: Change,
-  { caller, signal }: { readonly caller: MembershipCaller; readonly signal: AbortSignal },
+  {
+    caller,
+    ...context
+  }: { readonly caller: MembershipCaller } & Omit<ChangeOptions, 'expectedEpoch'>,
 ): Promise<ChangeOutcome> {
   const { baseUrl, change, expectedEpoch } = action
-  const options = { expectedEpoch, signal }
+  const options = { expectedEpoch, ...context }
   const response =
     change.type === 'add'
       ? await addUnused(change, (incarnation) =>

@@ -15,7 +15,13 @@ import {
 import { STOP_POD_PATCH } from '../api/job-pod.ts'
 import type { ResourceType } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
-import { PODS, RAFT_CLUSTERS, STATEFUL_SETS, VOLUME_CLAIMS } from '../api/resource-types.ts'
+import {
+  DEPLOYMENTS,
+  PODS,
+  RAFT_CLUSTERS,
+  STATEFUL_SETS,
+  VOLUME_CLAIMS,
+} from '../api/resource-types.ts'
 import { isKubeError, KubeError, serverMessageOf } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { Action, PlannedEvent } from './actions.ts'
@@ -25,7 +31,14 @@ import { checkPodTemplate } from './check-pod-template.ts'
 /** The actions that are plain requests to the API server. */
 type KubeAction = Exclude<
   Action,
-  { readonly type: 'changeMembership' | 'writeCertificate' | 'changeAuth' | 'recordAuth' }
+  {
+    readonly type:
+      | 'changeMembership'
+      | 'writeCertificate'
+      | 'changeAuth'
+      | 'recordAuth'
+      | 'writeClientSecret'
+  }
 >
 
 interface ExecuteContext {
@@ -89,6 +102,8 @@ export async function execute(
     case 'scale':
       await patchNamed(context, STATEFUL_SETS, action, { spec: { replicas: action.replicas } })
       return []
+    case 'scaleClients':
+      return await scaleClients(action, context)
     case 'remember': {
       const annotations = { [MEMORY_ANNOTATION]: action.memory }
       await patchNamed(context, STATEFUL_SETS, action, { metadata: { annotations } })
@@ -100,6 +115,20 @@ export async function execute(
     default:
       return unreachable(action)
   }
+}
+
+async function scaleClients(
+  action: Extract<Action, { type: 'scaleClients' }>,
+  context: ExecuteContext,
+): Promise<readonly PlannedEvent[]> {
+  const { name, replicas, annotations, driftedTo } = action
+  const patch = { metadata: { annotations }, spec: defined({ replicas }) }
+  await patchNamed(context, DEPLOYMENTS, action, patch)
+  if (driftedTo === undefined) return []
+  const message =
+    `Deployment ${name} was scaled to ${driftedTo} and has been reverted to ${replicas}: to let an ` +
+    'autoscaler scale it, remove spec.application.clients.replicas'
+  return [{ type: 'Warning', reason: 'DriftReverted', action: 'Scale', message, occasion: name }]
 }
 
 /** A kind that is not installed counts as a rejection, because waiting does not help. */

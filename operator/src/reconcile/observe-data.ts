@@ -29,9 +29,9 @@ import { type EventQuery, jobObstacles } from '../kube/obstacles.ts'
 import { RESTORE_CONTAINER } from '../resources/restore.ts'
 import type { ClaimFacts, JobFacts, Observed, RestoreObserved } from './observed.ts'
 import { isSameJson } from '../api/canonical.ts'
-import { releaseIn, releaseOf } from './operations/release.ts'
-import { versionIn } from './operations/revision.ts'
+import { releaseOf } from './operations/release.ts'
 import { readJobPod } from './pod-facts.ts'
+import { releaseIn, versionIn } from './facts/written-for.ts'
 
 /** Far more pods than a Job creates. */
 const PODS_MAX = 100

@@ -26,6 +26,8 @@ import type { RenderOptions } from '../resources/render.ts'
 import type { Archivers } from './archivers.ts'
 import type { AuthManager } from './auth-manager.ts'
 import type { Certificates } from './certificates.ts'
+import type { ClientPods } from './client-pods.ts'
+import type { ClientSecrets } from './client-secret.ts'
 import { hasOldDomain } from './facts/domain.ts'
 import type { Monitors } from './monitors.ts'
 import { observeData } from './observe-data.ts'
@@ -51,6 +53,8 @@ export interface ObserveOptions {
   readonly auth: AuthManager
   readonly monitors: Monitors
   readonly archivers: Archivers
+  readonly clientPods: ClientPods
+  readonly clientSecrets: ClientSecrets
   /** True if the operator may read nodes and PersistentVolumes. */
   readonly readsNodes: boolean
   /** Receives the credentials with which to reach each member. */
@@ -99,9 +103,13 @@ export async function observe(
   const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
   const monitors = await options.monitors.observe(cluster, signal)
   const archiver = await options.archivers.observe(cluster, query)
+  const tier = await options.clientPods.observe(cluster, signal)
   const statusCache = await options.statusCache.observe(uid, pods, signal)
   const auth =
     secrets && (await options.auth.observe(secrets, { cluster, pods, statusCache }, signal))
+  const secret =
+    tier && (await options.clientSecrets.observe(defined({ cluster, pods, auth }), signal))
+  const clients = tier && defined({ ...tier, secret })
   const { api, caches, readsNodes } = options
   const nodes = readsNodes ? await observeNodes(pods, statusCache, { api, signal }) : []
   const claims = readsNodes ? await withStranded(bound, pods, { api, signal }) : bound
@@ -119,7 +127,7 @@ export async function observe(
     obstacles,
     ...data,
     ...(nodes.length === 0 ? {} : { nodes }),
-    ...defined({ tls, auth, monitors, archiver, rejection, refusal, electingSeconds }),
+    ...defined({ tls, auth, monitors, archiver, clients, rejection, refusal, electingSeconds }),
   }
 }
 

@@ -15,6 +15,7 @@ import type {
   LeafFacts,
   LeafUse,
 } from '../api/certificates.ts'
+import type { ClientUser, RotationPhase } from '../api/clients.ts'
 import type { LingeringPod } from '../api/job-pod.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
@@ -165,6 +166,44 @@ export interface PodFacts {
   readonly memoryLimit?: number
   /** Identifies the certificates of which the pod's kubelet was last notified. */
   readonly certificatesNotified?: string
+}
+
+/** `revision` is the fingerprint of the pod's template. */
+export interface ClientPodFacts extends Omit<PodFacts, 'ordinal'> {
+  readonly isReady: boolean
+}
+
+export interface ClientObservation {
+  readonly name: string
+  readonly pod: ClientPodFacts
+  /** The last response of the running container, which may be a few reconciles old. */
+  readonly report?: {
+    readonly version: string
+    readonly application: ApplicationReport
+    readonly user?: string
+    /** The SHA-256 of its certificate, and of each CA that it trusts. */
+    readonly certificate?: string
+    readonly trusts?: readonly string[]
+  }
+  /** Why the last request got no response. */
+  readonly silence?: string
+}
+
+export interface ClientSecretFacts extends SecretFacts {
+  /** It is absent if the Secret is damaged. */
+  readonly user?: ClientUser
+  readonly phase: RotationPhase
+  /** The value of the user's rotation annotation for which the password was last rotated. */
+  readonly rotatedFor?: string
+  /** Whether each user can log in and has its role. A user is absent if that is unknown. */
+  readonly works?: Readonly<Partial<Record<string, boolean>>>
+}
+
+/** Only a cluster that has client pods, or used to, has these. */
+export interface ClientsObserved {
+  readonly deployment?: KubeObject
+  readonly instances: readonly ClientObservation[]
+  readonly secret?: ClientSecretFacts
 }
 
 export interface ClaimFacts {
@@ -410,6 +449,7 @@ export interface Observed {
   readonly monitors?: MonitorsObserved
   readonly backups?: BackupsObserved
   readonly archiver?: ArchiverObserved
+  readonly clients?: ClientsObserved
   readonly restore?: RestoreObserved
   /**
    * Set if the spec's StorageClass does not exist. It is also absent if the operator may not check.

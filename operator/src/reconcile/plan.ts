@@ -10,6 +10,8 @@ import { planFinalizer, planFreeze, planOwnership, planPause } from './steps/adm
 import { planArchive } from './steps/archive.ts'
 import { planAuth } from './steps/auth.ts'
 import { planBootstrap, planFirstStart } from './steps/bootstrap.ts'
+import { planClientUser } from './steps/client-user.ts'
+import { planClients } from './steps/clients.ts'
 import { planDeletion } from './steps/deletion.ts'
 import { eventsOf } from './status/events.ts'
 import { planFinalize } from './operations/finalize.ts'
@@ -54,6 +56,8 @@ const WORK: readonly Step[] = [
   planBootstrap,
   planGrowth,
   planBackupBefore,
+  // The user of the client pods must exist by the time that auth is on.
+  planClientUser,
   // Auth comes before operations, because they need the operator's user.
   planAuth,
   planOperation,
@@ -91,6 +95,7 @@ function runSteps(
   // monitoring.
   const last = [
     ...planStatusAnnotation(model, status),
+    ...planClients(model),
     ...planMonitoring(model),
     ...planArchive(model),
   ]

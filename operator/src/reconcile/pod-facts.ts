@@ -18,6 +18,7 @@ import {
   RENDERER_ANNOTATION,
   RESTORED_ANNOTATION,
   ROLE_LABEL,
+  TEMPLATE_ANNOTATION,
   VERSION_ANNOTATION,
   VOTER_LABEL,
 } from '../api/labels.ts'
@@ -26,7 +27,7 @@ import { ordinalOf } from '../api/names.ts'
 import { bytesOf } from '../api/quantity.ts'
 import type { Quantity } from '../api/raft-cluster.ts'
 import { MEMBER_CONTAINER } from '../resources/pod-template.ts'
-import type { ClaimFacts, PodFacts } from './observed.ts'
+import type { ClaimFacts, ClientPodFacts, PodFacts } from './observed.ts'
 
 interface RawState {
   readonly reason?: string
@@ -73,9 +74,23 @@ type ContainerProblem = Pick<PodFacts, 'reason' | 'message'>
 
 /** Returns undefined if the pod's name is not that of a member of this cluster. */
 export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined {
-  const { name, uid, labels, annotations, deletionTimestamp } = pod.metadata
-  const ordinal = ordinalOf(cluster, name)
-  if (ordinal === undefined || uid === undefined) return undefined
+  const ordinal = ordinalOf(cluster, pod.metadata.name)
+  if (ordinal === undefined || pod.metadata.uid === undefined) return undefined
+  return { ...factsOf(pod), ordinal }
+}
+
+/** Returns undefined for a pod that has ended for good, such as an evicted one. */
+export function readClientPod(pod: KubeObject): ClientPodFacts | undefined {
+  const { phase, containerStatuses = [] } = (pod['status'] ?? {}) as RawPodStatus
+  if (phase === 'Failed' || phase === 'Succeeded') return undefined
+  const facts = factsOf(pod)
+  const own = containerStatuses.find(({ name }) => name === MEMBER_CONTAINER)
+  const isReady = own?.ready === true && facts.sidecarProblem === undefined
+  return defined({ ...facts, isReady, revision: pod.metadata.annotations?.[TEMPLATE_ANNOTATION] })
+}
+
+function factsOf(pod: KubeObject): Omit<PodFacts, 'ordinal'> {
+  const { name, uid = '', labels, annotations, deletionTimestamp } = pod.metadata
   const spec = (pod['spec'] ?? {}) as RawPodSpec
   const own = spec.containers?.find((one) => one.name === MEMBER_CONTAINER)
   const isSecure = hasMemberFlag(own, '-cert-file')
@@ -95,7 +110,6 @@ export function readPod(cluster: string, pod: KubeObject): PodFacts | undefined 
   return {
     name,
     uid,
-    ordinal,
     ...defined({
       createdAt: pod.metadata.creationTimestamp,
       node: spec.nodeName,

@@ -6,6 +6,7 @@ import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { conditionOf } from '../api/conditions.ts'
+import { CLIENTS_TITLE } from '../api/clients.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { STATUS_FIELD_MANAGER } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
@@ -32,6 +33,7 @@ import type { KubeApi } from '../kube/kube-api.ts'
 import type {
   ArchiverClient,
   AuthCaller,
+  ClientPodClient,
   MemberClient,
   MembershipCaller,
   MemberStreams,
@@ -44,6 +46,8 @@ import { Archivers } from './archivers.ts'
 import { AuthManager } from './auth-manager.ts'
 import { Certificates } from './certificates.ts'
 import { changeMembership } from './change-membership.ts'
+import { ClientPods } from './client-pods.ts'
+import { ClientSecrets } from './client-secret.ts'
 import { execute } from './execute.ts'
 import { observe, observeCluster, type ObserveOptions } from './observe.ts'
 import { isLeftBehind } from './left-behind.ts'
@@ -71,6 +75,7 @@ interface ClusterReconcilerOptions {
   readonly membership: MembershipCaller
   readonly auth: AuthCaller
   readonly archivers: ArchiverClient
+  readonly clientPods: ClientPodClient
   readonly streams: MemberStreams
   readonly recorder: EventRecorder
   /** Holds the credentials that the clients above use. */
@@ -140,6 +145,8 @@ export class ClusterReconciler implements Reconciler {
       auth: this.#auth,
       monitors: this.#monitors,
       archivers: new Archivers(options.archivers, clock),
+      clientPods: new ClientPods({ api, caches, clock, client: options.clientPods }),
+      clientSecrets: new ClientSecrets({ api, clock, caller: options.auth }),
       trust,
     }
   }
@@ -205,7 +212,7 @@ export class ClusterReconciler implements Reconciler {
         if (isKubeError(error) && this.#handleMonitorError(action, error, cluster, log)) continue
         if (!isKubeError(error) || !isRefusal(error)) throw error
         log.warn({ err: error, action: describeAction(action) }, 'refused')
-        if ('title' in action && action.resource === DEPLOYMENTS) {
+        if (isForArchiver(action)) {
           // The cluster is ready without its archiver, so only ArchiveHealthy reports this.
           this.#observing.archivers.refused(cluster, describeRefusal(action, error))
           continue
@@ -232,6 +239,10 @@ export class ClusterReconciler implements Reconciler {
       await this.#auth.record(action, cluster, signal)
       return []
     }
+    if (action.type === 'writeClientSecret') {
+      await this.#observing.clientSecrets.write(action, cluster, signal)
+      return []
+    }
     const { api } = this.#options
     return await execute(action, { api, cluster, applied: this.#applied, signal })
   }
@@ -244,7 +255,7 @@ export class ClusterReconciler implements Reconciler {
       if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
     }
     if (action.type !== 'apply' && action.type !== 'deleteChild') return
-    if (action.resource === DEPLOYMENTS) this.#observing.archivers.written(cluster)
+    if (isForArchiver(action)) this.#observing.archivers.written(cluster)
     if (action.resource === CERTIFICATES) this.#certificates.forget(cluster.metadata.uid)
     if (MONITORS.has(action.resource)) this.#monitors.written(cluster, action.resource)
   }
@@ -273,14 +284,17 @@ export class ClusterReconciler implements Reconciler {
     action: MemberAction,
     { observed, cluster, memory, signal }: ReconcileState,
   ): Promise<string | undefined> {
+    const credentials = this.#observing.clientSecrets.credentialsOf(cluster.metadata.uid)
     if (action.type === 'changeAuth') {
-      const failure = await this.#auth.change(action, cluster, signal)
+      const clients = credentials?.passwords
+      const failure = await this.#auth.change(action, cluster, { clients, signal })
       const occasion = String(observed.auth?.report?.revision)
       if (failure === undefined) this.#emitEvents(observed, authEvents(action, occasion))
       return failure
     }
     const { membership: caller } = this.#options
-    const { events, refusal } = await changeMembership(action, { caller, signal })
+    const token = action.isClient === true ? credentials?.token : undefined
+    const { events, refusal } = await changeMembership(action, { caller, token, signal })
     this.#emitEvents(observed, events)
     if (refusal === undefined) delete memory.refusal
     else memory.refusal = { what: describeAction(action), message: refusal }
@@ -463,6 +477,8 @@ export class ClusterReconciler implements Reconciler {
     this.#auth.forget(uid)
     this.#monitors.forget(uid)
     this.#observing.archivers.forget(uid)
+    this.#observing.clientPods.forget(uid)
+    this.#observing.clientSecrets.forget(uid)
     this.#applied.forget(uid)
   }
 
@@ -488,6 +504,10 @@ interface ReconcileState {
 }
 
 const MONITORS: ReadonlySet<ResourceType> = new Set([POD_MONITORS, PROMETHEUS_RULES])
+
+function isForArchiver(action: Action): boolean {
+  return 'title' in action && action.resource === DEPLOYMENTS && action.title !== CLIENTS_TITLE
+}
 
 /**
  * Labels and annotations may be briefly wrong, but creating, changing or deleting an object

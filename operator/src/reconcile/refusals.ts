@@ -1,6 +1,7 @@
 // Turns a rejection by the API server into an actionable message: the server's own text, plus the
 // RaftCluster field or setting that caused it.
 
+import { CLIENTS_TITLE } from '../api/clients.ts'
 import { isKubeError, type KubeError, serverMessageOf } from '../kube/errors.ts'
 import type { Action } from './actions.ts'
 
@@ -68,6 +69,9 @@ function hintFor(action: Action, error: KubeError, serverText: string): string |
     return 'correct spec.serviceAccount.annotations of the RaftCluster'
   }
   const origin = ORIGINS.find(([field]) => field.test(serverText))?.[1]
+  if (origin === 'spec.resources' && action.title === CLIENTS_TITLE) {
+    return 'correct spec.application.clients.resources of the RaftCluster'
+  }
   return origin === undefined ? undefined : `correct ${origin} of the RaftCluster`
 }
 

@@ -7,12 +7,18 @@ import {
   READINESS_CHECK_VARIABLE,
 } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
-import type { ApplicationSpec } from '../api/application.ts'
+import { type ApplicationSpec, programOfVoters } from '../api/application.ts'
 import { canonicalJson, fingerprint } from '../api/canonical.ts'
-import { APPLICATION_ANNOTATION, selectorLabels, VERSION_ANNOTATION } from '../api/labels.ts'
+import { clientSelectorLabels } from '../api/clients.ts'
+import {
+  APPLICATION_ANNOTATION,
+  CLUSTER_LABEL,
+  selectorLabels,
+  VERSION_ANNOTATION,
+} from '../api/labels.ts'
 import { applicationServiceName } from '../api/names.ts'
 import type { RaftClusterSpec } from '../api/raft-cluster.ts'
-import { type Builder, childMeta, withoutDraining } from './render.ts'
+import { type Builder, childMeta, type RenderContext, withoutDraining } from './render.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -25,11 +31,12 @@ type Container = Json & {
   readonly readinessProbe: Json
 }
 
-type Template = {
-  readonly metadata: { readonly annotations: Json }
+export type ProgramTemplate = {
+  readonly metadata: { readonly labels: Json; readonly annotations: Json }
   readonly spec: {
     readonly containers: readonly [member: Container, ...others: Json[]]
     readonly volumes: readonly Json[]
+    readonly topologySpreadConstraints?: readonly Json[]
   }
 }
 
@@ -39,16 +46,17 @@ export const PRE_STOP = { preStop: { sleep: { seconds: DRAIN_SECONDS } } }
 /** The root file system is read-only, and most programs expect to write here. */
 const TMP_MOUNT = { name: 'raftbase-tmp', mountPath: '/tmp' }
 
-export function withApplication(template: Json, { application, version }: RaftClusterSpec): Json {
+export function withApplication(template: Json, clusterSpec: RaftClusterSpec): Json {
+  const application = programOfVoters(clusterSpec)
   if (application === undefined) return template
-  const { metadata, spec } = template as Template
+  const { metadata, spec } = template as ProgramTemplate
   const [member, ...others] = spec.containers
   const hasTmp = member.volumeMounts.some(({ mountPath }) => /^\/tmp\/?$/.test(String(mountPath)))
   const volumeMounts = hasTmp ? member.volumeMounts : [...member.volumeMounts, TMP_MOUNT]
   return {
     metadata: {
       ...metadata,
-      annotations: { ...metadata.annotations, [VERSION_ANNOTATION]: version },
+      annotations: { ...metadata.annotations, [VERSION_ANNOTATION]: clusterSpec.version },
     },
     spec: {
       ...spec,
@@ -118,11 +126,19 @@ export const buildApplicationService: Builder = (context) => {
     }),
     spec: {
       type: 'ClusterIP',
-      selector: { ...selectorLabels(metadata.name), ...withoutDraining(context) },
+      selector: { ...programSelector(context), ...withoutDraining(context) },
       ports: spec.application?.ports?.map(({ name, port }) => {
         // Old pods would not have a port that was renamed.
         return { name, port, protocol: 'TCP', targetPort: port }
       }),
     },
   }
+}
+
+function programSelector({ cluster, servedBy }: RenderContext): Readonly<Record<string, string>> {
+  const { name } = cluster.metadata
+  if (servedBy === undefined) return selectorLabels(name)
+  if (servedBy === 'clients') return clientSelectorLabels(name)
+  // Voters of every release have these labels, and the pods of Jobs and archivers lack the second.
+  return { 'app.kubernetes.io/part-of': 'raftbase', [CLUSTER_LABEL]: name }
 }

@@ -10,6 +10,7 @@ import {
   safeQuotaBytes,
 } from '../../../lib/contracts/default-quota.ts'
 import { configName } from '../api/names.ts'
+import { programOfVoters } from '../api/application.ts'
 import { bytesOf } from '../api/quantity.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import { type Builder, childMeta, type Configuration } from './render.ts'
@@ -112,7 +113,7 @@ export function legacyQuotaBytes(limit: number): number {
 
 /** An embedded member leaves half of the memory limit to its program. */
 export function memberShareOf({ spec }: RaftCluster): number {
-  return spec.application === undefined ? 1 : 1 / 2
+  return programOfVoters(spec) === undefined ? 1 : 1 / 2
 }
 
 export function memoryLimitBytes(cluster: RaftCluster): number | undefined {

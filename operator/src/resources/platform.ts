@@ -56,19 +56,20 @@ export function jobPlatformOf(cluster: RaftCluster, assignedIds: string | undefi
   })
 }
 
-/**
- * A Job runs the member image, where the modules that an application's NODE_OPTIONS preloads do
- * not exist. It may run on any node, so it cannot count on attaching the members' shared claims.
- */
+/** The member image lacks the modules that an application's NODE_OPTIONS preloads. */
+export function withoutNodeOptions(pod: PodAdditions): PodAdditions {
+  const { env = [], envFrom } = pod
+  const mask = envFrom === undefined ? [] : [{ name: NODE_OPTIONS }]
+  return { ...pod, env: [...env.filter(({ name }) => name !== NODE_OPTIONS), ...mask] }
+}
+
+/** A Job may run on any node, so it cannot count on attaching the members' shared claims. */
 function jobAdditionsOf(pod: PodAdditions): PodAdditions {
-  const { env = [], envFrom, securityContext, containerSecurityContext } = pod
+  const { env, envFrom, securityContext, containerSecurityContext } = withoutNodeOptions(pod)
   const usable = pod.volumes?.filter((volume) => volume['persistentVolumeClaim'] === undefined)
   const volumeMounts = pod.volumeMounts?.filter(({ name }) => hasName(usable, name))
   return defined({
-    env: [
-      ...env.filter(({ name }) => name !== NODE_OPTIONS),
-      ...(envFrom === undefined ? [] : [{ name: NODE_OPTIONS }]),
-    ],
+    env,
     envFrom,
     volumes: usable?.filter(({ name }) => hasName(volumeMounts, name)),
     volumeMounts,

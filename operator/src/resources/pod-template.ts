@@ -3,6 +3,7 @@
 // the environment.
 
 import { defined } from '../../../lib/defined.ts'
+import { programOfVoters } from '../api/application.ts'
 import { leafName } from '../api/certificates.ts'
 import {
   ASSIGNED_IDS_ANNOTATION,
@@ -27,6 +28,7 @@ import {
   podAccountName,
   podSecurityOf,
   withAdditions,
+  withoutNodeOptions,
 } from './platform.ts'
 import {
   CONFIG_FILE_RENDERER,
@@ -56,6 +58,7 @@ function memberTemplate(context: TemplateContext): Json {
   const { cluster, renderer } = context
   const hasFile = renderer >= CONFIG_FILE_RENDERER
   const { pod, podMetadata, serviceAccount } = cluster.spec
+  const isBesideProgram = cluster.spec.application?.plainVoters === true
   const { assignedIds } = context.options
   const { name } = cluster.metadata
   return {
@@ -68,7 +71,7 @@ function memberTemplate(context: TemplateContext): Json {
         ...optional(ASSIGNED_IDS_ANNOTATION, assignedIds),
       },
     },
-    spec: withAdditions(pod, {
+    spec: withAdditions(pod && isBesideProgram ? withoutNodeOptions(pod) : pod, {
       serviceAccountName: podAccountName(cluster),
       automountServiceAccountToken: serviceAccount?.automountToken ?? false,
       // Variables of Services named raftbase-… would be read as settings.
@@ -122,7 +125,8 @@ export function pullPolicyOf(
 
 function memberImageOf({ cluster, options, renderer }: TemplateContext): Json {
   const { spec } = cluster
-  const image = spec.application?.image ?? imageName(cluster, { ...options, version: spec.version })
+  const image =
+    programOfVoters(spec)?.image ?? imageName(cluster, { ...options, version: spec.version })
   return { image, ...optional('imagePullPolicy', pullPolicyOf(cluster, { image, renderer })) }
 }
 

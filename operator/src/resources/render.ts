@@ -70,6 +70,8 @@ export interface RenderContext {
   readonly renderer: number
   /** The contents of the members' configuration file. */
   readonly configuration: Configuration
+  /** The pods behind the application's Service. It is absent if only the voters are. */
+  readonly servedBy?: 'clients' | 'both'
 }
 
 export interface Configuration {

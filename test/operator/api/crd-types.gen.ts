@@ -791,6 +791,10 @@ export type RaftCluster = {
         replicas?: number
         readyReplicas?: number
         updatedReplicas?: number
+        trial?: {
+          template?: string
+          since?: string
+        }
       }
       machines?: Array<{
         name?: string

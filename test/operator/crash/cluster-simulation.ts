@@ -30,6 +30,7 @@ import { SimCertificates } from './sim-certificates.ts'
 import { Crash, type Gate, type SideEffect, SimApi } from './sim-api.ts'
 import { SimAuth } from './sim-auth.ts'
 import { SimCaches } from './sim-caches.ts'
+import { SimClients } from './sim-clients.ts'
 import { CLAIMS, SimData } from './sim-data.ts'
 import { isRunning, SimKubernetes } from './sim-kubernetes.ts'
 import { SimMembers } from './sim-members.ts'
@@ -84,6 +85,7 @@ export class ClusterSimulation implements Gate, Scene {
   readonly certificates = new SimCertificates(this.store, this.kubernetes)
   readonly members = new SimMembers(this.store, this.kubernetes, this.certificates)
   readonly data = new SimData(this.store, this.kubernetes, this.members)
+  readonly clients = new SimClients(this.store, this.members.programs)
   readonly auth = new SimAuth()
   readonly invariants: Invariants
   readonly events: RecordedEvent[] = []
@@ -229,6 +231,7 @@ export class ClusterSimulation implements Gate, Scene {
       () => this.certificates.step(this.nowMs),
       () => {
         this.data.step()
+        this.clients.step()
         this.members.step()
       },
       () => this.#reconcileAll(),
@@ -423,7 +426,10 @@ export class ClusterSimulation implements Gate, Scene {
       target: { collection: 'members', namespace: '', name },
     } as const
     this.before(effect)
-    const answer = this.members.change(url, request, expectedEpoch)
+    const isForClient = request.type === 'activate' && this.clients.answer(url).kind === 'answered'
+    const answer = isForClient
+      ? this.members.programs.activate(request.version)
+      : this.members.change(url, request, expectedEpoch)
     this.note(`${JSON.stringify(request)} at ${expectedEpoch}: ${JSON.stringify(answer)}`)
     const heard = this.after(effect)
     return heard === 'heard' ? answer : { kind: 'unknown', detail: 'no answer in 8 s' }
@@ -449,6 +455,7 @@ export class ClusterSimulation implements Gate, Scene {
       },
       auth: { call: (url, request, { token }) => this.#changeAuth(url, request, { token, trust }) },
       archivers: { archive: () => Promise.resolve({ kind: 'silent', detail: 'ECONNREFUSED' }) },
+      clientPods: { clientStatus: (url) => Promise.resolve(this.clients.answer(url)) },
       streams: { follow: () => undefined },
       recorder: { record: (event) => this.events.push(event) },
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },

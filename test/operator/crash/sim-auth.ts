@@ -10,10 +10,10 @@ import type {
 const DONE = { kind: 'done' } as const
 
 export class SimAuth {
-  readonly users = new Map<string, { password: string; isRoot: boolean }>()
+  readonly users = new Map<string, { password: string; isRoot: boolean; roles?: string[] }>()
   isEnabled = false
   loginCount = 0
-  #hasRole = false
+  readonly #roles = new Set<string>()
   #revision = 1
   readonly #tokens = new Map<string, string>()
 
@@ -37,7 +37,8 @@ export class SimAuth {
     const caller = this.users.get(this.#tokens.get(token ?? '') ?? '')
     if (isEnabled && caller === undefined) return refused('invalid auth token')
     if (request.type === 'getUser') {
-      return { ...DONE, roles: this.users.get(request.user)?.isRoot === true ? ['root'] : [] }
+      const { isRoot = false, roles = [] } = this.users.get(request.user) ?? {}
+      return { ...DONE, roles: isRoot ? ['root', ...roles] : roles }
     }
     if (isEnabled && caller?.isRoot !== true) return refused('permission denied')
     return this.#change(request)
@@ -61,8 +62,8 @@ export class SimAuth {
     const refusal = 'user' in request ? this.#changeUser(request) : undefined
     if (refusal !== undefined) return refusal
     if (request.type === 'addRole') {
-      if (this.#hasRole) return refused('role name already exists', 'exists')
-      this.#hasRole = true
+      if (this.#roles.has(request.role)) return refused('role name already exists', 'exists')
+      this.#roles.add(request.role)
     }
     if (request.type === 'disable') {
       this.isEnabled = false
@@ -81,7 +82,8 @@ export class SimAuth {
     }
     if (user === undefined) return refused('user name not found', 'noUser')
     if (request.type === 'grantRole') {
-      user.isRoot = true
+      if (request.role === 'root') user.isRoot = true
+      else user.roles = [...new Set(user.roles).add(request.role)]
       return undefined
     }
     if (request.type === 'setPassword') user.password = request.password

@@ -314,8 +314,10 @@ function refused(detail: string): MemberResponse {
 }
 
 function argumentsOf(pod: StoredObject): readonly string[] {
-  const { containers } = pod['spec'] as unknown as { containers: readonly { args?: string[] }[] }
-  return containers[0]?.args ?? []
+  type Container = { args?: string[]; env?: { name: string; value?: string }[] }
+  const [own] = (pod['spec'] as unknown as { containers: readonly Container[] }).containers
+  const ofProgram = own?.env?.find(({ name }) => name === 'RAFTCLUSTER_MEMBER_ARGS')?.value
+  return ofProgram === undefined ? (own?.args ?? []) : (JSON.parse(ofProgram) as string[])
 }
 
 function addressOf(pod: StoredObject): string | undefined {

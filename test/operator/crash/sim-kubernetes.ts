@@ -86,7 +86,9 @@ export class SimKubernetes {
 
   /** Returns the members' pods. */
   pods(): readonly StoredObject[] {
-    return this.#store.list(PODS).filter(({ metadata }) => !metadata.name.includes('-restore-'))
+    return this.#store
+      .list(PODS)
+      .filter(({ metadata }) => !/-(restore|clients)-/.test(metadata.name))
   }
 
   claims(): readonly StoredObject[] {
@@ -311,6 +313,10 @@ export function controllerOf({ apiVersion, kind, metadata }: StoredObject): Json
 
 function clone(value: object): Fields {
   return cloneJson(value) as Fields
+}
+
+export function isClientPod({ metadata }: StoredObject): boolean {
+  return metadata.name.startsWith('demo-clients-')
 }
 
 /** True if the pod's container is running. */

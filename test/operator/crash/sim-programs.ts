@@ -6,11 +6,14 @@ import type {
   MemberResponse,
 } from '../../../operator/src/member-client/member-client.ts'
 import type { Status } from '../../../member/src/rest/contract.ts'
+import type { StoredObject } from '../../support/fake-api-store.ts'
 import { type SimKubernetes, tagOf } from './sim-kubernetes.ts'
 
 export class SimPrograms {
   activeVersion = 1
   openRequests = 0
+  /** The programs in these pods have not opened the machine. */
+  readonly unopened = new Set<string>()
   readonly #kubernetes: SimKubernetes
 
   constructor(kubernetes: SimKubernetes) {
@@ -28,6 +31,11 @@ export class SimPrograms {
     const annotations = (pod?.metadata['annotations'] ?? {}) as object
     if (pod === undefined || !('raftbase.io/version' in annotations))
       return { kind: 'answered', status }
+    const own = this.reportOf(pod, status.version)
+    return { kind: 'answered', status: { ...status, ...own } }
+  }
+
+  reportOf(pod: StoredObject, expectedVersion: string) {
     const tag = tagOf(pod)
     const machine = {
       name: 'jobs',
@@ -37,11 +45,10 @@ export class SimPrograms {
       ...(tag === 'diverged' && { failure: { code: 'MACHINE_DIVERGED', message: 'it differs' } }),
     }
     const application = {
-      machines: [machine],
+      machines: this.unopened.has(pod.metadata.name) ? [] : [machine],
       openRequests: this.openRequests,
       ...(tag === 'unready' && { notReady: 'port 3000 refuses connections' }),
     }
-    const version = tag === 'newer' ? '0.7.0' : status.version
-    return { kind: 'answered', status: { ...status, version, application } }
+    return { version: tag === 'newer' ? '0.7.0' : expectedVersion, application }
   }
 }

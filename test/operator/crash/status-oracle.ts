@@ -37,12 +37,16 @@ const someoneFails: Definition = (e, reason) =>
   unseen(e, reason) ||
   e.not('allRun') ||
   e.not('programsReady') ||
+  e.not('clientsReady') ||
   e.not('hasSpace')
 const upToDate: Definition = ({ is }) =>
-  is('templateCurrent') && is('podsAsAsked') && is('configured')
+  is('templateCurrent') && is('podsAsAsked') && is('clientsAsAsked') && is('configured')
 const outdated: Definition = ({ is, not }) =>
   not('templateCurrent') ||
   not('podsAsAsked') ||
+  not('clientsAsAsked') ||
+  not('clientsReady') ||
+  is('clientsStarting') ||
   not('configured') ||
   not('domainAsAsked') ||
   is('edited') ||

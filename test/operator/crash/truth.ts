@@ -4,16 +4,23 @@
 import type { StoredObject } from '../../support/fake-api-store.ts'
 import { KEY, type Scene, STATEFUL_SET } from './scene.ts'
 import { BACKUPS, targetOf } from './sim-data.ts'
-import { domainOf, isRunning, tagOf } from './sim-kubernetes.ts'
+import { domainOf, isClientPod, isRunning, tagOf } from './sim-kubernetes.ts'
 
 /** The manual calls a shorter time without a leader an election. */
 export const ELECTION_MS = 5000
+
+/** This covers `minHealthySeconds` in the scenarios, and one request for the pod's status. */
+const CLIENT_START_MS = 10_000
 
 interface Spec {
   readonly replicas: number
   readonly version: string
   readonly paused?: boolean
-  readonly application?: { readonly image: string }
+  readonly application?: {
+    readonly image: string
+    readonly plainVoters?: boolean
+    readonly clients?: object
+  }
   readonly storage: { readonly size: string; readonly storageClassName?: string }
   readonly clusterDomain?: string
   readonly tls?: { readonly client?: object }
@@ -163,7 +170,11 @@ function memberFacts(scene: Scene, voters: readonly string[]) {
 function specFacts(scene: Scene, voters: readonly string[]) {
   const { members, kubernetes, store, auth } = scene
   const spec = scene.cluster!['spec'] as unknown as Spec
-  const tag = spec.application?.image.split(':')[1] ?? spec.version
+  const program = spec.application?.image.split(':')[1]
+  const tag = (spec.application?.plainVoters ? undefined : program) ?? spec.version
+  const clients = store.list('v1/pods').filter((pod) => isClientPod(pod) && isStaying(pod))
+  const deployment = store.find(targetOf('apps/v1/deployments', 'demo-clients'))
+  const hasTier = (deployment !== undefined) === (spec.application?.clients !== undefined)
   const { size, storageClassName } = spec.storage
   const domain = spec.clusterDomain ?? 'cluster.local'
   const hasTlsAsAsked = (pod: StoredObject): boolean => {
@@ -187,10 +198,21 @@ function specFacts(scene: Scene, voters: readonly string[]) {
     sized:
       voters.length === spec.replicas && members.raft?.configuration.members.size === spec.replicas,
     podsAsAsked: kubernetes.pods().every((pod) => tagOf(pod) === tag && hasTlsAsAsked(pod)),
+    clientsAsAsked: hasTier && clients.every((pod) => tagOf(pod) === program),
+    /** A client pod is missing or has just started, so the operator may not have heard from it. */
+    clientsStarting:
+      deployment !== undefined &&
+      (clients.length === 0 || clients.some((pod) => ageMsOf(pod, scene) < CLIENT_START_MS)),
     domainAsAsked: kubernetes.pods().every((pod) => (domainOf(pod) ?? domain) === domain),
     volumesAsAsked: voters.every(hasVolume),
     authAsAsked: spec.auth?.enabled !== true || auth.isEnabled,
   }
+}
+
+const isStaying = ({ metadata }: StoredObject) => metadata.deletionTimestamp === undefined
+
+function ageMsOf({ metadata }: StoredObject, { nowMs }: Scene): number {
+  return nowMs - Date.parse(metadata['creationTimestamp'] as string)
 }
 
 const CHILD_COLLECTIONS = [
@@ -213,6 +235,7 @@ const isReady = (pod: StoredObject) =>
 
 function objectFacts({ cluster, kubernetes, store }: Scene) {
   const pods = kubernetes.pods()
+  const clients = store.list('v1/pods').filter(isClientPod)
   const set = store.find(STATEFUL_SET)
   const { template } = (set?.['spec'] ?? {}) as { readonly template?: object }
   const revision = template && kubernetes.revisionOf(template)
@@ -228,6 +251,9 @@ function objectFacts({ cluster, kubernetes, store }: Scene) {
     hasPods: pods.length > 0,
     templateCurrent: pods.every((pod) => labelsOf(pod)['controller-revision-hash'] === revision),
     programsReady: !pods.some((pod) => ['unready', 'diverged', 'newer'].includes(tagOf(pod))),
+    clientsReady: clients.every(
+      (pod) => isReady(pod) && !['diverged', 'newer'].includes(tagOf(pod)),
+    ),
     containersReady: pods.every(isReady),
     /** The StatefulSet is an orphan that has still to be adopted. */
     orphaned: set !== undefined && ownerOf(set) === undefined,

@@ -9,6 +9,8 @@ import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { Archivers } from '../../../operator/src/reconcile/archivers.ts'
 import { AuthManager } from '../../../operator/src/reconcile/auth-manager.ts'
 import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
+import { ClientPods } from '../../../operator/src/reconcile/client-pods.ts'
+import { ClientSecrets } from '../../../operator/src/reconcile/client-secret.ts'
 import { Monitors } from '../../../operator/src/reconcile/monitors.ts'
 import { observe, observeCluster } from '../../../operator/src/reconcile/observe.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
@@ -44,9 +46,10 @@ function scene(onRequest: () => void) {
   store.patch(CLUSTER, { status: { bootstrap } }, 'status')
   const travel = (): Promise<void> => Promise.resolve(onRequest())
   const api = new SimApi(store, { travel, before: () => undefined, after: () => 'heard' })
+  const caches = new SimCaches(store)
   const options = {
     api,
-    caches: new SimCaches(store),
+    caches,
     statusCache: new MemberStatusCache({ client: members, clock, timers: systemTimers }),
     clock,
     render: { memberRepository: 'raftbase/member', newestRenderer: 1 },
@@ -60,6 +63,17 @@ function scene(onRequest: () => void) {
       { archive: () => Promise.resolve({ kind: 'silent', detail: 'absent' }) },
       clock,
     ),
+    clientPods: new ClientPods({
+      api,
+      caches,
+      clock,
+      client: { clientStatus: () => Promise.resolve({ kind: 'silent', detail: 'absent' }) },
+    }),
+    clientSecrets: new ClientSecrets({
+      api,
+      clock,
+      caller: { call: () => Promise.reject(new Error('no users')) },
+    }),
     monitors: new Monitors({ api, clock }),
     readsNodes: false,
     trust: new MemberTrust(),

@@ -186,6 +186,7 @@ export class RealApiFixture {
       members: this.members,
       membership: { change: () => Promise.resolve({ kind: 'unknown', detail: 'nobody answers' }) },
       auth: { call: (_url, request, { token }) => Promise.resolve(this.auth.call(request, token)) },
+      clientPods: { clientStatus: () => Promise.resolve({ kind: 'silent', detail: 'absent' }) },
       archivers: { archive: () => Promise.resolve({ kind: 'silent', detail: 'ECONNREFUSED' }) },
       streams: { follow: () => undefined },
       recorder: { record: (event) => this.events.push(event) },

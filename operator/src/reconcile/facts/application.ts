@@ -2,10 +2,18 @@
 // member still votes while its program is not ready.
 
 import type { MachineStatus } from '../../api/application.ts'
+import type { MemberReport, PodFacts } from '../observed.ts'
 import type { MemberView } from './members.ts'
 import type { MemberProblem } from './member-problem.ts'
 
 const MACHINES_MAX = 100
+
+/** A program in a voter or in a client pod. */
+export interface Instance {
+  readonly name: string
+  readonly pod?: Omit<PodFacts, 'ordinal'> | undefined
+  readonly report?: Pick<MemberReport, 'version' | 'application'> | undefined
+}
 
 /** Returns undefined for a plain member, and for one that does not respond. */
 export function applicationProblem(member: MemberView): MemberProblem | undefined {
@@ -16,7 +24,7 @@ export function applicationProblem(member: MemberView): MemberProblem | undefine
 }
 
 /** Returns a fault that waiting does not fix. */
-export function applicationFailure({ pod, report }: MemberView): MemberProblem | undefined {
+export function applicationFailure({ pod, report }: Instance): MemberProblem | undefined {
   const declared = pod?.applicationVersion
   if (declared === undefined || report === undefined) return undefined
   if (minorOf(report.version) !== minorOf(declared)) {
@@ -38,9 +46,9 @@ function minorOf(version: string): string {
   return version.split('.', 2).join('.')
 }
 
-/** Lists the machines that every one of `members` has open. */
-export function commonMachines(members: readonly MemberView[]): readonly MachineStatus[] {
-  const lists = members.map(({ report }) => report?.application?.machines ?? [])
+/** Lists the machines that every one of `instances` has open. */
+export function commonMachines(instances: readonly Instance[]): readonly MachineStatus[] {
+  const lists = instances.map(({ report }) => report?.application?.machines ?? [])
   const names = new Set(lists[0]?.map(({ name }) => name))
   return [...names]
     .filter((name) => lists.every((list) => list.some((machine) => machine.name === name)))

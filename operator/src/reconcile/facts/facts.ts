@@ -8,14 +8,16 @@ import {
   splitInitialCluster,
 } from '../../../../lib/contracts/membership-file.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
+import { CLIENTS_TITLE } from '../../api/clients.ts'
 import { belongsTo, CLEANUP_FINALIZER } from '../../api/labels.ts'
-import { expectedClusterId, ordinalOf } from '../../api/names.ts'
+import { clientsName, expectedClusterId, ordinalOf } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { CHILDREN, MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
 import { MEMBERSHIP_FILE } from '../../resources/config-map.ts'
 import type { MembershipPhase } from '../../resources/render.ts'
 import type { ClaimFacts, MemberReport, Observed } from '../observed.ts'
 import { tokenOf, reportedClusterId, whyNotAdopted, whyNothingToAdopt } from './adoption.ts'
+import { type ClientTier, clientTierOf } from './clients.ts'
 import { isDomainCorrected } from './domain.ts'
 import { duringElection, isElecting } from './election.ts'
 import { isFenced, withSurvivor } from './fence.ts'
@@ -24,6 +26,7 @@ import { electorateOf, type Electorate } from './electorate.ts'
 import { type MemberView, reportsOf, viewMembers } from './members.ts'
 import { storedRenderer } from './rendered-by.ts'
 import { INITIAL_MEMBERS_MAX, ordinalsBelow, type Roster, rosterOf } from './roster.ts'
+import { releaseIn } from './written-for.ts'
 
 /** Whether the cluster is known to have formed. */
 export type History =
@@ -83,6 +86,8 @@ export interface Facts {
   /** The renderer revision of the existing pods. Undefined if there are none. */
   readonly renderedBy: number | undefined
   readonly recorded: MembershipDocument | undefined
+  /** It is absent if the cluster neither has client pods nor needs any. */
+  readonly clients: ClientTier | undefined
   readonly hasFinalizer: boolean
   readonly isDeleting: boolean
 }
@@ -153,6 +158,7 @@ export function gatherFacts(observed: Observed): Facts {
     statefulSet,
     renderedBy,
     recorded,
+    clients: clientTierOf(observed, { release: releaseIn(statefulSet), renderedBy }),
     hasFinalizer: finalizers?.includes(CLEANUP_FINALIZER) ?? false,
     isDeleting: deletionTimestamp !== undefined,
   }
@@ -314,9 +320,14 @@ function conflictsOf(
   size: { readonly voters: number; readonly renderer: number },
 ): string[] {
   const { cluster, children } = observed
+  const deployment = cluster.spec.application?.clients && observed.clients?.deployment
+  const isTaken = deployment !== undefined && !belongsTo(deployment, cluster.metadata)
+  const ofClients = isTaken ? [`${CLIENTS_TITLE} ${clientsName(cluster.metadata.name)}`] : []
   return CHILDREN.filter(
     ({ title, isWanted }) => children.has(title) && !ours.has(title) && isWanted(cluster, size),
-  ).map(({ title, nameOf }) => `${title} ${nameOf(cluster.metadata.name)}`)
+  )
+    .map(({ title, nameOf }) => `${title} ${nameOf(cluster.metadata.name)}`)
+    .concat(ofClients)
 }
 
 /**

@@ -6,16 +6,20 @@
 // special handling.
 
 import { isSameJson } from '../../api/canonical.ts'
-import { type MembershipChange, NOTHING, stop, type StepResult } from '../actions.ts'
+import { memberBaseUrl } from '../../api/member-url.ts'
+import { PORTS } from '../../api/names.ts'
+import { type Action, type MembershipChange, NOTHING, stop, type StepResult } from '../actions.ts'
 import { leaderRequest } from './advance.ts'
 import { commonMachines } from '../facts/application.ts'
+import { runningClients } from '../facts/clients.ts'
+import { haveClientsPassedTrial } from './client-rollout.ts'
 import type { Facts } from '../facts/facts.ts'
 import { mayDisrupt } from './gate.ts'
 import { isOnHold, type Work } from './operation.ts'
-import { releaseIn } from './release.ts'
 import { hasPassedTrial } from './trial.ts'
 import { updateRevision, type Versions } from './revision.ts'
 import { learnersOf, votersOf } from '../facts/roster.ts'
+import { releaseIn } from '../facts/written-for.ts'
 
 /** The delay between reconciles while the feature level is being raised. */
 const RAISED_SECONDS = 0.25
@@ -51,7 +55,7 @@ function isProven(
   if (versions.failed !== undefined) return false
   const release = versions.releases?.wanted ?? { version: versions.wanted }
   if (!isSameJson(release, releaseIn(statefulSet))) return false
-  if (!hasPassedTrial(facts)) return false
+  if (!hasPassedTrial(facts) || !haveClientsPassedTrial(facts)) return false
   const revision = updateRevision(facts)
   if (revision === undefined || learnersOf(roster).length > 0) return false
   if (members.some(({ pod }) => pod?.revision !== revision)) return false
@@ -93,7 +97,11 @@ function pendingLevel({ members, electorate }: Facts): number | undefined {
 function pendingChange(facts: Facts): MembershipChange | undefined {
   const level = pendingLevel(facts)
   if (level !== undefined) return { type: 'finalize', level }
-  const machine = commonMachines(facts.members).find((one) => one.knownVersion > one.activeVersion)
+  const instances = [
+    ...(hasPlainVoters(facts) ? [] : facts.members),
+    ...runningClients(facts.clients),
+  ]
+  const machine = commonMachines(instances).find((one) => one.knownVersion > one.activeVersion)
   return machine && { type: 'activate', name: machine.name, version: machine.knownVersion }
 }
 
@@ -107,6 +115,19 @@ export function planFinalize(
   if (model.versions.rollback !== undefined) return NOTHING
   const change = pendingChange(model)
   if (change === undefined || !isProven(model, model)) return NOTHING
-  const action = leaderRequest(model, change)
+  const isForClient = change.type === 'activate' && hasPlainVoters(model)
+  const action = isForClient ? clientRequest(model, change) : leaderRequest(model, change)
   return action === undefined ? NOTHING : stop(RAISED_SECONDS, 'Finalize', [action])
+}
+
+function hasPlainVoters({ clients }: Facts): boolean {
+  return clients?.release?.application?.plainVoters === true
+}
+
+function clientRequest({ clients }: Facts, change: MembershipChange): Action | undefined {
+  const [client] = runningClients(clients)
+  const baseUrl = client && memberBaseUrl(client.pod, PORTS.metrics)
+  if (client === undefined || baseUrl === undefined) return undefined
+  const target = { leader: client.name, baseUrl, isClient: true } as const
+  return { type: 'changeMembership', ...target, change, expectedEpoch: 0 }
 }

@@ -14,6 +14,10 @@ import { replicasOf } from './wanted.ts'
 
 /** A serving cluster waits this long for its last members, which then count as missing. */
 const STRAGGLER_SECONDS = 120
+/** This is the termination grace period of a client pod. */
+const CLIENTS_SECONDS = 60
+
+export const STOP_CLIENTS = 'StopClients'
 
 /**
  * Returns the operation to start, provided that none is running or the running one goes the other
@@ -32,8 +36,18 @@ function isStopped({ observed, statefulSet }: Facts): boolean {
   return observed.pods.length === 0 && (replicasOf(statefulSet) ?? 0) === 0
 }
 
+/** Client pods need the members to finish their work and release their locks. */
+export function isAwaitingClients({ clients, electorate, observed }: Facts, since = ''): boolean {
+  const seconds = (Date.parse(observed.now) - Date.parse(since)) / 1000
+  return (clients?.instances.length ?? 0) > 0 && electorate.serves && seconds < CLIENTS_SECONDS
+}
+
 export const advanceHibernate: Advancing = (facts, operation) => {
   if (isStopped(facts)) return DONE
+  const isEarly = operation.step === 'Begin' || operation.step === STOP_CLIENTS
+  if (isEarly && isAwaitingClients(facts, operation.startedAt)) {
+    return waiting(STOP_CLIENTS, 'waiting for the client pods to terminate')
+  }
   const final = waiting('StopMembers', 'waiting for every member to stop; the volumes are kept')
   const { members, statefulSet } = facts
   if ((replicasOf(statefulSet) ?? 0) === 0) {

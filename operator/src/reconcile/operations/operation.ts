@@ -29,8 +29,9 @@ import { advanceRollout, isRolloutNeeded } from './rollout.ts'
 import { isOverdue } from './deadline.ts'
 import { applicationVersions } from './release.ts'
 import { isForeign } from './renderer.ts'
-import { type Versions, versionIn, versionsOf } from './revision.ts'
+import { type Versions, versionsOf } from './revision.ts'
 import { advanceScaleDown, advanceScaleUp, retargeted, scaleNeeded } from './scale.ts'
+import { versionIn } from '../facts/written-for.ts'
 
 export interface Work {
   /** The operation for the status. Undefined if none is running. */

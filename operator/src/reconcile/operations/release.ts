@@ -1,37 +1,32 @@
 // Decides which release of the user's program the pod template uses.
 
 import { defined } from '../../../../lib/defined.ts'
-import type { FailedRollout, Release } from '../../api/application.ts'
+import { type FailedRollout, programOfVoters, type Release } from '../../api/application.ts'
 import { fingerprint, isSameJson } from '../../api/canonical.ts'
-import type { KubeObject } from '../../api/kube-object.ts'
-import { APPLICATION_ANNOTATION, RESTARTED_AT_ANNOTATION } from '../../api/labels.ts'
+import { RESTARTED_AT_ANNOTATION } from '../../api/labels.ts'
+import { clientsName } from '../../api/names.ts'
 import type { OperationStatus, RaftCluster } from '../../api/raft-cluster.ts'
+import { buildClientTemplate } from '../../resources/clients.ts'
 import { buildPodTemplate } from '../../resources/pod-template.ts'
 import { IPV6_RENDERER } from '../../resources/render.ts'
 import { applicationProblem } from '../facts/application.ts'
+import { areClientsServing } from '../facts/clients.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 import { backupWaitOf } from './backup-before.ts'
-import { outdatedPods, updateRevision, versionIn, type Versions, whyDeferred } from './revision.ts'
+import { outdatedPods, updateRevision, type Versions, whyDeferred } from './revision.ts'
+import { releaseIn } from '../facts/written-for.ts'
 
+/** The number of client pods is no part of a release: it needs no trial, and is not rolled back. */
 export function releaseOf({ version, application }: Release): Release {
-  return defined({ version, application })
+  if (application?.clients === undefined) return defined({ version, application })
+  const { replicas: _, ...clients } = application.clients
+  return { version, application: { ...application, clients } }
 }
 
 /** Names a release in a message. */
 export function describeRelease({ version, application }: Release): string {
   return application === undefined ? `plain members ${version}` : `image ${application.image}`
-}
-
-/** Returns the release that the StatefulSet's template was written for. */
-export function releaseIn(statefulSet: KubeObject | undefined): Release | undefined {
-  const version = versionIn(statefulSet)
-  if (version === undefined) return undefined
-  const annotation = statefulSet?.metadata.annotations?.[APPLICATION_ANNOTATION]
-  if (annotation === undefined) return { version }
-  const [mark, ...words] = annotation.split(' ')
-  const text = words.join(' ')
-  return mark === fingerprint(text) ? { version, application: JSON.parse(text) } : undefined
 }
 
 /** `stalled` is the rollout if it has missed its deadline and the spec asks for a rollback. */
@@ -64,6 +59,7 @@ function isServing(facts: Facts): boolean {
   return (
     facts.hasFormed &&
     outdatedPods(facts)?.length === 0 &&
+    areClientsServing(facts.clients) &&
     facts.members.every((member) => member.healthy && applicationProblem(member) === undefined)
   )
 }
@@ -73,16 +69,28 @@ function failureOf(facts: Facts, stalled: OperationStatus | undefined): FailedRo
   const recorded = cluster.status.application?.failed
   if (recorded === undefined && stalled === undefined) return undefined
   // The revision is fixed, so that a new operator does not retry a failed image.
-  const context = { options: observed.options, renderer: IPV6_RENDERER }
-  const markOf = (one: RaftCluster) => fingerprint(buildPodTemplate({ ...context, cluster: one }))
+  const { image = '', clients } = cluster.spec.application ?? {}
+  const markOf = (one: RaftCluster): string => {
+    const context = { cluster: one, options: observed.options, renderer: IPV6_RENDERER }
+    const ofVoters = buildPodTemplate(context)
+    return fingerprint(clients ? [ofVoters, buildClientTemplate(context).mark] : ofVoters)
+  }
   const template = markOf(withoutRestart(cluster))
   // The operator of 0.3.0 recorded the template with that annotation.
   if (recorded?.template === template || recorded?.template === markOf(cluster)) return recorded
-  const awaited = facts.members.find(({ name }) => name === stalled?.member)
-  // A pod of the old template that is down says nothing about the new image.
-  if (awaited === undefined || (awaited.pod !== undefined && !isUpdated(facts, awaited)))
-    return undefined
-  return { image: cluster.spec.application?.image ?? '', template, message: stalled?.message ?? '' }
+  if (stalled === undefined || !isReleaseToBlame(facts, stalled)) return undefined
+  return { image, template, message: stalled.message ?? '' }
+}
+
+/** A voter that is down says nothing about a release that it does not run. */
+function isReleaseToBlame(facts: Facts, { member }: OperationStatus): boolean {
+  const { metadata, spec, status } = facts.cluster
+  if (member === clientsName(metadata.name)) return true
+  const proven = status.application?.proven
+  const werePlain = proven?.version === spec.version && programOfVoters(proven) === undefined
+  if (werePlain && programOfVoters(spec) === undefined) return false
+  const awaited = facts.members.find(({ name }) => name === member)
+  return awaited !== undefined && (awaited.pod === undefined || isUpdated(facts, awaited))
 }
 
 /** A restart is no reason to try a failed image again. */

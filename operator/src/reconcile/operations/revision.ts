@@ -3,11 +3,10 @@
 
 import type { FailedRollout, Release } from '../../api/application.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
-import { VERSION_ANNOTATION } from '../../api/labels.ts'
-import { MEMBER_CONTAINER } from '../../resources/pod-template.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { PodFacts } from '../observed.ts'
 import { type BackupWait, backupWaitOf } from './backup-before.ts'
+import { versionIn } from '../facts/written-for.ts'
 
 /**
  * Returns the revision of the current template, or undefined until the StatefulSet controller has
@@ -135,26 +134,4 @@ function minorsBetween(from: string, to: string): number {
 /** True if every pod runs the template with that version. */
 function isSettledOn(facts: Facts, live: string): boolean {
   return outdatedPods(facts)?.length === 0 && facts.cluster.status.rollbackVersion !== live
-}
-
-/**
- * Returns the template's version from its annotation or, if an older operator wrote it, from the
- * tag of the member image.
- */
-export function versionIn(statefulSet: KubeObject | undefined): string | undefined {
-  const written = statefulSet?.metadata.annotations?.[VERSION_ANNOTATION]
-  if (written !== undefined) return written
-  const spec = statefulSet?.['spec'] as
-    | {
-        readonly template?: {
-          readonly spec?: {
-            readonly containers?: readonly { readonly name?: string; readonly image?: string }[]
-          }
-        }
-      }
-    | undefined
-  const containers = spec?.template?.spec?.containers ?? []
-  const image = containers.find(({ name }) => name === MEMBER_CONTAINER)?.image
-  // An admission policy may have appended a digest, or replaced the tag with one.
-  return /^[^@]*:([^:/@]+)(?:@|$)/.exec(image ?? '')?.[1]
 }

@@ -6,6 +6,7 @@
 import { conditionOf } from '../../api/conditions.ts'
 import type { PodFacts } from '../observed.ts'
 import { acting, type Advance, type Advancing, denied, DONE, waiting } from './advance.ts'
+import { awaitingClients, doClientsGoFirst, isClientRolloutNeeded } from './client-rollout.ts'
 import { applicationProblem } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import { mayDisrupt } from './gate.ts'
@@ -20,7 +21,8 @@ const LEADERLESS_SECONDS = 30
 
 export function isRolloutNeeded(facts: Facts): boolean {
   const isRolling = facts.cluster.spec.update.strategy === 'Rolling'
-  return isRolling && ((outdatedPods(facts)?.length ?? 0) > 0 || isFailingOnTrial(facts))
+  const isOutdated = (outdatedPods(facts)?.length ?? 0) > 0
+  return isRolling && (isOutdated || isFailingOnTrial(facts) || isClientRolloutNeeded(facts))
 }
 
 export const advanceRollout: Advancing = (facts) => {
@@ -30,6 +32,8 @@ export const advanceRollout: Advancing = (facts) => {
   const terminating = facts.observed.pods.find(({ isTerminating }) => isTerminating)
   if (terminating !== undefined)
     return waiting('WaitReady', whyStillTerminating(facts, terminating), terminating.name)
+  const ofClients = awaitingClients(facts)
+  if (ofClients !== undefined && doClientsGoFirst(facts)) return ofClients
   // An image that looks broken is not given even to a pod that is down.
   const suspect = facts.members.find((member) => isSuspect(facts, member))
   if (suspect !== undefined) return awaiting(facts, suspect)
@@ -42,7 +46,7 @@ export const advanceRollout: Advancing = (facts) => {
   const next = members.toSorted((left, right) => rank(facts, left) - rank(facts, right))[0]
   const notReadyWait = notReady(facts, next)
   if (notReadyWait !== undefined) return notReadyWait
-  if (next?.pod === undefined) return DONE
+  if (next?.pod === undefined) return ofClients ?? DONE
   return restartMember(facts, next, next.pod, 'it needs the new template')
 }
 

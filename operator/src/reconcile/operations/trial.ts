@@ -3,11 +3,12 @@
 import type { Divergence } from '../../api/application.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import { conditionOf } from '../../api/conditions.ts'
-import { applicationFailure, applicationProblem } from '../facts/application.ts'
+import { applicationFailure, applicationProblem, type Instance } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
-import { isUpdated, releaseIn } from './release.ts'
+import { isUpdated } from './release.ts'
 import { updateRevision } from './revision.ts'
+import { releaseIn } from '../facts/written-for.ts'
 
 const MESSAGE_LENGTH_MAX = 1000
 
@@ -33,7 +34,7 @@ export function isSuspect(facts: Facts, member: MemberView): boolean {
   return member.report === undefined || faultOf(facts, member) !== undefined
 }
 
-function isOnTrial({ cluster, statefulSet }: Facts): boolean {
+export function isOnTrial({ cluster, statefulSet }: Facts): boolean {
   const proven = cluster.status.application?.proven
   return proven !== undefined && !isSameJson(proven, releaseIn(statefulSet))
 }
@@ -68,7 +69,7 @@ function faultOf(facts: Facts, member: MemberView): string | undefined {
 }
 
 /** A crash counts for half the deadline, so that a single one causes no rollback. */
-function crashOf({ cluster, observed }: Facts, { pod }: MemberView): string | undefined {
+export function crashOf({ cluster, observed }: Facts, { pod }: Instance): string | undefined {
   if (pod?.lastExit === undefined) return undefined
   const seconds = (Date.parse(observed.now) - Date.parse(pod.runningSince ?? observed.now)) / 1000
   if (seconds > cluster.spec.update.progressDeadlineSeconds / 2) return undefined
@@ -82,11 +83,16 @@ function crashOf({ cluster, observed }: Facts, { pod }: MemberView): string | un
 export function divergenceOf(facts: Facts): Divergence | undefined {
   if (!isOnTrial(facts)) return undefined
   const recorded = facts.cluster.status.application?.divergence
-  const revision = updateRevision(facts)
+  const ofVoters = updateRevision(facts)
+  const { wanted, instances: clients = [] } = facts.clients ?? {}
+  const revision = ofVoters && wanted ? `${ofVoters}/${wanted.mark}` : ofVoters
   if (revision === undefined || recorded?.revision === revision) return recorded
-  const updated = facts.members.filter((member) => isUpdated(facts, member))
+  const updated: readonly Instance[] = [
+    ...facts.members.filter((member) => member.pod?.applicationVersion && isUpdated(facts, member)),
+    ...clients.filter(({ pod }) => pod.revision === wanted?.mark),
+  ]
   const [since] = updated.flatMap(({ pod }) => pod?.createdAt ?? []).toSorted()
-  for (const member of facts.members) {
+  for (const member of [...facts.members, ...clients]) {
     const { name, pod } = member
     const isNew = updated.includes(member)
     const isRecent = isNew || (since !== undefined && (pod?.lastExitAt ?? '') > since)

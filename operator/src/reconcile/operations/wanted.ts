@@ -17,6 +17,7 @@ import { FIRST_EPOCHS, membershipDocument } from '../../resources/config-map.ts'
 import type { RenderContext } from '../../resources/render.ts'
 import { configurationOf } from './configuration.ts'
 import { isDraining } from './drain.ts'
+import { areClientsServing } from '../facts/clients.ts'
 import type { Facts } from '../facts/facts.ts'
 import { orderOf, withOrderedSurvivor } from '../facts/fence.ts'
 import { membershipEntries, ordinalsBelow, type RosterEntry, votersOf } from '../facts/roster.ts'
@@ -43,6 +44,7 @@ export function renderContextOf(
     initialCount,
     renderer,
     configuration: configurationOf(facts),
+    ...defined({ servedBy: servedBy(facts) }),
   }
   const draining = observed.pods.flatMap(({ name, isDraining }) => (isDraining ? name : []))
   const contents = {
@@ -55,6 +57,17 @@ export function renderContextOf(
   const context = { ...base, membership: { ...contents, epoch } }
   const isStopped = isHibernated && !isDraining(operation)
   return { ...context, replicas: isStopped ? 0 : podCount(facts, operation, context) }
+}
+
+/** A plain voter is ready without a program, so the Service must never select one. */
+function servedBy({ cluster, clients, observed }: Facts): RenderContext['servedBy'] {
+  const { clients: wanted, plainVoters = false } = cluster.spec.application ?? {}
+  if (wanted === undefined && clients?.deployment === undefined) return undefined
+  const isAnyPlain = observed.pods.some((pod) => pod.applicationVersion === undefined)
+  const isTakenOver = observed.pods.length === 0 || areClientsServing(clients)
+  return isAnyPlain || (plainVoters && clients?.wanted !== undefined && isTakenOver)
+    ? 'clients'
+    : 'both'
 }
 
 /** The membership file keeps its entries until a leader confirms the current membership. */

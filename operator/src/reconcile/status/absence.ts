@@ -20,7 +20,7 @@ export function absenceOf({
   if (isDeleting) return undefined
   if (type === 'Recover') return { reason: 'Recovering', message }
   if (type === 'Wake') return { reason: 'Waking', message: `the members start again: ${message}` }
-  if (!isHibernated) return undefined
+  if (!isHibernated && type !== 'Hibernate') return undefined
   const back =
     hibernatedReplicas === undefined
       ? 'nothing is created until it is raised'

@@ -6,26 +6,32 @@ import { isSameJson } from '../../api/canonical.ts'
 import type { FindingOf } from '../../api/conditions.ts'
 import type { PlannedEvent } from '../actions.ts'
 import { applicationFailure, applicationProblem, commonMachines } from '../facts/application.ts'
+import { runningClients } from '../facts/clients.ts'
 import { describeMembers, type MemberView } from '../facts/members.ts'
 import { describeRelease } from '../operations/release.ts'
 import { divergenceOf } from '../operations/trial.ts'
 import type { Model } from '../steps/model.ts'
+import { clientsHealth, clientsStatus } from './clients.ts'
 
 /** A program may take this long after its member before that is reported as a problem. */
 const START_SECONDS = 60
 
 export function applicationStatus(model: Model): ApplicationStatus | undefined {
   const { versions, members } = model
-  if (versions.releases === undefined) return undefined
+  const clients = clientsStatus(model)
+  if (versions.releases === undefined) return clients && { clients }
   const { proven, failed } = versions.releases
   const machines = commonMachines(
-    members.filter(({ report }) => (report?.application?.machines.length ?? 0) > 0),
+    [...members, ...runningClients(model.clients)].filter(
+      ({ report }) => (report?.application?.machines.length ?? 0) > 0,
+    ),
   )
-  if (proven === undefined && machines.length === 0) return undefined
+  if (proven === undefined && machines.length === 0 && clients === undefined) return undefined
   return defined({
     proven,
     failed,
     divergence: divergenceOf(model),
+    clients,
     machines: machines.length === 0 ? undefined : machines,
   })
 }
@@ -40,8 +46,9 @@ export function unreadyPrograms({ members }: Model): readonly MemberView[] {
 
 export function applicationHealth(model: Model): FindingOf<'MembersHealthy'> | undefined {
   const unready = unreadyPrograms(model)
-  if (unready.length === 0) return undefined
   const isPlanned = unready.every((member) => isStarting(model, member))
+  const ofClients = isPlanned ? clientsHealth(model) : undefined
+  if (unready.length === 0 || ofClients !== undefined) return ofClients
   return {
     type: 'MembersHealthy',
     status: 'False',

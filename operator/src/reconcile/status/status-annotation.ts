@@ -23,7 +23,9 @@ export function statusAnnotationOf({ metadata }: RaftCluster, status: RaftCluste
     operation: beginningOf(operation),
     rollbackVersion,
     failedVersion,
-    application: status.application && defined({ ...status.application, machines: undefined }),
+    application:
+      status.application &&
+      defined({ ...status.application, clients: undefined, machines: undefined }),
     rollbackRendererRevision,
     hibernatedReplicas,
     restore,

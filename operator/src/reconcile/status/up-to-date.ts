@@ -4,16 +4,19 @@
 import type { FindingOf } from '../../api/conditions.ts'
 import { describeDifferences, differences } from '../../api/differences.ts'
 import { STATEFUL_SET } from '../../resources/children.ts'
+import { whyClientsUnproven } from '../operations/client-rollout.ts'
 import { configurationLag } from '../operations/configuration.ts'
 import { isOverdue } from '../operations/deadline.ts'
 import { isHeld } from '../actions.ts'
 import type { Model } from '../steps/model.ts'
 import { whyUnproven } from '../operations/trial.ts'
 import { restampHint, waitsForRestamp } from '../operations/renderer.ts'
-import { updateRevision, versionIn } from '../operations/revision.ts'
+import { updateRevision } from '../operations/revision.ts'
 import { isTemplateApplied } from '../operations/wanted.ts'
 import { missingSecrets } from '../tls/mounts.ts'
 import { rolledBackText, rollbackText } from './application.ts'
+import { clientsPending } from './clients.ts'
+import { versionIn } from '../facts/written-for.ts'
 
 const type = 'UpToDate'
 
@@ -51,6 +54,7 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
   }
   if (old.length === 0) {
     return (
+      clientsPending(model) ??
       restampPending(model) ??
       modePending(model) ??
       configurationPending(model) ?? {
@@ -157,6 +161,8 @@ function updatedMessage(model: Model): string {
       const why = whyUnproven(model, member)
       if (why !== undefined) parts.push(`${member.name}: ${why}`)
     }
+    const ofClients = whyClientsUnproven(model)
+    if (ofClients !== undefined) parts.push(ofClients)
   }
   const overridden = overriddenFields(model)
   if (overridden !== '') {

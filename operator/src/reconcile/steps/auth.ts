@@ -134,9 +134,11 @@ function turnOn(context: AuthContext): AuthState {
   }
   // No password can be tested while auth is off, so both users are recreated. Members reject the
   // first change once auth is on.
+  const user = context.facts.observed.clients?.secret?.user
   const changes = [
     { type: 'putUser', user: 'root' },
     { type: 'putUser', user: 'operator' },
+    ...(user === undefined ? [] : [{ type: 'putClientUser', user } as const]),
     { type: 'enable' },
   ] as const
   return { ...authState, actions: changeActions(context, changes) }
@@ -227,7 +229,7 @@ function withoutReport(facts: Facts, { silence }: AuthObserved): AuthState {
 }
 
 /** Returns no actions while the report is a cached one. */
-function changeActions(
+export function changeActions(
   { facts, auth }: AuthContext,
   changes: readonly AuthChange[],
   as?: AuthUser,

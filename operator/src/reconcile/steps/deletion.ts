@@ -6,6 +6,8 @@ import { FOREGROUND_FINALIZER, isOwnerless, ORPHAN_FINALIZER } from '../../api/l
 import { desired, MEMBERSHIP, SERVICE_ACCOUNT, STATEFUL_SET } from '../../resources/children.ts'
 import type { Action, StepResult } from '../actions.ts'
 import { NOTHING, stop } from '../actions.ts'
+import { isAwaitingClients } from '../operations/hibernate.ts'
+import { clientsDeletion } from './clients.ts'
 import { actionsFor } from './foundations.ts'
 import type { Model } from './model.ts'
 import { ownUnowned } from './owners.ts'
@@ -85,6 +87,9 @@ export function deletionStep(
       message: 'only the RaftCluster is deleted (--cascade=orphan): the members keep running',
     }
   }
+  if (isAwaitingClients(model, model.cluster.metadata.deletionTimestamp)) {
+    return { step: 'StopClients', message: 'waiting for the client pods to terminate' }
+  }
   if (observed.pods.length > 0) {
     const names = observed.pods.map(({ name }) => name).join(', ')
     return { step: 'StopMembers', message: `waiting for ${names} to terminate` }
@@ -112,6 +117,10 @@ export function planDeletion(model: Model): StepResult {
   // The pods of restore Jobs would keep a volume in use.
   const jobs = jobDeletions(model)
   if (jobs.length > 0) return stop(1, 'StopMembers', jobs)
+  const clients = clientsDeletion(model)
+  if (clients.length > 0 || isAwaitingClients(model, model.cluster.metadata.deletionTimestamp)) {
+    return stop(1, 'StopClients', clients)
+  }
   const stopping = stopMembers(model)
   if (stopping !== undefined) return stop(2, 'StopMembers', stopping)
   if (observed.pods.length > 0 || replicasLeft(statefulSet) > 0) return stop(2, 'StopMembers')

@@ -14,7 +14,7 @@ import { versionsFor, isOnHold, type Work, workOf } from '../operations/operatio
 import { type Recovery, recoveryOf } from '../operations/recover.ts'
 import { type Renderer, rendererOf } from '../operations/renderer.ts'
 import type { Versions } from '../operations/revision.ts'
-import { hibernatedReplicasOf } from '../operations/hibernate.ts'
+import { hibernatedReplicasOf, STOP_CLIENTS } from '../operations/hibernate.ts'
 import { renderContextOf } from '../operations/wanted.ts'
 import { type Restore, restoreOf } from './restore.ts'
 
@@ -57,8 +57,8 @@ export function buildModel(observed: Observed): Model {
   const { operation } = work
   const hibernatedReplicas = hibernatedReplicasOf(facts, work)
   const isCreatedHibernated = facts.history === 'none' && cluster.spec.replicas === 0
-  const isHibernated =
-    isCreatedHibernated || (hibernatedReplicas !== undefined && operation?.type !== 'Wake')
+  const isRunning = operation?.type === 'Wake' || operation?.step === STOP_CLIENTS
+  const isHibernated = isCreatedHibernated || (hibernatedReplicas !== undefined && !isRunning)
   const render = renderContextOf(rendered, { operation, renderer: renderer.revision, isHibernated })
   const restore = restoreOf(facts)
   const recovery = recoveryOf(facts, isOnHold(facts) || facts.isDeleting)

@@ -5,6 +5,7 @@
 
 import { authRecordName } from '../../api/auth.ts'
 import { caSecretName, leafName, type LeafUse } from '../../api/certificates.ts'
+import { clientSecretName } from '../../api/clients.ts'
 import type { KubeObject, ResourceType } from '../../api/kube-object.ts'
 import { belongsTo, isOwnerless } from '../../api/labels.ts'
 import {
@@ -42,6 +43,7 @@ export function ownUnowned(model: Model): readonly Action[] {
     ...CHILDREN.map(({ title, type }) => [type, ours.get(title)] as const),
     [CERTIFICATES, tls?.request?.live],
     [DEPLOYMENTS, observed.archiver?.deployment],
+    [DEPLOYMENTS, model.clients?.deployment],
     [POD_MONITORS, monitors?.podMonitor.live],
     [PROMETHEUS_RULES, monitors?.prometheusRule.live],
   ]
@@ -63,6 +65,7 @@ function secretsOf({ cluster, observed }: Model): readonly (readonly [string, Se
   const known: readonly (readonly [string, SecretFacts | undefined])[] = [
     [caSecretName(name), ca],
     [authRecordName(name), observed.auth?.record],
+    [clientSecretName(name), observed.clients?.secret],
     ...Object.entries(leaves).map(([use, leaf]) => [leafName(name, use as LeafUse), leaf] as const),
   ]
   return known.flatMap(([secret, facts]) => (facts?.isOurs === true ? [[secret, facts]] : []))

@@ -13,7 +13,8 @@ import {
   type LeafUse,
 } from '../../api/certificates.ts'
 import type { Action } from '../actions.ts'
-import type { SecretFacts } from '../observed.ts'
+import { runningClients } from '../facts/clients.ts'
+import type { ClientObservation, SecretFacts } from '../observed.ts'
 import type { MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 
@@ -21,6 +22,7 @@ export type CertificateAction = Extract<Action, { type: 'writeCertificate' }>
 /** The members' own names for their two certificates. */
 type MemberUse = 'peer' | 'client'
 
+const CLIENTS_NAMED_MAX = 3
 /** A certificate is renewed after this share of its lifetime. */
 const RENEWAL_SHARE = 2 / 3
 /**
@@ -135,7 +137,20 @@ export function notYetTrusting(
       .filter((secret) => !areIn(leaves[secret]?.facts.trusts))
       .map((secret) => leafName(model.cluster.metadata.name, secret)),
     ...members.filter((member) => !areIn(tlsOf(member)?.[at]?.trusts)).map(({ name }) => name),
+    ...(at === 'client' ? clientsLacking(model, ({ trusts }) => !trusts || areIn(trusts)) : []),
   ]
+}
+
+/** Names the first few client pods that serve and have not confirmed the new files. */
+export function clientsLacking(
+  { clients, cluster }: Model,
+  hasLoaded: (report: NonNullable<ClientObservation['report']>) => boolean,
+): readonly string[] {
+  if (cluster.spec.tls?.client === undefined) return []
+  return runningClients(clients)
+    .filter(({ pod, report }) => pod.isReady && (report === undefined || !hasLoaded(report)))
+    .slice(0, CLIENTS_NAMED_MAX)
+    .map(({ name }) => name)
 }
 
 /**

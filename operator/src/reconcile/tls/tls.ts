@@ -34,6 +34,7 @@ import type { Model } from '../steps/model.ts'
 import {
   areLeavesProvided,
   type CertificateAction,
+  clientsLacking,
   notYetTrusting,
   foreignSecrets,
   isDue,
@@ -199,6 +200,12 @@ export function waitingFor(model: Model, facts: CaFacts): readonly string[] {
   return [
     ...leaves.map(({ use }) => leafName(cluster.metadata.name, use)),
     ...waiting.map(({ name }) => name),
+    ...clientsLacking(model, ({ certificate, trusts }) =>
+      next === undefined
+        ? certificate === undefined ||
+          certificate === observed.tls?.leaves.client?.facts.certificate?.sha256
+        : trusts === undefined || trusts.includes(next.sha256),
+    ),
   ]
 }
 

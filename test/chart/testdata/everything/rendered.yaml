@@ -44,6 +44,14 @@ spec:
               app.kubernetes.io/name: raftbase-archive
       ports:
         - { port: status, protocol: TCP }
+    # An application's client pods report their status on this port.
+    - to:
+        - namespaceSelector: {}
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: raftbase-clients
+      ports:
+        - { port: metrics, protocol: TCP }
 
 ---
 # Source: raftbase-operator/templates/networkpolicy.yaml
@@ -128,6 +136,38 @@ spec:
               app.kubernetes.io/instance: raftbase
       ports:
         - { port: status, protocol: TCP }
+
+---
+# Source: raftbase-operator/templates/networkpolicy.yaml
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: raftbase-operator-clients
+  namespace: prod
+  labels:
+    app.kubernetes.io/name: raftbase-operator
+    app.kubernetes.io/instance: raftbase
+    app.kubernetes.io/version: "(version)"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: raftbase
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: raftbase-operator-(version)
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: raftbase-clients
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: raftbase-system
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: raftbase-operator
+              app.kubernetes.io/instance: raftbase
+      ports:
+        - { port: metrics, protocol: TCP }
 
 ---
 # Source: raftbase-operator/templates/dashboards.yaml

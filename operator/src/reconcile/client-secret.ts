@@ -1,0 +1,188 @@
+// Reads and writes the Secret with the user of the client pods, and checks that its passwords work.
+// Passwords stay in this module, and a plan sees only whether they work.
+
+import { unreachable } from '../../../lib/assert.ts'
+import type { Clock } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
+import {
+  CLIENT_KEYS,
+  CLIENT_USERS,
+  clientSecretName,
+  otherClientUser,
+  ROTATE_CLIENTS_ANNOTATION,
+} from '../api/clients.ts'
+import {
+  CERTIFICATES_SINCE_ANNOTATION as SINCE_ANNOTATION,
+  clusterLabels,
+  FIELD_MANAGER,
+  ownersOf,
+} from '../api/labels.ts'
+import { memberBaseUrl } from '../api/member-url.ts'
+import { PORTS } from '../api/names.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import { SECRETS } from '../api/resource-types.ts'
+import { isKubeError } from '../kube/errors.ts'
+import type { KubeApi } from '../kube/kube-api.ts'
+import type { AuthCaller } from '../member-client/member-client.ts'
+import { newPassword, textOf } from '../pki/passwords.ts'
+import { encode } from '../pki/secret-data.ts'
+import type { Action } from './actions.ts'
+import { tryClientUser } from './auth-calls.ts'
+import { headOf, withoutNulls } from './certificates.ts'
+import type { ClientSecretFacts, Observed } from './observed.ts'
+
+const NEXT_PASSWORD_KEY = 'next-password'
+const PREVIOUS_USER_KEY = 'previous-username'
+/** A password that could not be tried is tried again after this time. */
+const RETRY_MS = 10_000
+
+type Write = Extract<Action, { type: 'writeClientSecret' }>
+
+/** What pods present, and what a rotation is about to give them. */
+export interface ClientCredentials {
+  /** The keys are the names of the users. */
+  readonly passwords: Readonly<Record<string, string>>
+  readonly token: string
+}
+
+interface Trial {
+  /** This identifies the versions of the Secret and of the cluster's users. */
+  readonly key: string
+  readonly untilMs: number
+  readonly works: NonNullable<ClientSecretFacts['works']>
+}
+
+interface ClientSecretOptions {
+  readonly api: KubeApi
+  readonly caller: AuthCaller
+  readonly clock: Clock
+}
+
+export class ClientSecrets {
+  readonly #options: ClientSecretOptions
+  /** Both maps are keyed by the UID of the RaftCluster. */
+  readonly #credentials = new Map<string, ClientCredentials>()
+  readonly #trials = new Map<string, Trial>()
+
+  constructor(options: ClientSecretOptions) {
+    this.#options = options
+  }
+
+  /** TLSReady reports a missing permission, so the Secret then just counts as unknown. */
+  async observe(
+    seen: Pick<Observed, 'cluster' | 'pods' | 'auth'>,
+    signal: AbortSignal,
+  ): Promise<ClientSecretFacts | undefined> {
+    const { cluster } = seen
+    const { name, namespace, uid } = cluster.metadata
+    this.#credentials.delete(uid)
+    if (cluster.spec.tls?.client === undefined) return undefined
+    const key = { namespace, name: clientSecretName(name) }
+    const secret = await this.#options.api.get(SECRETS, key, { signal }).catch((error: unknown) => {
+      if (!isKubeError(error, 'forbidden')) throw error
+    })
+    if (secret === undefined) return undefined
+    const head = headOf(secret, cluster)
+    const user = CLIENT_USERS.find((one) => one === textOf(secret, CLIENT_KEYS.user))
+    const password = textOf(secret, CLIENT_KEYS.password)
+    const token = textOf(secret, CLIENT_KEYS.token)
+    if (!head.isOurs || !user || !password || !token) return { ...head, phase: 'settled' }
+    const next = textOf(secret, NEXT_PASSWORD_KEY)
+    const passwords = { [user]: password, ...(next && { [otherClientUser(user)]: next }) }
+    this.#credentials.set(uid, { passwords, token })
+    const isSwitching = textOf(secret, PREVIOUS_USER_KEY) !== undefined
+    return defined({
+      ...head,
+      user,
+      phase: next === undefined ? (isSwitching ? 'switching' : 'settled') : 'preparing',
+      rotatedFor: secret.metadata.annotations?.[ROTATE_CLIENTS_ANNOTATION],
+      works: await this.#try(passwords, { ...seen, version: head.resourceVersion }, signal),
+    } as const)
+  }
+
+  /** Returns the credentials for which the current plan was made. */
+  credentialsOf(uid: string): ClientCredentials | undefined {
+    return this.#credentials.get(uid)
+  }
+
+  /** Throws a KubeError if the write fails. */
+  async write(action: Write, cluster: RaftCluster, signal: AbortSignal): Promise<void> {
+    const { api, clock } = this.#options
+    const { secret: name, over, phase } = action
+    const { namespace, uid, annotations: given } = cluster.metadata
+    const data = dataOf(action, this.#credentials.get(uid))
+    const wish = phase === 'new' || phase === 'preparing' ? given : undefined
+    const annotations = defined({
+      [SINCE_ANNOTATION]: new Date(clock.wallMs()).toISOString(),
+      [ROTATE_CLIENTS_ANNOTATION]: wish?.[ROTATE_CLIENTS_ANNOTATION],
+    })
+    if (over !== undefined) {
+      const options = { fieldManager: FIELD_MANAGER, preconditions: over, signal }
+      await api.patch(SECRETS, { namespace, name }, { metadata: { annotations }, data }, options)
+      return
+    }
+    const labels = clusterLabels(cluster.metadata.name, 'auth')
+    const metadata = { name, namespace, labels, annotations, ownerReferences: ownersOf(cluster) }
+    const secret = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata }
+    await api.create(SECRETS, { ...secret, data: withoutNulls(data) }, { signal })
+  }
+
+  forget(uid: string): void {
+    this.#credentials.delete(uid)
+    this.#trials.delete(uid)
+  }
+
+  /** A login costs the member a password hash, so its result lasts until something changes. */
+  async #try(
+    passwords: ClientCredentials['passwords'],
+    seen: Pick<Observed, 'cluster' | 'pods' | 'auth'> & { readonly version: string | undefined },
+    signal: AbortSignal,
+  ): Promise<ClientSecretFacts['works']> {
+    const { cluster, pods, auth, version } = seen
+    const { caller, clock } = this.#options
+    if (auth?.report?.isEnabled !== true) return undefined
+    const key = [version, cluster.status.clusterId, auth.report.revision].join()
+    const known = this.#trials.get(cluster.metadata.uid)
+    if (known?.key === key && clock.monotonicMs() < known.untilMs) return known.works
+    const pod = pods.find(({ name, isSecure }) => name === auth.asked && isSecure === true)
+    const baseUrl = pod && memberBaseUrl(pod, PORTS.client)
+    if (baseUrl === undefined) return undefined
+    const results = await Promise.all(
+      Object.entries(passwords).map(async ([user, password]) => {
+        return [user, await tryClientUser({ user, password }, { caller, baseUrl, signal })] as const
+      }),
+    )
+    const works = defined(Object.fromEntries(results))
+    const isKnown = results.every(([, result]) => result !== undefined)
+    const untilMs = isKnown ? Infinity : clock.monotonicMs() + RETRY_MS
+    this.#trials.set(cluster.metadata.uid, { key, untilMs, works })
+    return works
+  }
+}
+
+/** Returns the fields to write, where null removes a field. */
+function dataOf(
+  { phase, user }: Write,
+  credentials: ClientCredentials | undefined,
+): Readonly<Record<string, string | null>> {
+  const account = (password: string) => ({
+    [CLIENT_KEYS.user]: encode(user),
+    [CLIENT_KEYS.password]: encode(password),
+    [CLIENT_KEYS.token]: encode(newPassword()),
+    [NEXT_PASSWORD_KEY]: null,
+    // A lost Secret may also have left the other user behind.
+    [PREVIOUS_USER_KEY]: encode(otherClientUser(user)),
+  })
+  switch (phase) {
+    case 'new':
+      return account(newPassword())
+    case 'preparing':
+      return { [NEXT_PASSWORD_KEY]: encode(newPassword()) }
+    case 'switching':
+      return account(credentials?.passwords[user] ?? newPassword())
+    case 'settled':
+      return { [PREVIOUS_USER_KEY]: null }
+    default:
+      return unreachable(phase)
+  }
+}

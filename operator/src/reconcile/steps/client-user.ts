@@ -1,0 +1,97 @@
+// Maintains the user of the client pods and rotates its password. A rotation creates a second user,
+// puts it into the Secret, and deletes the first once no pod uses it, so that no request fails. The
+// Secret records each phase before the next begins.
+
+import {
+  CLIENT_USERS,
+  clientSecretName,
+  type ClientUser,
+  otherClientUser,
+  ROTATE_CLIENTS_ANNOTATION,
+  type RotationPhase,
+} from '../../api/clients.ts'
+import { SECRETS } from '../../api/resource-types.ts'
+import {
+  type Action,
+  type AuthChange,
+  CLIENT_SECRET,
+  isHeld,
+  NOTHING,
+  type StepResult,
+  stop,
+} from '../actions.ts'
+import type { Facts } from '../facts/facts.ts'
+import type { ClientSecretFacts } from '../observed.ts'
+import { overOf } from '../tls/tls-views.ts'
+import { changeActions } from './auth.ts'
+
+const SOON_SECONDS = 0.25
+const ROTATE_AFTER_SECONDS = 30 * 24 * 3600
+/** A pod that the operator has not seen yet may have started with the previous user. */
+const SWITCH_SECONDS_MIN = 180
+
+export function planClientUser(facts: Facts): StepResult {
+  const { cluster, observed } = facts
+  if (cluster.spec.tls?.client === undefined || observed.clients === undefined) return NOTHING
+  if (observed.tls?.forbidden !== undefined || observed.clients.secret?.isOurs === false)
+    return NOTHING
+  if (observed.auth?.refusal?.isRecent === true || isHeld(observed, CLIENT_SECRET)) return NOTHING
+  const actions = actionsOf(facts, observed.clients.secret)
+  return actions.length === 0 ? NOTHING : stop(SOON_SECONDS, 'Auth', actions)
+}
+
+function actionsOf(facts: Facts, secret: ClientSecretFacts | undefined): readonly Action[] {
+  const { clients: tier, cluster } = facts
+  if (tier?.release === undefined) return []
+  const isUsed = tier.deployment !== undefined || tier.instances.length > 0
+  if (tier.wanted === undefined && !isUsed)
+    return secret === undefined ? [] : removal(facts, secret)
+  const write = (phase: RotationPhase | 'new', user: ClientUser): Action => {
+    const name = clientSecretName(cluster.metadata.name)
+    const over = secret === undefined ? {} : { over: overOf(secret) }
+    return { type: 'writeClientSecret', secret: name, phase, user, ...over }
+  }
+  // Pods keep the files of a deleted Secret, so their user must keep its password.
+  const inUse = tier.instances.flatMap(({ report }) => report?.user ?? [])
+  if (secret?.user === undefined) return [write('new', otherClientUser(inUse[0] ?? ''))]
+  const { user, works = {} } = secret
+  const other = otherClientUser(user)
+  if (works[user] === false) return changes(facts, [{ type: 'putClientUser', user }])
+  if (works[user] === undefined) return []
+  if (secret.phase === 'settled') return isDue(facts, secret) ? [write('preparing', user)] : []
+  if (secret.phase === 'preparing') {
+    if (works[other] === true) return [write('switching', other)]
+    return works[other] === false ? changes(facts, [{ type: 'putClientUser', user: other }]) : []
+  }
+  const isSwitched =
+    secondsSince(facts, secret) >= SWITCH_SECONDS_MIN &&
+    tier.instances.every(({ pod, report }) => pod.container !== 'running' || report?.user === user)
+  const deletion = isSwitched ? changes(facts, [{ type: 'deleteClientUser', user: other }]) : []
+  return deletion.length === 0 ? [] : [...deletion, write('settled', user)]
+}
+
+function isDue(facts: Facts, secret: ClientSecretFacts): boolean {
+  const wish = facts.cluster.metadata.annotations?.[ROTATE_CLIENTS_ANNOTATION]
+  const isRequested = wish !== undefined && wish !== secret.rotatedFor
+  return isRequested || secondsSince(facts, secret) >= ROTATE_AFTER_SECONDS
+}
+
+/** The users go first, because the Secret is the only sign that they may exist. */
+function removal(facts: Facts, { uid }: ClientSecretFacts): readonly Action[] {
+  const users = CLIENT_USERS.map((user) => ({ type: 'deleteClientUser', user }) as const)
+  const deletions = changes(facts, users)
+  if (facts.cluster.spec.auth?.enabled === true && deletions.length === 0) return []
+  const name = clientSecretName(facts.cluster.metadata.name)
+  return [...deletions, { type: 'deleteChild', title: CLIENT_SECRET, resource: SECRETS, name, uid }]
+}
+
+/** Returns no actions unless the operator can log in. */
+function changes(facts: Facts, list: readonly AuthChange[]): readonly Action[] {
+  const { auth } = facts.observed
+  if (auth?.report?.operator !== 'accepted') return []
+  return changeActions({ facts, auth, report: auth.report }, list, 'operator')
+}
+
+function secondsSince({ observed: { now } }: Facts, { since = now }: ClientSecretFacts): number {
+  return (Date.parse(now) - Date.parse(since)) / 1000
+}

@@ -1,0 +1,159 @@
+// Simulates the client pods of an application: the Deployment controller's rolling update, their
+// kubelet, and their programs. As in sim-programs.ts, the tag of the image says how one behaves.
+
+import type { ClientPodResponse } from '../../../operator/src/member-client/member-client.ts'
+import { equalJson, type Json } from '../../support/fake-api-json.ts'
+import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
+import { targetOf } from './sim-data.ts'
+import { controllerOf, isClientPod, isRunning, tagOf } from './sim-kubernetes.ts'
+import type { SimPrograms } from './sim-programs.ts'
+
+export const CLIENTS = targetOf('apps/v1/deployments', 'demo-clients')
+export const CLIENT_SECRET = targetOf('v1/secrets', 'demo-clients-auth')
+/** A kubelet brings a changed Secret to a pod within this time. */
+const SYNC_MS = 60_000
+
+interface DeploymentSpec {
+  readonly replicas?: number
+  readonly paused?: boolean
+  readonly minReadySeconds: number
+  readonly strategy: { readonly rollingUpdate: { readonly maxSurge: number | string } }
+  readonly template: { readonly metadata: { annotations: Json }; readonly spec: Json }
+}
+
+interface Files {
+  readonly readAtMs: number
+  readonly username?: string
+  readonly password?: string
+}
+
+export class SimClients {
+  /** These pods keep running after their deletion. */
+  readonly lingering = new Set<string>()
+  /** The kubelets of these pods deliver no changed Secret. */
+  readonly unsynced = new Set<string>()
+  /** Every image tag that a pod has had, with the number of those pods. */
+  readonly created = new Map<string, number>()
+  readonly #store: FakeApiStore
+  readonly #programs: SimPrograms
+  readonly #files = new Map<string, Files>()
+  #count = 0
+
+  constructor(store: FakeApiStore, programs: SimPrograms) {
+    this.#store = store
+    this.#programs = programs
+  }
+
+  pods(): readonly StoredObject[] {
+    return this.#store.list('v1/pods').filter(isClientPod)
+  }
+
+  get ready(): readonly StoredObject[] {
+    return this.pods().filter((pod) => isStaying(pod) && isReady(pod))
+  }
+
+  /** The files from which each running pod logs in. */
+  get logins(): readonly Files[] {
+    return this.pods().flatMap(({ metadata }) => this.#files.get(metadata.name) ?? [])
+  }
+
+  /** Acts like an autoscaler. */
+  scale(replicas: number): void {
+    this.#store.patch(CLIENTS, { spec: { replicas } })
+  }
+
+  step(): void {
+    const deployment = this.#store.find(CLIENTS)
+    if (deployment !== undefined) this.#roll(deployment)
+    for (const pod of this.pods()) this.#run(pod)
+  }
+
+  answer(url: string): ClientPodResponse {
+    const pod = this.pods().find((one) => url === `http://${addressOf(one)}:2381`)
+    if (pod === undefined || tagOf(pod) === 'silent')
+      return { kind: 'silent', detail: 'ECONNREFUSED' }
+    const { name } = pod.metadata
+    const user = this.#files.get(name)?.username
+    const own = this.#programs.reportOf(pod, '0.1.0')
+    return { kind: 'answered', status: { name, uptimeSeconds: 1, ...own, ...(user && { user }) } }
+  }
+
+  #roll(deployment: StoredObject): void {
+    const spec = deployment['spec'] as unknown as DeploymentSpec
+    const { replicas = 1, strategy, template } = spec
+    const pods = this.pods().filter(isStaying)
+    const isNew = (pod: StoredObject) =>
+      equalJson(pod.metadata['annotations'], template.metadata.annotations)
+    const [fresh, old] = [pods.filter(isNew), pods.filter((pod) => !isNew(pod))]
+    const observedGeneration = deployment.metadata.generation ?? 0
+    const status = { observedGeneration, replicas: pods.length, updatedReplicas: fresh.length }
+    if (!equalJson(deployment['status'], status)) this.#store.patch(CLIENTS, { status }, 'status')
+    if (spec.paused === true) return
+    const { maxSurge } = strategy.rollingUpdate
+    const surge = typeof maxSurge === 'number' ? maxSurge : Math.ceil(replicas / 4)
+    const room = Math.min(replicas - fresh.length, replicas + surge - pods.length)
+    for (let left = room; left > 0; left -= 1) this.#create(deployment, spec)
+    const since = this.#store.now().getTime() - spec.minReadySeconds * 1000
+    const available = fresh.filter((pod) => isReady(pod) && startOf(pod) <= since)
+    const spare = Math.max(0, old.length + available.length - replicas)
+    const worstFirst = old.toSorted((left, right) => Number(isReady(left)) - Number(isReady(right)))
+    for (const { metadata } of [...worstFirst.slice(0, spare), ...fresh.slice(replicas)]) {
+      this.#store.delete(targetOf('v1/pods', metadata.name))
+    }
+  }
+
+  #create(deployment: StoredObject, { template }: DeploymentSpec): void {
+    this.#count += 1
+    const { metadata, spec } = structuredClone(template)
+    const owned = { finalizers: ['sim/kubelet'], ownerReferences: [controllerOf(deployment)] }
+    const target = targetOf('v1/pods', `demo-clients-x${this.#count}`)
+    const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { ...metadata, ...owned }, spec }
+    const tag = tagOf(this.#store.create(target, { ...pod, status: { phase: 'Pending' } }))
+    this.created.set(tag, (this.created.get(tag) ?? 0) + 1)
+  }
+
+  #run(pod: StoredObject): void {
+    const { name } = pod.metadata
+    const target = targetOf('v1/pods', name)
+    const now = this.#store.now()
+    const isDue = now.getTime() - (this.#files.get(name)?.readAtMs ?? 0) >= SYNC_MS
+    if (isDue && !this.unsynced.has(name)) {
+      const data = Object.entries(this.#store.find(CLIENT_SECRET)?.['data'] ?? {})
+      const files = Object.fromEntries(data.map(([key, value]) => [key, atob(value as string)]))
+      this.#files.set(name, { ...this.#files.get(name), ...files, readAtMs: now.getTime() })
+    }
+    if (!isStaying(pod)) {
+      if (!this.lingering.has(name)) this.#store.patch(target, { metadata: { finalizers: null } })
+    } else if (!isRunning(pod)) {
+      const ready = !['silent', 'unready'].includes(tagOf(pod))
+      const state = { running: { startedAt: now.toISOString() } }
+      const containerStatuses = [{ name: 'member', ready, restartCount: 0, state }]
+      const status = { phase: 'Running', podIP: addressOf(pod), containerStatuses }
+      this.#store.patch(target, { status }, 'status')
+    }
+  }
+}
+
+interface PodStatus {
+  readonly containerStatuses?: readonly {
+    readonly ready?: boolean
+    readonly state: { readonly running?: { readonly startedAt: string } }
+  }[]
+}
+
+function isStaying({ metadata }: StoredObject): boolean {
+  return metadata.deletionTimestamp === undefined
+}
+
+function isReady(pod: StoredObject): boolean {
+  return (pod['status'] as PodStatus).containerStatuses?.[0]?.ready === true
+}
+
+function startOf(pod: StoredObject): number {
+  const [own] = (pod['status'] as PodStatus).containerStatuses ?? []
+  return Date.parse(own?.state.running?.startedAt ?? '')
+}
+
+function addressOf({ metadata }: StoredObject): string {
+  return `10.1.0.${metadata.name.slice('demo-clients-x'.length)}`
+}
