@@ -147,6 +147,19 @@ test.each([
   expect(world.members.programs.activeVersion).toBe(Number(tag))
 })
 
+test('new rules are not activated while one program has not opened the machine', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
+  await bootstrap(world)
+  world.members.programs.unopened.add('demo-2')
+  deploy(world, '2')
+  const proven = () => world.status.application?.proven?.application?.image
+  await world.until('the image is proven', () => proven() === 'app:2')
+  await world.runSteps(20)
+  expect(world.members.programs.activeVersion).toBe(1)
+  world.members.programs.unopened.clear()
+  await world.until('the rules are active', () => world.members.programs.activeVersion === 2)
+})
+
 test('an image that never starts its member is rolled back without a quorum', async () => {
   const world = new ClusterSimulation({ seed: 1, spec: SPEC })
   await bootstrap(world)
