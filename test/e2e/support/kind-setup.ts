@@ -111,7 +111,12 @@ async function buildImages(): Promise<void> {
 
 function needsJobQueue(): boolean {
   const picked = (process.env['E2E_SCENARIOS'] ?? '').trim().split(/\s+/)
-  const files = ['application.test.ts', 'sidecar.nightly.test.ts']
+  const files = [
+    'application.test.ts',
+    'sidecar.nightly.test.ts',
+    'client-scaling.nightly.test.ts',
+    'client-rollout.nightly.test.ts',
+  ]
   return picked.some((prefix) => files.some((file) => file.startsWith(prefix)))
 }
 

@@ -33,6 +33,8 @@ const SCENARIOS_ALONE = [
   'leader-pod-deleted',
   'certificates',
   'store',
+  'client-scaling',
+  'client-rollout',
   'operator-killed',
   'pod-unschedulable',
   'scaling',

@@ -1,0 +1,70 @@
+// Takes the job queue to twenty client pods, through an upgrade with new rules and two rollbacks,
+// and back to none. The tests continue on the same cluster.
+
+import { expect, test } from 'vitest'
+import { JobQueueWithClients, STEP_MS_MAX } from '../support/job-queue-clients.ts'
+import { JOB_QUEUE_IMAGES as IMAGES } from '../support/job-queue-images.ts'
+import { condition } from '../support/raft-cluster.ts'
+import { namespaceOf } from '../support/run.ts'
+
+const COUNT = 20
+const jobs = new JobQueueWithClients(namespaceOf('client-rollout'))
+
+async function rollOut(image: string) {
+  await jobs.change({ application: { image } })
+  const { status } = await jobs.hasClients(COUNT)
+  expect(new Set(await jobs.clientImages())).toEqual(new Set([image]))
+  return status?.application?.machines
+}
+
+async function scaleWithoutFailure(count: number): Promise<void> {
+  const leader = (await jobs.cluster.get())?.status?.leader
+  const { failures, lastFailure } = await jobs.writer.report()
+  expect((await jobs.scale(count)).status?.leader).toEqual(leader)
+  expect(await jobs.writer.acknowledges(5)).toMatchObject({ failures, lastFailure })
+}
+
+test('twenty client pods join', async () => {
+  await scaleWithoutFailure(COUNT)
+  await jobs.clientsWork()
+})
+
+test('new rules reach both tiers and stay inactive', async () => {
+  expect(await rollOut(IMAGES.newRules)).toMatchObject([{ activeVersion: 1, knownVersion: 2 }])
+})
+
+test('the old image returns to both tiers', async () => {
+  expect(await rollOut(IMAGES.first)).toMatchObject([{ activeVersion: 1, knownVersion: 1 }])
+})
+
+test('with plain voters, a client pod activates the rules of a proven image', async () => {
+  await jobs.change({ application: { plainVoters: true, image: IMAGES.newRules } })
+  await jobs.hasClients(COUNT)
+  await jobs.change({ update: { progressDeadlineSeconds: 90 } })
+  const { status } = await jobs.cluster.shows('the new rules', STEP_MS_MAX, (one) => {
+    return one.status?.application?.machines?.[0]?.activeVersion === 2
+  })
+  expect(status?.application?.proven?.application?.image).toBe(IMAGES.newRules)
+})
+
+test('an image that diverges is rolled back from its first client pod', async () => {
+  const voters = await jobs.cluster.podFingerprints()
+  await jobs.change({ application: { image: IMAGES.diverging }, update: { onFailure: 'Rollback' } })
+  await jobs.cluster.shows('the divergence', STEP_MS_MAX, (one) => {
+    return condition(one, 'UpToDate')?.message.includes('MACHINE_DIVERGED') === true
+  })
+  expect((await jobs.clientImages()).filter((one) => one === IMAGES.diverging)).toHaveLength(1)
+  await jobs.cluster.shows('the rollback', STEP_MS_MAX, (one) => {
+    return condition(one, 'UpToDate')?.reason === 'RolledBack'
+  })
+  await rollOut(IMAGES.newRules)
+  expect(await jobs.cluster.podFingerprints()).toEqual(voters)
+})
+
+test('the voters take the program back, and the client pods leave', async () => {
+  const update = { onFailure: 'Pause', progressDeadlineSeconds: 600 }
+  await jobs.change({ application: { plainVoters: null }, update })
+  await jobs.hasClients(COUNT)
+  await scaleWithoutFailure(0)
+  expect(await jobs.clientImages()).toEqual([])
+})

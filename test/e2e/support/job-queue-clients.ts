@@ -1,0 +1,99 @@
+// Runs examples/job-queue with three voters and client pods, under a client that remembers every
+// acknowledged job. After each test, every such job must have been completed exactly once.
+
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest'
+import { ClusterWriter } from './cluster-writer.ts'
+import { printDiagnostics } from './diagnostics.ts'
+import { kubectl } from './kubectl.ts'
+import { RaftCluster, type RaftClusterObject } from './raft-cluster.ts'
+import { waitFor } from './wait.ts'
+
+const MANIFEST = join(import.meta.dirname, '../../../examples/job-queue/raftcluster.yaml')
+const SELECTOR = '--selector=app.kubernetes.io/name=raftbase-clients'
+/** Twenty pods must fit on the nodes of a small machine. */
+const RESOURCES = { requests: { cpu: '10m', memory: '64Mi' }, limits: { memory: '256Mi' } }
+
+export const STEP_MS_MAX = 420_000
+
+export class JobQueueWithClients {
+  readonly cluster: RaftCluster
+  readonly #namespace: string
+  #writer: ClusterWriter | undefined
+
+  /** Registers the hooks of the scenario, which starts with no client pod and no count in its spec. */
+  constructor(namespace: string) {
+    this.#namespace = namespace
+    this.cluster = RaftCluster.named(namespace, 'jobs', 3)
+    beforeAll(async () => {
+      await RaftCluster.apply(namespace, MANIFEST, this.cluster)
+      const clients = { replicas: 0, resources: RESOURCES }
+      await this.change({ update: { minHealthySeconds: 3 }, application: { clients } })
+      await this.hasClients(0)
+      await this.change({ application: { clients: { replicas: null } } })
+      this.#writer = await ClusterWriter.start(namespace, 'jobs', { addsJobs: true })
+    })
+    beforeEach(async ({ onTestFailed }) => {
+      onTestFailed(() => printDiagnostics(namespace))
+      await this.writer.mark()
+    })
+    afterEach(({ task }) => this.writer.settle(task.name))
+    afterAll(async () => {
+      await this.#writer?.stop()
+      await this.cluster.delete()
+    })
+  }
+
+  get writer(): ClusterWriter {
+    if (this.#writer === undefined) throw new Error('the scenario has not started')
+    return this.#writer
+  }
+
+  kubectl(...args: readonly string[]): Promise<string> {
+    return kubectl([...args, '--namespace', this.#namespace], { timeoutMs: STEP_MS_MAX })
+  }
+
+  /** Resolves once the status describes the changed spec. */
+  async change(spec: object): Promise<void> {
+    const patch = ['patch', 'raftcluster', 'jobs', '--type=merge', '-p', JSON.stringify({ spec })]
+    const generation = await this.kubectl(...patch, '--output=jsonpath={.metadata.generation}')
+    const seen = `--for=jsonpath={.status.observedGeneration}=${generation}`
+    await this.kubectl('wait', 'raftcluster', 'jobs', seen, '--timeout=2m')
+  }
+
+  /** Uses the Deployment's scale subresource, as an autoscaler does. */
+  async scale(count: number): Promise<RaftClusterObject> {
+    await this.kubectl('scale', 'deployment', 'jobs-clients', `--replicas=${count}`)
+    return await this.hasClients(count)
+  }
+
+  /** Resolves once the cluster is healthy with this many client pods, and no other is left. */
+  async hasClients(count: number): Promise<RaftClusterObject> {
+    const what = `${count} client pods`
+    const seen = await this.cluster.shows(what, STEP_MS_MAX, ({ status }) => {
+      const { ready, updatedReplicas } = status?.application?.clients ?? {}
+      return (
+        ready === `${count}/${count}` && updatedReplicas === count && status?.phase === 'Healthy'
+      )
+    })
+    await waitFor({ what, timeoutMs: STEP_MS_MAX, periodMs: 500 }, async () => {
+      const images = await this.clientImages()
+      return images.length === count ? images : { notYet: images }
+    })
+    return seen
+  }
+
+  async clientImages(): Promise<readonly string[]> {
+    const path = '--output=jsonpath={.items[*].spec.containers[0].image}'
+    return (await this.kubectl('get', 'pods', SELECTOR, path)).split(/\s+/).filter(Boolean)
+  }
+
+  /** Resolves once a worker in a client pod has completed a job. */
+  async clientsWork(): Promise<void> {
+    const what = 'a job that a client pod completes'
+    await waitFor({ what, timeoutMs: 60_000, periodMs: 1000 }, async () => {
+      const log = await this.kubectl('logs', SELECTOR, '--tail=20')
+      return /^job \d+, token \d+: done$/m.test(log) ? log : { notYet: log }
+    })
+  }
+}
