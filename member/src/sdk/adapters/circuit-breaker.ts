@@ -9,7 +9,7 @@ import { isTransient } from '../../client/failures.ts'
 import type { Cluster } from '../cluster.ts'
 import { ADAPTER_TIMEOUT_MS, type AdapterLogger, type AdapterOptions } from './adapter-options.ts'
 
-/** One slow call is no outage, so new calls wait this long for the first probe. */
+/** One slow call is no outage, so new calls wait at least this long for the first probe. */
 const CONFIRM_MS = 250
 const PROBE_MS = 2000
 /** A probe that fails faster than this was not retried, as on a closed client. */
@@ -64,7 +64,9 @@ export class CircuitBreaker {
       if (this.#outage === undefined) this.#reportRecovery()
       return result
     } catch (error) {
-      if (error instanceof RaftbaseError) this.#onFailure(error)
+      if (error instanceof RaftbaseError) {
+        this.#onFailure(error, startMs + this.#timeoutMs - this.#clock.monotonicMs())
+      }
       throw error
     }
   }
@@ -72,20 +74,22 @@ export class CircuitBreaker {
   /** Handles the failure of a call that was made without `run`, because nobody waits for it. */
   report(error: RaftbaseError): void {
     this.#lastCallMs = this.#clock.monotonicMs()
-    this.#onFailure(error)
+    this.#onFailure(error, 0)
   }
 
   get #timeoutMs(): number {
     return this.#options.timeoutMs ?? ADAPTER_TIMEOUT_MS
   }
 
-  #onFailure(error: RaftbaseError): void {
+  /** `leftMs` is what the failed call has left of its timeout. */
+  #onFailure(error: RaftbaseError, leftMs: number): void {
     if (!isTransient(error)) this.#reportFailure(error)
-    else if (this.#outage === undefined) this.#confirming ??= this.#confirm(error)
+    else if (this.#outage === undefined) this.#confirming ??= this.#confirm(error, leftMs)
   }
 
-  async #confirm(failure: RaftbaseError): Promise<void> {
-    this.#outage = await this.#probe(Math.min(CONFIRM_MS, this.#timeoutMs))
+  /** A write that is lost with the leader fails at once, and the election has yet to take place. */
+  async #confirm(failure: RaftbaseError, leftMs: number): Promise<void> {
+    this.#outage = await this.#probe(Math.max(leftMs, Math.min(CONFIRM_MS, this.#timeoutMs)))
     this.#confirming = undefined
     if (this.#outage === undefined) return this.#reportFailure(failure)
     this.#reportOutage(this.#outage)

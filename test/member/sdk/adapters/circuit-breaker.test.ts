@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { NO_LEADER } from '../../../../member/src/etcd-api/error-map.ts'
 import { status } from '../../../../member/src/grpc/status.ts'
 import { CircuitBreaker } from '../../../../member/src/sdk/adapters/circuit-breaker.ts'
-import { outcomeOf, Program } from '../program.ts'
+import { LOST, outcomeOf, Program } from '../program.ts'
 
 const OUTAGE = 'the cluster is unavailable, so calls fail'
 const RECOVERY = 'the cluster is available again'
@@ -59,6 +59,22 @@ test('one call that fails on a healthy cluster fails no other', async () => {
   probe.resolve()
   await program.pass(0)
   expect([lost, next]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, { value: 'done' }])
+  expect(lines).toEqual(['a call to the cluster failed'])
+})
+
+test('a write that is lost with the leader fails no call during the election', async () => {
+  const { program, lines, network, write } = scene()
+  program.once('Put', async () => {
+    network.isDown = true
+    return LOST
+  })
+  const lost = write()
+  await program.pass(500)
+  const during = write()
+  await program.pass(700)
+  network.isDown = false
+  await program.pass(800)
+  expect([lost, during]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, { value: 'done' }])
   expect(lines).toEqual(['a call to the cluster failed'])
 })
 
