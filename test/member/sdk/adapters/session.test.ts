@@ -141,6 +141,7 @@ test.each([
 test.each([
   ['maxAge, rounded up', { originalMaxAge: 1 }, 1],
   ['no expiry', { originalMaxAge: null, expires: null }, 86_400],
+  ["express-session's expires: false", { originalMaxAge: false, expires: false }, 86_400],
   ['a date that is invalid', { expires: new Date(Number.NaN) }, 86_400],
   ['the last date', { expires: new Date(8.64e15) }, 9_000_000_000],
   ['a date that has passed', { originalMaxAge: HOUR_MS, expires: new Date(1) }, undefined],
@@ -172,6 +173,16 @@ test("load gives one of express-session's own objects, which can be saved", asyn
   expect(session).toBeInstanceOf(expressSession.Session)
   await promisify(Object.assign(session, { user: 'bob' }).save.bind(session))()
   expect(await get('a')).toMatchObject({ user: 'bob' })
+})
+
+test('the request that created a session does not undo its logout either', async () => {
+  const { store, get, set, destroy } = storeAt()
+  const Session = expressSession.Session as unknown as new (request: object) => object
+  const session = new Session({ sessionID: 'a', sessionStore: store })
+  await set('a', Object.assign(session, { user: 'ada' }))
+  await destroy('a')
+  await set('a', Object.assign(session, { wasSlow: true }))
+  expect(await get('a')).toBeNull()
 })
 
 test('a regenerate whose answer is lost succeeds, and then excludes the old generation', async () => {

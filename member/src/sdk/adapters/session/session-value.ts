@@ -48,7 +48,8 @@ export function maxAgeMsOf({ cookie }: StoredSession): number | undefined {
 
 /** Returns the time until the cookie expires, or undefined if it ends with the browser. */
 export function remainingMsOf(session: StoredSession, nowMs: number): number | undefined {
-  const expiresMs = new Date(session.cookie?.expires ?? Number.NaN).getTime()
+  // express-session documents `expires: false`, which as a date would be the year 1970.
+  const expiresMs = new Date(session.cookie?.expires || Number.NaN).getTime()
   return Number.isNaN(expiresMs) ? maxAgeMsOf(session) : expiresMs - nowMs
 }
 

@@ -45,8 +45,8 @@ export class SessionStore extends EventEmitter {
   readonly #prefix: string
   readonly #ttlSeconds: number
   readonly #breaker: CircuitBreaker
-  /** The ID under which express-session loaded each of its Session objects. */
-  readonly #loadedIds = new WeakMap<object, unknown>()
+  /** The ID under which express-session loaded or saved each of its Session objects. */
+  readonly #storedIds = new WeakMap<object, unknown>()
   #expressStore: ExpressStore | undefined
 
   constructor(cluster: Cluster, options: SessionStoreOptions = {}) {
@@ -66,13 +66,18 @@ export class SessionStore extends EventEmitter {
   }
 
   /**
-   * Creates or replaces a session. If express-session loaded the session and it has since been
-   * destroyed, it stays destroyed, so that a slow request cannot undo a logout.
+   * Creates or replaces a session. If express-session loaded or saved the session and it has since
+   * been destroyed, it stays destroyed, so that a slow request cannot undo a logout.
    */
   set(id: string, session: object, callback?: SessionCallback): void {
     this.#answer(callback, async (keys) => {
-      if (this.#loadedIds.get(session) === id) await keys.replace(id, this.#renewed(session))
-      else await keys.upsert(id, this.#untilExpiry(session))
+      if (this.#storedIds.get(session) === id) {
+        await keys.replace(id, this.#renewed(session))
+        return
+      }
+      await keys.upsert(id, this.#untilExpiry(session))
+      // Only express-session's objects have `req`. Others may be used to create a session again.
+      if ('req' in session) this.#storedIds.set(session, id)
     })
   }
 
@@ -121,7 +126,7 @@ export class SessionStore extends EventEmitter {
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the type is express-session's
   createSession<Session = StoredSession>(request: object, session: object): Session {
     const created = this.#express.createSession.call(this, request, session)
-    this.#loadedIds.set(created, Reflect.get(created, 'id'))
+    this.#storedIds.set(created, Reflect.get(created, 'id'))
     return created as Session
   }
 
