@@ -8,6 +8,7 @@ import { type Options, rateLimit } from 'express-rate-limit'
 import { fastify, type FastifyInstance } from 'fastify'
 import { RateLimiterMemory, RateLimiterRes, RateLimiterUnion } from 'rate-limiter-flexible'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { status } from '../../../../member/src/grpc/status.ts'
 import {
   type ExpressRateLimitOptions,
   ExpressRateLimitStore,
@@ -84,6 +85,18 @@ async function outcome(promise: Promise<RateLimiterRes | null>): Promise<string>
 }
 
 describe('express-rate-limit', () => {
+  test('a refund that is refused is reported, and does not reject', async () => {
+    const program = new FailingProgram()
+    const warned: string[] = []
+    const logger = { info() {}, warn: (_fields: object, line: string) => void warned.push(line) }
+    const store = new ExpressRateLimitStore(program.cluster, { logger })
+    store.init({ windowMs: 2000, limit: 5 })
+    await store.increment('ada')
+    program.intercept = async () => ({ status: status('permissionDenied', 'permission denied') })
+    await store.decrement('ada')
+    expect(warned).toEqual(['a call to the cluster failed'])
+  })
+
   test('hits do not extend the window, and the next one starts at zero', async () => {
     const program = new FailingProgram()
     const get = await serve(program, { a: { limit: 2 } })

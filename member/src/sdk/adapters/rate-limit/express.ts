@@ -75,10 +75,15 @@ export class ExpressRateLimitStore {
     }
   }
 
-  /** The response has been sent by now, so during an outage the hit stays counted. */
+  /**
+   * The response has been sent by now, so after a failure the hit stays counted. The circuit breaker
+   * reports it. Older versions of the library would leave a rejection unhandled.
+   */
   async decrement(key: string): Promise<void> {
     const { windowMs } = this.#mustHaveSettings()
-    await this.#counters.refund(this.#key(key), windowMs).catch(ifUnavailable)
+    await this.#counters.refund(this.#key(key), windowMs).catch((error: unknown) => {
+      if (!(error instanceof RaftbaseError)) throw error
+    })
   }
 
   async get(key: string): Promise<ExpressHits | undefined> {
