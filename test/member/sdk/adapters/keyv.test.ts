@@ -149,3 +149,9 @@ test('mistakes are named: a shared store, a foreign key, no serialization, an un
   await expect(store.set('b', {})).rejects.toThrow(/serialization/)
   expect(() => new KeyvRaftbase(program.cluster, { timeout: 1 } as object)).toThrow(/timeoutMs/)
 })
+
+test('a new cluster that still waits for a member fails no request that sets a value', async () => {
+  const program = new FailingProgram(0)
+  expect(await storeOf(program).set('a', '1', 1000)).toBe(false)
+  expect(program.logged).toEqual(['a call to the cluster failed'])
+})

@@ -85,6 +85,12 @@ async function outcome(promise: Promise<RateLimiterRes | null>): Promise<string>
 }
 
 describe('express-rate-limit', () => {
+  test('a new cluster that still waits for a member counts as unavailable', async () => {
+    const limiters = { allow: { ours: { whenUnavailable: 'allow' } }, refuse: {} } as const
+    const get = await serve(new FailingProgram(0), limiters)
+    expect(await get('allow', 'refuse')).toEqual([200, 503])
+  })
+
   test('a refund that is refused is reported, and does not reject', async () => {
     const program = new FailingProgram()
     const warned: string[] = []

@@ -24,6 +24,8 @@ interface Header {
 const ADAPTER = 'raftbase/keyv'
 /** A method for many keys has this many calls in flight. */
 const BATCH_KEYS = 64
+/** A new cluster refuses a TTL with LEVEL_UNSUPPORTED until all its members have started. */
+const CANNOT_STORE = ['REQUEST_TOO_LARGE', 'NO_SPACE', 'LEVEL_UNSUPPORTED'] as const
 const SERIALIZED: Kind = {
   accepted: "text: leave Keyv's serialization on",
   isValid: (value) => typeof value === 'string',
@@ -105,7 +107,7 @@ export class KeyvRaftbase {
       if (isTransient(error)) return false
       // The cluster is available, so other instances need not see the old value until a retry.
       await this.#stale.replacing(stored, 'key', () => this.#remove(stored)).catch(ifUnavailable)
-      if (hasCode(error, 'REQUEST_TOO_LARGE') || hasCode(error, 'NO_SPACE')) return false
+      if (CANNOT_STORE.some((code) => hasCode(error, code))) return false
       throw error
     }
   }

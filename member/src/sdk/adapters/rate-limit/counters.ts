@@ -157,9 +157,9 @@ export function refusalFor(cause: unknown): unknown {
   return Object.assign(new RaftbaseError(cause.code, message, { cause }), { statusCode: 503 })
 }
 
-/** A store without room for a counter cannot count either. */
+/** A full store cannot count either, nor can a new cluster until all its members have started. */
 function isUnavailable(error: unknown): error is RaftbaseError {
-  return isTransient(error) || hasCode(error, 'NO_SPACE')
+  return isTransient(error) || hasCode(error, 'NO_SPACE') || hasCode(error, 'LEVEL_UNSUPPORTED')
 }
 
 /** A function is known by its source, which is the same in all instances of a program. */
