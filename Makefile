@@ -282,14 +282,16 @@ package: $(INSTALLED) ## write dist/raftbase-VERSION.tgz, for npm install: the m
 	  mv "$$staged"/*.tgz $(DIST)/raftbase-$(VERSION).tgz
 	@echo 'wrote $(DIST)/raftbase-$(VERSION).tgz'
 
+EXAMPLE := job-queue
+
 .PHONY: example-image
-example-image: package ## build examples/job-queue with this checkout's package, as raftbase/job-queue:dev
+example-image: package ## build examples/job-queue with this checkout's package, as raftbase/job-queue:dev; EXAMPLE=chat builds the chat
 	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && \
-	  cp examples/job-queue/*.ts examples/job-queue/package.json examples/job-queue/Dockerfile "$$staged" && \
+	  cp -R $(wildcard $(addprefix examples/$(EXAMPLE)/,*.ts public package.json Dockerfile)) "$$staged" && \
 	  cp $(DIST)/raftbase-$(VERSION).tgz "$$staged/raftbase.tgz" && cd "$$staged" && \
 	  npm pkg set dependencies.raftbase=file:raftbase.tgz && chmod -R a+rX . && \
-	  docker build --quiet -t raftbase/job-queue:dev . >/dev/null
-	@echo 'built raftbase/job-queue:dev'
+	  docker build --quiet -t raftbase/$(EXAMPLE):dev . >/dev/null
+	@echo 'built raftbase/$(EXAMPLE):dev'
 
 .PHONY: plugin
 plugin: $(INSTALLED) ## write dist/kubectl-raftbase, its archive and its krew manifest; PLUGIN_URL is where the archive will lie

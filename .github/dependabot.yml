@@ -24,7 +24,7 @@ updates:
         update-types: ["version-update:semver-major"]
 
   - package-ecosystem: docker
-    directories: [/member, /operator, /examples/job-queue]
+    directories: [/member, /operator, /examples/chat, /examples/job-queue]
     schedule: {interval: weekly}
     groups:
       base-images:

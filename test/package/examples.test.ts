@@ -7,6 +7,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { MEMBER_ARGS_VARIABLE } from '../../lib/contracts/application.ts'
 import { connect } from '../../member/src/sdk/index.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { freePorts } from '../support/free-ports.ts'
@@ -14,7 +15,7 @@ import { ProcessCluster } from '../support/process-cluster.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const NAMES = ['counter', 'job-queue', 'live-configuration', 'scheduler', 'sessions']
+const NAMES = ['chat', 'counter', 'job-queue', 'live-configuration', 'scheduler']
 
 let folder = ''
 
@@ -89,12 +90,12 @@ describe('the examples', () => {
     const libraries = ['--lib', 'es2024,esnext.disposable', '--skipLibCheck']
     const roots = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node']
     const files = [
+      'chat/server.ts',
       'counter/counter.ts',
       'job-queue/main.ts',
       'job-queue/queue.test.ts',
       'live-configuration/follow.ts',
       'scheduler/scheduler.ts',
-      'sessions/server.ts',
     ]
     const compiler = join(ROOT, 'node_modules/.bin/tsc')
     const argv = [...flags, ...libraries, ...roots, '--allowImportingTsExtensions', ...files]
@@ -133,31 +134,32 @@ describe('the examples', () => {
     await expect.poll(() => lines.at(-1)).toBe('{}')
   })
 
-  test('sessions outlive the service that made them', async () => {
-    const endpoint = await startCluster()
-    const [port, otherPort] = await freePorts(2)
-    const start = async (at: number): Promise<Program> => {
-      const program = run('sessions', ['server.ts'], { ENDPOINTS: endpoint, PORT: String(at) })
-      await expect.poll(() => program.lines.length).toBe(1)
-      return program
+  test('a login to the chat outlives a restart', async () => {
+    const [port, client, peer, api] = await freePorts(4)
+    const url = `http://127.0.0.1:${port}`
+    const member = [
+      `-client-url=http://127.0.0.1:${client}`,
+      `-peer-url=http://127.0.0.1:${peer}`,
+      `-api-addr=127.0.0.1:${api}`,
+      '-data-dir=data',
+    ]
+    const variables = { [MEMBER_ARGS_VARIABLE]: JSON.stringify(member), HOST: '127.0.0.1' }
+    const start = async (): Promise<ChildProcess> => {
+      const { child, lines } = run('chat', ['server.ts'], { ...variables, PORT: String(port) })
+      await expect.poll(() => lines).toContain(`process ${child.pid} listens on ${url}`)
+      return child
     }
-    const first = await start(port!)
-    const made = await fetch(`http://127.0.0.1:${port}/sessions`, {
+    const first = await start()
+    const login = await fetch(`${url}/login`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ user: 'ada' }),
+      body: JSON.stringify({ user: 'ada', password: 'correct horse' }),
     })
-    const { id } = (await made.json()) as { readonly id: string }
-    first.child.kill('SIGKILL')
-    await start(otherPort!)
-    const found = await fetch(`http://127.0.0.1:${otherPort}/sessions/${id}`)
-    expect(await found.json()).toEqual({ user: 'ada', visits: 1 })
-    const visits = Array.from({ length: 6 }, async () => {
-      const response = await fetch(`http://127.0.0.1:${otherPort}/sessions/${id}`)
-      return ((await response.json()) as { readonly visits: number }).visits
-    })
-    expect(new Set(await Promise.all(visits))).toEqual(new Set([2, 3, 4, 5, 6, 7]))
-    expect((await fetch(`http://127.0.0.1:${otherPort}/sessions/none`)).status).toBe(404)
+    first.kill('SIGTERM')
+    expect(await once(first, 'exit')).toEqual([0, null])
+    await start()
+    const headers = { cookie: login.headers.getSetCookie().join() }
+    expect(await (await fetch(`${url}/stats`, { headers })).json()).toMatchObject({ accounts: 1 })
   })
 
   test('one of three schedulers runs the jobs, and another takes over when it is killed', async () => {

@@ -16,6 +16,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCommand } from '../../support/command.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { printOperator } from './diagnostics.ts'
 import { JOB_QUEUE_DOCKERFILES, JOB_QUEUE_IMAGES } from './job-queue-images.ts'
 import { apply, kubectl } from './kubectl.ts'
@@ -84,7 +85,8 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const members = [memberImage, nextMemberImage, brokenMemberImage]
   const operators = [operatorImage, nextOperatorImage, olderOperatorImage]
   const applications = needsJobQueue() ? Object.values(JOB_QUEUE_IMAGES) : []
-  await loadImages([...members, ...operators, ...applications], await created)
+  const chat = needsChat() ? ['raftbase/chat:dev'] : []
+  await loadImages([...members, ...operators, ...applications, ...chat], await created)
   await requireVersion(process.env['E2E_KUBERNETES'] ?? '')
   const namespaces = [RUN.operatorNamespace, ...SCENARIOS.map(namespaceOf)]
   if (current) undo.push(() => removeNamespaces(namespaces))
@@ -106,7 +108,14 @@ async function buildImages(): Promise<void> {
     await run('docker', ['tag', RUN.operatorImage, RUN.brokenMemberImage], 20_000)
     await buildOlderOperator()
     if (needsJobQueue()) await buildJobQueue()
+    if (needsChat()) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
   })
+}
+
+function needsChat(): boolean {
+  const picked = (process.env['E2E_SCENARIOS'] ?? '').trim()
+  if (picked === '') return IS_NIGHTLY
+  return picked.split(/\s+/).some((prefix) => 'chat.nightly.test.ts'.startsWith(prefix))
 }
 
 function needsJobQueue(): boolean {

@@ -14,6 +14,7 @@ export const SHARING_SCENARIOS = [
   'upgrade',
   'application',
   'sidecar',
+  'chat',
   'backups',
   'archive',
   'platforms',

@@ -1,0 +1,6 @@
+FROM node:24-trixie-slim
+ENV NODE_ENV=production
+WORKDIR /app
+COPY . .
+RUN npm install --omit=dev --no-audit --no-fund
+CMD ["node", "server.ts"]

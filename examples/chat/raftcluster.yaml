@@ -1,0 +1,17 @@
+apiVersion: raftbase.io/v1alpha1
+kind: RaftCluster
+metadata:
+  name: chat
+spec:
+  replicas: 3
+  version: 0.3.0
+  application:
+    image: raftbase/chat:dev
+    ports:
+      - { name: http, port: 3000 }
+  resources:
+    requests: { cpu: 100m, memory: 256Mi }
+    # The member uses half of this limit, which gives it a quota of 88Mi.
+    limits: { memory: 1Gi }
+  storage:
+    size: 1Gi
