@@ -166,10 +166,13 @@ describe.runIf(hasPrograms('a release', ...TOOLS))('a published release', () => 
       ${commandsInNotes('npm package')}`)
     const readme = read('node_modules/raftbase/README.md')
     expect(readme).toContain(`](${DOCS}/embedding.md)`)
-    writeFileSync(join(home, 'user/hello.mjs'), /^```js\n(.*?)^```/ms.exec(readme)![1]!)
+    writeFileSync(join(home, 'user/main.mjs'), /^```js\n(.*?)^```/ms.exec(readme)![1]!)
     // The programs use the default ports, so they get a network of their own.
-    const programs = 'ip link set lo up; node counter.ts 5; node counter.ts 2; node hello.mjs'
-    expect(await shell(`unshare --net sh -ec '${programs}'`)).toBe('5\n7\nhello')
+    const counter = 'ip link set lo up; node counter.ts 5; node counter.ts 2'
+    // The README's program counts until it is stopped.
+    const main = 'timeout 30 node_modules/.bin/raftbase dev -- node main.mjs >main.log || true'
+    const programs = `${counter}; ${main}; grep -c " count 3$" main.log`
+    expect(await shell(`unshare --net sh -ec '${programs}'`)).toBe('5\n7\n3')
   })
 
   test('has a plugin where its krew manifest says', async () => {
