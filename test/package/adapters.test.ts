@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { MEMBER_ARGS_VARIABLE } from '../../lib/contracts/application.ts'
 import { ENTRIES } from '../../member/package/entries.ts'
-import { fencedBlocks, ROOT } from '../support/documents.ts'
+import { changedSamples, ROOT } from '../support/documents.ts'
 import { MANIFEST, portsFor, Project } from './project.ts'
 
 interface Usage {
@@ -18,17 +18,18 @@ interface Usage {
 
 /** This is not the package's own version, so npm installs two copies, as it does for most users. */
 const OTHER_FASTIFY = { fastify: '5.6.0' }
-const SAMPLES = fencedBlocks(readFileSync(join(ROOT, 'docs/adapters.md'), 'utf8'))
+const SAMPLES = changedSamples(readFileSync(join(ROOT, 'docs/adapters.md'), 'utf8'))
 
 function sampleWith(text: string): string {
-  return SAMPLES.find((block) => block.language === 'ts' && block.text.includes(text))!.text
+  return SAMPLES.find((sample) => sample.includes(text))!
 }
 
 const USAGES: readonly Usage[] = [
   {
     entries: ['raftbase/session'],
     libraries: ['express', 'express-session', '@types/express', '@types/express-session'],
-    program: `${sampleWith("from 'express-session'")}
+    program: `${sampleWith('openCluster')}
+      ${sampleWith("from 'express-session'")}
       declare module 'express-session' { interface SessionData { text: string } }
       app.get('/:text', (req, res) => void res.send((req.session.text ??= req.params.text)))
       const server = app.listen(Number(process.env.PORT), '127.0.0.1', async () => {
@@ -58,11 +59,10 @@ const USAGES: readonly Usage[] = [
     libraries: ['socket.io'],
     program: `
       import { createServer } from 'node:http'
-      import { openCluster } from 'raftbase'
-      import { createAdapter } from 'raftbase/socket.io'
       import { Server } from 'socket.io'
-      const cluster = await openCluster()
-      const io = new Server(createServer()).adapter(createAdapter(cluster))
+      ${sampleWith('openCluster')}
+      const io = new Server(createServer())
+      ${sampleWith('createAdapter')}
       if ((await io.fetchSockets()).length === 0) console.log('served')
       await io.close()
       await cluster.close()`,

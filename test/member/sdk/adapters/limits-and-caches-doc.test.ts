@@ -11,6 +11,7 @@ import { Keyv } from 'keyv'
 import { expect, test } from 'vitest'
 import * as keyv from '../../../../member/src/sdk/adapters/keyv/keyv.ts'
 import * as limiters from '../../../../member/src/sdk/adapters/rate-limit/rate-limit.ts'
+import { changedSamples } from '../../../support/documents.ts'
 import { FailingProgram } from './support/failing-program.ts'
 
 const MANUAL = readFileSync(new URL('../../../../docs/adapters.md', import.meta.url), 'utf8')
@@ -24,7 +25,7 @@ test.each([
   { heading: 'Keyv', use: "await cache.set('a', 1)", keys: ['cache/products/products:a'] },
 ])('the sample under $heading stores its keys in the cluster', async ({ heading, use, keys }) => {
   const section = MANUAL.slice(MANUAL.indexOf(`\n## ${heading}\n`))
-  const sample = /```js\n(.*?)```/s.exec(section)![1]!
+  const sample = changedSamples(section)[0]!
   const code = sample.replace(/^import (\{.*\}) from '(.*)'$/m, "const $1 = entries['$2']")
   const program = new FailingProgram()
   await using server = fastify()
