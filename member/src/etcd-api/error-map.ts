@@ -30,7 +30,7 @@ const CORRUPT = status('dataLoss', 'etcdserver: corrupt cluster')
 export const TTL_TOO_LARGE = status('outOfRange', 'etcdserver: too large lease TTL')
 export const LEASES_NEED_LEVEL = status(
   'failedPrecondition',
-  'etcdserver: not capable: leases need every member to have started with version 0.2 or later, and in a cluster that 0.1 has made `raftbase finalize` after that',
+  'etcdserver: not capable: locks, leases and expiring keys work once every member of a new cluster has started: start the missing members, or, if version 0.1 created the cluster, upgrade it and run `raftbase finalize`',
 )
 const NOT_CAPABLE = status('failedPrecondition', 'etcdserver: not capable')
 
