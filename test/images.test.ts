@@ -8,7 +8,8 @@ import { listFiles, readSources } from './support/architecture/repository.ts'
 import { BASE_IMAGES, type BaseImage, basesOf, supportStatus } from './support/base-images.ts'
 
 const ROOT = join(import.meta.dirname, '..')
-const SOURCES = readSources(listFiles())
+/** The adapters import their users' libraries, and no image loads them. */
+const SOURCES = readSources(listFiles()).filter(({ path }) => !path.includes('/sdk/adapters/'))
 
 /** Returns the runtime dependencies of a package.json. */
 function dependenciesOf(manifest: string): readonly string[] {
