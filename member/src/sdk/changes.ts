@@ -23,7 +23,7 @@ import {
   type Kinds,
   REVISION,
 } from './options.ts'
-import { type KeyRange, WatchStream } from './watch-stream.ts'
+import { isClusterReplaced, type KeyRange, WatchStream } from './watch-stream.ts'
 
 /** The watch pauses when the buffer reaches either high watermark, and resumes at a tenth of both. */
 const HIGH_WATERMARK_CHANGES = 1000
@@ -216,7 +216,7 @@ export class Watch {
 
   #follow(since: number | undefined): void {
     if (this.#closed.signal.aborted) return
-    const range = { ...this.#range, since }
+    const range = { ...this.#range, since, isSinceRead: this.#options.since === undefined }
     this.#stream = new WatchStream(this.#caller, range, {
       started: () => this.#markStarted(),
       received: (events) => {
@@ -224,11 +224,16 @@ export class Watch {
         if (this.#fullness >= 1) this.#stream?.flow(false)
       },
       interrupted: (error) => this.#interrupted(error),
-      failed: (error) => {
-        if (this.#known === undefined || error.code !== 'REVISION_COMPACTED') this.#fail(error)
-        else this.#followAfter(this.#reload())
-      },
+      failed: (error) => this.#streamFailed(error),
     })
+  }
+
+  #streamFailed(error: RaftbaseError): void {
+    const known = this.#known
+    if (known === undefined || error.code !== 'REVISION_COMPACTED') return this.#fail(error)
+    // In another cluster, a key can have the same revision and a different value.
+    if (isClusterReplaced(error)) for (const id of known.keys()) known.set(id, 0)
+    this.#followAfter(this.#reload())
   }
 
   #followAfter(reading: Promise<number>): void {

@@ -32,30 +32,32 @@ export class Program {
   /** New watches end with this status, and do not reach the member. */
   watchRefusal: Status | undefined
   readonly #watches = new Map<Listener, () => void>()
+  #port: PortChannel
 
   constructor(member = new ApplyingMember()) {
     this.member = member
-    const port = channelTo(member)
+    this.#port = channelTo(member)
+    const port = (): PortChannel => this.#port
     const channel: Channel = {
       get isClosed() {
-        return port.isClosed
+        return port().isClosed
       },
       call: (path, request, options) =>
-        this.intercept(path.split('/').at(-1)!, () => port.call(path, request, options)),
+        this.intercept(path.split('/').at(-1)!, () => port().call(path, request, options)),
       listen: (path, request, listener) => {
         const { watchRefusal } = this
         if (watchRefusal !== undefined) {
           queueMicrotask(() => listener.ended(watchRefusal))
           return { flow() {}, cancel() {} }
         }
-        const call = port.listen(path, request, {
+        const call = port().listen(path, request, {
           message: (bytes) => void (this.messagesLeft-- > 0 && listener.message(bytes)),
           ended: (ending) => listener.ended(ending),
         })
         this.#watches.set(listener, () => call.cancel())
         return call
       },
-      close: () => port.close(),
+      close: () => port().close(),
     }
     const { timers } = member
     // Later IDs sort first, so that code which relies on their order fails.
@@ -76,6 +78,12 @@ export class Program {
       listener.ended(LOST.status)
     }
     this.#watches.clear()
+  }
+
+  /** Continues on another member. Time still comes from the first one. */
+  moveTo(member: ApplyingMember): void {
+    this.disconnect()
+    this.#port = channelTo(member)
   }
 
   /** Does `act` in place of the next call of this method. */

@@ -37,7 +37,7 @@ export async function followPrefix(
       for (const kv of kvs) copy.put(new Entry(kv))
       copy.reached(revision)
       const { promise, reject } = Promise.withResolvers<never>()
-      const range = { key, rangeEnd: prefixEnd(key), since: revision }
+      const range = { key, rangeEnd: prefixEnd(key), since: revision, isSinceRead: true }
       stream = new WatchStream(caller, range, {
         started: () => undefined,
         interrupted: () => undefined,

@@ -7,6 +7,7 @@ import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Caller } from '../../client/caller.ts'
 import { readerOf, Watch } from '../changes.ts'
 import type { Keys } from '../keys.ts'
+import { isClusterReplaced } from '../watch-stream.ts'
 import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from './layout.ts'
 
 export interface TopicOptions {
@@ -79,7 +80,8 @@ async function* drain(watch: Watch, topic: string): AsyncGenerator<Message, void
       }
     }
   } catch (error) {
-    throw hasCode(error, 'REVISION_COMPACTED') ? fellBehind(topic, error) : error
+    const isBehind = hasCode(error, 'REVISION_COMPACTED') && !isClusterReplaced(error)
+    throw isBehind ? fellBehind(topic, error) : error
   } finally {
     watch.close()
   }

@@ -160,3 +160,18 @@ test('connectionStateRecovery gets a warning, and adds no argument to events', a
   await expect.poll(() => [a.client.seen, b.client.seen]).toEqual([[['e', 1]], [['e', 1]]])
   expect(a.warnings).toEqual([expect.stringMatching(/not supported/)])
 })
+
+test('servers hear each other again after their cluster was recreated', async () => {
+  const { member, a, b } = await startServers()
+  for (let i = 0; i < 100; i++) member.put('a')
+  a.io.emit('before')
+  await expect.poll(() => b.client.seen).toEqual([['before']])
+  const next = new ApplyingMember({ level: 3 })
+  for (const { program } of [a, b]) program.moveTo(next)
+  await a.program.pass(500)
+  expect(b.warnings).toEqual(['REVISION_COMPACTED'])
+  await expect.poll(() => b.client.seen.at(-1)?.[0], { timeout: 5000 }).toBe('disconnect')
+  const client = await connectClient(b.url)
+  a.io.emit('after')
+  await expect.poll(() => client.seen).toEqual([['after']])
+})
