@@ -160,7 +160,10 @@ export class Caller {
   }
 }
 
-/** Returns the error for a call on a client or member that has been closed. */
-export function closedError(cause?: Error): RaftbaseError {
-  return new RaftbaseError('SHUTTING_DOWN', 'it has been closed', { cause })
+/** Returns the error for a call on something that has been closed. */
+export function closedError(
+  cause?: Error,
+  subject = "this program's member or client",
+): RaftbaseError {
+  return new RaftbaseError('SHUTTING_DOWN', `${subject} has been closed`, { cause })
 }

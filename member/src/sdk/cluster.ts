@@ -81,6 +81,11 @@ export class Cluster {
     this.#publisher = new Publisher(caller, this.kv)
   }
 
+  /** @internal True from the call of `close` on. */
+  get isClosing(): boolean {
+    return this.locks.closed.aborted
+  }
+
   /**
    * Yields each change after this call, once and in order. Throws REVISION_COMPACTED if the
    * required history is gone, or the signal's reason if it aborts.

@@ -186,3 +186,22 @@ test.each([
     details: { field },
   })
 })
+
+test('close ends subscribe and watchInstances without an error, but not watch or later calls', async () => {
+  const program = new Program(new ApplyingMember({ level: 3 }))
+  const { cluster } = program
+  const instances = cluster.watchInstances()
+  await instances.next()
+  const loops = [cluster.subscribe('t'), instances, cluster.watch()]
+  const ends = Promise.allSettled(loops.map((loop) => loop.next()))
+  await program.pass(0)
+  await cluster.close()
+  const ended = { value: { done: true } }
+  const closed = {
+    code: 'SHUTTING_DOWN',
+    message: "this program's member or client has been closed",
+  }
+  expect(await ends).toMatchObject([ended, ended, { reason: closed }])
+  await expect(cluster.subscribe('t').next()).rejects.toMatchObject(closed)
+  await expect(cluster.watchInstances().next()).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
+})

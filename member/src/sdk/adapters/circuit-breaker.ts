@@ -26,6 +26,8 @@ export interface BreakerOptions extends AdapterOptions {
   readonly prefix: string
   /** What the adapter does during an outage, such as `requests with a session fail`. */
   readonly consequence: string
+  /** For an adapter with background work, whose calls fail in every orderly stop. */
+  readonly isQuietOnClose?: boolean
 }
 
 export class CircuitBreaker {
@@ -75,6 +77,11 @@ export class CircuitBreaker {
   report(error: RaftbaseError): void {
     this.#lastCallMs = this.#clock.monotonicMs()
     this.#onFailure(error, 0)
+  }
+
+  /** True during an outage. */
+  get isOpen(): boolean {
+    return this.#outage !== undefined
   }
 
   get #timeoutMs(): number {
@@ -138,7 +145,8 @@ export class CircuitBreaker {
   }
 
   #log(level: keyof AdapterLogger, message: string, err?: RaftbaseError): void {
-    const { adapter, logger } = this.#options
+    const { adapter, logger, isQuietOnClose = false } = this.#options
+    if (isQuietOnClose && this.#cluster.isClosing && isTransient(err)) return
     try {
       if (logger !== undefined) return logger[level]({ adapter, ...(err && { err }) }, message)
     } catch {

@@ -9,6 +9,7 @@ import type { Caller } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { Entry, Json } from '../entry.ts'
 import { Keys } from '../keys.ts'
+import { ownCloseOf } from '../own-close.ts'
 import { abortWith } from '../signals.ts'
 import { followPrefix } from './follow-prefix.ts'
 import type { Registration } from './registration.ts'
@@ -50,10 +51,19 @@ export async function listInstances(
 }
 
 /** A reader that is slow skips to the newest list, so nothing queues. */
-export async function* watchInstances(
+export function watchInstances(
   caller: Caller,
   self: Registration,
   signal: AbortSignal | undefined,
+): AsyncGenerator<Instance[], void, void> {
+  return followInstances(caller, self, signal, ownCloseOf(caller))
+}
+
+async function* followInstances(
+  caller: Caller,
+  self: Registration,
+  signal: AbortSignal | undefined,
+  isOwnClose: (error: unknown) => boolean,
 ): AsyncGenerator<Instance[], void, void> {
   const ended = new AbortController()
   abortWith(ended, signal)
@@ -75,6 +85,8 @@ export async function* watchInstances(
       if (text !== last) yield instances
       last = text
     }
+  } catch (error) {
+    if (!isOwnClose(error)) throw error
   } finally {
     ended.abort()
   }

@@ -391,7 +391,7 @@ export class Machine<State, Command, Result> {
 
   #end(failure: { readonly error: unknown } | undefined): void {
     if (this.#aborter.signal.aborted) return
-    this.#aborter.abort(failure?.error ?? closedError())
+    this.#aborter.abort(failure?.error ?? closedError(undefined, 'the machine'))
     this.#timerAlarm.clear()
     this.#quietAlarm.clear()
     for (const subscription of this.#subscriptions) subscription.end(failure)

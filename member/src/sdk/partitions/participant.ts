@@ -105,7 +105,7 @@ export class Participant implements LeaseUser {
   }
 
   /** Without a majority, the withdrawal continues in the background until the lease is lost. */
-  async close(reason: unknown = closedError()): Promise<void> {
+  async close(reason: unknown = closedError(undefined, 'the set of partitions')): Promise<void> {
     this.#closing.abort(reason)
     this.#joining.reject(reason)
     this.changed()

@@ -99,7 +99,7 @@ export class Partitions {
     await participant.stepped.until(isOver, signal, timeoutMs)
     if (owner !== undefined) return owner
     signal?.throwIfAborted()
-    if (participant.isFinished) throw closedError(this.#caller.failure)
+    if (participant.isFinished) throw closedError(this.#caller.failure, 'the set of partitions')
     throw this.#caller.timeoutError(`${subject} had no running owner within timeoutMs`)
   }
 

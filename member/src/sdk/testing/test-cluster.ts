@@ -50,7 +50,7 @@ export class TestCluster extends ConnectedCluster {
 
   /** Returns another client, which follows the test clock and is closed with the cluster. */
   connect(): ConnectedCluster {
-    if (this.#closing !== undefined) throw closedError()
+    if (this.#closing !== undefined) throw closedError(undefined, 'the test cluster')
     const client = new ConnectedCluster(dial(this.endpoints, {}, this.#parts.dependencies), {})
     this.#clients.push(client)
     return client

@@ -57,7 +57,7 @@ export class TestMembers {
 
   member(name: string): EmbeddedMember {
     this.#configOf('member', name)
-    if (this.#isClosed) throw closedError()
+    if (this.#isClosed) throw closedError(undefined, 'the test cluster')
     const running = this.#running.get(name)
     if (running !== undefined) return running.member
     const message = `the member ${name} is stopped: call restart('${name}') first`
@@ -82,7 +82,7 @@ export class TestMembers {
 
   /** Throws SHUTTING_DOWN after `close`. */
   hasMajority(): boolean {
-    if (this.#isClosed) throw closedError()
+    if (this.#isClosed) throw closedError(undefined, 'the test cluster')
     return this.#running.size > this.configs.length / 2
   }
 
@@ -102,7 +102,7 @@ export class TestMembers {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
-    if (this.#isClosed) return Promise.reject(closedError())
+    if (this.#isClosed) return Promise.reject(closedError(undefined, 'the test cluster'))
     const changed = this.#lastChange.then(change)
     // The caller receives the error.
     this.#lastChange = changed.catch(() => undefined)
@@ -143,7 +143,7 @@ export class TestMembers {
     const started = [...this.#running.values()]
     for (const { member } of started) {
       while (!isReady(member)) {
-        if (this.#isClosed) throw closedError()
+        if (this.#isClosed) throw closedError(undefined, 'the test cluster')
         if (!this.#running.has(member.name)) return member.closed
         if (clock.monotonicMs() >= deadlineMs) {
           const message = `the member ${member.name} was not ready after ${READY_MS} ms: pass a logger to see why`

@@ -7,6 +7,7 @@ import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Caller } from '../../client/caller.ts'
 import { readerOf, Watch } from '../changes.ts'
 import type { Keys } from '../keys.ts'
+import { ownCloseOf } from '../own-close.ts'
 import { isClusterReplaced } from '../watch-stream.ts'
 import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from './layout.ts'
 
@@ -65,10 +66,16 @@ export function subscribe(
   { topic, signal }: TopicOptions & { readonly topic: string },
 ): Subscription {
   const watch = new Watch(caller, keys, { prefix: prefixOf(topic), signal })
-  return Object.assign(readerOf(watch, drain(watch, topic)), { started: watch.started })
+  return Object.assign(readerOf(watch, drain(watch, topic, ownCloseOf(caller))), {
+    started: watch.started,
+  })
 }
 
-async function* drain(watch: Watch, topic: string): AsyncGenerator<Message, void, void> {
+async function* drain(
+  watch: Watch,
+  topic: string,
+  isOwnClose: (error: unknown) => boolean,
+): AsyncGenerator<Message, void, void> {
   const keyLength = Buffer.byteLength(prefixOf(topic)) + PUBLISHER_ID_LENGTH
   try {
     for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) {
@@ -80,6 +87,7 @@ async function* drain(watch: Watch, topic: string): AsyncGenerator<Message, void
       }
     }
   } catch (error) {
+    if (isOwnClose(error)) return
     const isBehind = hasCode(error, 'REVISION_COMPACTED') && !isClusterReplaced(error)
     throw isBehind ? fellBehind(topic, error) : error
   } finally {

@@ -175,3 +175,12 @@ test('servers hear each other again after their cluster was recreated', async ()
   a.io.emit('after')
   await expect.poll(() => client.seen).toEqual([['after']])
 })
+
+test('a server reports nothing when its cluster closes while an event is being sent', async () => {
+  const { a } = await startServers()
+  a.io.emit('last')
+  await a.program.cluster.close()
+  await a.io.close()
+  await a.program.pass(500)
+  expect(a.warnings).toEqual([])
+})

@@ -51,7 +51,10 @@ export class KeyvRaftbase {
     this.#root = prefix
     const report = { adapter: ADAPTER, consequence: 'the cache misses' }
     this.#breaker = new CircuitBreaker(cluster, { ...options, ...report, prefix })
-    this.#stale = new StaleKeys((target) => this.#remove(target))
+    this.#stale = new StaleKeys(
+      (target) => this.#remove(target),
+      () => cluster.isClosing,
+    )
     // Only Keyv 6 reads this property. If it is undefined, Keyv 6 passes relative TTLs as Keyv 5
     // does, and the two differ only in the result that they expect of `deleteMany`.
     Object.defineProperty(this, 'capabilities', { get: () => void (this.#isKeyv6 = true) })

@@ -3,7 +3,6 @@
 // old value would otherwise come back after an outage (docs/decisions/storage.md#0084).
 
 import { systemTimers } from '../../../../../lib/clock.ts'
-import { closedError } from '../../../client/caller.ts'
 import { isTransient } from '../../../client/failures.ts'
 import type { Deleted } from '../../keys.ts'
 
@@ -20,12 +19,14 @@ type Marks = Map<string, symbol>
 
 export class StaleKeys {
   readonly #delete: Delete
+  readonly #isClusterClosing: () => boolean
   readonly #keys: Marks = new Map()
   readonly #prefixes: Marks = new Map()
   #isScheduled = false
   #isClosed = false
 
-  constructor(remove: Delete) {
+  constructor(remove: Delete, isClusterClosing: () => boolean) {
+    this.#isClusterClosing = isClusterClosing
     this.#delete = remove
   }
 
@@ -80,13 +81,10 @@ export class StaleKeys {
   }
 
   async #retry(): Promise<void> {
-    const mayRetry = await this.#flush().then(() => true, mayPass)
+    const mayRetry = await this.#flush().then(() => true, isTransient)
     this.#isScheduled = false
+    // A client that was closed for good has the same error code as a member that is stopping.
+    if (this.#isClusterClosing()) return
     if (mayRetry && this.#keys.size + this.#prefixes.size > 0) this.#schedule()
   }
-}
-
-/** A client that was closed for good has the same error code as a member that is stopping. */
-function mayPass(error: unknown): boolean {
-  return isTransient(error) && !(error as Error).message.endsWith(closedError().message)
 }

@@ -59,6 +59,7 @@ export class Link {
       adapter: 'raftbase/socket.io',
       prefix: `topic/${options.topic}/`,
       consequence: "events reach only this server's clients",
+      isQuietOnClose: true,
     })
     void this.#listen()
     void this.#keepBeating()
@@ -110,9 +111,10 @@ export class Link {
     await Promise.allSettled(this.#asking)
     if (this.#closed.signal.aborted) return
     this.#closed.abort()
+    if (this.#breaker.isOpen) return
     const bye = this.#encode({ kind: 'bye' })
-    // The breaker has reported a failure, and the others then notice the missing heartbeats.
-    await this.#breaker.run((options) => this.#post(bye, options)).catch(() => undefined)
+    // This fails if the whole cluster is stopping. Other servers notice the missing heartbeats.
+    await this.#post(bye, { timeoutMs: this.#timeoutMs }).catch(() => undefined)
   }
 
   async #ask(question: Question, items: unknown[]): Promise<void> {
@@ -182,6 +184,8 @@ export class Link {
         await subscription.started
         if (!isFirst) this.#listener.missed()
         for await (const { bytes } of subscription) this.#receive(bytes)
+        // Only the closing of the cluster ends a subscription without an error.
+        this.#closed.abort()
       } catch (error) {
         // The cluster may come from another copy of the package, which has its own error class.
         if ((error as RaftbaseError).code === 'SHUTTING_DOWN') this.#closed.abort()
