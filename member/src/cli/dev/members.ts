@@ -83,28 +83,40 @@ export class DevMembers {
   }
 
   /**
-   * Stops all members, and returns the names of those that had to be killed after `graceMs`. The
-   * leader stops last, so that it does not transfer leadership to a member that is stopping too.
+   * Stops all members, and returns the names of those that had to be killed. The clients get
+   * `graceMs`, and then the members get as much again. The leader stops last, so that it does not
+   * transfer leadership to a member that is stopping too.
    */
   async stop(options: {
     readonly graceMs: number
     readonly leader: string | undefined
   }): Promise<readonly string[]> {
-    const killed: string[] = []
-    const timer = this.#options.timers.after(options.graceMs, () => {
-      killed.push(...this.#running.keys())
-      this.kill()
-    })
+    const { graceMs, leader } = options
     // Programs stop together, because each may need the majority to finish its work.
-    const isLast = ({ plan }: RunningMember) =>
-      plan.name === options.leader && plan.program === undefined
-    const members = [...this.#running.values()]
+    const isLast = ({ plan }: RunningMember) => plan.name === leader && plan.program === undefined
     // Clients stop first, because they need the majority to release their locks.
-    await stopAll(members.filter(({ plan }) => plan.argv === undefined))
-    await stopAll([...this.#running.values()].filter((member) => !isLast(member)))
-    await stopAll(members.filter(isLast))
+    const clients = [...this.#running.values()].filter(({ plan }) => plan.argv === undefined)
+    const killedClients = await this.#stopWithin(graceMs, [clients])
+    const members = [...this.#running.values()]
+    const groups = [members.filter((member) => !isLast(member)), members.filter(isLast)]
+    return [...killedClients, ...(await this.#stopWithin(graceMs, groups))]
+  }
+
+  /** Stops one group after the other, and returns the names of the processes that were killed. */
+  async #stopWithin(
+    graceMs: number,
+    groups: readonly (readonly RunningMember[])[],
+  ): Promise<readonly string[]> {
+    const running = (group: readonly RunningMember[]) =>
+      group.filter(({ plan }) => this.isRunning(plan.name))
+    let killed: readonly RunningMember[] = []
+    const timer = this.#options.timers.after(graceMs, () => {
+      killed = running(groups.flat())
+      for (const member of killed) send(member, 'SIGKILL')
+    })
+    for (const group of groups) await stopAll(running(group))
     timer.cancel()
-    return killed
+    return killed.map(({ plan }) => plan.name)
   }
 
   kill(): void {
