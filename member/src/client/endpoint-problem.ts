@@ -15,6 +15,8 @@ interface Attempt {
   /** The reason that the member gave in its GOAWAY frame. */
   readonly goawayReason: string
   readonly nowMs: number
+  /** True if a member has answered this client before, so that the scheme is not in doubt. */
+  readonly hasWorked: boolean
 }
 
 interface EndpointProblem {
@@ -29,10 +31,13 @@ const GIVE_CLIENT_URL =
   "this is not a member's client URL: use its -client-url (port 2379 by default)"
 
 export function diagnoseEndpoint(attempt: Attempt): EndpointProblem {
-  const { endpoint, error } = attempt
+  const { endpoint, error, hasWorked } = attempt
   const permanent = permanentProblemOf(attempt)
   const { protocol, host } = new URL(endpoint)
-  const https = protocol === 'https:' ? '' : `; if the member has certificates, try https://${host}`
+  const https =
+    protocol === 'https:' || hasWorked
+      ? ''
+      : `; if the member has certificates, try https://${host}`
   const transient = error === undefined ? `nobody answers${https}` : reasonOf(error)
   return {
     text: `${endpoint} cannot be used: ${permanent ?? transient}`,

@@ -5,7 +5,7 @@ import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { CODES, type Status } from '../grpc/status.ts'
 import type { Reply } from './channel.ts'
 
-const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
+export const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
 
 export const WRONG_PASSWORD = 'authentication failed, invalid user ID or password'
 

@@ -17,7 +17,7 @@ import { CODES, type Code, OK, status, type Status, type StatusDetails } from '.
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
-import { reportsNoLeader } from './failures.ts'
+import { LEADERLESS, reportsNoLeader } from './failures.ts'
 
 /** If a ping gets no response for this long, the member or its network is considered hung. */
 const PING_MS = 2000
@@ -155,11 +155,15 @@ export class Http2Channel implements Channel {
       this.#unusable.clear()
       return undefined
     }
-    const { text, isPermanent, isClientRejected } = connection.problem
+    const { text, isPermanent, isClientRejected } = connection.problem(this.#hasWorked)
     const { endpoint } = connection
     if (isClientRejected || (isPermanent && !this.#hasWorked)) this.#unusable.add(endpoint)
     else this.#unusable.delete(endpoint)
-    const ending = status('unavailable', text)
+    // Another member has named the cause, of which one unreachable member is only a part.
+    const ending =
+      this.isLeaderless && !isPermanent
+        ? { ...status('unavailable', `${LEADERLESS} (${text})`), details: { reason: 'noLeader' } }
+        : status('unavailable', text)
     return this.#unusable.size === this.#options.endpoints.length
       ? { ...ending, isLasting: true }
       : ending
@@ -234,13 +238,14 @@ class Connection {
   }
 
   /** Explains why the endpoint does not respond. */
-  get problem(): ReturnType<typeof diagnoseEndpoint> {
+  problem(hasWorked: boolean): ReturnType<typeof diagnoseEndpoint> {
     return diagnoseEndpoint({
       endpoint: this.endpoint,
       credentials: this.#options.credentials,
       error: this.error,
       goawayReason: this.#goawayReason,
       nowMs: systemClock.wallMs(),
+      hasWorked,
     })
   }
 

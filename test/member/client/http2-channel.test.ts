@@ -187,3 +187,17 @@ test('closing a client also ends the streams at a member that it has left', asyn
   channel.close()
   await expect.poll(() => [endings.length, timers.count]).toEqual([1, 0])
 })
+
+test('a silent member does not hide that another one has reported a missing leader', async () => {
+  const silent = createTcpServer()
+  const url = await urlOf(silent)
+  const { timers, call, whoAnswers } = channelTo([await member('etcdserver: no leader'), url])
+  await whoAnswers(14)
+  const reply = call('/5')
+  await once(silent, 'connection')
+  timers.advance(2000)
+  expect((await reply).status).toMatchObject({
+    message: `the members have no leader: a majority has to be up and connected (${url} cannot be used: nobody answers)`,
+    details: { reason: 'noLeader' },
+  })
+})

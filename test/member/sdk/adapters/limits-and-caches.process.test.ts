@@ -60,7 +60,8 @@ test('counts are exact through a killed leader, and an outage gets quick answers
   expectAtMostNightly('later answers', await duringOutage(), 200)
   expect((await cache(survivor, 'k1', 'lost')).map(({ status }) => status)).toEqual([200, 200])
   expect(survivor.output.match(/so the cache misses/g)).toHaveLength(CACHES.length)
-  expect(survivor.output.match(/so requests are not counted/g)).toHaveLength(2 * LIMITERS.length)
+  expect(survivor.output.match(/so requests are not counted/g)).toHaveLength(LIMITERS.length)
+  expect(survivor.output.match(/so requests are refused/g)).toHaveLength(LIMITERS.length)
 
   // The instance that returns must not go on serving the value that could not be replaced.
   await instances.start(leader)

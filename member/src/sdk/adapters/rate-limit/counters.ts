@@ -42,10 +42,14 @@ export class Counters {
   readonly #breaker: CircuitBreaker
   #hasWarned = false
 
-  constructor(cluster: Cluster, { prefix = 'rate-limit/', timeoutMs, logger }: AdapterOptions) {
+  constructor(cluster: Cluster, given: RateLimitOptions) {
+    const { prefix = 'rate-limit/', timeoutMs, logger, whenUnavailable } = given
     this.#kv = cluster.kv
     this.#prefix = prefix
-    const consequence = 'requests are not counted'
+    const consequence =
+      whenUnavailable === 'allow'
+        ? 'requests are not counted'
+        : 'requests are refused, unless the limiter has a fallback for errors of its store'
     const options = { adapter: ADAPTER, consequence, prefix, timeoutMs, logger }
     this.#breaker = new CircuitBreaker(cluster, options)
   }
