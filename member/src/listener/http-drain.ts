@@ -3,6 +3,7 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Server, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 
 const REQUEST_START = 'http.server.request.start'
@@ -10,11 +11,22 @@ const TICK_MS = 1000
 /** Busy clients have left by then, so closing the other connections rarely races with a request. */
 const TICKS_BEFORE_CLOSING = 2
 
+interface RequestStart {
+  readonly server: Server
+  readonly socket: Socket
+  readonly response: ServerResponse
+}
+
+interface Connection {
+  readonly server: Server
+  /** The response to the latest request, until it has been sent. */
+  response: ServerResponse | undefined
+}
+
 export class HttpDrain {
   readonly #timers: Timers
   readonly #onTick: () => void
-  readonly #servers = new Set<Server>()
-  #openRequests = 0
+  readonly #connections = new Map<Socket, Connection>()
   #timer: TimerHandle | undefined
 
   /** `onTick` is called every second of a drain. */
@@ -24,9 +36,10 @@ export class HttpDrain {
     subscribe(REQUEST_START, this.#onRequest)
   }
 
-  /** The number of unfinished responses. It is undefined except during a drain. */
+  /** The number of connections with an unfinished response. It is undefined except during a drain. */
   get openRequests(): number | undefined {
-    return this.#timer === undefined ? undefined : this.#openRequests
+    if (this.#timer === undefined) return undefined
+    return [...this.#connections.values()].filter(({ response }) => response !== undefined).length
   }
 
   /** Starts or ends the drain. The servers keep accepting connections and requests either way. */
@@ -38,9 +51,7 @@ export class HttpDrain {
     }
     let ticks = 0
     this.#timer ??= this.#timers.every(TICK_MS, () => {
-      if (++ticks >= TICKS_BEFORE_CLOSING) {
-        for (const server of this.#servers) server.closeIdleConnections?.()
-      }
+      if (++ticks >= TICKS_BEFORE_CLOSING) this.#closeIdleConnections()
       this.#onTick()
     })
   }
@@ -50,18 +61,30 @@ export class HttpDrain {
     unsubscribe(REQUEST_START, this.#onRequest)
   }
 
-  readonly #onRequest = (message: unknown): void => {
-    const { server, response } = message as { server: Server; response: ServerResponse }
-    if (!this.#servers.has(server)) {
-      this.#servers.add(server)
-      server.once('close', () => this.#servers.delete(server))
+  /** Node.js counts a connection as idle from `end()` on, even if most of the body is unsent. */
+  #closeIdleConnections(): void {
+    const byServer = Map.groupBy(this.#connections.values(), ({ server }) => server)
+    for (const [server, connections] of byServer) {
+      const isSending = connections.some(({ response }) => response?.writableEnded === true)
+      if (!isSending) server.closeIdleConnections?.()
     }
-    this.#openRequests++
-    response.on('close', this.#onResponseClosed)
-    if (this.#timer !== undefined) response.setHeader('connection', 'close')
   }
 
-  readonly #onResponseClosed = (): void => {
-    this.#openRequests--
+  readonly #onRequest = (message: unknown): void => {
+    const { server, socket, response } = message as RequestStart
+    const connection = this.#connections.get(socket) ?? this.#track(server, socket)
+    connection.response = response
+    response.on('close', () => {
+      if (connection.response === response) connection.response = undefined
+    })
+    // Setting a header would change which arguments the program may pass to `writeHead`.
+    if (this.#timer !== undefined) response.shouldKeepAlive = false
+  }
+
+  #track(server: Server, socket: Socket): Connection {
+    const connection: Connection = { server, response: undefined }
+    this.#connections.set(socket, connection)
+    socket.once('close', () => this.#connections.delete(socket))
+    return connection
   }
 }
