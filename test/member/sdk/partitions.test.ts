@@ -144,6 +144,46 @@ test.each(['a join', 'close'])(
   },
 )
 
+test('a write that fails during a handover is reported, and the abort itself is not', async () => {
+  const group = new Group()
+  const work: Work = async ({ partition, signal, kv }) => {
+    await once(signal, 'abort')
+    if (partition === 0) await kv.put('checkpoint', new Map() as never)
+    signal.throwIfAborted()
+  }
+  await (await group.join(2, { work })).jobs.close()
+  expect(group.errors).toMatchObject([{ code: 'INVALID_ARGUMENT' }])
+})
+
+test('an instance whose data changes during each of its writes joins and claims its share', async () => {
+  const group = new Group()
+  const program = new Program(group.member)
+  let load = 0
+  program.intercept = async (method, send) => {
+    if (method !== 'Put' && method !== 'Txn') return send()
+    outcomeOf(program.cluster.register({ data: ++load }))
+    await program.caller.pause(50)
+    return send()
+  }
+  const joined = outcomeOf(program.cluster.partitions('jobs', 2, untilAborted))
+  await group.pass(1000)
+  expect(joined).toHaveProperty('value')
+  const owners = program.cluster.kv.list({ prefix: 'partitions/jobs/owner/' })
+  expect(await Array.fromAsync(owners)).toHaveLength(2)
+})
+
+test('a draining instance hands its partitions over, still finds owners, and can come back', async () => {
+  const group = new Group()
+  const [one, two] = [await group.join(4), await group.join(4)]
+  one.cluster.registration.setDraining(true)
+  await group.pass(100)
+  expect(group.running(two)).toEqual(upTo(4))
+  expect(await one.jobs.ownerOf('a')).toMatchObject({ isSelf: false })
+  one.cluster.registration.setDraining(false)
+  await group.pass(100)
+  expect(group.running(one)).toHaveLength(2)
+})
+
 test('a handover ends although the instance that caused it has left again', async () => {
   const group = new Group()
   const old = await group.join(4, { work: forever, handoverMs: 1000 })

@@ -33,7 +33,7 @@ export interface Session {
 
 /** Something that depends on the lease. */
 export interface LeaseUser {
-  /** The session, the record or `isStopping` may have changed. */
+  /** The session, the record or `isLeaving` may have changed. */
   changed(): void
   /** Resolves, within a bound, once no work of it runs. It never rejects. */
   drained(): Promise<void>
@@ -46,8 +46,10 @@ export class Registration {
   readonly users = new Set<LeaseUser>()
   #record: InstanceRecord | undefined
   #ttlSeconds = TTL_SECONDS
-  /** The record that the cluster is known to have under the current lease. */
-  #stored: InstanceRecord | undefined
+  /** It increases with each change of the record. */
+  #version = 0
+  /** The version that the cluster is known to have under the current lease, or 0. */
+  #storedVersion = 0
   #session: Session | undefined
   /** The newest lease that the cluster may still have. */
   #lease: Lease | undefined
@@ -55,6 +57,7 @@ export class Registration {
   #running: AbortController | undefined
   #stopped: Promise<void> | undefined
   #isClosed = false
+  #isDraining = false
   /** If false, a refusal ends the registration, because a call rejects with it. */
   #isPersistent = false
   #hasTried = false
@@ -79,9 +82,9 @@ export class Registration {
     return this.#session?.checkLoss() === undefined ? this.#session : undefined
   }
 
-  /** True from `suspend` until `resume`, and after `close`. */
-  get isStopping(): boolean {
-    return this.#stopped !== undefined
+  /** True during a drain, from `suspend` until `resume`, and after `close`. */
+  get isLeaving(): boolean {
+    return this.#isDraining || this.#stopped !== undefined
   }
 
   get isClosed(): boolean {
@@ -106,10 +109,11 @@ export class Registration {
     const earlier = this.#refusal
     this.#update(options)
     const isRefused = (): boolean => this.#refusal !== undefined && this.#refusal !== earlier
-    const isOver = (): boolean => this.#stored === this.#record || isRefused() || this.isClosed
+    const version = this.#version
+    const isOver = (): boolean => this.#storedVersion >= version || isRefused() || this.isClosed
     await this.#changed.until(isOver, signal, timeoutMs)
     if (this.isClosed) throw closedError(this.#caller.failure)
-    if (this.#stored === this.#record) return this.#record!
+    if (this.#storedVersion >= version) return this.#record!
     signal?.throwIfAborted()
     if (isRefused()) throw this.#refusal!.error
     const message = 'the instance was not registered in time, and keeps trying'
@@ -126,6 +130,13 @@ export class Registration {
       timeoutMs,
     )
     return Math.max(1, timeoutMs - (clock.monotonicMs() - begunMs))
+  }
+
+  /** A draining program gives up its partitions, but keeps its lease and its view of the owners. */
+  setDraining(isDraining: boolean): void {
+    if (this.#isDraining === isDraining) return
+    this.#isDraining = isDraining
+    this.#notify()
   }
 
   /** Waits for the users' work to end, and then revokes the lease. It never rejects. */
@@ -173,8 +184,11 @@ export class Registration {
       data = before.data,
     } = fields
     const after = { ...before, name, address, data }
-    if (JSON.stringify(after) !== JSON.stringify(this.#record)) this.#record = after
-    if (this.#running === undefined && !this.isStopping) {
+    if (JSON.stringify(after) !== JSON.stringify(this.#record)) {
+      this.#record = after
+      this.#version++
+    }
+    if (this.#running === undefined && this.#stopped === undefined) {
       this.#running = new AbortController()
       this.#refusal = undefined
       void this.#run(this.#running.signal)
@@ -240,7 +254,7 @@ export class Registration {
       release()
       if (this.#lease !== lease) void lease.revoke()
       this.#session = undefined
-      this.#stored = undefined
+      this.#storedVersion = 0
       for (const user of this.users) user.changed()
     }
   }
@@ -249,7 +263,7 @@ export class Registration {
   async #keepRecord(leaseId: bigint, signal: AbortSignal): Promise<void> {
     const request = newRangeRequest({ key: this.#key, keysOnly: true })
     while (!signal.aborted) {
-      const isOutdated = (): boolean => this.#stored !== this.#record
+      const isOutdated = (): boolean => this.#storedVersion !== this.#version
       await this.#changed.until(isOutdated, signal, 1000 * this.#ttlSeconds)
       try {
         if (!isOutdated()) {
@@ -266,10 +280,10 @@ export class Registration {
   }
 
   async #store(lease: bigint, signal: AbortSignal): Promise<void> {
-    const record = this.#record
+    const [record, version] = [this.#record, this.#version]
     const put = newPutRequest({ key: this.#key, value: Buffer.from(JSON.stringify(record)), lease })
     await this.#caller.call(RECORD_PUT, put, { signal })
-    this.#stored = record
+    this.#storedVersion = version
     this.#refusal = undefined
     this.#hasTried = true
   }

@@ -190,7 +190,7 @@ export class Participant implements LeaseUser {
 
   #step(term: Term): void {
     const { table, lease, session } = term
-    const isLeaving = this.isClosing || this.#registration.isStopping
+    const isLeaving = this.isClosing || this.#registration.isLeaving
     const share = table.shareOf(lease)
     const { quota, claims } = isLeaving ? { quota: 0, claims: [] } : share
     if (table.candidateWith(lease) !== undefined) this.#noteEnrolment(table)
@@ -198,13 +198,12 @@ export class Participant implements LeaseUser {
     const strays = table.ownedBy(0n)
     const surplus = this.#runs.adjust(table.ownedBy(lease), quota, session)
     if (term.isWriting || term.ended.signal.aborted) return
-    const enrolment = this.#enrolment(term, isLeaving)
+    // A new enrolment would make the claims fail, and a record that keeps changing always needs one.
+    const enrolment = claims.length > 0 ? undefined : this.#enrolment(term, isLeaving)
     const requests = [
       ...(enrolment === undefined ? [] : [enrolment]),
       ...this.#batches([...surplus, ...strays]).map(release),
-      ...this.#batches(enrolment === undefined ? claims : []).map((partitions) =>
-        claim(term, this.#settings.count, partitions),
-      ),
+      ...this.#batches(claims).map((partitions) => claim(term, this.#settings.count, partitions)),
     ]
     if (requests.length > 0) void this.#write(term, requests)
   }

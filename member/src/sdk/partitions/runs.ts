@@ -1,13 +1,13 @@
 // Starts and stops the work for the partitions that this instance owns. A partition may be released
 // only once its work has ended or has outlasted the handover's bound.
 
-import { RaftbaseError } from '../../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Caller } from '../../client/caller.ts'
 import { keyBytes } from '../entry.ts'
 import type { Held } from '../held-lock.ts'
 import type { Session } from '../instances/registration.ts'
 import { Keys } from '../keys.ts'
-import { type Loss, lossError, mayFollowFromLoss } from '../lock-loss.ts'
+import { isLockLost, type Loss, lossError, mayFollowFromLoss } from '../lock-loss.ts'
 import type { Ownership } from './table.ts'
 
 const RESTART_MS_MIN = 1000
@@ -148,7 +148,7 @@ export class Runs {
       await work({ partition, signal, token, kv })
     } catch (error) {
       if (!signal.aborted) void this.#restart(run, error, begunMs)
-      else if (!mayFollowFromLoss(error)) report(error, partition)
+      else if (!followsFromAbort(error, signal)) report(error, partition)
     }
     this.#settle(run)
   }
@@ -178,4 +178,11 @@ export class Runs {
   #subjectOf({ ownership }: Run): string {
     return `partition ${ownership.partition} of ${JSON.stringify(this.#settings.name)}`
   }
+}
+
+/** During a handover the work can still write, so a write that fails then has another cause. */
+function followsFromAbort(error: unknown, { reason }: AbortSignal): boolean {
+  const isHandover = reason instanceof RaftbaseError && reason.details['reason'] === 'handover'
+  if (!isHandover || !(error instanceof RaftbaseError)) return mayFollowFromLoss(error)
+  return isLockLost(error) || hasCode(error, 'SHUTTING_DOWN')
 }

@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../../member/src/sdk/connect.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { scene } from './support/pods.ts'
 
 /** Returns a client with one keep-alive connection, which it opens to the current `port()`. */
@@ -37,6 +38,9 @@ test('a drained member is removed without a failed request, and then refuses cal
   const clients = Array.from({ length: 8 }, () => connect({ endpoints }))
   onTestFinished(async () => void (await Promise.all(clients.map((one) => one.close()))))
   await clients[0]!.kv.put('key', 'value')
+  const owners = () => Array.fromAsync(clients[0]!.kv.list({ prefix: 'partitions/jobs/owner/' }))
+  await ask(leaving, '/partitions')
+  await eventually(async () => (await owners()).length === 2)
   const idle = throughService(appPort, '/add')
   const busy = [
     throughService(appPort, '/add'),
@@ -61,6 +65,8 @@ test('a drained member is removed without a failed request, and then refuses cal
   expect(drained).toMatchObject({ ready: true, membershipFile: { draining: true } })
   // The operator waits longer than it takes to close idle connections.
   await sleep(1500)
+  // A removed member cannot release partitions, so they would wait for its lease to expire.
+  expect(await owners()).toEqual([])
   const removal = await fetch(`${leader.api}/cluster/members/${drained.memberId}`, {
     method: 'DELETE',
   })

@@ -71,11 +71,13 @@ export async function startManagedMember(
   return member
 }
 
-/** The program's own HTTP servers drain with its member. */
+/** The program's HTTP servers and partitions drain while its member can still release the latter. */
 function followDrain(member: EmbeddedMember, drain: HttpDrain, report: () => void): void {
   member.events.on('change', ({ status }) => {
     const before = drain.openRequests
-    drain.set({ isDraining: status.membershipFile?.draining === true })
+    const isDraining = status.membershipFile?.draining === true
+    drain.set({ isDraining })
+    member.registration.setDraining(isDraining)
     if (drain.openRequests !== before) report()
   })
   const close = (): void => drain.close()

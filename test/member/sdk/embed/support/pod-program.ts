@@ -46,6 +46,7 @@ const ROUTES: Readonly<Record<string, () => Promise<unknown>>> = {
         .lock('job', () => new Promise(() => resolve(member.name)), { ttlSeconds: 600 })
         .catch(reject)
     }),
+  '/partitions': () => member.partitions('jobs', 2, () => undefined).then(() => 'ok'),
   '/slow': () => sleep(2500).then(() => counter.propose(null)),
   '/again': () => startMember(),
   '/exit': () => process.exit(7),
