@@ -268,5 +268,7 @@ export function shouldKeepWaiting(error: unknown, mayBeBootstrapping: boolean): 
   if (!(error instanceof RaftbaseError)) return false
   // Leases need every member of a new cluster to have started once.
   if (error.code === 'LEVEL_UNSUPPORTED') return mayBeBootstrapping
+  // The operator is about to stop this program, and a rejected `lead` would crash it first.
+  if (error.code === 'MEMBER_REMOVED') return true
   return isLockLost(error) || error.code === 'NOT_FOUND' || isRetryable(error, true)
 }

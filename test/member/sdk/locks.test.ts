@@ -5,7 +5,9 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Held } from '../../../member/src/sdk/held-lock.ts'
 import type { LockOptions, Work } from '../../../member/src/sdk/locks.ts'
+import { MEMBER_REMOVED } from '../../../member/src/client/failures.ts'
 import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
+import { status } from '../../../member/src/grpc/status.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Each call by its name. The semaphore has two permits, and the schedule ticks every second. */
@@ -186,6 +188,17 @@ test('a lock waits a minute for the members of a new cluster, and no longer', as
   expect(outcome).toEqual({})
   await program.pass(2000)
   expect(outcome).toEqual({ error: 'LEVEL_UNSUPPORTED' })
+})
+
+test('a campaign on a removed member keeps waiting until the program closes', async () => {
+  const program = new Program()
+  program.intercept = async () => ({ status: status('failedPrecondition', MEMBER_REMOVED) })
+  const { outcome } = await holding(program, 'lead')
+  await program.pass(20_000)
+  expect(outcome).toEqual({})
+  await program.cluster.close()
+  await program.pass(0)
+  expect(outcome).toEqual({ error: 'SHUTTING_DOWN' })
 })
 
 test('a compaction during the wait for a lock does not cost the lock', async () => {
