@@ -132,9 +132,8 @@ export type Action =
   | {
       readonly type: 'writeClientSecret'
       readonly secret: string
-      /** `new` replaces whatever the Secret holds. */
-      readonly phase: RotationPhase | 'new'
-      /** The user that the Secret names afterwards. */
+      readonly phase: ClientSecretPhase
+      /** The user that the Secret names afterwards, unless it is emptied. */
       readonly user: ClientUser
       readonly over?: { readonly uid: string; readonly resourceVersion?: string }
     }
@@ -285,6 +284,12 @@ export const AUTH_RECORD = 'record of auth'
 export const CLIENT_SECRET = 'client Secret'
 
 /**
+ * `new` replaces whatever the Secret holds. `emptied` takes the place of a deletion, which the
+ * operator's role does not allow.
+ */
+export type ClientSecretPhase = RotationPhase | 'new' | 'emptied'
+
+/**
  * Returns the title under which this action is held back if the API server rejects it in a cluster
  * that has formed. Plans omit the action while the title is held, and all other work continues.
  * Returns undefined if a rejection blocks everything.
@@ -360,6 +365,7 @@ export function describeAction(action: Action): string {
     case 'scaleClients':
       return `scale ${CLIENTS_TITLE} ${action.name} to ${action.replicas ?? 'its present size'}`
     case 'writeClientSecret':
+      if (action.phase === 'emptied') return `empty Secret ${action.secret}`
       return `write user ${action.user} into Secret ${action.secret} (${action.phase})`
     case 'deleteClaim':
       return `delete volume claim ${action.name}`

@@ -182,6 +182,8 @@ function dataOf(
       return account(credentials?.passwords[user] ?? newPassword())
     case 'settled':
       return { [PREVIOUS_USER_KEY]: null }
+    case 'emptied':
+      return Object.fromEntries(Object.keys(account('')).map((key) => [key, null]))
     default:
       return unreachable(phase)
   }

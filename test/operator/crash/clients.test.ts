@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import { matchesSelector } from '../../support/fake-api-selector.ts'
+import type { StoredObject } from '../../support/fake-api-store.ts'
 import { ClusterSimulation } from './cluster-simulation.ts'
 import { replicasOf } from './scene.ts'
 import { CLIENT_SECRET, CLIENTS } from './sim-clients.ts'
@@ -298,6 +299,54 @@ test('every client pod can log in while auth is turned on and its password rotat
   expect(world.clients.created.get('1')).toBe(2)
 
   change(world, { clients: null })
-  await world.until('the Secret is gone', () => world.store.find(CLIENT_SECRET) === undefined)
-  expect(users()).toBe('')
+  await world.until('the tier is gone', () => !world.status.application?.clients)
+  expect([users(), world.store.get(CLIENT_SECRET)['data'] ?? {}]).toEqual(['', {}])
+  change(world, { clients: { replicas: 1 } })
+  await until('it is back', () => world.clients.ready.length === 1)
+})
+
+async function secured(application: object): Promise<ClusterSimulation> {
+  const spec = { ...specOf({ clients: { replicas: 1 }, ...application }), replicas: 1, tls: TLS }
+  const world = new ClusterSimulation({ seed: 1, spec })
+  await bootstrap(world)
+  await serving(world, 1)
+  return world
+}
+
+test('with TLS and plain voters, the token of the client pods activates new rules', async () => {
+  const world = await secured({ plainVoters: true })
+  expect(world.clients.logins[0]?.token).toBeDefined()
+  change(world, { image: 'app:2' })
+  await world.until('the rules are active', () => activeVersion(world) === 2)
+})
+
+test('each phase of a CA rotation waits for a client pod with old files', async () => {
+  const world = await secured({})
+  const { name } = world.clients.pods()[0]!.metadata
+  const has = (key: string) =>
+    key in (world.store.get(targetOf('v1/secrets', 'demo-ca'))['data'] as object)
+  world.annotate({ 'raftbase.io/rotate-ca': 'now' })
+  for (const key of ['next.crt', 'previous.crt']) {
+    await world.until(`the CA has ${key}`, () => has(key))
+    world.clients.unsynced.add(name)
+    await world.runSteps(20)
+    world.skip(200_000)
+    await world.runSteps(20)
+    expect(has(key)).toBe(true)
+    expect(conditionOf(world.status.conditions, 'TLSReady')?.message).toContain(name)
+    world.clients.unsynced.clear()
+  }
+  await world.until('the rotation ends', () => !has('previous.crt'))
+})
+
+test('a restart replaces the voters and then the client pods', async () => {
+  const world = await started({ plainVoters: true, clients: { replicas: 2 } })
+  await serving(world, 2)
+  const annotations = { 'kubectl.kubernetes.io/restartedAt': 'now' }
+  const isNew = ({ metadata }: StoredObject) => /restartedAt/.test(JSON.stringify(metadata))
+  world.change('a restart', { podMetadata: { annotations } })
+  await world.until('a client pod restarts', () => world.clients.pods().some(isNew))
+  expect(world.kubernetes.pods().map(isNew)).toEqual([true, true, true])
+  await world.until('all have restarted', () => world.clients.pods().every(isNew))
+  await serving(world, 2)
 })

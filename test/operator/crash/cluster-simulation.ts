@@ -103,6 +103,8 @@ export class ClusterSimulation implements Gate, Scene {
   nowMs = Date.parse('2026-03-01T08:00:00Z')
   /** Selects the changes that the API server refuses, as an admission policy or a quota would. */
   refuses: (effect: SideEffect) => boolean = () => false
+  /** While this is set, the caches receive no changes. */
+  areWatchesStalled = false
   /** The newest renderer revision of the operators that start from now on. */
   newestRenderer: number
   readonly #options: SimulationOptions
@@ -238,7 +240,7 @@ export class ClusterSimulation implements Gate, Scene {
       () => {
         for (const operator of this.#operators) {
           if (!operator.caches.isCurrent) operator.dueAtMs = this.nowMs
-          operator.caches.deliver(() => this.#prng.next(5))
+          if (!this.areWatchesStalled) operator.caches.deliver(() => this.#prng.next(5))
         }
       },
     ]
@@ -388,7 +390,8 @@ export class ClusterSimulation implements Gate, Scene {
    * True if the operator may change the membership. Only its password counts, as without client
    * certificates.
    */
-  #isAuthenticated(url: string, trust: MemberTrust): boolean {
+  #isAuthenticated(url: string, trust: MemberTrust, token: string | undefined): boolean {
+    if (this.clients.answer(url).kind === 'answered') return this.clients.tokenOf(url) === token
     if (!this.auth.isEnabled) return true
     return url.startsWith('https:') && this.auth.admits(trust.of(new URL(url)).auth)
   }
@@ -449,7 +452,7 @@ export class ClusterSimulation implements Gate, Scene {
       members: { status: (url) => this.travel().then(() => this.#ask(url, trust)) },
       membership: {
         change: (url, request, options) =>
-          this.#isAuthenticated(url, trust)
+          this.#isAuthenticated(url, trust, options.token)
             ? this.#change(url, request, options)
             : Promise.resolve({ kind: 'refused', code: 'UNAUTHENTICATED', detail: 'no user' }),
       },

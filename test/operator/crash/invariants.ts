@@ -117,6 +117,10 @@ export class Invariants {
   checkEffect({ verb, target }: SideEffect): void {
     const { cluster } = this.#world
     if (verb === 'applyStatus') return
+    this.#holds(
+      verb !== 'delete' || target.collection !== 'v1/secrets',
+      'the operator deletes no Secret, which its role forbids',
+    )
     const isDeleting = cluster?.metadata.deletionTimestamp !== undefined
     this.#holds(!this.#isPausedForLong() || isDeleting, 'nothing is done while paused (12)')
     const isClusterItself = target.collection === CLUSTER.collection

@@ -355,6 +355,6 @@ function textIn(secret: StoredObject, field: string): string | undefined {
   return value === undefined ? undefined : Buffer.from(value, 'base64').toString('utf8')
 }
 
-function sha256Of(certificate: X509Certificate): string {
+export function sha256Of(certificate: X509Certificate): string {
   return certificate.fingerprint256.replaceAll(':', '').toLowerCase()
 }

@@ -1,15 +1,19 @@
 // Simulates the client pods of an application: the Deployment controller's rolling update, their
 // kubelet, and their programs. As in sim-programs.ts, the tag of the image says how one behaves.
 
+import { X509Certificate } from 'node:crypto'
+import { defined } from '../../../lib/defined.ts'
 import type { ClientPodResponse } from '../../../operator/src/member-client/member-client.ts'
 import { equalJson, type Json } from '../../support/fake-api-json.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
+import { sha256Of } from './sim-certificates.ts'
 import { targetOf } from './sim-data.ts'
 import { controllerOf, isClientPod, isRunning, tagOf } from './sim-kubernetes.ts'
 import type { SimPrograms } from './sim-programs.ts'
 
 export const CLIENTS = targetOf('apps/v1/deployments', 'demo-clients')
 export const CLIENT_SECRET = targetOf('v1/secrets', 'demo-clients-auth')
+const CLIENT_LEAF = targetOf('v1/secrets', 'demo-client-tls')
 /** A kubelet brings a changed Secret to a pod within this time. */
 const SYNC_MS = 60_000
 
@@ -25,6 +29,9 @@ interface Files {
   readonly readAtMs: number
   readonly username?: string
   readonly password?: string
+  readonly token?: string
+  readonly 'ca.crt'?: string
+  readonly 'tls.crt'?: string
 }
 
 export class SimClients {
@@ -69,13 +76,23 @@ export class SimClients {
   }
 
   answer(url: string): ClientPodResponse {
-    const pod = this.pods().find((one) => url === `http://${addressOf(one)}:2381`)
+    const pod = this.#at(url)
     if (pod === undefined || tagOf(pod) === 'silent')
       return { kind: 'silent', detail: 'ECONNREFUSED' }
     const { name } = pod.metadata
-    const user = this.#files.get(name)?.username
+    const files = this.#files.get(name)
+    const loaded = defined({ user: files?.username, tls: files && tlsOf(files) })
     const own = this.#programs.reportOf(pod, '0.1.0')
-    return { kind: 'answered', status: { name, uptimeSeconds: 1, ...own, ...(user && { user }) } }
+    return { kind: 'answered', status: { name, uptimeSeconds: 1, ...own, ...loaded } }
+  }
+
+  /** Returns the token that this pod requires for an activation. */
+  tokenOf(url: string): string | undefined {
+    return this.#files.get(this.#at(url)?.metadata.name ?? '')?.token
+  }
+
+  #at(url: string): StoredObject | undefined {
+    return this.pods().find((one) => url === `http://${addressOf(one)}:2381`)
   }
 
   #roll(deployment: StoredObject): void {
@@ -118,7 +135,9 @@ export class SimClients {
     const now = this.#store.now()
     const isDue = now.getTime() - (this.#files.get(name)?.readAtMs ?? 0) >= SYNC_MS
     if (isDue && !this.unsynced.has(name)) {
-      const data = Object.entries(this.#store.find(CLIENT_SECRET)?.['data'] ?? {})
+      const data = [CLIENT_SECRET, CLIENT_LEAF].flatMap((secret) =>
+        Object.entries(this.#store.find(secret)?.['data'] ?? {}),
+      )
       const files = Object.fromEntries(data.map(([key, value]) => [key, atob(value as string)]))
       this.#files.set(name, { ...this.#files.get(name), ...files, readAtMs: now.getTime() })
     }
@@ -132,6 +151,13 @@ export class SimClients {
       this.#store.patch(target, { status }, 'status')
     }
   }
+}
+
+function tlsOf({ 'ca.crt': bundle, 'tls.crt': own }: Files) {
+  if (bundle === undefined || own === undefined) return undefined
+  const hashOf = (text: string) => sha256Of(new X509Certificate(text))
+  const trusts = bundle.split(/(?=-----BEGIN)/).map(hashOf)
+  return { client: { certificate: { sha256: hashOf(own), notAfter: '' }, trusts } }
 }
 
 interface PodStatus {

@@ -49,10 +49,10 @@ async function take(request: IncomingMessage, response: ServerResponse): Promise
   answer(response)
 }
 
-function change(request: ChangeRequest) {
+function change(request: ChangeRequest, token?: string) {
   const { port } = server.address() as AddressInfo
   const { signal } = new AbortController()
-  return client.change(`http://127.0.0.1:${port}`, request, { expectedEpoch: 7, signal })
+  return client.change(`http://127.0.0.1:${port}`, request, { expectedEpoch: 7, token, signal })
 }
 
 function problem(status: number, fields: object): (response: ServerResponse) => void {
@@ -85,6 +85,13 @@ test.each([
     expect(asked).toEqual([line])
   },
 )
+
+test("an activation carries a client pod's token", async () => {
+  answer = (response) =>
+    response.writeHead(response.req.headers.authorization === 'Bearer t' ? 200 : 401).end('{}')
+  const request = { type: 'activate', name: 'jobs', version: 2 } as const
+  expect(await change(request, 't')).toEqual({ kind: 'done' })
+})
 
 test('a refusal comes back with its code and reason', async () => {
   const fields = { code: 'MEMBERSHIP_CONFLICT', detail: 'used up', reason: 'removed' }

@@ -21,7 +21,7 @@ export function clientsStatus(model: Model): ClientsStatus | undefined {
   if (tier === undefined) return undefined
   const { wanted, deployment, instances, updated, outdated } = tier
   const given = cluster.spec.application?.clients
-  const hasSecret = observed.clients?.secret?.isOurs === true
+  const hasSecret = observed.clients?.secret?.user !== undefined
   if ((given ?? wanted ?? deployment ?? instances[0]) === undefined && !hasSecret) return undefined
   const replicas = areClientsStopped(model) ? 0 : (given?.replicas ?? tier.replicas)
   const readyReplicas = [...updated, ...outdated].filter(({ pod }) => pod.isReady).length

@@ -8,13 +8,12 @@ import {
   type ClientUser,
   otherClientUser,
   ROTATE_CLIENTS_ANNOTATION,
-  type RotationPhase,
 } from '../../api/clients.ts'
-import { SECRETS } from '../../api/resource-types.ts'
 import {
   type Action,
   type AuthChange,
   CLIENT_SECRET,
+  type ClientSecretPhase,
   isHeld,
   NOTHING,
   type StepResult,
@@ -44,13 +43,13 @@ function actionsOf(facts: Facts, secret: ClientSecretFacts | undefined): readonl
   const { clients: tier, cluster } = facts
   if (tier?.release === undefined) return []
   const isUsed = tier.deployment !== undefined || tier.instances.length > 0
-  if (tier.wanted === undefined && !isUsed)
-    return secret === undefined ? [] : removal(facts, secret)
-  const write = (phase: RotationPhase | 'new', user: ClientUser): Action => {
+  const write = (phase: ClientSecretPhase, user: ClientUser): Action => {
     const name = clientSecretName(cluster.metadata.name)
     const over = secret === undefined ? {} : { over: overOf(secret) }
     return { type: 'writeClientSecret', secret: name, phase, user, ...over }
   }
+  if (tier.wanted === undefined && !isUsed)
+    return secret?.user === undefined ? [] : removal(facts, write('emptied', secret.user))
   // Pods keep the files of a deleted Secret, so their user must keep its password.
   const inUse = tier.instances.flatMap(({ report }) => report?.user ?? [])
   if (secret?.user === undefined) return [write('new', otherClientUser(inUse[0] ?? ''))]
@@ -77,12 +76,11 @@ function isDue(facts: Facts, secret: ClientSecretFacts): boolean {
 }
 
 /** The users go first, because the Secret is the only sign that they may exist. */
-function removal(facts: Facts, { uid }: ClientSecretFacts): readonly Action[] {
+function removal(facts: Facts, emptying: Action): readonly Action[] {
   const users = CLIENT_USERS.map((user) => ({ type: 'deleteClientUser', user }) as const)
   const deletions = changes(facts, users)
   if (facts.cluster.spec.auth?.enabled === true && deletions.length === 0) return []
-  const name = clientSecretName(facts.cluster.metadata.name)
-  return [...deletions, { type: 'deleteChild', title: CLIENT_SECRET, resource: SECRETS, name, uid }]
+  return [...deletions, emptying]
 }
 
 /** Returns no actions unless the operator can log in. */
