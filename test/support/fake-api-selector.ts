@@ -1,4 +1,4 @@
-// Label selectors in the two forms that the operator uses: a label exists, or it has a given value.
+// Label selectors in the forms that the operator uses: `a`, `a=b` and `a!=b`.
 
 import type { StoredObject } from './fake-api-store.ts'
 import { isRecord } from './fake-api-json.ts'
@@ -12,6 +12,7 @@ export function matchesSelector(object: StoredObject, selector: string): boolean
     .filter((part) => part !== '')
     .every((part) => {
       const [label = '', value] = part.split('=')
+      if (label.endsWith('!')) return labels[label.slice(0, -1)] !== value
       return value === undefined ? labels[label] !== undefined : labels[label] === value
     })
 }

@@ -12,9 +12,13 @@ export const STOPPED_REPLICAS_ANNOTATION = 'raftbase.io/stopped-replicas'
 /** On a RaftCluster: any text, and changing it rotates the password of the client pods. */
 export const ROTATE_CLIENTS_ANNOTATION = 'raftbase.io/rotate-client-password'
 
+const APP_NAME = 'raftbase-clients'
+/** This part of a label selector leaves out the client pods. */
+export const NOT_CLIENTS = `app.kubernetes.io/name!=${APP_NAME}`
+
 /** The name differs from the members', so that nothing that selects members selects these pods. */
 export function clientSelectorLabels(cluster: string): Readonly<Record<string, string>> {
-  return { 'app.kubernetes.io/name': 'raftbase-clients', [CLUSTER_LABEL]: cluster }
+  return { 'app.kubernetes.io/name': APP_NAME, [CLUSTER_LABEL]: cluster }
 }
 
 export function clientSecretName(cluster: string): string {

@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
+import { NOT_CLIENTS } from '../api/clients.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'
 import { claimName, memberHost, memberName, shortMemberHost } from '../api/names.ts'
@@ -82,9 +83,10 @@ export async function observe(
     readonly rejection: Rejection | undefined
     readonly refusal: Refusal | undefined
     readonly electingSeconds: number | undefined
+    readonly bypassCache?: boolean
   },
 ): Promise<Observed> {
-  const careful = needsFreshReads(cluster)
+  const careful = context.bypassCache === true || needsFreshReads(cluster)
   const { signal, rejection, refusal, electingSeconds } = context
   // Read in reverse order of creation: claims, then the StatefulSet, then the membership file. A
   // cluster that another operator process is creating right now must not look as if it had lost its
@@ -179,7 +181,7 @@ async function observeTls(
 }
 
 /** True if a decision based on a stale cache could destroy something. */
-function needsFreshReads({ metadata, status }: RaftCluster): boolean {
+export function needsFreshReads({ metadata, status }: RaftCluster): boolean {
   const isUnderWay =
     status.clusterId === undefined ||
     status.operation !== undefined ||
@@ -274,7 +276,8 @@ async function listOf(
 ): Promise<readonly KubeObject[]> {
   const { name, namespace } = cluster.metadata
   if (!bypassCache) return caches.of(type).byLabel({ namespace, label: CLUSTER_LABEL, value: name })
-  const labelSelector = `${CLUSTER_LABEL}=${name}`
+  // An operation lists the pods up to four times a second, and there may be hundreds of clients.
+  const labelSelector = `${CLUSTER_LABEL}=${name},${NOT_CLIENTS}`
   const page = await api.list(type, { namespace, labelSelector, limit: LIST_LIMIT, signal })
   return page.items
 }

@@ -49,7 +49,7 @@ import { changeMembership } from './change-membership.ts'
 import { ClientPods } from './client-pods.ts'
 import { ClientSecrets } from './client-secret.ts'
 import { execute } from './execute.ts'
-import { observe, observeCluster, type ObserveOptions } from './observe.ts'
+import { needsFreshReads, observe, observeCluster, type ObserveOptions } from './observe.ts'
 import { isLeftBehind } from './left-behind.ts'
 import { Monitors } from './monitors.ts'
 import type { Observed, Refusal, Rejection } from './observed.ts'
@@ -165,9 +165,18 @@ export class ClusterReconciler implements Reconciler {
     const state = { signal, rejection, refusal: memory.refusal, electingSeconds }
     try {
       const applied = this.#applied.of(cluster.metadata.uid)
-      const observed = { ...(await observe(cluster, this.#observing, state)), applied }
-      this.#follow(observed)
-      const planned = plan(observed)
+      const look = async (bypassCache: boolean) => {
+        const seen = await observe(cluster, this.#observing, { ...state, bypassCache })
+        const observed = { ...seen, applied }
+        this.#follow(observed)
+        return { observed, planned: plan(observed) }
+      }
+      const first = await look(false)
+      // Just after an operation, the caches may still show the pods as they were before it.
+      const isDoubtful =
+        !needsFreshReads(cluster) &&
+        first.planned.events.some(({ reason }) => reason === 'QuorumLost')
+      const { observed, planned } = isDoubtful ? await look(true) : first
       const quorum = conditionOf(planned.status.conditions, 'QuorumAvailable')?.reason
       if (quorum === 'Electing') memory.electingSinceMs ??= this.#options.clock.monotonicMs()
       else if (quorum === 'Available') delete memory.electingSinceMs

@@ -1,8 +1,9 @@
 // Tests what a reconcile reads while another operator is at work. Whenever objects appear, the
 // observation as a whole must describe a state that really existed.
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
+import { clientSelectorLabels } from '../../../operator/src/api/clients.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
@@ -83,7 +84,7 @@ function scene(onRequest: () => void) {
     const pass = { signal, rejection: undefined, refusal: undefined, electingSeconds: undefined }
     return observe(cluster, options, pass)
   }
-  return { store, look }
+  return { store, api, look }
 }
 
 /** Returns the steps of a bootstrap: the operator's applies, and then Kubernetes' reactions. */
@@ -125,4 +126,15 @@ test('a bootstrap by another operator is recognized as one at whatever moment it
       expect(['NotStarted', 'WaitingForPods', 'WaitingForQuorum']).toContain(reason)
     }
   }
+})
+
+test('a direct read of the pods does not fetch the client pods', async () => {
+  const { store, api, look } = scene(() => undefined)
+  const target = { collection: 'v1/pods', namespace: KEY.namespace, name: 'demo-clients-x1' }
+  const metadata = { labels: clientSelectorLabels(KEY.name) }
+  store.create(target, { apiVersion: 'v1', kind: 'Pod', metadata })
+  const list = vi.spyOn(api, 'list')
+  await look()
+  expect(list).toHaveBeenCalled()
+  expect(JSON.stringify(list.mock.settledResults)).not.toContain(target.name)
 })
