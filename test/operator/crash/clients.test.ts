@@ -339,11 +339,12 @@ test('each phase of a CA rotation waits for a client pod with old files', async 
   await world.until('the rotation ends', () => !has('previous.crt'))
 })
 
+const isNew = ({ metadata }: StoredObject) => /restartedAt/.test(JSON.stringify(metadata))
+
 test('a restart replaces the voters and then the client pods', async () => {
   const world = await started({ plainVoters: true, clients: { replicas: 2 } })
   await serving(world, 2)
   const annotations = { 'kubectl.kubernetes.io/restartedAt': 'now' }
-  const isNew = ({ metadata }: StoredObject) => /restartedAt/.test(JSON.stringify(metadata))
   world.change('a restart', { podMetadata: { annotations } })
   await world.until('a client pod restarts', () => world.clients.pods().some(isNew))
   expect(world.kubernetes.pods().map(isNew)).toEqual([true, true, true])

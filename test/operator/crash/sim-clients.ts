@@ -153,9 +153,10 @@ export class SimClients {
   }
 }
 
+const hashOf = (text: string) => sha256Of(new X509Certificate(text))
+
 function tlsOf({ 'ca.crt': bundle, 'tls.crt': own }: Files) {
   if (bundle === undefined || own === undefined) return undefined
-  const hashOf = (text: string) => sha256Of(new X509Certificate(text))
   const trusts = bundle.split(/(?=-----BEGIN)/).map(hashOf)
   return { client: { certificate: { sha256: hashOf(own), notAfter: '' }, trusts } }
 }
