@@ -28,9 +28,10 @@ export class HttpDrain {
   readonly #onTick: () => void
   readonly #connections = new Map<Socket, Connection>()
   #timer: TimerHandle | undefined
+  #isFinal = false
 
   /** `onTick` is called every second of a drain. */
-  constructor(timers: Timers, onTick: () => void) {
+  constructor(timers: Timers, onTick: () => void = () => undefined) {
     this.#timers = timers
     this.#onTick = onTick
     subscribe(REQUEST_START, this.#onRequest)
@@ -44,7 +45,7 @@ export class HttpDrain {
 
   /** Starts or ends the drain. The servers keep accepting connections and requests either way. */
   set({ isDraining }: { readonly isDraining: boolean }): void {
-    if (!isDraining) {
+    if (!isDraining && !this.#isFinal) {
       this.#timer?.cancel()
       this.#timer = undefined
       return
@@ -56,7 +57,17 @@ export class HttpDrain {
     })
   }
 
+  /** Starts a drain that only `close` ends, and that also covers the responses in progress. */
+  finish(): void {
+    this.#isFinal = true
+    this.set({ isDraining: true })
+    for (const { response } of this.#connections.values()) {
+      if (response?.headersSent === false) response.shouldKeepAlive = false
+    }
+  }
+
   close(): void {
+    this.#isFinal = false
     this.set({ isDraining: false })
     unsubscribe(REQUEST_START, this.#onRequest)
   }

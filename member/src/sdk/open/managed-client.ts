@@ -8,6 +8,7 @@ import { defined } from '../../../../lib/defined.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { recordFailure } from '../../boot/process-duties.ts'
 import type { Account } from '../../client/login.ts'
+import { HttpDrain } from '../../listener/http-drain.ts'
 import { VERSION } from '../../version.ts'
 import { guarded, type MemberLogger } from '../embed/logger.ts'
 import { MachineRegistry } from '../embed/managed/machine-registry.ts'
@@ -46,7 +47,8 @@ export async function openManagedClient(options: MemberOptions): Promise<OpenedC
   )
   const managed = { machines, hasOperator }
   const client = new OpenedClient(link.caller, link, { name, logger: log, managed, stop })
-  const supervisor = new Supervisor({ instance: client, machines, terminationLog, log })
+  const drain = hasOperator ? new HttpDrain(systemTimers) : undefined
+  const supervisor = new Supervisor({ instance: client, drain, machines, terminationLog, log })
   const onAbort = (): void => void client.close()
   signal?.addEventListener('abort', onAbort)
   try {

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../../member/src/sdk/connect.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { scene } from './support/pods.ts'
+import { connectionAfterSignal, scene } from './support/pods.ts'
 
 /** Returns a client with one keep-alive connection, which it opens to the current `port()`. */
 function throughService(port: () => number, path: string): () => Promise<unknown> {
@@ -79,4 +79,14 @@ test('a drained member is removed without a failed request, and then refuses cal
 
   for (const path of ['/put', '/add']) expect(await ask(leaving, path)).toMatch(/^MEMBER_REMOVED: /)
   expect(leaving.child).toBeDefined()
+})
+
+test('a request that is open at SIGTERM is the last on its connection', async () => {
+  const { operated, cluster, ports, start, verified } = await scene(1)
+  const pod = cluster.member('n1')
+  await operated.publish(operated.document())
+  start(pod, { hasHandler: true })
+  await verified(pod)
+  expect(await connectionAfterSignal(pod, ports[0]!)).toBe('close')
+  await expect.poll(() => pod.output).toContain('exit code=0')
 })

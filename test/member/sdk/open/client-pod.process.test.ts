@@ -18,7 +18,7 @@ import { pollJson } from '../../../support/poll.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../../../support/process-cluster.ts'
 import { UserAdmin } from '../../../support/user-admin.ts'
 import type { PodProgram } from '../embed/support/pod-program.ts'
-import { bundle } from '../embed/support/pods.ts'
+import { bundle, connectionAfterSignal } from '../embed/support/pods.ts'
 
 /** A client's program listens on its `clientPort`, and its probes on its `apiPort`. */
 async function scene(memberCount: number, clientCount: number) {
@@ -216,6 +216,16 @@ test('a client takes a new user, password, certificate and CA without a failed r
   done.abort()
   await adding
   expect(sums).toEqual(sums.map((_, i) => String(i + 1)))
+})
+
+test('a request that is open at SIGTERM is the last on its connection', async () => {
+  const { voters, clients, start } = await scene(1, 1)
+  const pod = clients.member('n1')
+  voters.startAll()
+  start(pod, {}, { hasHandler: true })
+  await ready(pod)
+  expect(await connectionAfterSignal(pod, pod.clientPort)).toBe('close')
+  await expect.poll(() => pod.output).toContain('exit code=0')
 })
 
 test('options that contradict each other are refused', async () => {

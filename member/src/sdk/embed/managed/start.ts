@@ -61,7 +61,8 @@ export async function startManagedMember(
     worker.postMessage([{ type: 'stop' } satisfies ToMember], [])
     Atomics.wait(ended, 0, 0, STOP_TIMEOUT_MS)
   }
-  const supervisor = new Supervisor({ instance: member, stopAtExit, machines, terminationLog, log })
+  const duties = { stopAtExit, drain, machines, terminationLog, log }
+  const supervisor = new Supervisor({ instance: member, ...duties })
   member.events.once('failed', (error) => supervisor.fail(error))
   if (drain !== undefined) followDrain(member, drain, () => machines.report())
   await member.waitForStart(untilReady(member), signal)
@@ -80,8 +81,6 @@ function followDrain(member: EmbeddedMember, drain: HttpDrain, report: () => voi
     member.registration.setDraining(isDraining)
     if (drain.openRequests !== before) report()
   })
-  const close = (): void => drain.close()
-  member.closed.then(close, close)
 }
 
 function withOpenRequests(message: ProgramMessage, openRequests?: number): ProgramMessage {

@@ -8,6 +8,7 @@ import { EXIT_CLEAN, EXIT_FAILED } from '../../../../../lib/process/exit-codes.t
 import { collectBeforeExit } from '../../../../../lib/process/exit-collection.ts'
 import { recordFailure } from '../../../boot/process-duties.ts'
 import { STOP_TIMEOUT_MS } from '../../../config/limits.ts'
+import type { HttpDrain } from '../../../listener/http-drain.ts'
 import type { MemberLogger } from '../logger.ts'
 import type { MachineRegistry } from './machine-registry.ts'
 
@@ -21,6 +22,8 @@ interface SupervisorOptions {
   readonly instance: { readonly closed: Promise<void>; close(): Promise<void> }
   /** Stops a member while the process exits, when no promise can settle any more. */
   readonly stopAtExit?: () => void
+  /** It moves the program's HTTP clients to other pods, from the first signal until the end. */
+  readonly drain: HttpDrain | undefined
   readonly machines: MachineRegistry
   readonly terminationLog: string | undefined
   readonly log: MemberLogger
@@ -71,8 +74,9 @@ export class Supervisor {
   }
 
   readonly #onSignal = (signal: NodeJS.Signals): void => {
-    const { instance, log } = this.#options
+    const { instance, drain, log } = this.#options
     if (this.#state === 'exiting') return
+    drain?.finish()
     const hasHandler = process.listenerCount(signal) > 1 + passiveListenerCount()
     log.info({ reason: signal }, hasHandler ? 'the program handles the signal' : 'stopping')
     if (hasHandler && this.#state === 'running') return
@@ -102,6 +106,7 @@ export class Supervisor {
 
   readonly #onClosed = (): void => {
     if (this.#state === 'exiting') process.exit(process.exitCode ?? EXIT_CLEAN)
+    this.#options.drain?.close()
     for (const signal of STOP_SIGNALS) process.off(signal, this.#onSignal)
     process.off('exit', this.#onExit)
     Reflect.deleteProperty(process.env, OWNER_VARIABLE)

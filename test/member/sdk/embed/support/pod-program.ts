@@ -1,5 +1,6 @@
 // A program as it runs in a pod of a RaftCluster. Its one argument is a PodProgram as JSON.
 
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -48,6 +49,10 @@ const ROUTES: Readonly<Record<string, () => Promise<unknown>>> = {
     }),
   '/partitions': () => member.partitions('jobs', 2, () => undefined).then(() => 'ok'),
   '/slow': () => sleep(2500).then(() => counter.propose(null)),
+  '/until-signal': async () => {
+    console.log('a request waits for the signal')
+    await once(process, 'SIGTERM')
+  },
   '/again': () => startMember(),
   '/exit': () => process.exit(7),
 }

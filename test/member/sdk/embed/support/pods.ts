@@ -49,3 +49,11 @@ export async function scene(count: number) {
     },
   }
 }
+
+/** Stops a program during a keep-alive request, and returns the response's Connection header. */
+export async function connectionAfterSignal(pod: MemberProcess, port: number): Promise<unknown> {
+  const response = fetch(`http://127.0.0.1:${port}/until-signal`)
+  await expect.poll(() => pod.output).toContain('a request waits for the signal')
+  pod.child!.kill('SIGTERM')
+  return (await response).headers.get('connection')
+}
