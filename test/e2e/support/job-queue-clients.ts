@@ -11,8 +11,8 @@ import { waitFor } from './wait.ts'
 
 const MANIFEST = join(import.meta.dirname, '../../../examples/job-queue/raftcluster.yaml')
 const SELECTOR = '--selector=app.kubernetes.io/name=raftbase-clients'
-/** Twenty pods must fit on the nodes of a small machine. */
-const RESOURCES = { requests: { cpu: '10m', memory: '64Mi' }, limits: { memory: '256Mi' } }
+/** With a smaller CPU request than the voters', client pods starve on a busy machine. */
+const RESOURCES = { requests: { cpu: '100m', memory: '64Mi' }, limits: { memory: '256Mi' } }
 
 export const STEP_MS_MAX = 420_000
 
