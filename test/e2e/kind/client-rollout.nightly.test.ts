@@ -17,7 +17,7 @@ async function rollOut(image: string) {
   return status?.application?.machines
 }
 
-async function scaleWithoutFailure(count: number): Promise<void> {
+async function expectScalingWithoutFailure(count: number): Promise<void> {
   const leader = (await jobs.cluster.get())?.status?.leader
   const { failures, lastFailure } = await jobs.writer.report()
   expect((await jobs.scale(count)).status?.leader).toEqual(leader)
@@ -25,7 +25,7 @@ async function scaleWithoutFailure(count: number): Promise<void> {
 }
 
 test('twenty client pods join', async () => {
-  await scaleWithoutFailure(COUNT)
+  await expectScalingWithoutFailure(COUNT)
   await jobs.clientsWork()
 })
 
@@ -65,6 +65,6 @@ test('the voters take the program back, and the client pods leave', async () => 
   const update = { onFailure: 'Pause', progressDeadlineSeconds: 600 }
   await jobs.change({ application: { plainVoters: null }, update })
   await jobs.hasClients(COUNT)
-  await scaleWithoutFailure(0)
+  await expectScalingWithoutFailure(0)
   expect(await jobs.clientImages()).toEqual([])
 })

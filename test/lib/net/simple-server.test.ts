@@ -24,7 +24,7 @@ async function serve(
   const server = simpleServer({
     handle: answer,
     failure: plain(500, 'failed'),
-    log: { error: ({ err }: { err: unknown }) => void errors.push(err) } as never,
+    log: { error: ({ err }: { err: unknown }) => void errors.push(err) },
     connectionsMax: 100,
     headerBytesMax: 16_384,
     requestTimeoutMs: 5_000,

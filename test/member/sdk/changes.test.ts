@@ -112,21 +112,22 @@ test('a watch that is not read stops receiving, even across connections, and is 
   await expect.poll(() => (collectGarbage(), member.watching.count)).toBe(0)
 })
 
+/** The member in memory remembers its calls, so it is dropped too. */
+async function endedWatch(): Promise<WeakRef<object>> {
+  const program = new Program()
+  program.member.put('a')
+  const changes = program.cluster.watch({ since: 1 })
+  const read = (async () => {
+    await changes.next()
+    await changes.return()
+  })()
+  await program.pass(0)
+  await read
+  return new WeakRef(changes)
+}
+
 test('a watch that has ended is garbage collected', async () => {
-  // The member in memory remembers its calls, so it must be dropped too.
-  const readOne = async (): Promise<WeakRef<object>> => {
-    const program = new Program()
-    program.member.put('a')
-    const changes = program.cluster.watch({ since: 1 })
-    const read = (async () => {
-      await changes.next()
-      await changes.return()
-    })()
-    await program.pass(0)
-    await read
-    return new WeakRef(changes)
-  }
-  expect(await countHeld([await readOne()])).toBe(0)
+  expect(await countHeld([await endedWatch()])).toBe(0)
 })
 
 test('a quiet watch survives a compaction that is followed at once by a lost connection', async () => {

@@ -144,14 +144,15 @@ test.each(['a join', 'close'])(
   },
 )
 
+const writeInvalidCheckpoint: Work = async ({ partition, signal, kv }) => {
+  await once(signal, 'abort')
+  if (partition === 0) await kv.put('checkpoint', new Map() as never)
+  signal.throwIfAborted()
+}
+
 test('a write that fails during a handover is reported, and the abort itself is not', async () => {
   const group = new Group()
-  const work: Work = async ({ partition, signal, kv }) => {
-    await once(signal, 'abort')
-    if (partition === 0) await kv.put('checkpoint', new Map() as never)
-    signal.throwIfAborted()
-  }
-  await (await group.join(2, { work })).jobs.close()
+  await (await group.join(2, { work: writeInvalidCheckpoint })).jobs.close()
   expect(group.errors).toMatchObject([{ code: 'INVALID_ARGUMENT' }])
 })
 

@@ -64,7 +64,7 @@ test('a member that lags and a start revision in the future are no replacement',
 })
 
 test('instances and partitions recover on a recreated cluster', async () => {
-  const program = new Program(memberWith(...'abcdefghijklmnopqrstuvwxyz'))
+  const program = new Program(memberWith(...Array.from({ length: 26 }, (_, i) => `key${i}`)))
   const { cluster } = program
   const signals: AbortSignal[] = []
   await cluster.partitions('jobs', 2, ({ signal }) => (signals.push(signal), once(signal, 'abort')))

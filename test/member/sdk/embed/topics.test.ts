@@ -43,4 +43,5 @@ test('messages of four times the quota, each to a new topic, leave room for othe
   const message = Buffer.alloc(quotaBackendBytes / 64)
   for (let i = 0; i < 4 * 64; i++) await member.publish(`topic ${i}`, message)
   await member.kv.put('durable', Buffer.alloc(quotaBackendBytes / 8))
+  expect((await member.kv.get('durable')).value).toHaveLength(quotaBackendBytes / 8)
 })
