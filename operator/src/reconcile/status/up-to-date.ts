@@ -30,7 +30,9 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
   const { failed, rollback, deferred, backupWait } = model.versions
   const before = cluster.status.conditions?.find((condition) => condition.type === type)
   if (revision === undefined && before !== undefined) return before as FindingOf<'UpToDate'>
-  const old = known.filter((pod) => pod.revision !== revision)
+  // Without an earlier condition, the controller's last report is the best guess, as after scaling.
+  const reported = model.statefulSet?.['status'] as { readonly updateRevision?: string } | undefined
+  const old = known.filter((pod) => pod.revision !== reported?.updateRevision)
   const rolledBack = rolledBackText(model)
   if (rolledBack !== undefined) {
     const message = `${rolledBack}; correct spec.application to try again`
