@@ -65,7 +65,7 @@ describe.runIf(CAN_RUN)('install.yaml', () => {
     )
     expect(code).toBe(0)
     const applied = await server.mustKubectl(['apply', '--server-side', '-f', '-'], stdout)
-    expect(applied.match(/networkpolicy\S+ serverside-applied/g)).toHaveLength(5)
+    expect(applied.match(/networkpolicy\S+ serverside-applied/g)).toHaveLength(7)
     expect(applied.match(/configmap\S+ serverside-applied/g)).toHaveLength(2)
   })
 
