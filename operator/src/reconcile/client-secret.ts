@@ -38,7 +38,7 @@ const RETRY_MS = 10_000
 
 type Write = Extract<Action, { type: 'writeClientSecret' }>
 
-/** What pods present, and what a rotation is about to give them. */
+/** These are the credentials that pods present, and those that a rotation will give them. */
 export interface ClientCredentials {
   /** The keys are the names of the users. */
   readonly passwords: Readonly<Record<string, string>>

@@ -24,7 +24,7 @@ export interface BreakerOptions extends AdapterOptions {
   readonly adapter: string
   /** The probe reads this key, which the adapter's user is allowed to read. */
   readonly prefix: string
-  /** What the adapter does during an outage, such as `requests with a session fail`. */
+  /** This text describes the effect of an outage, such as `requests with a session fail`. */
   readonly consequence: string
   /** For an adapter with background work, whose calls fail in every orderly stop. */
   readonly isQuietOnClose?: boolean

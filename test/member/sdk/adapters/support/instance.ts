@@ -1,4 +1,4 @@
-// What an application under test imports in each of its processes, which instances.ts starts. The
+// An application under test imports this in each of its processes, which instances.ts starts. The
 // application starts its member with `settings`, and serves HTTP on `port` of the loopback address.
 
 import { createRequire } from 'node:module'
