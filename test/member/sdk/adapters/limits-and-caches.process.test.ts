@@ -65,9 +65,10 @@ test('counts are exact through a killed leader, and an outage gets quick answers
 
   // The instance that returns must not go on serving the value that could not be replaced.
   await instances.start(leader)
+  for (const instance of [survivor, leader]) {
+    await expect.poll(() => cached(instance, 'k0')).toEqual(['v0', 'v0'])
+  }
   await expect.poll(() => cached(leader, 'k1')).toEqual([null, null])
-  await expect.poll(() => cached(survivor, 'k0')).toEqual(['v0', 'v0'])
-  expect(await cached(leader, 'k0')).toEqual(['v0', 'v0'])
   for (const name of LIMITERS) {
     await expect.poll(async () => (await send(survivor, `/${name}/refuse`)).status).toBe(429)
   }

@@ -71,6 +71,6 @@ test("Fastify's plugin waits for its peers past pluginTimeout, and closes its me
   const login = await new Browser().visit(instances.url(first!, '/login/ada'))
   expect(login).toEqual({ status: 200, text: 'done' })
   // Fastify's logger writes levels as numbers, and the member's own as names.
-  expect(first!.output).toMatch(/^\{"level":30,.*"msg":"role changed"/m)
+  expect(first!.output).toMatch(/^\{"level":30,.*"msg":"member started"/m)
   expect(await instances.cluster.kill(first!, 'SIGTERM')).toBe(0)
 })
