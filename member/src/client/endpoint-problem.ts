@@ -5,6 +5,7 @@ import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
 import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/validation.ts'
+import { Failure } from '../http2/failure.ts'
 import type { Credentials } from './credentials.ts'
 
 interface Attempt {
@@ -64,7 +65,7 @@ function permanentProblemOf({
   }
   const handshake = dialProblem(error)
   if (handshake === SPEAKS_NO_TLS) return `${handshake} (try http://${new URL(endpoint).host})`
-  // This code means that the server does not speak HTTP/2.
-  const isOther = error !== undefined && 'code' in error && error.code === 'ERR_HTTP2_ERROR'
+  // The server does not speak HTTP/2.
+  const isOther = error instanceof Failure
   return handshake ?? (isOther ? GIVE_CLIENT_URL : undefined)
 }

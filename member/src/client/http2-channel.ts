@@ -1,31 +1,26 @@
 // Carries calls over the network to one member at a time, and fails over to the next when that
-// member is down, hangs or has no leader. It is our only client that uses Node.js's HTTP/2.
+// member is down, hangs or has no leader.
 
 import { Buffer } from 'node:buffer'
-import {
-  type ClientHttp2Session,
-  type ClientHttp2Stream,
-  connect,
-  constants,
-  type IncomingHttpHeaders,
-} from 'node:http2'
 import { systemClock, type TimerHandle, type Timers } from '../../../lib/clock.ts'
-import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
 import { INADEQUATE_SECURITY } from '../tls/http2-refusal.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
+import type { ClientConnection } from '../http2/client-connection.ts'
+import type { ClientStream, ResponseReader } from '../http2/client-stream.ts'
+import { NO_ERROR } from '../http2/frames.ts'
+import type { Field } from '../http2/hpack.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
 import { LEADERLESS, reportsNoLeader } from './failures.ts'
+import { openHttp2 } from './open-http2.ts'
 
 /** If a ping gets no response for this long, the member or its network is considered hung. */
 const PING_MS = 2000
 /** The response gets this much longer to arrive than the timeout that the member was given. */
 const GRACE_MS = 500
 const MESSAGE_BYTES_MAX = 1024 * 1024 * 1024
-const WINDOW_BYTES = 4 * 1024 * 1024
-const GRPC = 'application/grpc'
 const CLOSED = status('unavailable', 'the client has been closed')
 const LOST = status('unavailable', 'the connection was lost before an answer came')
 /** HTTP/2 guarantees that a refused stream was not processed (RFC 9113 §8.7). */
@@ -184,57 +179,53 @@ function shouldFailOver({ code }: Status): boolean {
 }
 
 class Connection {
-  readonly #session: ClientHttp2Session
+  readonly #session: ClientConnection
+  /** These fields are the same in every request. */
+  readonly #origin: readonly [scheme: Field, authority: Field]
   readonly #pings: TimerHandle
   readonly endpoint: string
   readonly #options: ChannelOptions
   #isResponsive = true
-  error: Error | undefined
+  #onClose: (() => void) | undefined
+  #onGoAway: (() => void) | undefined
   /** The reason that the member gave in its GOAWAY frame. */
   #goawayReason = ''
   /** True once the member has sent its SETTINGS frame. Until then, requests count as unsent. */
   wasOpen = false
-  /**
-   * Each function writes the message of a call that began before that frame. A message that left
-   * earlier could be applied while it counts as unsent, and then again when it is retried.
-   */
-  readonly #unsent = new Set<() => void>()
 
   constructor(endpoint: string, channel: ChannelOptions) {
     const { credentials, timers } = channel
     this.endpoint = endpoint
     this.#options = channel
-    const options = {
-      ...credentials,
-      // As in Go, a given CA is trusted even if it is an intermediate.
-      allowPartialTrustChain: true,
-      autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
-      // Node.js resets calls once unsent requests exceed this many megabytes, 10 by default.
-      maxSessionMemory: Math.ceil(MESSAGE_BYTES_MAX / 1e6),
-      settings: { initialWindowSize: WINDOW_BYTES, enablePush: false },
-    }
-    this.#session = connect(endpoint, options)
-    this.#session.once('remoteSettings', () => {
-      this.wasOpen = true
-      this.#session.setLocalWindowSize(4 * WINDOW_BYTES)
-      for (const send of this.#unsent) send()
-      this.#unsent.clear()
+    const { protocol, host } = new URL(endpoint)
+    this.#origin = [
+      [':scheme', protocol.slice(0, -1)],
+      [':authority', host],
+    ]
+    this.#session = openHttp2(endpoint, credentials, {
+      onOpen: () => {
+        this.wasOpen = true
+      },
+      onGoAway: (code, reason) => {
+        if (code === NO_ERROR) this.#onGoAway?.()
+        if (code !== INADEQUATE_SECURITY) return
+        this.wasOpen = false
+        this.#goawayReason = reason
+      },
+      onClose: () => {
+        this.#pings.cancel()
+        this.#onClose?.()
+      },
     })
-    this.#session.once('goaway', (code, _lastStream, debugData) => {
-      if (code !== INADEQUATE_SECURITY) return
-      this.wasOpen = false
-      this.#goawayReason = Buffer.from(debugData ?? []).toString()
-    })
-    // Each call learns of the error when its own stream closes.
-    this.#session.on('error', (error) => {
-      this.error = error
-    })
-    this.#session.once('close', () => this.#pings.cancel())
     this.#pings = timers.every(PING_MS, () => this.#ping())
   }
 
   get isUsable(): boolean {
-    return !this.#session.closed && !this.#session.destroyed
+    return this.#session.isUsable
+  }
+
+  get error(): Error | undefined {
+    return this.#session.error
   }
 
   /** Explains why the endpoint does not respond. */
@@ -255,52 +246,35 @@ class Connection {
     { timeoutMs, token, isLocal, opened }: SendOptions & Pick<Listener, 'opened'>,
   ): Http2Call {
     const { requiresLeader = true, messageBytesMax = MESSAGE_BYTES_MAX } = this.#options
-    const stream = this.#session.request({
-      ':method': 'POST',
-      ':path': path,
-      'content-type': GRPC,
-      te: 'trailers',
-      hasleader: String(requiresLeader && isLocal !== true),
-      ...(token === undefined ? {} : { token }),
-      ...(timeoutMs === undefined ? {} : { 'grpc-timeout': `${Math.ceil(timeoutMs)}m` }),
-    })
-    // The stream gets a connection's error before the session does. Its own `close` follows.
-    stream.on('error', (error) => {
-      const cause = error.cause instanceof Error ? error.cause : error
-      // A local cancellation does not explain why the connection failed.
-      if (!('code' in cause) || cause.code !== 'ERR_HTTP2_STREAM_CANCEL') this.error ??= cause
-    })
-    const send = (): void => {
-      if (!stream.writable) return
-      if (opened === undefined) stream.end(framed(request))
-      else {
-        stream.write(framed(request))
-        // A stream closes only when both sides have ended, and not every server resets it.
-        stream.once('end', () => stream.end())
-        opened((next) => {
-          if (stream.writable) stream.write(framed(next))
-        })
-      }
-    }
-    if (this.wasOpen) send()
-    else this.#unsent.add(send)
-    return new Http2Call(stream, messageBytesMax)
+    const fields: Field[] = [
+      [':method', 'POST'],
+      this.#origin[0],
+      this.#origin[1],
+      [':path', path],
+      ['content-type', 'application/grpc'],
+      ['te', 'trailers'],
+      ['hasleader', String(requiresLeader && isLocal !== true)],
+    ]
+    if (token !== undefined) fields.push(['token', token])
+    if (timeoutMs !== undefined) fields.push(['grpc-timeout', `${Math.ceil(timeoutMs)}m`])
+    const call = new Http2Call(this.#session, fields, messageBytesMax)
+    call.send(request, opened === undefined)
+    opened?.((next) => call.send(next, false))
+    return call
   }
 
   onClose(listener: () => void): void {
-    this.#session.once('close', listener)
+    this.#onClose = listener
   }
 
   /** Calls `listener` if the member sends its clients away because it is about to stop serving. */
   onGoAway(listener: () => void): void {
-    this.#session.once('goaway', (code) => {
-      if (code === constants.NGHTTP2_NO_ERROR) listener()
-    })
+    this.#onGoAway = listener
   }
 
   /** Accepts no more calls, and closes the connection when the last one ends. */
   finish(): void {
-    if (this.isUsable) this.#session.close()
+    this.#session.close()
   }
 
   close(): void {
@@ -309,52 +283,45 @@ class Connection {
   }
 
   #ping(): void {
-    // A destroyed session throws on a ping, and emits `close` only when its socket has closed.
-    if (!this.#isResponsive || !this.wasOpen || this.#session.destroyed) {
+    if (!this.#isResponsive || !this.wasOpen) {
       this.close()
       return
     }
     this.#isResponsive = false
-    this.#session.ping((error) => {
-      this.#isResponsive = error === null
+    this.#session.ping(() => {
+      this.#isResponsive = true
     })
   }
 }
 
 function framed(message: Uint8Array): Uint8Array {
-  const head = Buffer.alloc(PREFIX_BYTES)
-  head.writeUInt32BE(message.length, 1)
-  return Buffer.concat([head, message])
+  const bytes = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
+  bytes[0] = 0
+  bytes.writeUInt32BE(message.length, 1)
+  bytes.set(message, PREFIX_BYTES)
+  return bytes
 }
 
-class Http2Call implements StreamingCall {
-  readonly #stream: ClientHttp2Stream
+class Http2Call implements StreamingCall, ResponseReader {
+  readonly #stream: ClientStream
   readonly #messageBytesMax: number
+  #listener: Listener | undefined
+  #reader: MessageReader | undefined
   #ending: Status | undefined
 
-  constructor(stream: ClientHttp2Stream, messageBytesMax: number) {
-    this.#stream = stream
+  constructor(session: ClientConnection, fields: readonly Field[], messageBytesMax: number) {
+    this.#stream = session.request(fields, this)
     this.#messageBytesMax = messageBytesMax
   }
 
+  send(message: Uint8Array, isLast: boolean): void {
+    this.#stream.write(framed(message), isLast)
+  }
+
+  /** This must be called in the turn in which the call began. */
   listen(listener: Listener): void {
-    const stream = this.#stream
-    const reader = new MessageReader(listener)
-    const onHeaders = (headers: IncomingHttpHeaders): void => {
-      this.#ending ??= statusOf(headers)
-    }
-    stream.on('response', onHeaders)
-    stream.on('trailers', onHeaders)
-    stream.on('data', (chunk: Uint8Array) => {
-      if (reader.push(chunk, this.#messageBytesMax) === undefined) return
-      this.#ending = UNREADABLE
-      reader.close()
-      stream.close(constants.NGHTTP2_CANCEL)
-    })
-    stream.once('close', () => {
-      const isRefused = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM
-      listener.ended(this.#ending ?? (isRefused ? REFUSED : LOST))
-    })
+    this.#listener = listener
+    this.#reader = new MessageReader(listener)
   }
 
   flow(isWanted: boolean): void {
@@ -363,34 +330,55 @@ class Http2Call implements StreamingCall {
   }
 
   cancel(): void {
-    this.#stream.removeAllListeners('close')
-    if (!this.#stream.closed) this.#stream.close(constants.NGHTTP2_CANCEL)
+    this.#reader?.close()
+    this.#stream.cancel()
+  }
+
+  // ResponseReader
+
+  headers(fields: readonly Field[]): void {
+    this.#ending ??= statusOf(fields)
+  }
+
+  data(bytes: Uint8Array): void {
+    if (this.#reader!.push(bytes, this.#messageBytesMax) === undefined) return
+    this.cancel()
+    this.#listener!.ended(UNREADABLE)
+  }
+
+  closed(isRefused: boolean): void {
+    this.#listener!.ended(this.#ending ?? (isRefused ? REFUSED : LOST))
   }
 }
 
+function fieldOf(fields: readonly Field[], name: string): string | undefined {
+  for (const field of fields) if (field[0] === name) return field[1]
+  return undefined
+}
+
 /** Returns undefined for headers that do not end the call. */
-function statusOf(headers: IncomingHttpHeaders): Status | undefined {
-  const code = headers['grpc-status']
+function statusOf(fields: readonly Field[]): Status | undefined {
+  const code = fieldOf(fields, 'grpc-status')
   if (code === undefined) {
-    const http = Number(headers[':status'] ?? 200)
-    if (http === 200) return undefined
+    const http = Number(fieldOf(fields, ':status') ?? 200)
+    if (http <= 200) return undefined
     return status('unavailable', `the endpoint is not a member's client URL (HTTP ${http})`)
   }
   if (code === '0') return OK
-  const hint = headers['raftbase-hint']
-  const details = detailsOf(headers['raftbase-details'])
+  const hint = fieldOf(fields, 'raftbase-hint')
+  const details = detailsOf(fieldOf(fields, 'raftbase-details'))
   return {
     code: Number(code) as Code,
-    message: decoded(String(headers['grpc-message'] ?? '')),
-    ...(headers['raftbase-undone'] === undefined ? {} : { isUndone: true }),
-    ...(hint === undefined ? {} : { hint: decoded(String(hint)) }),
+    message: decoded(fieldOf(fields, 'grpc-message') ?? ''),
+    ...(fieldOf(fields, 'raftbase-undone') === undefined ? {} : { isUndone: true }),
+    ...(hint === undefined ? {} : { hint: decoded(hint) }),
     ...(details === undefined ? {} : { details }),
   }
 }
 
 /** Returns undefined if the header is missing or malformed. */
-function detailsOf(text: string | readonly string[] | undefined): StatusDetails | undefined {
-  if (typeof text !== 'string') return undefined
+function detailsOf(text: string | undefined): StatusDetails | undefined {
+  if (text === undefined) return undefined
   try {
     const details: unknown = JSON.parse(decoded(text))
     return isDetails(details) ? details : undefined

@@ -1,4 +1,4 @@
-// The limits of a connection, and the error that closes it when the client violates the protocol.
+// The limits of a connection, and the error that closes it after a violation of the protocol.
 
 import type { Buffer } from 'node:buffer'
 import { PADDED, PROTOCOL_ERROR } from './frames.ts'

@@ -1,4 +1,4 @@
-// Splits a client's bytes into frames, after the preface. It buffers at most one incomplete frame.
+// Splits the received bytes into frames. It buffers at most one incomplete frame.
 
 import { Buffer } from 'node:buffer'
 import { Failure } from './failure.ts'
@@ -21,9 +21,11 @@ export class FrameReader {
   readonly #onFrame: OnFrame
   /** The received part of an incomplete frame. */
   #partial = NOTHING
-  #hasPreface = false
+  #hasPreface: boolean
 
-  constructor(onFrame: OnFrame) {
+  /** Only a client sends a preface before its first frame. */
+  constructor(onFrame: OnFrame, { expectsPreface = true } = {}) {
+    this.#hasPreface = !expectsPreface
     this.#onFrame = onFrame
   }
 

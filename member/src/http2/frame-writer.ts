@@ -37,7 +37,7 @@ export class FrameWriter {
     this.#onFlushed = onFlushed
   }
 
-  /** The bytes that wait for the client to read. */
+  /** The bytes that wait for the other side to read. */
   get waitingBytes(): number {
     return this.#socket.writableLength + this.#out.bytes
   }
@@ -94,8 +94,8 @@ export class FrameWriter {
     this.wake()
   }
 
-  data(stream: number, bytes: Uint8Array): void {
-    this.#out.head(bytes.length, DATA, 0, stream)
+  data(stream: number, bytes: Uint8Array, isLast = false): void {
+    this.#out.head(bytes.length, DATA, isLast ? END_STREAM : 0, stream)
     this.#out.raw(bytes)
     this.wake()
   }

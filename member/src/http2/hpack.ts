@@ -1,6 +1,6 @@
 // HPACK, the header compression of HTTP/2 (RFC 7541). The decoder is complete, including the
-// dynamic table. The encoder writes only literals, and indexes of the few fields that it has added
-// to the client's table.
+// dynamic table. A server writes only literals, and indexes of the few fields that it has added to
+// the client's table. A client uses HeaderWriter, which indexes every field.
 
 import { Buffer } from 'node:buffer'
 import { decodeHuffman } from './huffman.ts'
@@ -50,18 +50,23 @@ export class HeaderReader {
   #limitBytes = TABLE_BYTES
   #bytes: Uint8Array = NO_BYTES
   #at = 0
-  /** The last block and its fields, if decoding it again would give the same result. */
-  #last: { readonly block: Uint8Array; readonly fields: readonly Field[] } | undefined
+  /** The latest blocks and their fields, as long as decoding them again gives the same result. */
+  readonly #cache: { readonly block: Uint8Array; readonly fields: readonly Field[] }[] = []
+  readonly #cachedMax: number
+
+  constructor(cachedMax = 1) {
+    this.#cachedMax = cachedMax
+  }
 
   /**
    * Returns undefined if the fields exceed `listBytesMax`, but still updates the table. Throws
    * Unpackable.
    */
   read(block: Uint8Array, listBytesMax: number): readonly Field[] | undefined {
-    if (this.#last !== undefined && isSame(this.#last.block, block)) return this.#last.fields
+    for (const cached of this.#cache) if (isSame(cached.block, block)) return cached.fields
     this.#bytes = block
     this.#at = 0
-    this.#last = undefined
+    if (this.#cache.length === this.#cachedMax) this.#cache.shift()
     const fields: Field[] = []
     let bytes = 0
     let isConstant = true
@@ -83,8 +88,9 @@ export class HeaderReader {
     }
     // The block is part of a whole read from the socket, which an idle connection must not keep.
     this.#bytes = NO_BYTES
+    if (!isConstant) this.#cache.length = 0
     if (bytes > listBytesMax) return undefined
-    if (isConstant) this.#last = { block: Uint8Array.from(block), fields }
+    if (isConstant) this.#cache.push({ block: new Uint8Array(block), fields })
     return fields
   }
 
@@ -147,6 +153,61 @@ export class HeaderReader {
   }
 }
 
+/** Encodes the blocks of one connection, which must be sent in the order of their encoding. */
+export class HeaderWriter {
+  /** The receiver's dynamic table, oldest entry first. */
+  readonly #table: Field[] = []
+  /** For each name and value in the table, the number of entries that were added before it. */
+  readonly #serials = new Map<string, Map<string, number>>()
+  #addedCount = 0
+  #tableBytes = 0
+  #limitBytes = TABLE_BYTES
+  #owesLimit = false
+
+  /** Follows the receiver's SETTINGS_HEADER_TABLE_SIZE. The table never grows again. */
+  limit(bytes: number): void {
+    if (bytes >= this.#limitBytes) return
+    this.#limitBytes = bytes
+    this.#owesLimit = true
+    this.#evict(bytes)
+  }
+
+  write(fields: readonly Field[]): Uint8Array {
+    const bytes: number[] = []
+    if (this.#owesLimit) pushInteger(bytes, 0x20, 5, this.#limitBytes)
+    this.#owesLimit = false
+    for (const field of fields) {
+      const serial = this.#serials.get(field[0])?.get(field[1])
+      if (serial === undefined) {
+        const kind = this.#maybeInsert(field) ? 0x40 : 0x00
+        for (const byte of Buffer.concat(literal(kind, ...field))) bytes.push(byte)
+      } else pushInteger(bytes, 0x80, 7, STATIC.length + this.#addedCount - serial)
+    }
+    return new Uint8Array(bytes)
+  }
+
+  /** A very large field stays out, because it would evict all others. */
+  #maybeInsert(field: Field): boolean {
+    const bytes = sizeOf(field)
+    if (bytes > this.#limitBytes / 2) return false
+    this.#evict(this.#limitBytes - bytes)
+    const [name, value] = field
+    const serials = this.#serials.get(name) ?? new Map<string, number>()
+    this.#serials.set(name, serials.set(value, this.#addedCount++))
+    this.#table.push(field)
+    this.#tableBytes += bytes
+    return true
+  }
+
+  #evict(bytesMax: number): void {
+    while (this.#tableBytes > bytesMax) {
+      const oldest = this.#table.shift()!
+      this.#serials.get(oldest[0])!.delete(oldest[1])
+      this.#tableBytes -= sizeOf(oldest)
+    }
+  }
+}
+
 /** Blocks are a few bytes long, which a loop compares faster than a call into the runtime. */
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false
@@ -188,10 +249,17 @@ function text(value: string): Buffer {
 }
 
 function length(value: number): Buffer {
-  if (value < 0x7f) return Buffer.of(value)
-  const bytes = [0x7f]
-  let rest = value - 0x7f
+  const bytes: number[] = []
+  pushInteger(bytes, 0x00, 7, value)
+  return Buffer.from(bytes)
+}
+
+/** The first byte has `kind` in its high bits, and starts the value in its `prefixBits` low bits. */
+function pushInteger(bytes: number[], kind: number, prefixBits: number, value: number): void {
+  const max = (1 << prefixBits) - 1
+  bytes.push(kind | Math.min(value, max))
+  if (value < max) return
+  let rest = value - max
   for (; rest >= 0x80; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80)
   bytes.push(rest)
-  return Buffer.from(bytes)
 }

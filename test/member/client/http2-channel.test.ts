@@ -130,11 +130,11 @@ test('a client fails over from a member that never responds, and counts the requ
 
 test('a request that counts as unsent has not reached a member whose responses are delayed (guarantee 4)', async () => {
   const [arrived, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-  let receivedBytes = 0
-  const server = createServer().on('stream', (stream: ServerHttp2Stream) => {
-    stream.on('error', () => undefined).on('close', closed.resolve)
-    stream.on('data', (chunk: Buffer) => (receivedBytes += chunk.length))
-    arrived.resolve()
+  let requests = 0
+  const server = createServer().on('stream', () => requests++)
+  server.on('session', (session) => {
+    session.on('error', () => undefined).on('close', closed.resolve)
+    session.on('remoteSettings', () => arrived.resolve())
   })
   const port = Number(new URL(await urlOf(server)).port)
   const oneWay = createTcpServer((socket) => {
@@ -145,7 +145,7 @@ test('a request that counts as unsent has not reached a member whose responses a
   await arrived.promise
   timers.advance(2000)
   await closed.promise
-  expect([(await reply).isUnsent, receivedBytes]).toEqual([true, 0])
+  expect([(await reply).isUnsent, requests]).toEqual([true, 0])
 })
 
 const stranger = (): Promise<string> =>

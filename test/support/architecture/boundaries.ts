@@ -233,7 +233,17 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     // HTTP/2 frames and streams. The module knows sockets, but nothing about the payload.
     root: 'member/src/http2/',
-    facade: ['connection.ts', 'stream.ts', 'plain-stream.ts', 'hpack.ts', 'flood-guard.ts'],
+    facade: [
+      'connection.ts',
+      'stream.ts',
+      'plain-stream.ts',
+      'client-connection.ts',
+      'client-stream.ts',
+      'failure.ts',
+      'frames.ts',
+      'hpack.ts',
+      'flood-guard.ts',
+    ],
     imports: [SERIAL_TABLE],
     externals: ['node:buffer', 'node:stream'],
   },
@@ -293,6 +303,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       WIRE,
       { path: 'member/src/grpc/status.ts' },
       { path: 'member/src/grpc/message-reader.ts' },
+      { path: 'member/src/http2/' },
       { path: 'member/src/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
     ],
   },

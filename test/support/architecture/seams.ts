@@ -47,10 +47,12 @@ export const SEAMS: readonly Seam[] = [
     modules: ['node:timers', 'node:timers/promises', 'node:perf_hooks'],
     within: SOURCES,
     // The process metrics only measure this process. The console page is a client, which no
-    // simulation runs. A test cluster needs timers that a test runner's fakes do not replace.
+    // simulation runs. A test cluster and a client's calls need timers that a test runner's
+    // fakes do not replace.
     homes: [
       'lib/clock.ts',
       'lib/telemetry/process-metrics.ts',
+      'member/src/client/end-of-turn.ts',
       'member/src/console/page/',
       'member/src/sdk/testing/real-time.ts',
       ...SIMULATOR_HOMES,

@@ -1,0 +1,37 @@
+// Opens an HTTP/2 connection to a member's client URL, with TLS if the URL has https.
+
+import { connect as connectTcp, isIP } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
+import { ClientConnection, type ClientEvents } from '../http2/client-connection.ts'
+import type { Credentials } from './credentials.ts'
+import { endOfTurn } from './end-of-turn.ts'
+
+const WINDOW_BYTES = 4 * 1024 * 1024
+
+export function openHttp2(
+  endpoint: string,
+  credentials: Credentials,
+  events: ClientEvents,
+): ClientConnection {
+  const url = new URL(endpoint)
+  const isSecure = url.protocol === 'https:'
+  const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
+  const port = url.port === '' ? (isSecure ? 443 : 80) : Number(url.port)
+  const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS }
+  const socket = isSecure
+    ? connectTls({
+        ...address,
+        ...credentials,
+        ...(isIP(host) === 0 ? { servername: host } : {}),
+        ALPNProtocols: ['h2'],
+        // As in Go, a given CA is trusted even if it is an intermediate.
+        allowPartialTrustChain: true,
+      })
+    : connectTcp(address)
+  socket.setNoDelay(true)
+  // A pending write would turn the precise error of a failed TLS handshake into EPROTO.
+  socket.cork()
+  socket.once(isSecure ? 'secureConnect' : 'connect', () => socket.uncork())
+  return new ClientConnection(socket, { ...events, streamWindowBytes: WINDOW_BYTES, endOfTurn })
+}
