@@ -8,6 +8,7 @@ import { ConnectedCluster } from '../../../member/src/sdk/connect.ts'
 import { Outbox } from '../../../member/src/sdk/embed/outbox.ts'
 import { PortCalls } from '../../../member/src/sdk/embed/port-calls.ts'
 import { PortChannel } from '../../../member/src/sdk/embed/port-channel.ts'
+import { unpack } from '../../../member/src/sdk/embed/port-codec.ts'
 import type { FromMember, ToMember } from '../../../member/src/sdk/embed/port-messages.ts'
 import { status, type Status } from '../../../member/src/grpc/status.ts'
 import type { ManualTimers } from '../../support/manual-timers.ts'
@@ -122,8 +123,8 @@ export function outcomeOf(promise: Promise<unknown>): { value?: unknown; error?:
 
 function channelTo(member: ApplyingMember): PortChannel {
   const outbox = new Outbox<FromMember>({
-    postMessage: (messages: readonly FromMember[]) => {
-      for (const message of messages) if ('id' in message) channel.receive(message)
+    postMessage: (batch: readonly unknown[]) => {
+      for (const message of unpack<FromMember>(batch)) if ('id' in message) channel.receive(message)
     },
   })
   const calls = new PortCalls({
@@ -132,8 +133,8 @@ function channelTo(member: ApplyingMember): PortChannel {
     log: console,
   })
   const channel = new PortChannel({
-    postMessage: (messages: readonly ToMember[]) => {
-      for (const message of messages) {
+    postMessage: (batch: readonly unknown[]) => {
+      for (const message of unpack<ToMember>(batch)) {
         if (message.type === 'call') calls.begin(message)
         else if (message.type === 'read') calls.read(message.id, message.count)
         else if (message.type === 'cancel') calls.cancel(message.id)

@@ -5,6 +5,7 @@ import cluster from 'node:cluster'
 import type { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { startThread } from '../../start-thread.ts'
+import { unpack } from './port-codec.ts'
 import type { FromMember } from './port-messages.ts'
 import type { ThreadData } from './thread.ts'
 
@@ -31,7 +32,7 @@ export function followThread(worker: Worker, listener: ThreadListener): void {
   worker.on('message', (messages: unknown) => {
     // Under `node --watch`, Node.js reports the files that the thread loads on the same port.
     if (!Array.isArray(messages)) return
-    for (const message of messages as readonly FromMember[]) {
+    for (const message of unpack<FromMember>(messages)) {
       hasStopped ||= message.type === 'stopped'
       listener.message(message)
     }

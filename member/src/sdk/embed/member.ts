@@ -5,6 +5,7 @@ import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { Caller, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
+import { endOfTurn } from '../../client/end-of-turn.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { Cluster } from '../cluster.ts'
 import type { Credentials } from '../../client/credentials.ts'
@@ -79,7 +80,7 @@ export class EmbeddedMember extends Cluster {
 
   /** @internal */
   constructor(worker: Worker, options: Host & { readonly name: string }) {
-    const channel = new PortChannel(worker)
+    const channel = new PortChannel(worker, endOfTurn)
     const { dependencies = SYSTEM_DEPENDENCIES } = options
     const asUser = withLogin(channel, options.account, dependencies)
     const caller = new Caller(asUser, dependencies)

@@ -2,19 +2,29 @@
 // more than the data in it.
 
 import type { MessagePort } from 'node:worker_threads'
+import { pack } from './port-codec.ts'
+import type { FromMember, ToMember } from './port-messages.ts'
 
-export class Outbox<Message> {
+/** Calls `flush` later. */
+export type Schedule = (flush: () => void) => void
+
+// jest's fake timers would hold back a `queueMicrotask`.
+const inMicrotask: Schedule = (flush) => void Promise.resolve().then(flush)
+
+export class Outbox<Message extends ToMember | FromMember> {
   readonly #port: Pick<MessagePort, 'postMessage'>
-  #waiting: Message[] = []
+  readonly #schedule: Schedule
+  #waiting: unknown[] = []
 
-  constructor(port: Pick<MessagePort, 'postMessage'>) {
+  constructor(port: Pick<MessagePort, 'postMessage'>, schedule = inMicrotask) {
     this.#port = port
+    this.#schedule = schedule
   }
 
+  /** The message's payload is copied before this returns. */
   send(message: Message): void {
-    this.#waiting.push(message)
-    // jest's fake timers would hold back a `queueMicrotask`.
-    if (this.#waiting.length === 1) void Promise.resolve().then(() => this.flush())
+    if (this.#waiting.length === 0) this.#schedule(() => this.flush())
+    pack(this.#waiting, message)
   }
 
   flush(): void {

@@ -110,13 +110,13 @@ class PortCall implements Call {
 
   send(message: Uint8Array): boolean {
     if (this.#isClosed) return true
-    this.#outbox.send({ type: 'message', id: this.#id, message: copied(message) })
+    this.#outbox.send({ type: 'message', id: this.#id, message: message.subarray(PREFIX_BYTES) })
     return ++this.#unread < UNREAD_MAX
   }
 
   end(ending: Status, message?: Uint8Array): void {
     if (this.#isClosed) return
-    const last = message === undefined ? undefined : copied(message)
+    const last = message?.subarray(PREFIX_BYTES)
     const finalStatus =
       this.isTrusted && ending.message.endsWith(NO_USER) ? AUTH_JUST_ENABLED : ending
     this.#outbox.send({ type: 'end', id: this.#id, status: finalStatus, message: last })
@@ -141,9 +141,4 @@ class PortCall implements Call {
     this.#handler = undefined
     this.end(FAILURE)
   }
-}
-
-/** Copies the message, because posting a view would copy its whole underlying buffer. */
-function copied(message: Uint8Array): Uint8Array {
-  return Uint8Array.from(message.subarray(PREFIX_BYTES))
 }

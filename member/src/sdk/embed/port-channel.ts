@@ -5,7 +5,7 @@ import type { Worker } from 'node:worker_threads'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
 import { errorOf, MEMBER_REMOVED } from '../../client/failures.ts'
 import { CODES, status, type Status } from '../../grpc/status.ts'
-import { Outbox } from './outbox.ts'
+import { Outbox, type Schedule } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { withoutFlags } from './setting-names.ts'
 
@@ -31,8 +31,8 @@ export class PortChannel implements Channel {
   isRemoved = false
   failure: Error | undefined
 
-  constructor(worker: Pick<Worker, 'postMessage'>) {
-    this.#outbox = new Outbox(worker)
+  constructor(worker: Pick<Worker, 'postMessage'>, schedule?: Schedule) {
+    this.#outbox = new Outbox(worker, schedule)
   }
 
   call(
@@ -116,8 +116,8 @@ export class PortChannel implements Channel {
   ): number {
     const id = ++this.#lastId
     this.#calls.set(id, { listener, ended, unreported: 0, isFlowing: true })
-    // The request is copied, because posting a view would copy its whole underlying buffer.
-    this.#outbox.send({ type: 'call', id, ...call, request: Uint8Array.from(call.request) })
+    const { path, request, timeoutMs, token } = call
+    this.#outbox.send({ type: 'call', id, path, request, timeoutMs, token })
     return id
   }
 

@@ -13,6 +13,7 @@ import { OffsetClock } from '../testing/real-time.ts'
 import { type ManagedThreadData, openThreadParts } from './managed/thread-parts.ts'
 import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
+import { unpack } from './port-codec.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
 import { serializeError } from './serialized-error.ts'
@@ -47,8 +48,8 @@ async function run(): Promise<void> {
     if (message.type === 'stop') stopping.abort()
     else earlyMessages.push(message)
   }
-  port.on('message', (messages: readonly ToMember[]) => {
-    for (const message of messages) serve(message)
+  port.on('message', (batch: readonly unknown[]) => {
+    for (const message of unpack<ToMember>(batch)) serve(message)
   })
   const deps = { log, signal: stopping.signal, live: parts?.live, application: parts?.application }
   const waiting = { ...deps, waitMs: predecessorWaitMs, clock: systemClock, timers: systemTimers }

@@ -9,6 +9,7 @@ import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/calle
 import { Outbox } from '../../../../member/src/sdk/embed/outbox.ts'
 import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
 import { PortChannel } from '../../../../member/src/sdk/embed/port-channel.ts'
+import { pack, unpack } from '../../../../member/src/sdk/embed/port-codec.ts'
 import type { FromMember, ToMember } from '../../../../member/src/sdk/embed/port-messages.ts'
 import {
   serializeError,
@@ -48,14 +49,15 @@ function setUp(serve: (call: Call, event: string) => void = () => undefined) {
     }
   }
   const outbox = new Outbox<FromMember>({
-    postMessage: (messages: readonly FromMember[]) => {
-      for (const message of structuredClone(messages)) if ('id' in message) channel.receive(message)
+    postMessage: (batch: readonly unknown[]) => {
+      for (const message of unpack<FromMember>(structuredClone(batch)))
+        if ('id' in message) channel.receive(message)
     },
   })
   const calls = new PortCalls({ accept, outbox, log: { error() {} } })
   const channel = new PortChannel({
-    postMessage: (messages: readonly ToMember[]) => {
-      for (const message of structuredClone(messages)) {
+    postMessage: (batch: readonly unknown[]) => {
+      for (const message of unpack<ToMember>(structuredClone(batch))) {
         posted.push(message)
         if (message.type === 'call') calls.begin(message)
         else if (message.type === 'read') calls.read(message.id, message.count)
@@ -73,8 +75,8 @@ function reply(text: string): Uint8Array {
   return memory.subarray(100, 100 + PREFIX_BYTES + text.length)
 }
 
-test('a call gets one response, and copies only its own bytes out of a larger buffer', async () => {
-  const { channel, served, posted } = setUp((call, event) => {
+test('a call gets one response', async () => {
+  const { channel, served } = setUp((call, event) => {
     if (event === 'halfClosed') call.end(OK, reply('answer'))
   })
   const request = Buffer.from('-question-').subarray(1, 9)
@@ -88,14 +90,36 @@ test('a call gets one response, and copies only its own bytes out of a larger bu
     '21m',
     undefined,
   ])
-  expect(posted[0]).toMatchObject({ type: 'call', request: { buffer: { byteLength: 8 } } })
-  expect(message!.buffer.byteLength).toBe('answer'.length)
   // Anything that the services send after the end is discarded.
   call.send(reply('late'))
   call.end(OK)
   await setImmediate()
   expect(heard).toHaveLength(3)
 })
+
+const messagesWith = (payload: Uint8Array): (ToMember | FromMember)[] => [
+  { type: 'call', id: 1, path: '/a/B', request: payload, timeoutMs: 0.5, token: 'token' },
+  { type: 'cancel', id: 1 },
+  { type: 'message', id: 2, message: payload },
+  { type: 'end', id: 2, status: REFUSED, message: undefined },
+  { type: 'end', id: 3, status: OK, message: payload },
+]
+
+test.each([0, 256, 5000])(
+  'a batch carries its messages unchanged, and only their own %i bytes of a larger buffer',
+  (length) => {
+    const memory = Uint8Array.from({ length: 100_000 }, (_, i) => i % 256)
+    const bytes = memory.subarray(3, 3 + length)
+    const expected = structuredClone(messagesWith(bytes.slice()))
+    const batch: unknown[] = []
+    for (const message of messagesWith(bytes)) pack(batch, message)
+    memory.fill(0)
+    // The clone turns each Buffer into a plain Uint8Array.
+    expect(structuredClone(unpack(structuredClone(batch)))).toEqual(expected)
+    const views = batch.filter((item) => item instanceof Uint8Array)
+    expect(views.filter(({ buffer }) => buffer.byteLength !== length)).toHaveLength(0)
+  },
+)
 
 test('a cancelled call ends on both sides, and later responses to it are discarded', async () => {
   const { channel, served } = setUp()
