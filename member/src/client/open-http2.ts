@@ -1,7 +1,7 @@
 // Opens an HTTP/2 connection to a member's client URL, with TLS if the URL has https.
 
-import { connect as connectTcp, isIP } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import net from 'node:net'
+import tls from 'node:tls'
 import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
 import { ClientConnection, type ClientEvents } from '../http2/client-connection.ts'
 import type { Credentials } from './credentials.ts'
@@ -20,15 +20,15 @@ export function openHttp2(
   const port = url.port === '' ? (isSecure ? 443 : 80) : Number(url.port)
   const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS }
   const socket = isSecure
-    ? connectTls({
+    ? tls.connect({
         ...address,
         ...credentials,
-        ...(isIP(host) === 0 ? { servername: host } : {}),
+        ...(net.isIP(host) === 0 ? { servername: host } : {}),
         ALPNProtocols: ['h2'],
         // As in Go, a given CA is trusted even if it is an intermediate.
         allowPartialTrustChain: true,
       })
-    : connectTcp(address)
+    : net.connect(address)
   socket.setNoDelay(true)
   // A pending write would turn the precise error of a failed TLS handshake into EPROTO.
   socket.cork()
