@@ -32,6 +32,12 @@ const MEMBER_PORTS = new Set(['client', 'peer', 'api'])
 /** The CRD reserves this name and path. */
 const CREDENTIALS_MOUNT = { name: 'cluster-auth', mountPath: '/etc/raftbase/client' } as const
 
+/**
+ * A deleted pod keeps serving this long. An autoscaler deletes many at once, often on busy nodes,
+ * which then need several seconds to stop routing to them.
+ */
+const PRE_STOP = { preStop: { sleep: { seconds: 10 } } }
+
 /** No new pod counts as available for a year, so Kubernetes replaces no further pod. */
 const HELD_SECONDS = 365 * 24 * 3600
 /** Kubernetes reads this as no deadline. The operator has its own. */
@@ -54,6 +60,7 @@ export function buildClientTemplate(context: TemplateContext, clusterId?: string
     ...program,
     env: program.env.map((one) => (one['name'] === MEMBER_ARGS_VARIABLE ? settings : one)),
     ports: without(MEMBER_PORTS, program.ports),
+    lifecycle: PRE_STOP,
     volumeMounts: [
       ...without(MEMBER_VOLUMES, program.volumeMounts),
       ...credentials.map(() => ({ ...CREDENTIALS_MOUNT, readOnly: true })),

@@ -30,7 +30,7 @@ test('a client pod has its own resources and credentials, and nothing of a membe
   expect(container).toMatchObject({
     image: 'app:1',
     resources: { requests: { cpu: '100m' }, limits: { memory: '200Mi' } },
-    lifecycle: { preStop: { sleep: {} } },
+    lifecycle: { preStop: { sleep: { seconds: 10 } } },
     volumeMounts: [{ mountPath: '/tmp' }, { mountPath: '/etc/raftbase/client' }],
   })
   const settings = container.env.find(({ name }) => name === CLIENT_VARIABLE)!['value']
