@@ -185,7 +185,8 @@ function pod(name: string, target: string, secretName?: string): object {
           image: RUN.memberImage,
           command: ['/nodejs/bin/node', '/writer/writer.mjs'],
           env: [{ name: 'TARGET', value: target }],
-          resources: { requests: { cpu: '10m', memory: '64Mi' } },
+          // A writer that starves would count its own delays as failures.
+          resources: { requests: { cpu: '200m', memory: '64Mi' } },
           securityContext: {
             allowPrivilegeEscalation: false,
             readOnlyRootFilesystem: true,

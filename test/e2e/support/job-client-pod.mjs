@@ -8,6 +8,8 @@ const { TARGET } = process.env
 /** Repeats measure pauses finely, without exceeding the 10,000 done jobs that the queue keeps. */
 const REPEATS = 6
 const READ_EVERY_MS = 100
+/** This allows for pods that start at once on two cores. A request to a dead pod still fails. */
+const TIMEOUT_MS = 5000
 const DONE_MS_MAX = 60_000
 
 const report = {
@@ -21,7 +23,7 @@ const report = {
 let lastAckMs = performance.now()
 
 async function call(url, options = {}) {
-  const response = await fetch(url, { ...options, signal: AbortSignal.timeout(2000) })
+  const response = await fetch(url, { ...options, signal: AbortSignal.timeout(TIMEOUT_MS) })
   const body = await response.json()
   if (!response.ok && response.status !== 404) throw new Error(JSON.stringify(body))
   return body
@@ -42,7 +44,8 @@ async function add(id) {
 
 function noteFailure(error) {
   report.failures++
-  report.lastFailure = String(error.cause ?? error)
+  report.lastFailure = `${new Date().toISOString()} ${String(error.cause ?? error)}`
+  console.log(report.lastFailure)
 }
 
 async function verify(target, count) {
@@ -77,7 +80,7 @@ createServer((request, response) => {
 
 // Keep-alive connections stay with their pods. These reads use new ones, so they also reach new pods.
 setInterval(() => {
-  const options = { agent: false, signal: AbortSignal.timeout(2000) }
+  const options = { agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }
   get(`${TARGET}/stats`, options, (response) => {
     response.on('error', noteFailure).resume()
     if (response.statusCode !== 200) noteFailure(new Error(`/stats: ${response.statusCode}`))

@@ -123,7 +123,7 @@ function needsJobQueue(): boolean {
   const files = [
     'application.test.ts',
     'sidecar.nightly.test.ts',
-    'client-scaling.nightly.test.ts',
+    'client-scaling.test.ts',
     'client-rollout.nightly.test.ts',
   ]
   return picked.some((prefix) => files.some((file) => file.startsWith(prefix)))
@@ -182,6 +182,10 @@ async function createKindCluster(undo: Undo[]): Promise<string> {
     await kubectl(['wait', 'nodes', '--all', '--for=condition=Ready', '--timeout=120s'], {
       timeoutMs: 130_000,
     })
+    // Without a request, kube-proxy starves on a busy machine and routes to pods that are gone.
+    const proxy = ['daemonset/kube-proxy', '--namespace=kube-system']
+    await kubectl(['set', 'resources', ...proxy, '--requests=cpu=100m'])
+    await kubectl(['rollout', 'status', ...proxy, '--timeout=180s'], { timeoutMs: 190_000 })
     const nodes = await run('kind', ['get', 'nodes', '--name', name], 20_000)
     await Promise.all(nodes.trim().split('\n').map(fence))
   })
