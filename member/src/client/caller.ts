@@ -95,7 +95,7 @@ export class Caller {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
-    { signal, timeoutMs = TIMEOUT_MS, isLocal }: Omit<SendOptions, 'token'> = {},
+    { signal, timeoutMs = TIMEOUT_MS, isLocal }: Omit<SendOptions, 'token' | 'isRepeatable'> = {},
   ): Promise<Response> {
     const deadlineMs = this.clock.monotonicMs() + timeoutMs
     const bytes = method.encode(request)
@@ -107,7 +107,8 @@ export class Caller {
       signal?.throwIfAborted()
       const leftMs = Math.max(1, deadlineMs - this.clock.monotonicMs())
       const limit = leftMs <= ATTEMPT_MS_MAX ? { timeoutMs: leftMs } : {}
-      const reply = await this.#channel.call(method.path, bytes, { ...limit, signal, isLocal })
+      const options = { ...limit, signal, isLocal, isRepeatable: method.isRead }
+      const reply = await this.#channel.call(method.path, bytes, options)
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)

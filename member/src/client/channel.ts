@@ -14,6 +14,8 @@ export interface SendOptions extends CallOptions {
   readonly token?: string | undefined
   /** True for a read of the member's local copy, which a member without a leader serves too. */
   readonly isLocal?: boolean | undefined
+  /** True if the call changes no key and is retried, so that it may be ended on a mere suspicion. */
+  readonly isRepeatable?: boolean | undefined
 }
 
 /** The result of a unary call. */
@@ -33,6 +35,8 @@ export interface Reply {
 export interface Listener {
   /** If this is set, a call over the network stays open for more requests, which `send` takes. */
   readonly opened?: ((send: (request: Uint8Array) => void) => void) | undefined
+  /** True if the listener reconnects without loss, so the stream may be ended early. */
+  readonly isResumable?: boolean | undefined
   message(bytes: Uint8Array): void
   /** This is called last, unless the client cancelled the call. */
   ended(ending: Status): void

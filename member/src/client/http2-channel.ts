@@ -14,10 +14,17 @@ import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './cha
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
 import { LEADERLESS, reportsNoLeader } from './failures.ts'
+import { MEMBER_LIST } from './methods.ts'
 import { openHttp2 } from './open-http2.ts'
+import { SilenceFailover } from './silence-failover.ts'
+import { Watchdog } from './watchdog.ts'
 
-/** If a ping gets no response for this long, the member or its network is considered hung. */
+/** Pings keep an idle connection open, and find a hung member before a call needs it. */
 const PING_MS = 2000
+/** Servers limit how often a client may ping, so a probe is a call of gRPC's health service. */
+const PROBE_PATH = '/grpc.health.v1.Health/Check'
+/** A write waits for a probe only if that costs no more than this. */
+const NEAR_MS = 5
 /** The response gets this much longer to arrive than the timeout that the member was given. */
 const GRACE_MS = 500
 const MESSAGE_BYTES_MAX = 1024 * 1024 * 1024
@@ -27,6 +34,10 @@ const LOST = status('unavailable', 'the connection was lost before an answer cam
 const REFUSED: Status = {
   ...status('unavailable', 'the member takes no more calls on this connection'),
   isUndone: true,
+}
+const SILENT: Status = {
+  ...status('unavailable', 'the member has stopped responding'),
+  details: { reason: 'memberSilent' },
 }
 const LATE = status('unavailable', 'no answer came in time')
 const UNREADABLE = status('unavailable', 'the answer is too large, or compressed')
@@ -52,6 +63,20 @@ export class Http2Channel implements Channel {
   readonly #unusable = new Set<string>()
   /** True once any endpoint has worked. From then on, a member's problem may be temporary. */
   #hasWorked = false
+  readonly #failover = new SilenceFailover<Connection>({
+    isCurrent: (connection) => connection === this.#connection,
+    dial: (silent, distance, onOpen) => this.#dialStandby(silent, distance, onOpen),
+    adopt: (standby) => {
+      this.#next = standby.position
+      this.#connection = standby
+    },
+    isServedWithout: async ({ token }) => {
+      const request = MEMBER_LIST.encode({ linearizable: true })
+      // The read waits through an election, which is what `isLocal` permits.
+      const options = { timeoutMs: PING_MS, token, isLocal: true, isRepeatable: true }
+      return (await this.call(MEMBER_LIST.path, request, options)).status.code === CODES.ok
+    },
+  })
   isClosed = false
   isLeaderless = false
 
@@ -63,13 +88,13 @@ export class Http2Channel implements Channel {
   call(
     path: string,
     request: Uint8Array,
-    { timeoutMs, signal, token, isLocal }: SendOptions,
+    { timeoutMs, signal, token, isLocal, isRepeatable }: SendOptions,
   ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: CLOSED, isUnsent: true })
     const connection = this.#connected()
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
-      const call = connection.begin(path, request, { timeoutMs, token, isLocal })
+      const call = connection.begin(path, request, { timeoutMs, token, isLocal, isRepeatable })
       const limit =
         timeoutMs === undefined
           ? undefined
@@ -102,7 +127,8 @@ export class Http2Channel implements Channel {
       return { flow: () => undefined, cancel: () => undefined }
     }
     const connection = this.#connected()
-    const call = connection.begin(path, request, { token, opened: listener.opened })
+    const { opened, isResumable: isRepeatable } = listener
+    const call = connection.begin(path, request, { token, opened, isRepeatable, isStream: true })
     call.listen({
       message: (bytes) => listener.message(bytes),
       ended: (ending) => {
@@ -132,15 +158,43 @@ export class Http2Channel implements Channel {
 
   #connected(): Connection {
     if (this.#connection?.isUsable !== true) {
-      const { endpoints } = this.#options
-      const endpoint = endpoints[this.#next % endpoints.length]!
-      const connection = new Connection(endpoint, this.#options)
-      this.#open.add(connection)
-      connection.onClose(() => this.#open.delete(connection))
-      connection.onGoAway(() => this.#leave(connection))
-      this.#connection = connection
+      const silent = this.#failover.suspects.map(({ endpoint }) => endpoint)
+      for (let left = silent.length; left > 0; left--) {
+        if (silent.includes(this.#endpointAt(this.#next))) this.#next++
+      }
+      this.#connection = this.#dial(this.#next)
     }
     return this.#connection
+  }
+
+  #endpointAt(position: number): string {
+    const { endpoints } = this.#options
+    return endpoints[position % endpoints.length]!
+  }
+
+  #dial(position: number): Connection {
+    const connection = new Connection(this.#endpointAt(position), this.#options, {
+      position,
+      onTick: () => this.#failover.check(connection),
+      onPing: () => this.#failover.relax(),
+    })
+    this.#open.add(connection)
+    connection.onClose(() => {
+      this.#open.delete(connection)
+      this.#failover.forget(connection)
+    })
+    connection.onGoAway(() => this.#leave(connection))
+    return connection
+  }
+
+  #dialStandby(silent: Connection, distance: number, onOpen: (standby: Connection) => void) {
+    const position = silent.position + distance
+    // A sole endpoint may be a load balancer, where another connection reaches another member.
+    const count = this.#options.endpoints.length
+    if (count === 1 ? !silent.wasOpen : distance >= count) return undefined
+    const standby = this.#dial(position)
+    standby.onOpen(() => onOpen(standby))
+    return standby
   }
 
   /** Returns why nothing could be sent on the connection, or undefined if it was open. */
@@ -178,24 +232,49 @@ function shouldFailOver({ code }: Status): boolean {
   return code === CODES.unavailable
 }
 
+interface ConnectionOwner {
+  /** The index of the endpoint, which keeps counting beyond the end of the list. */
+  readonly position: number
+  readonly onTick: () => void
+  readonly onPing: () => void
+}
+
+interface BeginOptions extends SendOptions, Pick<Listener, 'opened'> {
+  readonly isStream?: true
+}
+
 class Connection {
   readonly #session: ClientConnection
-  /** These fields are the same in every request. */
   readonly #origin: readonly [scheme: Field, authority: Field]
   readonly #pings: TimerHandle
   readonly endpoint: string
   readonly #options: ChannelOptions
-  #isResponsive = true
-  #onClose: (() => void) | undefined
+  readonly position: number
+  readonly watchdog: Watchdog
+  readonly #calls = new Set<Http2Call>()
+  #isProbing = false
+  #isLeft = false
+  #roundTripMs: number | undefined
+  /** The auth token of the latest call. */
+  token: string | undefined
+  #onOpen: (() => void) | undefined
   #onGoAway: (() => void) | undefined
+  #onClose: (() => void) | undefined
   /** The reason that the member gave in its GOAWAY frame. */
   #goawayReason = ''
   /** True once the member has sent its SETTINGS frame. Until then, requests count as unsent. */
   wasOpen = false
+  /**
+   * Each function writes the message of a call that began before that frame, or that waits for a
+   * probe. A message that left earlier could be applied while it counts as unsent, and then again
+   * when it is retried.
+   */
+  readonly #unsent = new Set<() => void>()
 
-  constructor(endpoint: string, channel: ChannelOptions) {
+  constructor(endpoint: string, channel: ChannelOptions, owner: ConnectionOwner) {
     const { credentials, timers } = channel
     this.endpoint = endpoint
+    this.position = owner.position
     this.#options = channel
     const { protocol, host } = new URL(endpoint)
     this.#origin = [
@@ -205,6 +284,9 @@ class Connection {
     this.#session = openHttp2(endpoint, credentials, {
       onOpen: () => {
         this.wasOpen = true
+        this.watchdog.pingAnswered()
+        this.#sendUnsent()
+        this.#onOpen?.()
       },
       onGoAway: (code, reason) => {
         if (code === NO_ERROR) this.#onGoAway?.()
@@ -213,11 +295,37 @@ class Connection {
         this.#goawayReason = reason
       },
       onClose: () => {
-        this.#pings.cancel()
+        this.#stopTimers()
         this.#onClose?.()
       },
     })
-    this.#pings = timers.every(PING_MS, () => this.#ping())
+    this.#pings = timers.every(PING_MS, () => {
+      owner.onPing()
+      this.#ping()
+    })
+    this.watchdog = new Watchdog(this, timers, () => {
+      owner.onTick()
+      if (!this.wasOpen || !this.watchdog.isHeard) return
+      this.#sendUnsent()
+      if (this.#isLeft && !this.isBusy) this.close()
+    })
+    this.watchdog.pingSent()
+  }
+
+  get receivedBytes(): number {
+    return this.#session.receivedBytes
+  }
+
+  get requestBytes(): number {
+    return [...this.#calls].reduce((sum, call) => sum + call.sentBytes, 0)
+  }
+
+  get roundTripMs(): number {
+    return this.#roundTripMs ?? 0
+  }
+
+  get isBusy(): boolean {
+    return this.#calls.size > 0
   }
 
   get isUsable(): boolean {
@@ -243,24 +351,67 @@ class Connection {
   begin(
     path: string,
     request: Uint8Array,
-    { timeoutMs, token, isLocal, opened }: SendOptions & Pick<Listener, 'opened'>,
+    { timeoutMs, token, isLocal, opened, isRepeatable = false, isStream }: BeginOptions,
   ): Http2Call {
     const { requiresLeader = true, messageBytesMax = MESSAGE_BYTES_MAX } = this.#options
-    const fields: Field[] = [
-      [':method', 'POST'],
-      this.#origin[0],
-      this.#origin[1],
-      [':path', path],
-      ['content-type', 'application/grpc'],
-      ['te', 'trailers'],
-      ['hasleader', String(requiresLeader && isLocal !== true)],
-    ]
+    // A write that never left can go to another member, so a quiet member must respond first.
+    const mustWait =
+      !this.wasOpen ||
+      this.#unsent.size > 0 ||
+      (!isRepeatable &&
+        this.watchdog.isQuiet &&
+        this.roundTripMs <= NEAR_MS &&
+        this.watchdog.probe())
+    const fields = this.#fieldsOf(path)
+    fields.push(['hasleader', String(requiresLeader && isLocal !== true)])
     if (token !== undefined) fields.push(['token', token])
     if (timeoutMs !== undefined) fields.push(['grpc-timeout', `${Math.ceil(timeoutMs)}m`])
-    const call = new Http2Call(this.#session, fields, messageBytesMax)
-    call.send(request, opened === undefined)
-    opened?.((next) => call.send(next, false))
+    const kind = isRepeatable ? 'repeatable' : isStream ? 'stream' : 'write'
+    const call = new Http2Call(this.#session, fields, { messageBytesMax, kind, calls: this.#calls })
+    const send = (): void => {
+      if (call.maybeSend(request, opened === undefined))
+        opened?.((next) => call.maybeSend(next, false))
+    }
+    if (mustWait) this.#unsent.add(send)
+    else send()
+    this.token = token
+    this.watchdog.wake()
     return call
+  }
+
+  probe(): boolean {
+    if (this.#isProbing) return true
+    if (!this.wasOpen || !this.isUsable) return false
+    // At the limit the probe would wait here, however well the member is.
+    if (this.#calls.size >= this.#session.streamsMax) return false
+    this.#isProbing = true
+    const stream = this.#session.request(this.#fieldsOf(PROBE_PATH), {
+      headers() {},
+      data() {},
+      // A refusal proves as well as a response that the member runs.
+      closed: () => {
+        this.#isProbing = false
+        if (!this.#session.isDestroyed) this.#sendUnsent()
+      },
+    })
+    stream.write(framed(new Uint8Array(0)), true)
+    return true
+  }
+
+  evacuate(): void {
+    this.#isLeft = true
+    this.#unsent.clear()
+    for (const call of this.#calls)
+      if (call.sentBytes === 0 || call.kind === 'repeatable') call.end(SILENT)
+  }
+
+  abandon(): void {
+    for (const call of this.#calls) if (call.kind === 'write') call.end(SILENT)
+    if (!this.isBusy) this.close()
+  }
+
+  onOpen(listener: () => void): void {
+    this.#onOpen = listener
   }
 
   onClose(listener: () => void): void {
@@ -272,24 +423,46 @@ class Connection {
     this.#onGoAway = listener
   }
 
-  /** Accepts no more calls, and closes the connection when the last one ends. */
+  /** Closes the connection after its last call. Until then, its member is still probed. */
   finish(): void {
-    this.#session.close()
+    this.#isLeft = true
+    if (!this.isBusy) this.close()
   }
 
   close(): void {
-    this.#pings.cancel()
+    this.#stopTimers()
     this.#session.destroy()
   }
 
+  #fieldsOf(path: string): Field[] {
+    return [
+      [':method', 'POST'],
+      this.#origin[0],
+      this.#origin[1],
+      [':path', path],
+      ['content-type', 'application/grpc'],
+      ['te', 'trailers'],
+    ]
+  }
+
+  #stopTimers(): void {
+    this.#pings.cancel()
+    this.watchdog.stop()
+  }
+
+  #sendUnsent(): void {
+    for (const send of this.#unsent) send()
+    this.#unsent.clear()
+  }
+
   #ping(): void {
-    if (!this.#isResponsive || !this.wasOpen) {
-      this.close()
-      return
-    }
-    this.#isResponsive = false
+    if (this.watchdog.isPingOutstanding) return
+    this.watchdog.pingSent()
+    const sentMs = systemClock.monotonicMs()
     this.#session.ping(() => {
-      this.#isResponsive = true
+      const durationMs = systemClock.monotonicMs() - sentMs
+      this.watchdog.pingAnswered()
+      this.#roundTripMs = Math.min(this.#roundTripMs ?? Infinity, durationMs)
     })
   }
 }
@@ -302,20 +475,34 @@ function framed(message: Uint8Array): Uint8Array {
   return bytes
 }
 
+interface CallParts {
+  readonly messageBytesMax: number
+  /** Only a repeatable call or stream may be ended early once it has been sent. */
+  readonly kind: 'repeatable' | 'write' | 'stream'
+  /** The call is in this set until it ends. */
+  readonly calls: Set<Http2Call>
+}
+
 class Http2Call implements StreamingCall, ResponseReader {
-  readonly #stream: ClientStream
-  readonly #messageBytesMax: number
+  readonly kind: CallParts['kind']
+  /** This is 0 until the first message has left. */
+  sentBytes = 0
+  readonly #calls: Set<Http2Call>
   #listener: Listener | undefined
   #reader: MessageReader | undefined
+  readonly #stream: ClientStream
+  readonly #messageBytesMax: number
   #ending: Status | undefined
 
-  constructor(session: ClientConnection, fields: readonly Field[], messageBytesMax: number) {
+  constructor(
+    session: ClientConnection,
+    fields: readonly Field[],
+    { messageBytesMax, kind, calls }: CallParts,
+  ) {
+    this.kind = kind
+    this.#calls = calls.add(this)
     this.#stream = session.request(fields, this)
     this.#messageBytesMax = messageBytesMax
-  }
-
-  send(message: Uint8Array, isLast: boolean): void {
-    this.#stream.write(framed(message), isLast)
   }
 
   /** This must be called in the turn in which the call began. */
@@ -324,12 +511,28 @@ class Http2Call implements StreamingCall, ResponseReader {
     this.#reader = new MessageReader(listener)
   }
 
+  /** Returns false if the call has ended. */
+  maybeSend(message: Uint8Array, isLast: boolean): boolean {
+    if (this.#stream.isClosed) return false
+    this.sentBytes ||= PREFIX_BYTES + message.length
+    this.#stream.write(framed(message), isLast)
+    return true
+  }
+
+  /** A call whose message never left has certainly not been applied. */
+  end(ending: Status): void {
+    this.cancel()
+    const isUnsent = this.sentBytes === 0 && this.#ending === undefined
+    this.#listener?.ended(isUnsent ? { ...ending, isUndone: true } : ending)
+  }
+
   flow(isWanted: boolean): void {
     if (isWanted) this.#stream.resume()
     else this.#stream.pause()
   }
 
   cancel(): void {
+    this.#calls.delete(this)
     this.#reader?.close()
     this.#stream.cancel()
   }
@@ -341,13 +544,11 @@ class Http2Call implements StreamingCall, ResponseReader {
   }
 
   data(bytes: Uint8Array): void {
-    if (this.#reader!.push(bytes, this.#messageBytesMax) === undefined) return
-    this.cancel()
-    this.#listener!.ended(UNREADABLE)
+    if (this.#reader!.push(bytes, this.#messageBytesMax) !== undefined) this.end(UNREADABLE)
   }
 
   closed(isRefused: boolean): void {
-    this.#listener!.ended(this.#ending ?? (isRefused ? REFUSED : LOST))
+    this.end(this.#ending ?? (isRefused ? REFUSED : LOST))
   }
 }
 

@@ -96,6 +96,7 @@ class LoginChannel implements Channel {
       if (typeof token !== 'string') return listener.ended(token.status)
       const wrapped: Listener = {
         opened: listener.opened,
+        isResumable: listener.isResumable,
         message: (bytes) => listener.message(bytes),
         ended: (ending) => {
           listener.ended(this.#maybeForget(token, ending.message) ? TOKEN_REFUSED : ending)
@@ -155,7 +156,8 @@ class LoginChannel implements Channel {
   /** Never rejects. */
   async #logIn(waiting: ReadonlySet<(login: Login) => void>): Promise<void> {
     const request = encodeAuthenticateRequest(this.#account)
-    const reply = await this.#channel.call(AUTHENTICATE_PATH, request, { timeoutMs: LOGIN_MS })
+    const options = { timeoutMs: LOGIN_MS, isRepeatable: true }
+    const reply = await this.#channel.call(AUTHENTICATE_PATH, request, options)
     const login = loginOf(reply)
     if (typeof login === 'string') this.#token = login
     this.#waiting = undefined

@@ -75,6 +75,7 @@ export class RotatingLogin implements Channel {
       ? undefined
       : session.channel.listen(path, request, {
           opened: listener.opened,
+          isResumable: listener.isResumable,
           message: (bytes) => {
             if (this.#streams.has(interrupt)) listener.message(bytes)
           },

@@ -102,6 +102,7 @@ export class WatchStream {
     const { signal } = this.#callEnded
     this.#call = this.#caller.listen(WATCH_PATH, request, {
       opened: (send) => void this.#requestProgress(send, signal),
+      isResumable: true,
       message: (bytes) => {
         if (!signal.aborted) this.#receive(decodeWatchResponse(bytes))
       },
@@ -191,13 +192,14 @@ export class WatchStream {
       this.#listener.failed(error)
       return
     }
-    void this.#reconnect()
+    // Another member has already responded if this one was left for its silence.
+    void this.#reconnect(error.details['reason'] === 'memberSilent' ? 0 : RECONNECT_MS)
     this.#listener.interrupted(error)
   }
 
-  async #reconnect(): Promise<void> {
+  async #reconnect(pauseMs = RECONNECT_MS): Promise<void> {
     const { signal } = this.#closed
-    await this.#caller.pause(RECONNECT_MS, signal)
+    await this.#caller.pause(pauseMs, signal)
     if (!this.#isFlowing) await new Promise<void>((resolve) => (this.#onResumed = resolve))
     if (!signal.aborted) this.#connect()
   }
