@@ -185,6 +185,22 @@ test('a draining instance hands its partitions over, still finds owners, and can
   expect(group.running(one)).toHaveLength(2)
 })
 
+test('an instance that joins while it drains finds owners, and gets its share afterwards', async () => {
+  const group = new Group()
+  const other = await group.join(4)
+  const program = new Program(group.member)
+  program.cluster.registration.setDraining(true)
+  const joining = group.join(4, { program })
+  const joined = outcomeOf(joining)
+  await group.pass(500)
+  await expect.poll(() => joined).toHaveProperty('value')
+  expect(await (await joining).jobs.ownerOf('a')).toMatchObject({ isSelf: false })
+  expect(group.running(other)).toEqual(upTo(4))
+  program.cluster.registration.setDraining(false)
+  await group.pass(100)
+  expect(group.running(program)).toHaveLength(2)
+})
+
 test('a handover ends although the instance that caused it has left again', async () => {
   const group = new Group()
   const old = await group.join(4, { work: forever, handoverMs: 1000 })

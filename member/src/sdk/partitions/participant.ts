@@ -60,7 +60,7 @@ export class Participant implements LeaseUser {
   /** The last problem that was reported. It is not reported again while it lasts. */
   #problem: string | undefined
   #count: number
-  /** Resolves once this instance is in the table, and before any work starts. */
+  /** Resolves once this instance is in the table or draining, and before any work starts. */
   readonly joined = this.#joining.promise
   isFinished = false
 
@@ -194,6 +194,8 @@ export class Participant implements LeaseUser {
     const share = table.shareOf(lease)
     const { quota, claims } = isLeaving ? { quota: 0, claims: [] } : share
     if (table.candidateWith(lease) !== undefined) this.#noteEnrolment(table)
+    // A draining instance enrols only if the drain is undone, and can find owners until then.
+    if (isLeaving && !this.isClosing) this.#join()
     // An owner's key without a lease was put there by someone else, and would stay forever.
     const strays = table.ownedBy(0n)
     const surplus = this.#runs.adjust(table.ownedBy(lease), quota, session)
@@ -208,10 +210,14 @@ export class Participant implements LeaseUser {
     if (requests.length > 0) void this.#write(term, requests)
   }
 
-  #noteEnrolment({ count: countInForce }: Table): void {
-    const { name, count } = this.#settings
+  #join(): void {
     this.#hasJoined = true
     this.#joining.resolve()
+  }
+
+  #noteEnrolment({ count: countInForce }: Table): void {
+    const { name, count } = this.#settings
+    this.#join()
     if (countInForce === count) return
     const message = `this instance gets no partitions of ${JSON.stringify(name)} while an older one runs with a count of ${countInForce} instead of ${count}: pass the same count everywhere`
     const details = { field: 'count', reason: 'countDiffers', count, countInForce }
