@@ -3,7 +3,7 @@
 // as the probe fails. The adapter decides what a failure means to its library.
 
 import { type Clock, systemClock } from '../../../../lib/clock.ts'
-import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { type ErrorCode, hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
 import type { Cluster } from '../cluster.ts'
@@ -90,7 +90,7 @@ export class CircuitBreaker {
 
   /** `leftMs` is what the failed call has left of its timeout. */
   #onFailure(error: RaftbaseError, leftMs: number): void {
-    if (!isTransient(error)) this.#reportFailure(error)
+    if (!isOutage(error)) this.#reportFailure(error)
     else if (this.#outage === undefined) this.#confirming ??= this.#confirm(error, leftMs)
   }
 
@@ -121,7 +121,7 @@ export class CircuitBreaker {
       await this.#cluster.kv.get(this.#options.prefix, { timeoutMs })
       return undefined
     } catch (error) {
-      return error instanceof RaftbaseError && isTransient(error) ? error : undefined
+      return error instanceof RaftbaseError && isOutage(error) ? error : undefined
     }
   }
 
@@ -146,7 +146,7 @@ export class CircuitBreaker {
 
   #log(level: keyof AdapterLogger, message: string, err?: RaftbaseError): void {
     const { adapter, logger, isQuietOnClose = false } = this.#options
-    if (isQuietOnClose && this.#cluster.isClosing && isTransient(err)) return
+    if (isQuietOnClose && this.#cluster.isClosing && isOutage(err)) return
     try {
       if (logger !== undefined) return logger[level]({ adapter, ...(err && { err }) }, message)
     } catch {
@@ -156,6 +156,11 @@ export class CircuitBreaker {
     const detail = `${err.code}: ${err.message}`
     process.emitWarning(`${adapter}: ${message}`, { type: 'RaftbaseWarning', detail })
   }
+}
+
+/** A program whose member was removed is about to be stopped, and other instances still serve. */
+export function isOutage(error: unknown): boolean {
+  return isTransient(error) || hasCode(error, 'MEMBER_REMOVED')
 }
 
 /** The call was not sent, so its outcome is known even if that of the probe is not. */

@@ -8,6 +8,7 @@ import { type Options, rateLimit } from 'express-rate-limit'
 import { fastify, type FastifyInstance } from 'fastify'
 import { RateLimiterMemory, RateLimiterRes, RateLimiterUnion } from 'rate-limiter-flexible'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { MEMBER_REMOVED } from '../../../../member/src/client/failures.ts'
 import { status } from '../../../../member/src/grpc/status.ts'
 import {
   type ExpressRateLimitOptions,
@@ -88,6 +89,13 @@ describe('express-rate-limit', () => {
   test('a new cluster that still waits for a member counts as unavailable', async () => {
     const limiters = { allow: { ours: { whenUnavailable: 'allow' } }, refuse: {} } as const
     const get = await serve(new FailingProgram(0), limiters)
+    expect(await get('allow', 'refuse')).toEqual([200, 503])
+  })
+
+  test('a removed member counts as unavailable', async () => {
+    const program = new FailingProgram()
+    const get = await serve(program, { allow: { ours: { whenUnavailable: 'allow' } }, refuse: {} })
+    program.intercept = async () => ({ status: status('failedPrecondition', MEMBER_REMOVED) })
     expect(await get('allow', 'refuse')).toEqual([200, 503])
   })
 

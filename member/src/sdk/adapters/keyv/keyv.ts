@@ -5,13 +5,12 @@
 
 import { systemClock } from '../../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
-import { isTransient } from '../../../client/failures.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import { checkArgument, type Kind } from '../../options.ts'
 import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
 import { boundedKey, keySegment } from '../bounded-key.ts'
-import { CircuitBreaker } from '../circuit-breaker.ts'
+import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
 import { StaleKeys } from './stale-keys.ts'
 
 interface Header {
@@ -74,7 +73,7 @@ export class KeyvRaftbase {
     try {
       return (await this.#read(this.#keyOf(key))) as Value | undefined
     } catch (error) {
-      if (isTransient(error)) return undefined
+      if (isOutage(error)) return undefined
       throw error
     }
   }
@@ -107,7 +106,7 @@ export class KeyvRaftbase {
       return true
     } catch (error) {
       this.#stale.addKey(stored, prefix)
-      if (isTransient(error)) return false
+      if (isOutage(error)) return false
       // The cluster is available, so other instances need not see the old value until a retry.
       await this.#stale.replacing(stored, 'key', () => this.#remove(stored)).catch(ifUnavailable)
       if (CANNOT_STORE.some((code) => hasCode(error, code))) return false
@@ -220,7 +219,7 @@ function headerOf(line: string): Header {
 
 /** The circuit breaker has reported the outage, and the stale keys are retried. */
 function ifUnavailable(error: unknown): void {
-  if (!isTransient(error)) throw error
+  if (!isOutage(error)) throw error
 }
 
 /** Every item is tried before the first failure is thrown, so that none is left stale unnoticed. */

@@ -4,13 +4,12 @@
 import { systemClock } from '../../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { CallOptions } from '../../../client/channel.ts'
-import { isTransient } from '../../../client/failures.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import type { Kinds } from '../../options.ts'
 import { ADAPTER_KINDS, type AdapterOptions } from '../adapter-options.ts'
 import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
-import { CircuitBreaker } from '../circuit-breaker.ts'
+import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
 
 export interface RateLimitOptions extends AdapterOptions {
   /**
@@ -163,7 +162,7 @@ export function refusalFor(cause: unknown): unknown {
 
 /** A full store cannot count either, nor can a new cluster until all its members have started. */
 function isUnavailable(error: unknown): error is RaftbaseError {
-  return isTransient(error) || hasCode(error, 'NO_SPACE') || hasCode(error, 'LEVEL_UNSUPPORTED')
+  return isOutage(error) || hasCode(error, 'NO_SPACE') || hasCode(error, 'LEVEL_UNSUPPORTED')
 }
 
 /** A function is known by its source, which is the same in all instances of a program. */

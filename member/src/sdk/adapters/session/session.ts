@@ -4,12 +4,11 @@
 import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 import { systemClock } from '../../../../../lib/clock.ts'
-import { isTransient } from '../../../client/failures.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL } from '../../expiry.ts'
 import type { Kinds } from '../../options.ts'
 import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
-import { CircuitBreaker } from '../circuit-breaker.ts'
+import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
 import { SessionKeys, type SessionWrite } from './session-keys.ts'
 import {
   generationOf,
@@ -176,5 +175,5 @@ export class SessionStore extends EventEmitter {
 
 /** The default error handlers of Express and Fastify respond with an error's `statusCode`. */
 function withStatus(error: Error): Error {
-  return isTransient(error) ? Object.assign(error, { statusCode: 503 }) : error
+  return isOutage(error) ? Object.assign(error, { statusCode: 503 }) : error
 }
