@@ -4,6 +4,7 @@
 // The pod also takes READINESS_CHECK_VARIABLE, as a voter's does. SIGTERM releases the program's
 // locks at once, so the pod's preStop hook has to wait until the pod has left its Service.
 
+import { createHmac } from 'node:crypto'
 import type { ApplicationReport } from './application.ts'
 
 /**
@@ -39,7 +40,7 @@ export interface ClientSettings {
    */
   readonly userFile?: string
   readonly passwordFile?: string
-  /** If this is set, an activation needs `Authorization: Bearer` with the text of this file. */
+  /** If this is set, an activation needs the `activationHeader` for the text of this file. */
   readonly tokenFile?: string
   /** The program writes the cause of its failure to this file, as a member does. */
   readonly terminationLog?: string
@@ -63,6 +64,18 @@ export const CLIENT_PATHS = {
    */
   activate: '/cluster/machines/activate',
 } as const
+
+/**
+ * Returns the Authorization header of an activation. The port has no TLS, so the header holds a
+ * signature instead of the token. Whoever reads it can only repeat the same activation.
+ */
+export function activationHeader(
+  token: string,
+  { name, version }: { readonly name: string; readonly version: number },
+): string {
+  const hmac = createHmac('sha256', token).update(JSON.stringify([name, version]))
+  return `Bearer ${hmac.digest('hex')}`
+}
 
 /** Except for `user`, these fields have the same form and meaning in a member's `/v1/status`. */
 export interface ClientStatus {

@@ -97,7 +97,7 @@ export type ChangeResponse =
 export interface ChangeOptions {
   /** The membership epoch to which the change applies. A leadership transfer ignores it. */
   readonly expectedEpoch: number
-  /** A client pod requires this for an activation. */
+  /** An activation in a client pod is signed with this token. */
   readonly token?: string | undefined
   readonly signal: AbortSignal
 }

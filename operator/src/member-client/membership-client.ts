@@ -3,6 +3,7 @@
 // is the leader at that moment. A missing response proves nothing, so the caller observes the
 // cluster again.
 
+import { activationHeader } from '../../../lib/contracts/client-pod.ts'
 import { ACTIVATE_MACHINE_PATH } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
@@ -55,7 +56,10 @@ export class MembershipClient implements MembershipCaller {
     mustLead()
     try {
       const connection = this.#pool.to(baseUrl, trust)
-      const bearer = token === undefined ? {} : { authorization: `Bearer ${token}` }
+      const bearer =
+        token === undefined || request.type !== 'activate'
+          ? {}
+          : { authorization: activationHeader(token, request) }
       const headers = { ...connection.headers, ...bearer }
       return readResponse(await send({ ...connection, headers }, restRequest))
     } catch (error) {

@@ -5,6 +5,7 @@ import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { activationHeader } from '../../../lib/contracts/client-pod.ts'
 import type { ChangeRequest } from '../../../operator/src/member-client/member-client.ts'
 import { MembershipClient } from '../../../operator/src/member-client/membership-client.ts'
 import { mustLead } from '../../../operator/src/kube/fenced-api.ts'
@@ -86,11 +87,13 @@ test.each([
   },
 )
 
-test("an activation carries a client pod's token", async () => {
-  answer = (response) =>
-    response.writeHead(response.req.headers.authorization === 'Bearer t' ? 200 : 401).end('{}')
+test("an activation is signed with a client pod's token, which is not sent", async () => {
   const request = { type: 'activate', name: 'jobs', version: 2 } as const
-  expect(await change(request, 't')).toEqual({ kind: 'done' })
+  const signed = activationHeader('secret', request)
+  answer = (response) =>
+    response.writeHead(response.req.headers.authorization === signed ? 200 : 401).end('{}')
+  expect(await change(request, 'secret')).toEqual({ kind: 'done' })
+  expect(signed).not.toContain('secret')
 })
 
 test('a refusal comes back with its code and reason', async () => {

@@ -8,6 +8,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { readFileContent } from '../../../../lib/config/watched-files.ts'
 import {
+  activationHeader,
   CLIENT_PATHS,
   type ClientSettings,
   type ClientStatus,
@@ -105,9 +106,6 @@ async function activate(
   request: IncomingMessage,
   { settings: { tokenFile }, application }: ProbeOptions,
 ): Promise<number> {
-  if (tokenFile !== undefined && !(await hasToken(request, tokenFile))) {
-    throw new RaftbaseError('UNAUTHENTICATED', 'only the operator may activate new rules here')
-  }
   const message = `the body must be { name, version } in JSON, with a Content-Length of at most ${BODY_BYTES_MAX}`
   if (!(Number(request.headers['content-length']) <= BODY_BYTES_MAX)) {
     throw new RaftbaseError('INVALID_ARGUMENT', message)
@@ -116,16 +114,23 @@ async function activate(
     throw new RaftbaseError('INVALID_ARGUMENT', message, { cause })
   })
   const { name, version } = Object(body) as { readonly name: string; readonly version: number }
+  if (tokenFile !== undefined && !(await isSigned(request, { name, version }, tokenFile))) {
+    throw new RaftbaseError('UNAUTHENTICATED', 'only the operator may activate new rules here')
+  }
   checkArgument('an activation', 'name', name, NAME)
   checkArgument('an activation', 'version', version, VERSION_KIND)
   return application.activate({ name, version }, TIMEOUT_MS)
 }
 
 /** A file that is missing or empty admits no request. */
-async function hasToken({ headers }: IncomingMessage, tokenFile: string): Promise<boolean> {
+async function isSigned(
+  { headers }: IncomingMessage,
+  rules: { readonly name: string; readonly version: number },
+  tokenFile: string,
+): Promise<boolean> {
   const { bytes } = await readFileContent(tokenFile, TOKEN_BYTES_MAX)
   if (bytes === undefined || bytes.length === 0) return false
-  const expected = digestOf(`Bearer ${bytes.toString('utf8')}`)
+  const expected = digestOf(activationHeader(bytes.toString('utf8'), rules))
   return timingSafeEqual(digestOf(headers.authorization ?? ''), expected)
 }
 

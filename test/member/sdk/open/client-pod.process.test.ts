@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { READINESS_CHECK_VARIABLE } from '../../../../lib/contracts/application.ts'
 import {
+  activationHeader,
   CLIENT_PATHS,
   CLIENT_VARIABLE,
   type ClientSettings,
@@ -64,8 +65,15 @@ async function ready(pod: MemberProcess): Promise<void> {
   await expect.poll(() => probes(pod)).toEqual([200, 200, 200])
 }
 
-async function activate({ api }: MemberProcess, token: string, body: object): Promise<unknown> {
-  const headers = { authorization: `Bearer ${token}` }
+type Rules = Parameters<typeof activationHeader>[1]
+
+async function activate(
+  { api }: MemberProcess,
+  token: string,
+  body: Rules,
+  signed = body,
+): Promise<unknown> {
+  const headers = { authorization: activationHeader(token, signed) }
   const request = { method: 'POST', headers, body: JSON.stringify(body) }
   return (await fetch(api + CLIENT_PATHS.activate, request)).json()
 }
@@ -99,7 +107,11 @@ test('a client waits for the cluster, follows the operator and the voters, and s
   expect(await machineOf(pod)).toMatchObject({ knownVersion: 2, activeVersion: 1 })
   const rules = { name: 'counter', version: 2 }
   expect(await activate(pod, 'wrong', rules)).toMatchObject({ code: 'UNAUTHENTICATED' })
-  expect(await activate(pod, 'secret', { name: 'counter' })).toMatchObject({ field: 'version' })
+  const replayed = await activate(pod, 'secret', rules, { ...rules, version: 1 })
+  expect(replayed).toMatchObject({ code: 'UNAUTHENTICATED' })
+  expect(await activate(pod, 'secret', { ...rules, version: 0 })).toMatchObject({
+    field: 'version',
+  })
   expect(await activate(pod, 'secret', rules)).toEqual({ activeVersion: 2 })
 
   await voters.agreedLeader()
