@@ -258,6 +258,15 @@ describe('a CA rotation', () => {
     expect((await scene.settle())[0]).toMatch(/^write promoteAuthority/)
   })
 
+  test('still says what it waits for when the old CA is about to expire', async () => {
+    const scene = await Scene.issued()
+    scene.stuck.add(1)
+    scene.nowMs += 4 * 365 * DAY_MS
+    await scene.settle()
+    scene.deliver()
+    expect(await scene.condition()).toMatch(/^False Expiring: .*demo-ca.*waiting for demo-1$/)
+  })
+
   test('a phase is counted from the last Secret that was written, however late that was', async () => {
     const scene = await Scene.issued()
     scene.annotations = { 'raftbase.io/rotate-ca': 'today' }

@@ -98,7 +98,8 @@ function obstacle(model: Model): TlsFinding | undefined {
 }
 
 /**
- * Reports certificates in use that expire soon. The message includes any problem with their source.
+ * Reports certificates in use that expire soon. The message includes any problem with their source,
+ * or else what a rotation is waiting for.
  */
 function expiring(model: Model): TlsFinding | undefined {
   const ending = activeCertificates(model).filter(({ certificate }) =>
@@ -106,7 +107,7 @@ function expiring(model: Model): TlsFinding | undefined {
   )
   if (ending.length === 0) return undefined
   const names = ending.map(({ secret, certificate }) => `${secret} (until ${certificate.notAfter})`)
-  const why = faultOfSource(model)?.message
+  const why = (faultOfSource(model) ?? underWay(model))?.message
   const rest = why === undefined ? '' : `; ${why}`
   return no('Expiring', `should have been renewed: ${names.join(', ')}${rest}`)
 }
