@@ -6,7 +6,13 @@ import { conditionOf } from '../api/conditions.ts'
 import type { RaftClusterStatus } from '../api/raft-cluster.ts'
 import type { Action, Next, Plan, StepResult } from './actions.ts'
 import type { Observed } from './observed.ts'
-import { planFinalizer, planFreeze, planOwnership, planPause } from './steps/admission.ts'
+import {
+  planFinalizer,
+  planFreeze,
+  planOwnership,
+  planPause,
+  planUndrain,
+} from './steps/admission.ts'
 import { planArchive } from './steps/archive.ts'
 import { planAuth } from './steps/auth.ts'
 import { planBootstrap, planFirstStart } from './steps/bootstrap.ts'
@@ -35,6 +41,7 @@ type Step = (model: Model) => StepResult
 const ADMISSION: readonly Step[] = [
   planDeletion,
   planFinalizer,
+  planUndrain,
   planOwnership,
   planPause,
   planFreeze,

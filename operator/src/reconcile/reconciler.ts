@@ -205,13 +205,15 @@ export class ClusterReconciler implements Reconciler {
     if (planned.actions.some(needsCurrentCluster) && !(await this.#isCurrent(cluster, signal))) {
       return { kind: 'wait', afterMs: CONFLICT_WAIT_MS, reason: 'Outdated' }
     }
+    let isRefused = false
     for (const action of planned.actions) {
+      if (isRefused && !isIndependentOfMembers(action)) continue
       try {
         if (action.type === 'changeMembership' || action.type === 'changeAuth') {
           const refusal = await this.#requestChange(action, { observed, cluster, memory, signal })
           log.info({ action: describeAction(action), refusal }, 'asked a member')
-          if (refusal === undefined) continue
-          return { kind: 'wait', afterMs: REFUSED_WAIT_MS, reason: 'Refused' }
+          isRefused = refusal !== undefined
+          continue
         }
         const events = await this.#write(action, cluster, signal)
         this.#forgetWritten(action, cluster)
@@ -229,6 +231,7 @@ export class ClusterReconciler implements Reconciler {
         return await this.#rejected(action, error, { observed, cluster, memory, context })
       }
     }
+    if (isRefused) return { kind: 'wait', afterMs: REFUSED_WAIT_MS, reason: 'Refused' }
     const { next } = planned
     await this.#accepted({ observed, cluster, memory, signal, isOver: next.kind === 'done' })
     if (next.kind === 'done') return { kind: 'done' }
@@ -513,6 +516,12 @@ interface ReconcileState {
 }
 
 const MONITORS: ReadonlySet<ResourceType> = new Set([POD_MONITORS, PROMETHEUS_RULES])
+
+/** The client pods, the archiver and the monitoring are updated even if a member refuses a change. */
+function isIndependentOfMembers(action: Action): boolean {
+  if (action.type === 'scaleClients') return true
+  return 'title' in action && (action.resource === DEPLOYMENTS || MONITORS.has(action.resource))
+}
 
 function isForArchiver(action: Action): boolean {
   return 'title' in action && action.resource === DEPLOYMENTS && action.title !== CLIENTS_TITLE

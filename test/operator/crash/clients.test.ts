@@ -138,6 +138,64 @@ test.each([
   expect(votersOf(world)).toEqual(voters)
 })
 
+test('the voters scale and hibernate while a rollout of client pods is stuck', async () => {
+  const world = await started(
+    { plainVoters: true, clients: { replicas: 2 } },
+    { onFailure: 'Pause' },
+  )
+  change(world, { image: 'app:unready' })
+  await world.until('it is stuck', () => said(world).includes('refuses connections'))
+  world.scale(5)
+  await world.until('five members vote', () => world.status.votingMembers === 5)
+  await world.until('the rollout is back', () => world.status.operation?.type === 'Rollout')
+  expect(Object.fromEntries(world.clients.created)).toEqual({ '1': 2, unready: 1 })
+  world.scale(0)
+  await world.until('it sleeps', () => world.status.phase === 'Hibernated')
+})
+
+test('a hibernation lets a bad image be rolled back first', async () => {
+  const world = await started({ plainVoters: true, clients: { replicas: 2 } })
+  change(world, { image: 'app:unready' })
+  await world.until('it is stuck', () => said(world).includes('refuses connections'))
+  world.scale(0)
+  await world.until('it sleeps', () => world.status.phase === 'Hibernated')
+  world.scale(3)
+  await world.until('two pods serve', () => world.clients.ready.length === 2)
+  expect(world.clients.created.get('unready')).toBe(1)
+})
+
+test('an unrelated Deployment with their name blocks only the client pods', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: specOf({ clients: { replicas: 2 } }) })
+  const spec = { paused: true, template: { metadata: {} } }
+  world.store.create(CLIENTS, { apiVersion: 'apps/v1', kind: 'Deployment', spec })
+  world.clients.step()
+  world.invariants.protect(CLIENTS.collection, 'demo-clients')
+  world.createCluster()
+  await world.until('it has formed', () => world.status.votingMembers === 3)
+  world.scale(5)
+  await world.until('five members vote', () => world.status.votingMembers === 5)
+  await world.until('it says why', () =>
+    said(world).includes('does not belong to this RaftCluster'),
+  )
+  expect(world.clients.created.size).toBe(0)
+  world.invariants.release()
+  world.store.delete(CLIENTS)
+  await serving(world, 2)
+})
+
+test('the client pods scale while the activation of new rules is refused', async () => {
+  const world = await started({ plainVoters: true, clients: { replicas: 1 } })
+  const { programs } = world.members
+  programs.isRefusing = true
+  change(world, { image: 'app:2' })
+  await world.until('it is refused', () => programs.refusalCount > 0)
+  const before = programs.refusalCount
+  change(world, { clients: { replicas: 3 } })
+  await serving(world, 3, '2')
+  await world.until('it is requested again', () => programs.refusalCount > before)
+  expect(activeVersion(world)).toBe(1)
+})
+
 test('an image that fails in a voter reaches no client pod', async () => {
   const world = await started({ clients: { replicas: 2 } })
   change(world, { image: 'app:unverified' })
@@ -337,6 +395,22 @@ test('each phase of a CA rotation waits for a client pod with old files', async 
     world.clients.unsynced.clear()
   }
   await world.until('the rotation ends', () => !has('previous.crt'))
+})
+
+test('a CA rotation ends while a rollout of client pods is stuck', async () => {
+  const world = await secured({ plainVoters: true })
+  const ca = () => world.store.get(targetOf('v1/secrets', 'demo-ca'))['data'] as object
+  world.change('no rollback', { update: { onFailure: 'Pause' } })
+  change(world, { image: 'app:silent' })
+  await world.until('it is stuck', () => said(world).includes('has not called openCluster()'))
+  world.annotate({ 'raftbase.io/rotate-ca': 'now' })
+  for (const key of ['next.crt', 'previous.crt']) {
+    await world.until(`the CA has ${key}`, () => key in ca())
+    await world.runSteps(20)
+    world.skip(200_000)
+  }
+  await world.until('the rotation ends', () => !('previous.crt' in ca()))
+  expect(world.status.operation?.type).toBe('Rollout')
 })
 
 const isNew = ({ metadata }: StoredObject) => /restartedAt/.test(JSON.stringify(metadata))

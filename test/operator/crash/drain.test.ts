@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { ClusterSimulation } from './cluster-simulation.ts'
+import { targetOf } from './sim-data.ts'
 import { bootstrap, isOfSize } from './suite.ts'
 
 async function serving(replicas: number): Promise<ClusterSimulation> {
@@ -38,6 +39,23 @@ test.each([
   await world.until('it has settled', isOfSize(world, 5))
   await world.runSteps(8)
   expect([world.invariants.routing.unrouted(), uids()]).toEqual([[], before])
+})
+
+test.each([
+  ['a scale-down', 3],
+  ['a hibernation', 0],
+])('a pause undoes the drain of %s, which then begins again', async (_what, replicas) => {
+  const world = await serving(5)
+  const file = () => JSON.stringify(world.store.get(targetOf('v1/configmaps', 'demo-membership')))
+  world.change('fewer members', { replicas })
+  await world.until('it drains', isDraining(world))
+  expect(file()).toContain('draining')
+  world.change('a pause', { paused: true })
+  await world.runSteps(100)
+  expect(world.invariants.routing.unrouted()).toEqual([])
+  expect(file()).not.toContain('draining')
+  world.change('the end of the pause', { paused: false })
+  await world.until('the pods are gone', () => world.kubernetes.pods().length === replicas)
 })
 
 test('a drained voter stays, and serves again, if another member fails meanwhile', async () => {

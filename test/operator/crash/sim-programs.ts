@@ -12,6 +12,8 @@ import { type SimKubernetes, tagOf } from './sim-kubernetes.ts'
 export class SimPrograms {
   activeVersion = 1
   openRequests = 0
+  isRefusing = false
+  refusalCount = 0
   /** The programs in these pods have not opened the machine. */
   readonly unopened = new Set<string>()
   readonly #kubernetes: SimKubernetes
@@ -21,6 +23,10 @@ export class SimPrograms {
   }
 
   activate(version: number): ChangeResponse {
+    if (this.isRefusing) {
+      this.refusalCount += 1
+      return { kind: 'refused', code: 'NO_SPACE', detail: 'the store is full' }
+    }
     this.activeVersion = Math.max(this.activeVersion, version)
     return { kind: 'done' }
   }

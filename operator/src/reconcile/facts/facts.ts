@@ -8,9 +8,8 @@ import {
   splitInitialCluster,
 } from '../../../../lib/contracts/membership-file.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
-import { CLIENTS_TITLE } from '../../api/clients.ts'
 import { belongsTo, CLEANUP_FINALIZER } from '../../api/labels.ts'
-import { clientsName, expectedClusterId, ordinalOf } from '../../api/names.ts'
+import { expectedClusterId, ordinalOf } from '../../api/names.ts'
 import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { CHILDREN, MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
 import { MEMBERSHIP_FILE } from '../../resources/config-map.ts'
@@ -320,14 +319,9 @@ function conflictsOf(
   size: { readonly voters: number; readonly renderer: number },
 ): string[] {
   const { cluster, children } = observed
-  const deployment = cluster.spec.application?.clients && observed.clients?.deployment
-  const isTaken = deployment !== undefined && !belongsTo(deployment, cluster.metadata)
-  const ofClients = isTaken ? [`${CLIENTS_TITLE} ${clientsName(cluster.metadata.name)}`] : []
   return CHILDREN.filter(
     ({ title, isWanted }) => children.has(title) && !ours.has(title) && isWanted(cluster, size),
-  )
-    .map(({ title, nameOf }) => `${title} ${nameOf(cluster.metadata.name)}`)
-    .concat(ofClients)
+  ).map(({ title, nameOf }) => `${title} ${nameOf(cluster.metadata.name)}`)
 }
 
 /**

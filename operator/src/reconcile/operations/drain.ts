@@ -52,6 +52,17 @@ function hasLeft({ recorded }: Facts, { name, report }: MemberView): boolean {
   return (report?.membershipFile?.epoch ?? 0) >= recorded.epoch
 }
 
+/**
+ * A hold undoes the drain (steps/admission.ts), so it has to begin again afterwards, with its full
+ * time. A member that has already been removed stays out.
+ */
+export function withoutDrain({ members }: Facts, operation: OperationStatus): OperationStatus {
+  const isDrained = members.some(({ isVoter, pod }) => isVoter && pod?.isDraining === true)
+  if (!isDrained && !isDraining(operation)) return operation
+  const { stepStartedAt: _, ...rest } = operation
+  return { ...rest, step: LEAVE_SERVICES, message: 'the drain begins when the operator continues' }
+}
+
 /** True while the operation waits for a drain, so that its members must keep running. */
 export function isDraining(operation: OperationStatus | undefined): boolean {
   return operation?.step === LEAVE_SERVICES || operation?.step === DRAIN

@@ -1,7 +1,7 @@
 // Decides which operation is running and how it continues. Operations run one at a time. Each is
 // recorded in the status before its first action, and runs to its end even if the spec changes.
-// Only scaling can be reversed, and only a recovery aborts another operation. Nothing in this
-// directory does I/O.
+// Only scaling can be reversed, and only a recovery aborts another operation. A rollout that waits
+// for client pods makes way, and starts again later. Nothing in this directory does I/O.
 
 import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
@@ -25,8 +25,9 @@ import { advanceRecover } from './recover.ts'
 import { advanceResize, isRecreationNeeded, nextToDisrupt } from './resize.ts'
 import { advanceHibernate, advanceWake, hibernationNeeded } from './hibernate.ts'
 import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
-import { advanceRollout, isRolloutNeeded } from './rollout.ts'
+import { advanceRollout, isRolloutNeeded, mayMakeWay } from './rollout.ts'
 import { isOverdue } from './deadline.ts'
+import { withoutDrain } from './drain.ts'
 import { applicationVersions } from './release.ts'
 import { isForeign } from './renderer.ts'
 import { type Versions, versionsOf } from './revision.ts'
@@ -50,6 +51,8 @@ export interface Work {
   readonly drains?: readonly string[]
   readonly replacements: readonly ReplacementStatus[]
 }
+
+type Requested = Omit<OperationStatus, 'step'>
 
 /** Decides which version the pod template should use, given the progress of the rollout. */
 export function versionsFor(facts: Facts, { operation }: Work): Versions {
@@ -80,7 +83,9 @@ export function workOf(facts: Facts): Work {
   const replacements = recentReplacements(facts)
   const latched = latchedOf(facts)
   if (!facts.hasFormed || facts.isDeleting) return idle(replacements)
-  if (isOnHold(facts)) return { operation: latched, actions: [], replacements }
+  if (isOnHold(facts)) {
+    return { operation: latched && withoutDrain(facts, latched), actions: [], replacements }
+  }
   const urgent = urgentOf(facts, latched)
   if (urgent !== undefined && urgent !== latched?.type) {
     return started(
@@ -136,6 +141,11 @@ function continueOperation(facts: Facts, latched: OperationStatus): Work {
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
   const yielded = loss === undefined ? undefined : yieldToLoss(facts, latched, loss)
   if (yielded !== undefined) return { ...yielded, ...deferredOf(loss, blocker) }
+  const passing = passingOperationOf(facts, latched)
+  if (passing !== undefined) {
+    const operation = { ...passing, step: 'Begin', startedAt: facts.observed.now }
+    return { ...started(facts, operation, replacements), ...deferredOf(loss, blocker) }
+  }
   const operation = updated(facts, latched)
   const isReversed = operation.type !== latched.type
   const advance = advanceOf(facts, operation)
@@ -153,6 +163,12 @@ function continueOperation(facts: Facts, latched: OperationStatus): Work {
     ...defined({ drains: advance.drains }),
     replacements,
   }
+}
+
+/** Returns the change to the voters that need not wait for a rollout of the client pods. */
+function passingOperationOf(facts: Facts, latched: OperationStatus): Requested | undefined {
+  if (latched.type !== 'Rollout' || !mayMakeWay(facts, latched)) return undefined
+  return facts.cluster.spec.replicas === 0 ? { type: 'Hibernate' } : voterChangeOf(facts)
 }
 
 /** Returns the same object if the recorded operation needs no change. */
@@ -208,7 +224,9 @@ function begin(facts: Facts): Work {
   const blocker = loss === undefined ? undefined : deferralOf(facts, loss)
   if (loss !== undefined && blocker === undefined) return beginReplacement(facts, loss)
   const deferred = deferredOf(loss, blocker)
-  const requested = requestedOperationOf(facts)
+  const requested: Requested | undefined = isRolloutNeeded(facts)
+    ? { type: 'Rollout' }
+    : voterChangeOf(facts)
   if (requested === undefined) return { ...idle(replacements), ...deferred }
   const operation = { ...requested, step: 'Begin', startedAt: now }
   return { ...started(facts, operation, replacements), ...deferred }
@@ -218,8 +236,7 @@ function begin(facts: Facts): Work {
  * The order ensures that new members get their volumes from the new claim template, and that a
  * member about to be removed is not moved first.
  */
-function requestedOperationOf(facts: Facts): Omit<OperationStatus, 'step'> | undefined {
-  if (isRolloutNeeded(facts)) return { type: 'Rollout' }
+function voterChangeOf(facts: Facts): Requested | undefined {
   const resize = {
     type: 'ResizeStorage',
     toReplicas: ordinalsBelow(votersOf(facts.roster)),

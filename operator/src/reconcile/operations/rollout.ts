@@ -4,6 +4,8 @@
 // or another spec change needs no special handling.
 
 import { conditionOf } from '../../api/conditions.ts'
+import { clientsName } from '../../api/names.ts'
+import type { OperationStatus } from '../../api/raft-cluster.ts'
 import type { PodFacts } from '../observed.ts'
 import { acting, type Advance, type Advancing, denied, DONE, waiting } from './advance.ts'
 import { awaitingClients, doClientsGoFirst, isClientRolloutNeeded } from './client-rollout.ts'
@@ -23,6 +25,19 @@ export function isRolloutNeeded(facts: Facts): boolean {
   const isRolling = facts.cluster.spec.update.strategy === 'Rolling'
   const isOutdated = (outdatedPods(facts)?.length ?? 0) > 0
   return isRolling && (isOutdated || isFailingOnTrial(facts) || isClientRolloutNeeded(facts))
+}
+
+/**
+ * True if only the client pods are left, so that a change to the voters may go first. An automatic
+ * rollback needs the rollout's deadline, and a hibernation would end the pods that still work.
+ * With either, the rollout keeps its turn until a reconcile has recorded that it has stalled.
+ */
+export function mayMakeWay(facts: Facts, rollout: OperationStatus): boolean {
+  const { metadata, spec, status } = facts.cluster
+  if (rollout.member !== clientsName(metadata.name)) return false
+  if (outdatedPods(facts)?.length !== 0) return false
+  if (spec.replicas > 0 && spec.update.onFailure !== 'Rollback') return true
+  return conditionOf(status.conditions, 'Progressing')?.reason === 'Stalled'
 }
 
 export const advanceRollout: Advancing = (facts) => {

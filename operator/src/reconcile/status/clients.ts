@@ -56,7 +56,10 @@ export function clientsPending(model: Model): FindingOf<'UpToDate'> | undefined 
 
 function whyPending(model: Model): string | undefined {
   const { clients: tier, cluster, work } = model
-  if (tier === undefined || areClientsStopped(model)) return undefined
+  if (tier === undefined) return undefined
+  if (areClientsStopped(model)) {
+    return tier.outdated.length === 0 ? undefined : 'is stopping pods of an older template'
+  }
   if (tier.wanted === undefined) return tier.deployment && 'is about to be deleted'
   if (tier.isBehind) {
     const change = tier.deployment === undefined ? 'created' : 'updated'

@@ -63,6 +63,9 @@ export function areClientsStopped({ hibernatedReplicas, isHibernated, work }: Mo
 /** Says why the Deployment cannot get the wanted template yet. */
 export function whyClientsWait(model: Model, tier: ClientTier): string | undefined {
   const isMissing = tier.deployment === undefined
+  if (isMissing && model.observed.clients?.deployment !== undefined) {
+    return 'a Deployment of that name does not belong to this RaftCluster: delete it'
+  }
   if (model.cluster.status.clusterId === undefined || (isMissing && areClientsStopped(model))) {
     return 'the members have to serve first'
   }

@@ -95,10 +95,12 @@ function membershipNudges({ observed, recorded, render }: Model): readonly Actio
     return []
   return observed.pods
     .filter((pod) => !pod.isTerminating && pod.membershipEpoch !== epoch)
-    .map(({ name, uid }) => {
-      const annotations = { [MEMBERSHIP_EPOCH_ANNOTATION]: epoch }
-      return { type: 'annotatePod', name, uid, annotations }
-    })
+    .map((pod) => membershipNudge(pod, render.membership.epoch))
+}
+
+export function membershipNudge({ name, uid }: PodFacts, epoch: number): Action {
+  const annotations = { [MEMBERSHIP_EPOCH_ANNOTATION]: String(epoch) }
+  return { type: 'annotatePod', name, uid, annotations }
 }
 
 /**
@@ -148,7 +150,10 @@ function labelsFor(member: MemberView, leader: string | undefined): readonly Act
 }
 
 /** A pod returns to the Services only if a leader confirms that its member was not removed. */
-function drainLabelFor({ work, isRosterCurrent }: Model, member: MemberView): readonly Action[] {
+export function drainLabelFor(
+  { work, isRosterCurrent }: Model,
+  member: MemberView,
+): readonly Action[] {
   const { name, pod, isVoter } = member
   if (pod === undefined || pod.isTerminating) return []
   const mustDrain = work.drains?.includes(name) === true
