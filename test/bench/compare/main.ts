@@ -1,16 +1,21 @@
-// `make bench` compares raftbase with etcd. The report is saved after each measure, so an
-// interrupted run keeps what it has measured. It fails only if something could not be measured.
+// `make bench` compares raftbase with etcd, and its library with Redis. The report is saved after
+// each measure, so an interrupted run keeps what it has measured. It fails only if something could
+// not be measured.
 
 import { execFileSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
+import { findRedis } from './application/redis-servers.ts'
+import { isRedis } from './application/side-names.ts'
 import { otherCpuUs } from './cluster/counters.ts'
 import { BUNDLED, findEtcd, raftbase, REPOSITORY, type System } from './cluster/systems.ts'
 import { Workspace } from './cluster/workspace.ts'
 import { messageOf } from './errors.ts'
-import { Bench, type Measure } from './measures/bench.ts'
+import { APPLICATION_MEASURES } from './measures/application.ts'
+import { type ApplicationOptions, Bench, type Measure } from './measures/bench.ts'
 import { DOCS, HELP, type Plan, readPlan } from './plan.ts'
+import { cpuTable, type Measured, rateTable } from './report/application.ts'
 import { readResults, updateReport } from './report/files.ts'
 import { describeRow } from './report/format.ts'
 import { type Result, rowsOf } from './results.ts'
@@ -37,9 +42,11 @@ function describeCommit(): string {
   return git('rev-parse', '--short', 'HEAD') + (changes === '' ? '' : ' with changes')
 }
 
-function systemsOf({ against, tuning }: Plan): readonly System[] {
+const isOfApplication = (measure: Measure) => APPLICATION_MEASURES.includes(measure)
+
+function systemsOf({ against, tuning, measures }: Plan): readonly System[] {
   const ours = raftbase(tuning)
-  if (against === 'none') return [ours]
+  if (against === 'none' || measures.every(isOfApplication)) return [ours]
   if (against !== 'etcd')
     return [ours, raftbase({ name: 'other', program: resolve(against, BUNDLED) })]
   const etcd = findEtcd(process.env)
@@ -48,13 +55,31 @@ function systemsOf({ against, tuning }: Plan): readonly System[] {
   return [ours]
 }
 
+function applicationOf({ against, sides, tuning, measures }: Plan): ApplicationOptions {
+  const alone = { ...tuning, sides: sides.filter((side) => !isRedis(side)), redis: undefined }
+  if (!measures.some(isOfApplication) || !sides.some(isRedis)) return alone
+  const redis = against === 'etcd' ? findRedis(process.env) : undefined
+  if (redis !== undefined) return { ...tuning, sides, redis }
+  const cause =
+    against === 'etcd' ? 'no redis-server on the PATH or in REDIS_SERVER' : `--against=${against}`
+  console.log(`${cause}: the library runs alone, with nothing to compare with`)
+  return alone
+}
+
+function describeSystems(measure: Measure, { systems, application }: Bench): readonly string[] {
+  const descriptions = systems.map(({ description }) => description)
+  if (!isOfApplication(measure)) return descriptions
+  const { redis } = application
+  return [descriptions[0]!, ...(redis === undefined ? [] : [`Redis ${redis.version}`])]
+}
+
 async function takeMeasure(measure: Measure, bench: Bench): Promise<Result> {
   const conditions = {
     measure: measure.name,
     date: new Date().toISOString().slice(0, 10),
     commit: describeCommit(),
     machine: describeMachine(bench.workspace.directory),
-    systems: bench.systems.map(({ description }) => description),
+    systems: describeSystems(measure, bench),
     ...bench.settings,
   }
   const startMs = performance.now()
@@ -79,25 +104,30 @@ async function run(plan: Plan): Promise<boolean> {
   // A damaged results file is reported before any time is spent.
   if (out !== undefined) readResults(out)
   const systems = systemsOf(plan)
+  const application = applicationOf(plan)
   const workspace = new Workspace().removeAtExit()
   // Node.js writes a profile only when it exits normally.
   const stopSignal = plan.tuning.nodeFlags.length > 0 ? 'SIGTERM' : 'SIGKILL'
   const failed: string[] = []
+  const ofApplication: Measured[] = []
   for (const measure of plan.measures) {
     console.log(`\n${measure.name}`)
     try {
       const result = await takeMeasure(
         measure,
-        new Bench({ settings, workspace, systems, stopSignal }),
+        new Bench({ settings, workspace, systems, application, stopSignal }),
       )
       for (const reason of result.spoiled) console.log(`  repeated a run of ${reason}`)
-      for (const row of rowsOf(measure, result)) console.log(`  ${describeRow(row)}`)
+      if (isOfApplication(measure)) ofApplication.push({ measure, result })
+      else for (const row of rowsOf(measure, result)) console.log(`  ${describeRow(row)}`)
       if (out !== undefined) updateReport(out, [result])
     } catch (error) {
       console.error(`  not measured: ${messageOf(error)}`)
       failed.push(measure.name)
     }
   }
+  if (ofApplication.length > 0)
+    console.log(`\n${rateTable(ofApplication)}\n\n${cpuTable(ofApplication)}`)
   if (failed.length > 0) console.error(`\nrepeat the failed measures with ONLY=${failed.join(',')}`)
   return failed.length === 0
 }

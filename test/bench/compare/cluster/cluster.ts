@@ -2,7 +2,6 @@
 // them, and finds the leader.
 
 import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -11,20 +10,14 @@ import { freePorts } from '../../../support/free-ports.ts'
 import { messageOf } from '../errors.ts'
 import { Client } from '../generator/client.ts'
 import type { Endpoint } from '../generator/grpc-connection.ts'
-import { sum } from '../statistics.ts'
-import { processCounters } from './counters.ts'
+import { quiet } from './counters.ts'
 import { type Credentials, tlsFlags, writeCredentials } from './credentials.ts'
 import type { Ports, System } from './systems.ts'
-import type { Workspace } from './workspace.ts'
+import { hasEnded, stopProcess, type Workspace } from './workspace.ts'
 
 const WAIT_MS_MAX = 300_000
 const PORTS_PER_MEMBER = 4
 const RETRY_MS = 5
-const STOP_MS_MAX = 60_000
-/** The members count as quiet when together they use less than QUIET_CORES for QUIET_MS. */
-const QUIET_CORES = 0.2
-const QUIET_MS = 200
-const QUIET_WAIT_MS_MAX = 30_000
 
 export interface ClusterOptions {
   readonly size?: number
@@ -111,7 +104,8 @@ export class Cluster {
     // The caller's environment is not passed on, so ETCD_…, RAFTBASE_…, GOGC or NODE_OPTIONS cannot
     // tune one side.
     const env = this.system.environment
-    const child = this.#workspace.spawn(command, { env, stdio: ['ignore', log, log] })
+    const ipc = this.system.hasIpc ? (['ipc'] as const) : []
+    const child = this.#workspace.spawn(command, { env, stdio: ['ignore', log, log, ...ipc] })
     closeSync(log)
     this.#processes.set(member, child)
   }
@@ -121,11 +115,7 @@ export class Cluster {
     const child = this.#processes.get(member)
     this.#processes.delete(member)
     member.client.close()
-    if (child === undefined || hasEnded(child)) return
-    const deadline = setTimeout(() => child.kill('SIGKILL'), STOP_MS_MAX)
-    child.kill(signal)
-    await once(child, 'exit')
-    clearTimeout(deadline)
+    if (child !== undefined) await stopProcess(child, signal)
   }
 
   async remove(signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL'): Promise<void> {
@@ -133,11 +123,15 @@ export class Cluster {
     await rm(this.directory, { recursive: true, force: true })
   }
 
-  pid(member: Member): number {
+  process(member: Member): ChildProcess {
     this.#assertAlive()
-    const pid = this.#processes.get(member)?.pid
-    if (pid === undefined) throw new Error(`${member.name} of ${this.system.name} is not running`)
-    return pid
+    const child = this.#processes.get(member)
+    if (child?.pid !== undefined) return child
+    throw new Error(`${member.name} of ${this.system.name} is not running`)
+  }
+
+  pid(member: Member): number {
+    return this.process(member).pid!
   }
 
   /** Counts the snapshots that a member has saved, according to its log. */
@@ -167,14 +161,8 @@ export class Cluster {
    * Waits for the work that a load left behind, such as a snapshot. That work belongs to the load,
    * and must not slow the other side.
    */
-  async quiet(): Promise<void> {
-    const cpuUs = () =>
-      sum(this.members.map((member) => processCounters(this.pid(member)).threadsCpuUs))
-    for (let waitedMs = 0; waitedMs < QUIET_WAIT_MS_MAX; waitedMs += QUIET_MS) {
-      const before = cpuUs()
-      await sleep(QUIET_MS)
-      if (cpuUs() - before < QUIET_CORES * QUIET_MS * 1000) return
-    }
+  quiet(): Promise<void> {
+    return quiet(this.members.map((member) => this.pid(member)))
   }
 
   /** Retries until the attempt succeeds, a member exits, or five minutes have passed. */
@@ -205,8 +193,4 @@ export class Cluster {
   #logPath(member: Member): string {
     return join(this.directory, `${member.name}.log`)
   }
-}
-
-function hasEnded(child: ChildProcess): boolean {
-  return child.exitCode !== null || child.signalCode !== null
 }

@@ -2,11 +2,16 @@
 // the same way, from outside.
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { sum } from '../statistics.ts'
 
 /** USER_HZ is 100 on every architecture that Node.js runs on. */
 const TICK_US = 10_000
 const SECTOR_BYTES = 512
+/** Processes count as quiet when together they use less than QUIET_CORES for QUIET_MS. */
+const QUIET_CORES = 0.2
+const QUIET_MS = 200
+const QUIET_WAIT_MS_MAX = 30_000
 
 export interface ProcessCounters {
   /** This is exact, but omits threads that have exited. */
@@ -29,6 +34,16 @@ export function processCounters(pid: number): ProcessCounters {
 export function cpuUsBetween(before: ProcessCounters, after: ProcessCounters): number {
   const atLeast = after.ticksCpuUs - before.ticksCpuUs - 2 * TICK_US
   return Math.max(0, after.threadsCpuUs - before.threadsCpuUs, atLeast)
+}
+
+/** Waits until the processes are quiet, or for at most QUIET_WAIT_MS_MAX. */
+export async function quiet(pids: readonly number[]): Promise<void> {
+  const cpuUs = () => sum(pids.map((pid) => processCounters(pid).threadsCpuUs))
+  for (let waitedMs = 0; waitedMs < QUIET_WAIT_MS_MAX; waitedMs += QUIET_MS) {
+    const before = cpuUs()
+    await sleep(QUIET_MS)
+    if (cpuUs() - before < QUIET_CORES * QUIET_MS * 1000) return
+  }
 }
 
 export interface Memory {
@@ -80,7 +95,7 @@ function statFields(pid: number): readonly number[] {
     .map(Number)
 }
 
-function threadCpuUs(pid: number, thread: string): number {
+export function threadCpuUs(pid: number, thread: string): number {
   try {
     return Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')) / 1000
   } catch (error) {

@@ -27,6 +27,8 @@ export interface System {
   command(ports: Ports): readonly string[]
   /** The message that a member logs when it has saved a snapshot. */
   readonly snapshotMessage: string
+  /** The program takes commands over an IPC channel. */
+  readonly hasIpc?: boolean
 }
 
 export interface RaftbaseOptions {
@@ -65,14 +67,8 @@ export function raftbase(options: RaftbaseOptions = {}): System {
  * neither.
  */
 export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
-  const named = environment['ETCD'] ?? ''
-  const onPath = (name: string) =>
-    (environment['PATH'] ?? '').split(delimiter).map((folder) => join(folder, name))
-  const program = (named.includes('/') ? [named] : onPath(named || 'etcd')).find(isProgram)
-  if (program === undefined) {
-    if (named === '') return undefined
-    throw new Error(`ETCD=${named} is not a program: name the binary of etcd, or unset ETCD`)
-  }
+  const program = findProgram(environment, { name: 'etcd', variable: 'ETCD' })
+  if (program === undefined) return undefined
   const output = execFileSync(program, ['--version'], { encoding: 'utf8', timeout: 30_000 })
   const version = /^etcd Version: (\S+)/m.exec(output)?.[1]
   // raftbase can also run under the name etcd.
@@ -87,6 +83,22 @@ export function findEtcd(environment: NodeJS.ProcessEnv): System | undefined {
     command: ({ api }) => [program, `--listen-client-http-urls=http://127.0.0.1:${api}`],
     snapshotMessage: 'saved snapshot to disk',
   }
+}
+
+/** Returns the program that the variable names, or else the first of its name on the PATH. */
+export function findProgram(
+  environment: NodeJS.ProcessEnv,
+  { name, variable }: { readonly name: string; readonly variable: string },
+): string | undefined {
+  const named = environment[variable] ?? ''
+  const onPath = (environment['PATH'] ?? '')
+    .split(delimiter)
+    .map((folder) => join(folder, named || name))
+  const program = (named.includes('/') ? [named] : onPath).find(isProgram)
+  if (program !== undefined || named === '') return program
+  throw new Error(
+    `${variable}=${named} is not a program: name the binary of ${name}, or unset ${variable}`,
+  )
 }
 
 function isProgram(path: string): boolean {

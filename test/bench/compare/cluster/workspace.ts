@@ -2,12 +2,14 @@
 // starts. Neither outlives the run.
 
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 const TMPFS = 0x0102_1994
 const RAMFS = 0x8584_58f6
+const STOP_MS_MAX = 60_000
 
 export class Workspace {
   readonly directory: string
@@ -42,4 +44,17 @@ export class Workspace {
     for (const child of this.#children) child.kill('SIGKILL')
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 10 })
   }
+}
+
+/** The signal is sent before this returns its promise. */
+export async function stopProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+  if (hasEnded(child)) return
+  const deadline = setTimeout(() => child.kill('SIGKILL'), STOP_MS_MAX)
+  child.kill(signal)
+  await once(child, 'exit')
+  clearTimeout(deadline)
+}
+
+export function hasEnded(child: ChildProcess): boolean {
+  return child.exitCode !== null || child.signalCode !== null
 }

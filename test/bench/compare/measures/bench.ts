@@ -1,11 +1,14 @@
 // A measure is one experiment that yields one or more figures. Its Bench provides the settings
-// and owns its clusters, so no measure depends on what ran before it.
+// and owns its processes, so no measure depends on what ran before it.
 
+import type { ChildProcess, SpawnOptions } from 'node:child_process'
+import type { RedisServer } from '../application/redis-servers.ts'
+import type { SideName } from '../application/side-names.ts'
 import { checkHashes } from '../cluster/checks.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import { type Observed, observe, type Run } from '../cluster/observe.ts'
 import type { System } from '../cluster/systems.ts'
-import type { Workspace } from '../cluster/workspace.ts'
+import { stopProcess, type Workspace } from '../cluster/workspace.ts'
 import { describeRun } from '../report/format.ts'
 import type { Figures, Sample, Samples, Settings } from '../results.ts'
 import { type Side, Turns } from '../turns.ts'
@@ -23,7 +26,15 @@ export interface Measure {
   run(bench: Bench): Promise<Samples>
 }
 
+export interface ApplicationOptions {
+  readonly sides: readonly SideName[]
+  /** It is present if one of the sides needs it. */
+  readonly redis: RedisServer | undefined
+  readonly nodeFlags: readonly string[]
+}
+
 interface BenchOptions {
+  readonly application: ApplicationOptions
   readonly settings: Settings
   readonly workspace: Workspace
   /** raftbase comes first. */
@@ -32,14 +43,17 @@ interface BenchOptions {
 }
 
 export class Bench {
+  readonly application: ApplicationOptions
   readonly settings: Settings
   readonly workspace: Workspace
   readonly systems: readonly System[]
   readonly turns = new Turns()
   readonly #stopSignal: BenchOptions['stopSignal']
   readonly #clusters: Cluster[] = []
+  readonly #processes: ChildProcess[] = []
 
   constructor(options: BenchOptions) {
+    this.application = options.application
     this.settings = options.settings
     this.workspace = options.workspace
     this.systems = options.systems
@@ -106,14 +120,28 @@ export class Bench {
     return run
   }
 
+  /** Starts a process that ends with the clusters. */
+  spawn(command: readonly string[], options: SpawnOptions): ChildProcess {
+    const child = this.workspace.spawn(command, options)
+    this.#processes.push(child)
+    return child
+  }
+
+  /** Provides a cluster without any flag beyond its addresses, which the caller starts. */
+  planWithDefaults(system: System): Promise<Cluster> {
+    return this.#plan(system, { flags: [] })
+  }
+
   async removeClusters(): Promise<void> {
+    // Programs end before their servers, so that they report no lost connections.
+    for (const child of this.#processes.splice(0).toReversed()) await stopProcess(child, 'SIGTERM')
     for (const cluster of this.#clusters.splice(0)) {
-      await cluster.remove(cluster.system === this.systems[0] ? this.#stopSignal : 'SIGKILL')
+      await cluster.remove(cluster.system === this.systems[1] ? 'SIGKILL' : this.#stopSignal)
     }
   }
 
-  async #plan(system: System, { hasTls = false }): Promise<Cluster> {
-    const cluster = await Cluster.plan(this.workspace, system, { hasTls, flags: [QUOTA] })
+  async #plan(system: System, { hasTls = false, flags = [QUOTA] }): Promise<Cluster> {
+    const cluster = await Cluster.plan(this.workspace, system, { hasTls, flags })
     this.#clusters.push(cluster)
     return cluster
   }

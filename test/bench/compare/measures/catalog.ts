@@ -1,6 +1,7 @@
-// Lists every measure, in the order of the table.
+// Lists every measure, in the order of the tables.
 
 import { API_SERVER } from './api-server.ts'
+import { APPLICATION_MEASURES } from './application.ts'
 import type { Measure } from './bench.ts'
 import { GO_CLIENT } from './go-client.ts'
 import { LARGE_STORE } from './large-store.ts'
@@ -8,7 +9,7 @@ import { FAILOVER, SMALL_STORE } from './lifecycle.ts'
 import { MIX, MIX_LATENCY } from './mix.ts'
 import { LONE_PUT, THROUGHPUTS } from './uniform.ts'
 
-export const MEASURES: readonly Measure[] = [
+export const ETCD_MEASURES: readonly Measure[] = [
   ...THROUGHPUTS,
   GO_CLIENT,
   LONE_PUT,
@@ -19,3 +20,5 @@ export const MEASURES: readonly Measure[] = [
   FAILOVER,
   SMALL_STORE,
 ]
+
+export const MEASURES: readonly Measure[] = [...ETCD_MEASURES, ...APPLICATION_MEASURES]

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readTextFile } from '../../../../lib/config/text-file.ts'
 import { messageOf } from '../errors.ts'
-import { MEASURES } from '../measures/catalog.ts'
+import { ETCD_MEASURES, MEASURES } from '../measures/catalog.ts'
 import { type Result, rowsOf } from '../results.ts'
 import { chart } from './chart.ts'
 import { page } from './page.ts'
@@ -36,7 +36,13 @@ export function renderReport(results: readonly Result[]): Record<string, string>
     return result === undefined ? [] : { measure, line: `${JSON.stringify(result, round)}\n` }
   })
   // The rows use the rounded figures, so that the file reproduces the same page.
-  const rows = entries.flatMap(({ measure, line }) => rowsOf(measure, JSON.parse(line) as Result))
+  const measured = entries.map(({ measure, line }) => ({
+    measure,
+    result: JSON.parse(line) as Result,
+  }))
+  const rows = measured
+    .filter(({ measure }) => ETCD_MEASURES.includes(measure))
+    .flatMap(({ measure, result }) => rowsOf(measure, result))
   return {
     [RESULTS]: entries.map(({ line }) => line).join(''),
     'benchmarks/chart.svg': chart(rows),

@@ -22,6 +22,15 @@ export function formatRatio({ ratio, ratios }: Row): string {
   return `${formatNumber(ratio.median)}× (${range})`
 }
 
+export function markdownTable(
+  head: readonly string[],
+  body: readonly (readonly (string | undefined)[])[],
+): string {
+  return [head, head.map(() => '---'), ...body]
+    .map((cells) => `| ${cells.join(' | ')} |`)
+    .join('\n')
+}
+
 export function describeRow(row: Row): string {
   const pairs = row.ratios.length > 1 ? `; pairs ${row.ratios.map(formatNumber).join(', ')}` : ''
   return `${row.title}: ${formatMedians(row).join(' against ')}, ${formatRatio(row)}${pairs}`

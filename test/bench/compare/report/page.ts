@@ -1,8 +1,8 @@
 // Generates docs/benchmarks.md from the results.
 
-import { MEASURES } from '../measures/catalog.ts'
+import { ETCD_MEASURES } from '../measures/catalog.ts'
 import type { Result, Row, Sample } from '../results.ts'
-import { formatMedians, formatRatio } from './format.ts'
+import { formatMedians, formatRatio, markdownTable } from './format.ts'
 
 const OTHER_LOAD_CORES_MAX = 0.25
 
@@ -89,9 +89,7 @@ function table(rows: readonly Row[]): string {
       rows[i - 1]?.result === row.result ? [] : row.result.samples.flatMap(fewestSnapshots)
     return [row.title, ours, theirs, formatRatio(row), snapshots.join(' / ')]
   })
-  return [head, head.map(() => '---'), ...body]
-    .map((cells) => `| ${cells.join(' | ')} |`)
-    .join('\n')
+  return markdownTable(head, body)
 }
 
 function whereEtcdIsAhead(rows: readonly Row[]): string {
@@ -131,7 +129,9 @@ function conditions(results: readonly Result[]): string {
       .map(({ measure }) => code(measure))
     return names.length === results.length ? condition : `${condition} (${names.join(', ')})`
   })
-  const missing = MEASURES.filter(({ name }) => !results.some(({ measure }) => measure === name))
+  const missing = ETCD_MEASURES.filter(
+    ({ name }) => !results.some(({ measure }) => measure === name),
+  )
   if (missing.length > 0)
     items.push(`Not measured: ${missing.map(({ name }) => code(name)).join(', ')}`)
   return items.map((item) => `* ${item}.`).join('\n')

@@ -1,0 +1,123 @@
+// Defines the loads that a program puts on its store, and how their results are checked. Each run
+// gets a new load, so a spoiled run leaves nothing that the next one relies on.
+
+import { randomUUID } from 'node:crypto'
+import { WrongResult } from '../../errors.ts'
+import { type Call, closedLoop } from '../closed-loop.ts'
+import { IN_FLIGHT, type LoadName, SUBSCRIBERS, VALUE_BYTES } from '../protocol.ts'
+import type { Store } from './store.ts'
+
+const TTL_SECONDS = 1800
+const READ_BACK_KEYS = 200
+
+export interface Load {
+  readonly call: Call
+  /** Throws WrongResult unless the store has what the acknowledged calls wrote. */
+  check(): Promise<void>
+  close?(): Promise<void>
+}
+
+const newId = () => randomUUID().slice(0, 8)
+const valueOf = (text: string) => text.padEnd(VALUE_BYTES, '.')
+
+function expectSame(what: string, actual: unknown, expected: unknown): void {
+  if (actual === expected) return
+  throw new WrongResult(`${what} is ${String(actual)} instead of ${String(expected)}`)
+}
+
+/** Each lane has its own keys, so the writes to a key have a known order. */
+function keyIndex(keyCount: number, lane: number, step: number): number {
+  return lane + IN_FLIGHT * (step % Math.ceil((keyCount - lane) / IN_FLIGHT))
+}
+
+function writes(store: Store, keyCount: number) {
+  const id = newId()
+  const keys = Array.from({ length: keyCount }, (_, i) => `key/${i}`)
+  const values = Array.from<string | undefined>({ length: keyCount })
+  const call: Call = async (lane, step) => {
+    const i = keyIndex(keyCount, lane, step)
+    const value = valueOf(`${id} ${lane} ${step}`)
+    await store.put(keys[i]!, value, TTL_SECONDS)
+    values[i] = value
+  }
+  const check = async () => {
+    for (let i = 0; i < keyCount; i += Math.ceil(keyCount / READ_BACK_KEYS)) {
+      if (values[i] === undefined) continue
+      expectSame(keys[i]!, await store.get(keys[i]!), values[i])
+      if ((await store.remainingMs(keys[i]!)) === undefined)
+        throw new WrongResult(`${keys[i]} does not expire`)
+    }
+  }
+  return { keys, values, call, check }
+}
+
+async function reads(store: Store, keyCount: number): Promise<Load> {
+  const { keys, values, call: write, check } = writes(store, keyCount)
+  await closedLoop(write, { steps: Math.ceil(keyCount / IN_FLIGHT) })
+  return {
+    async call(lane, step) {
+      const i = keyIndex(keyCount, lane, step)
+      expectSame(keys[i]!, await store.get(keys[i]!), values[i])
+    },
+    check,
+  }
+}
+
+function counter(store: Store): Load {
+  const key = `counter/${newId()}`
+  let count = 0
+  let sum = 0
+  return {
+    async call() {
+      const value = await store.increment(key)
+      count++
+      sum += value
+    },
+    async check() {
+      expectSame('the counter', Number(await store.get(key)), count)
+      expectSame('the sum of the returned counts', sum, (count * (count + 1)) / 2)
+    },
+  }
+}
+
+/** A call ends when every subscriber has its message, so the publisher cannot outrun them. */
+async function messages(store: Store): Promise<Load> {
+  const topic = newId()
+  const inFlight = new Map<number, { text: string; missing: number; resolve(): void }>()
+  let published = 0
+  let wrong: WrongResult | undefined
+  const subscribe = () => {
+    let next = 0
+    return store.subscribe(topic, (text) => {
+      const message = inFlight.get(next)
+      if (message?.text !== text) {
+        wrong ??= new WrongResult(`a subscriber got ${text} instead of message ${next}`)
+        for (const each of inFlight.values()) each.resolve()
+      } else if (--message.missing === 0) {
+        inFlight.delete(next)
+        message.resolve()
+      }
+      next++
+    })
+  }
+  const ends = await Promise.all(Array.from({ length: SUBSCRIBERS }, subscribe))
+  const check = () => (wrong === undefined ? Promise.resolve() : Promise.reject(wrong))
+  return {
+    async call() {
+      if (wrong !== undefined) throw wrong
+      const text = valueOf(String(published))
+      const { promise, resolve } = Promise.withResolvers<void>()
+      inFlight.set(published++, { text, missing: SUBSCRIBERS, resolve })
+      await Promise.all([store.publish(topic, text), promise])
+    },
+    check,
+    close: async () => void (await Promise.all(ends.map((end) => end()))),
+  }
+}
+
+export const LOADS: Record<LoadName, (store: Store, keyCount: number) => Load | Promise<Load>> = {
+  writes,
+  reads,
+  counter,
+  messages,
+}

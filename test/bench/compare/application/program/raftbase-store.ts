@@ -1,0 +1,65 @@
+// Opens raftbase as a client or with an embedded member. It loads the bundle, as applications do.
+
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import type * as RateLimit from '../../../../../member/src/sdk/adapters/rate-limit/rate-limit.ts'
+import type * as Session from '../../../../../member/src/sdk/adapters/session/session.ts'
+import type * as Library from '../../../../../member/src/sdk/index.ts'
+import type { Store } from './store.ts'
+
+const ENTRIES = join(import.meta.dirname, '../../../../../dist/entries')
+
+const load = <T>(entry: string) => import(join(ENTRIES, `${entry}.js`)) as Promise<T>
+
+export async function connectedStore(url: string): Promise<Store> {
+  const { connect } = await load<typeof Library>('embed')
+  const open = () => connect({ endpoints: [url] })
+  return storeOf(open(), open)
+}
+
+/** Takes the flags that `Cluster` passes to every member. */
+export async function embeddedStore(args: readonly string[]): Promise<Store> {
+  const { startMember } = await load<typeof Library>('embed')
+  const flags = parseArgs({ args: [...args], strict: false }).values as Record<string, string>
+  const member = await startMember({
+    name: flags['name'],
+    dataDir: flags['data-dir'],
+    clientUrl: flags['listen-client-urls'],
+    peerUrl: flags['listen-peer-urls'],
+    apiAddr: flags['api-addr'],
+    listenMetricsUrls: flags['listen-metrics-urls'],
+    initialCluster: flags['initial-cluster'],
+    initialClusterToken: flags['initial-cluster-token'],
+  })
+  return storeOf(member)
+}
+
+/** With `connectAgain`, each subscriber has its own connection, as it does with Redis. */
+function storeOf(cluster: Library.Cluster, connectAgain?: () => Library.ConnectedCluster): Store {
+  const { kv } = cluster
+  return {
+    put: (key, value, ttlSeconds) => kv.put(key, value, { ttlSeconds }),
+    get: async (key) => (await kv.get(key)).value,
+    increment: async (key) => (await kv.increment(key)).value,
+    remainingMs: async (key) => (await kv.expiry(key))?.remainingMs,
+    publish: (topic, message) => cluster.publish(topic, message),
+    async subscribe(topic, onMessage) {
+      const client = connectAgain?.()
+      const subscription = (client ?? cluster).subscribe(topic)
+      const reading = (async () => {
+        for await (const message of subscription) onMessage(message.value)
+      })()
+      await subscription.started
+      return async () => {
+        await subscription.return()
+        await reading
+        await client?.close()
+      }
+    },
+    async expressStores() {
+      const { SessionStore } = await load<typeof Session>('session')
+      const { ExpressRateLimitStore } = await load<typeof RateLimit>('rate-limit')
+      return { sessions: new SessionStore(cluster), limits: new ExpressRateLimitStore(cluster) }
+    },
+  }
+}

@@ -1,0 +1,16 @@
+// Defines what the loads and the Express application need from raftbase or Redis.
+
+import type { Store as LimitStore } from 'express-rate-limit'
+import type { Store as SessionStore } from 'express-session'
+
+export interface Store {
+  put(key: string, value: string, ttlSeconds: number): Promise<unknown>
+  get(key: string): Promise<string | undefined>
+  increment(key: string): Promise<number>
+  /** Returns undefined if the key is missing or does not expire. */
+  remainingMs(key: string): Promise<number | undefined>
+  publish(topic: string, message: string): Promise<unknown>
+  /** Resolves once a new subscriber is registered, with a function that ends it. */
+  subscribe(topic: string, onMessage: (message: string) => void): Promise<() => Promise<void>>
+  expressStores(): Promise<{ readonly sessions: SessionStore; readonly limits: LimitStore }>
+}

@@ -1,0 +1,81 @@
+// Starts the servers and programs of one side. Programs run on Node.js without flags, and members
+// have their default settings.
+
+import type { ChildProcess } from 'node:child_process'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { System } from '../cluster/systems.ts'
+import type { Bench } from '../measures/bench.ts'
+import type { Side } from '../turns.ts'
+import type { StoreSettings } from './protocol.ts'
+import { startRedis } from './redis-servers.ts'
+import { ask, PROGRAM } from './remote-program.ts'
+import type { SideName } from './side-names.ts'
+
+export interface ProgramSide extends Side {
+  /** The programs that take the load. */
+  readonly programs: readonly ChildProcess[]
+  /** The programs and the servers. */
+  readonly processes: readonly ChildProcess[]
+  readonly cluster?: Cluster
+}
+
+/** A single program uses a follower, as two of three instances do. Three use one member each. */
+export function startSide(bench: Bench, name: SideName, count: 1 | 3): Promise<ProgramSide> {
+  if (name === 'connect') return startConnected(bench, count)
+  if (name === 'embedded') return startEmbedded(bench, count)
+  return startOnRedis(bench, name, count)
+}
+
+const commandOf = (bench: Bench) => [process.execPath, ...bench.application.nodeFlags, PROGRAM]
+
+async function startProgram(bench: Bench, settings: StoreSettings): Promise<ChildProcess> {
+  const program = bench.spawn(commandOf(bench), {
+    env: {},
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+  })
+  await ask(program, 'open', settings)
+  return program
+}
+
+async function membersFor(cluster: Cluster, count: number) {
+  return count === 1 ? [await cluster.follower()] : cluster.members
+}
+
+async function startConnected(bench: Bench, count: number): Promise<ProgramSide> {
+  const cluster = await bench.planWithDefaults(bench.systems[0]!)
+  await cluster.start()
+  const programs = await Promise.all(
+    (await membersFor(cluster, count)).map(({ clientUrl }) =>
+      startProgram(bench, { type: 'connect', url: clientUrl }),
+    ),
+  )
+  const processes = [...programs, ...cluster.members.map((member) => cluster.process(member))]
+  return { system: { name: 'connect' }, programs, processes, cluster }
+}
+
+async function startEmbedded(bench: Bench, count: number): Promise<ProgramSide> {
+  const system: System = {
+    ...bench.systems[0]!,
+    name: 'embedded',
+    environment: {},
+    command: ({ api }) => [...commandOf(bench), `--api-addr=127.0.0.1:${api}`],
+    hasIpc: true,
+  }
+  const cluster = await bench.planWithDefaults(system)
+  for (const member of cluster.members) cluster.launch(member)
+  const processes = cluster.members.map((member) => cluster.process(member))
+  await Promise.all(processes.map((program) => ask(program, 'open', { type: 'embedded' })))
+  await cluster.serving()
+  const programs = (await membersFor(cluster, count)).map((member) => cluster.process(member))
+  return { system, programs, processes, cluster }
+}
+
+async function startOnRedis(bench: Bench, name: SideName, count: number): Promise<ProgramSide> {
+  const isDurable = name === 'durable'
+  const { program } = bench.application.redis!
+  const { port, servers } = await startRedis(bench, { program, isDurable })
+  const programs = await Promise.all(
+    Array.from({ length: count }, () => startProgram(bench, { type: 'redis', port, isDurable })),
+  )
+  return { system: { name }, programs, processes: [...programs, ...servers] }
+}
