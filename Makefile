@@ -139,7 +139,7 @@ list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
 NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory application soak)
-NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-kind
+NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-bench nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
 test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
@@ -158,6 +158,10 @@ nightly-seeds:
 	@$(MAKE) sim HOURS=0.2
 	@$(MAKE) sim HOURS=0.05 LIMITS=$$(date +%s)
 	@SEED=$$(date +%s) SEEDS=100 vitest run test/transport-sim
+
+# This only shows that the benchmark of the library still runs and passes its checks. It saves nothing.
+nightly-bench: bundle
+	@$(LOCKED_NODE) test/bench/compare/main.ts --only=app --pairs=1 --seconds=1 --scale=0.1
 
 nightly-node-26:
 	@$(MAKE) --keep-going --jobs=1 test test-integration test-package NODE=26
@@ -311,7 +315,7 @@ sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json
 
 .PHONY: bench
-bench: bundle ## compare with etcd and write docs/benchmarks.md; ONLY=puts-4k,mix, PAIRS, SECONDS, ETCD
+bench: bundle ## compare with etcd and Redis, and write docs/benchmarks.md; ONLY=app,mix, PAIRS, SECONDS, ETCD, REDIS_SERVER
 	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)'
 
 .PHONY: bench-parts

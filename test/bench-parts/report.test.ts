@@ -25,6 +25,13 @@ function resultOf(measure: string, key: string, ...sides: readonly number[][]): 
   }
 }
 
+const ofApplication = (measure: string, ...sides: readonly number[][]): Result => ({
+  ...resultOf(measure, 'perSecond', ...sides),
+  samples: sides.map((side) =>
+    side.map((perSecond) => ({ values: { perSecond, eventLoopUs: 3, cpuUs: 9 } })),
+  ),
+})
+
 const putsOf = (...sides: readonly number[][]) => resultOf('puts', 'perSecond', ...sides)
 const FAILOVER = resultOf('failover', 'failoverMs', [100], [400])
 
@@ -49,6 +56,21 @@ describe('the report', () => {
     expect(page).toMatch(/## Where etcd is ahead\n\n\* Puts of 256 B: .*\n\n/)
     expect(page).toContain('Not measured: `txns`, `puts-tls`')
     expect(files['benchmarks/chart.svg']).toContain('class="bad strong">0.5×<')
+  })
+
+  test('compares the library with each Redis that ran, and lists where Redis is ahead', () => {
+    const page = renderReport([
+      ofApplication('app-writes', [10], [40], [20], [80]),
+      ofApplication('app-reads', [7], [8], [], []),
+      ofApplication('app-messages', [10], [30], [], [5]),
+    ])['benchmarks.md']
+    expect(page).toContain('| 10/s | 40/s | 20/s | 80/s | 0.5× (one run) | 2× (one run) |')
+    expect(page).toContain('| Reads | 7/s | 8/s |  |  |  |  |')
+    expect(page).toContain('| Reads | 3 / 9 | 3 / 9 |  |  |')
+    expect(page).toContain('| 5/s | 2× (one run) of plain | 6× (one run) of plain |')
+    expect(page).toContain(
+      'Durable Redis is 2 times as fast as `connect`. Plain Redis is 8 times as fast as `connect` and 2 times as fast as an embedded member.\n\n',
+    )
   })
 
   test('merges a new result into the saved ones, and states its conditions', () => {
@@ -90,7 +112,7 @@ describe('a run', () => {
     expect(out).toBe(DOCS)
   })
 
-  test.each(['--against=etcd', '--node-flags=--cpu-prof', '--scale=0.1'])(
+  test.each(['--against=etcd', '--node-flags=--cpu-prof', '--scale=0.1', '--sides=plain'])(
     'with %s does not write to docs/',
     (flag) => {
       expect(readPlan([flag]).out).toBeUndefined()
@@ -102,6 +124,7 @@ describe('a run', () => {
     ['--pairs=2.5', "pairs is '2.5': give a whole number from 1 to 100"],
     ['--seconds=2s', "seconds is '2s': give a number from"],
     ['--only=put', "unknown measure 'put': choose from puts, txns"],
+    ['--sides=redis', "unknown side 'redis': choose from connect, embedded"],
   ])('rejects %s', (flag, message) => {
     expect(() => readPlan([flag])).toThrow(message)
   })

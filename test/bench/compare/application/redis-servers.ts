@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { freePorts } from '../../../support/free-ports.ts'
 import { findProgram } from '../cluster/systems.ts'
-import type { Bench } from '../measures/bench.ts'
+import type { Bench, RedisServer } from '../measures/bench.ts'
 
 const START_MS_MAX = 60_000
 const POLL_MS = 50
@@ -19,11 +19,6 @@ const DURABLE = [
   ['--save', ''],
   ['--repl-diskless-sync-delay', '0'],
 ].flat()
-
-export interface RedisServer {
-  readonly program: string
-  readonly version: string
-}
 
 /** Returns the program that REDIS_SERVER names, or else the one on the PATH, if there is one. */
 export function findRedis(environment: NodeJS.ProcessEnv): RedisServer | undefined {

@@ -2,6 +2,7 @@
 // have their default settings.
 
 import type { ChildProcess } from 'node:child_process'
+import { FEATURE_LEVEL } from '../../../../member/src/apply/request.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { System } from '../cluster/systems.ts'
 import type { Bench } from '../measures/bench.ts'
@@ -10,6 +11,8 @@ import type { StoreSettings } from './protocol.ts'
 import { startRedis } from './redis-servers.ts'
 import { ask, PROGRAM } from './remote-program.ts'
 import type { SideName } from './side-names.ts'
+
+const STATUS_MS_MAX = 30_000
 
 export interface ProgramSide extends Side {
   /** The programs that take the load. */
@@ -37,6 +40,19 @@ async function startProgram(bench: Bench, settings: StoreSettings): Promise<Chil
   return program
 }
 
+/** A new cluster reaches its feature level after a moment. Until then, the library uses leases. */
+async function untilNewestLevel(cluster: Cluster): Promise<void> {
+  for (const { name, ports } of cluster.members) {
+    await cluster.retry(async () => {
+      const signal = AbortSignal.timeout(STATUS_MS_MAX)
+      const response = await fetch(`http://127.0.0.1:${ports.api}/v1/status`, { signal })
+      const { featureLevel } = (await response.json()) as { featureLevel?: number }
+      if (featureLevel !== FEATURE_LEVEL)
+        throw new Error(`${name} has feature level ${featureLevel} instead of ${FEATURE_LEVEL}`)
+    })
+  }
+}
+
 async function membersFor(cluster: Cluster, count: number) {
   return count === 1 ? [await cluster.follower()] : cluster.members
 }
@@ -44,6 +60,7 @@ async function membersFor(cluster: Cluster, count: number) {
 async function startConnected(bench: Bench, count: number): Promise<ProgramSide> {
   const cluster = await bench.planWithDefaults(bench.systems[0]!)
   await cluster.start()
+  await untilNewestLevel(cluster)
   const programs = await Promise.all(
     (await membersFor(cluster, count)).map(({ clientUrl }) =>
       startProgram(bench, { type: 'connect', url: clientUrl }),
@@ -66,6 +83,7 @@ async function startEmbedded(bench: Bench, count: number): Promise<ProgramSide> 
   const processes = cluster.members.map((member) => cluster.process(member))
   await Promise.all(processes.map((program) => ask(program, 'open', { type: 'embedded' })))
   await cluster.serving()
+  await untilNewestLevel(cluster)
   const programs = (await membersFor(cluster, count)).map((member) => cluster.process(member))
   return { system, programs, processes, cluster }
 }

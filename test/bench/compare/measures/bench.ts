@@ -2,7 +2,6 @@
 // and owns its processes, so no measure depends on what ran before it.
 
 import type { ChildProcess, SpawnOptions } from 'node:child_process'
-import type { RedisServer } from '../application/redis-servers.ts'
 import type { SideName } from '../application/side-names.ts'
 import { checkHashes } from '../cluster/checks.ts'
 import { Cluster } from '../cluster/cluster.ts'
@@ -24,6 +23,11 @@ export interface Measure {
   readonly minutes: number
   readonly figures: Figures
   run(bench: Bench): Promise<Samples>
+}
+
+export interface RedisServer {
+  readonly program: string
+  readonly version: string
 }
 
 export interface ApplicationOptions {

@@ -1,14 +1,46 @@
 // Generates the part of docs/benchmarks.md that compares the library with Redis.
 
 import { SIDE_NAMES, SIDE_TITLES, type SideName } from '../application/side-names.ts'
+import { APPLICATION_MEASURES } from '../measures/application.ts'
 import type { Measure } from '../measures/bench.ts'
 import { type Result, type Row, rowsOf } from '../results.ts'
+import { conditions } from './conditions.ts'
 import { formatMedians, formatNumber, formatRatio, markdownTable } from './format.ts'
 
 export interface Measured {
   readonly measure: Measure
   readonly result: Result
 }
+
+const PROMISES = `| | raftbase | Durable Redis | Plain Redis |
+| --- | --- | --- | --- |
+| Servers | three members | a primary and two replicas with \`appendfsync always\` | one server with its defaults |
+| A write returns | after an fsync on two members | after an fsync on the primary and a replica (\`WAITAOF 1 1\`) | from memory |
+| A read | is linearizable: a majority confirms the leader first | is not linearizable: a replaced primary still answers, and a read can see a write that is later lost | comes from the only copy |
+| A failover or crash loses | no acknowledged write | acknowledged writes, if the replica that lacks them is promoted | every write since the last dump |
+| Failover | is built in | needs Sentinel or Redis Cluster, which did not run here | does not exist |
+| A subscriber that reconnects | gets the messages that it missed, unless they are compacted | misses them | misses them |`
+
+const REASONS = `Redis answers a read from the primary's memory, while raftbase first waits for a round trip between members. Plain Redis also
+waits for no disk and no replica, and neither Redis stores a message. Here all processes share the same cores, so the CPU time of
+three members counts against raftbase. See also [when to keep Redis](adapters.md#when-to-keep-redis).`
+
+const METHOD = `* **Programs.** One Node.js program keeps 64 calls in flight, with values of 200 B over 10,000 keys. It connects to a follower
+  or embeds one, as two of three instances do. Members have their default settings. Programs load the package's bundle and
+  run without Node.js flags, also when they embed a member.
+* **Redis.** The client is ioredis with automatic pipelining. For durable Redis, the writes of one turn of the event loop share
+  one pipeline, and so do those that arrive while it is in flight. The pipeline ends with \`WAIT\` and one \`WAITAOF 1 1\`.
+  Without \`WAIT\`, a replica often reports its fsync up to a second late. Reads have their own connection, and dumps are off.
+* **Express.** Three instances use express-session with rolling sessions and express-rate-limit, so each request makes one read and
+  two writes. The stores are [raftbase's adapters](adapters.md), or connect-redis and rate-limit-redis. connect-redis is version 8,
+  which supports ioredis. The adapters' timeout is 10 seconds. Each instance has its own member or connects to a different one.
+  About 1,000 users send requests over 64 connections.
+* **Messages.** The publisher and the subscribers are in one program. Each subscriber has its own connection, except with an
+  embedded member. A call ends when all subscribers have its message.
+* **Runs.** After a warm-up, the sides run in one order and then in the reverse order. Each such round counts as a pair.
+* **Checks.** Every read, response and message is compared with what it must be, and a sample of the writes is read back. Counters
+  and rate limits must be exact, every \`WAITAOF\` must report both fsyncs, and all members must end with the same hash.
+  A run with an election or a failed call is repeated.`
 
 const OURS = ['connect', 'embedded'] as const
 const TITLES = SIDE_NAMES.map((name) => SIDE_TITLES[name])
@@ -45,4 +77,53 @@ export function cpuTable(measured: readonly Measured[]): string {
     return [titleOf(each), ...cells.map((cell) => cell.join(' / '))]
   })
   return markdownTable(['µs of CPU per call: event loop / all processes', ...TITLES], body)
+}
+
+function whereRedisIsAhead(measured: readonly Measured[]): string {
+  const items = measured.flatMap((each) => {
+    const leads = (['durable', 'plain'] as const).flatMap((redis) => {
+      const factors = OURS.flatMap((name) => {
+        const factor = rowsFor(each, redis, name)[0]?.ratio?.median ?? 0
+        const ours = name === 'connect' ? SIDE_TITLES[name] : 'an embedded member'
+        return factor > 1 ? `${formatNumber(factor)} times as fast as ${ours}` : []
+      })
+      return factors.length === 0 ? [] : `${SIDE_TITLES[redis]} is ${factors.join(' and ')}.`
+    })
+    return leads.length === 0 ? [] : `* **${titleOf(each)}.** ${leads.join(' ')}`
+  })
+  return items.length === 0 ? 'No row of the table has Redis ahead.' : items.join('\n')
+}
+
+export function applicationSection(measured: readonly Measured[]): string {
+  const results = measured.map(({ result }) => result)
+  return `## The library beside Redis
+
+These measures show what a Node.js application gets from [the library](embedding.md), through \`connect\` or with an embedded
+member. The sides promise different things, and durable Redis comes closest to raftbase:
+
+${PROMISES}
+
+${rateTable(measured)}
+
+Rates are medians. The last two columns give the median and range of the ratios within a pair, against durable Redis unless they
+say otherwise. Above 1, raftbase is ahead.
+
+${cpuTable(measured)}
+
+The first figure is the time that a call takes from the program's own event loop. The second includes its other threads and all
+servers, but not the sender of the HTTP requests or the processes that Redis forks to rewrite its log.
+
+### Where Redis is ahead
+
+${whereRedisIsAhead(measured)}
+
+${REASONS}
+
+### How the library is measured
+
+${METHOD}
+
+The results were measured under these conditions:
+
+${conditions(results, APPLICATION_MEASURES)}`
 }

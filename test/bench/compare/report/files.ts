@@ -43,10 +43,11 @@ export function renderReport(results: readonly Result[]): Record<string, string>
   const rows = measured
     .filter(({ measure }) => ETCD_MEASURES.includes(measure))
     .flatMap(({ measure, result }) => rowsOf(measure, result))
+  const ofApplication = measured.filter(({ measure }) => !ETCD_MEASURES.includes(measure))
   return {
     [RESULTS]: entries.map(({ line }) => line).join(''),
     'benchmarks/chart.svg': chart(rows),
-    'benchmarks.md': page(rows),
+    'benchmarks.md': page(rows, ofApplication),
   }
 }
 

@@ -1,10 +1,10 @@
 // Generates docs/benchmarks.md from the results.
 
 import { ETCD_MEASURES } from '../measures/catalog.ts'
-import type { Result, Row, Sample } from '../results.ts'
+import type { Row, Sample } from '../results.ts'
+import { applicationSection, type Measured } from './application.ts'
+import { conditions } from './conditions.ts'
 import { formatMedians, formatRatio, markdownTable } from './format.ts'
-
-const OTHER_LOAD_CORES_MAX = 0.25
 
 const DESIGN_LIMITS = `Three differences follow from the design:
 
@@ -58,8 +58,10 @@ requests per second receive ten times as many for a minute. They keep their full
 within 0.13 s and 99% within 0.69 s.`
 
 const COMMANDS = `\`\`\`sh
-make bench                                    # every measure, in about 80 minutes
+make bench                                    # every measure, in about two hours
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
+make bench ONLY=app                           # the library beside Redis, in about 40 minutes
+make bench ONLY=app-reads PAIRS=3 SECONDS=5   # one of its loads, in short runs
 npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
 
@@ -67,12 +69,12 @@ The benchmark needs Linux, and \`etcd\`, \`go\` and \`kube-apiserver\` on the PA
 without any, raftbase is measured alone. \`TMPDIR\` must be on a disk. Allow 24 GiB of memory and 60 GiB of disk for the
 largest store.
 
+The \`app\` measures need only \`redis-server\` 7.2 or later, on the PATH or in \`REDIS_SERVER\`. conda-forge has a package of that
+name. Without it, the library is measured alone.
+
 \`make bench-parts\` measures individual parts, such as the log, the key space, peer links, an embedded member and the
 operator, and \`npx node test/bench/NAME.ts\` runs one of those benchmarks. The decisions on
 [codecs](decisions/network.md#0006) and [HTTP/2](decisions/network.md#0050) compare those parts with libraries.`
-
-const distinct = <T>(values: readonly T[]) => [...new Set(values)]
-const code = (name: string) => `\`${name}\``
 
 /** Returns the fewest snapshots that the leader saved during a write load, if there was one. */
 function fewestSnapshots(samples: readonly Sample[]): readonly number[] {
@@ -103,47 +105,13 @@ function whereEtcdIsAhead(rows: readonly Row[]): string {
   return items.join('\n')
 }
 
-function conditionsOf(result: Result): readonly string[] {
-  const { machine, systems, pairs, seconds, scale, spoiled } = result
-  const spoiledSystems = distinct(spoiled.map((reason) => reason.split(':', 1)[0])).join(' and ')
-  return [
-    `Machine: ${machine}`,
-    `Versions: ${systems.join('; ')}`,
-    `Pairs of runs: ${pairs}, with loads of ${seconds} s`,
-    ...['raftbase', 'etcd']
-      .filter((_, side) => result.samples[side]?.some(({ run }) => (run?.retries ?? 0) > 0))
-      .map((name) => `${name} rejected some requests as overload`),
-    ...(scale < 1 ? [`Stores were shrunk to ${scale} of the stated size`] : []),
-    ...(result.otherLoadCores > OTHER_LOAD_CORES_MAX
-      ? [`Other programs used more than ${OTHER_LOAD_CORES_MAX} cores`]
-      : []),
-    ...(spoiled.length > 0 ? [`Repeated runs of ${spoiledSystems}: ${spoiled.length}`] : []),
-  ]
-}
-
-/** Lists each condition once, and names its measures unless it holds for all of them. */
-function conditions(results: readonly Result[]): string {
-  const items = distinct(results.flatMap(conditionsOf)).map((condition) => {
-    const names = results
-      .filter((result) => conditionsOf(result).includes(condition))
-      .map(({ measure }) => code(measure))
-    return names.length === results.length ? condition : `${condition} (${names.join(', ')})`
-  })
-  const missing = ETCD_MEASURES.filter(
-    ({ name }) => !results.some(({ measure }) => measure === name),
-  )
-  if (missing.length > 0)
-    items.push(`Not measured: ${missing.map(({ name }) => code(name)).join(', ')}`)
-  return items.map((item) => `* ${item}.`).join('\n')
-}
-
-export function page(rows: readonly Row[]): string {
+export function page(rows: readonly Row[], ofApplication: readonly Measured[]): string {
   return `# Benchmarks
 
 <!-- make bench generates this page from test/bench/compare/report/page.ts. -->
 
 This page compares raftbase with etcd on the same machine under the same loads, to help you choose between them. Rely on
-the ratios rather than the absolute figures.
+the ratios rather than the absolute figures. A later section compares [the library with Redis](#the-library-beside-redis).
 
 ![The ratios of the table below as a bar chart](benchmarks/chart.svg)
 
@@ -167,7 +135,9 @@ ${METHOD}
 
 The results were measured under these conditions:
 
-${conditions(distinct(rows.map(({ result }) => result)))}
+${conditions([...new Set(rows.map(({ result }) => result))], ETCD_MEASURES)}
+
+${applicationSection(ofApplication)}
 
 ## Running it
 

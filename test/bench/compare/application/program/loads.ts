@@ -85,14 +85,17 @@ async function messages(store: Store): Promise<Load> {
   const topic = newId()
   const inFlight = new Map<number, { text: string; missing: number; resolve(): void }>()
   let published = 0
-  let wrong: WrongResult | undefined
+  const failures: unknown[] = []
+  const fail = (error: unknown) => {
+    if (failures.length === 0) failures.push(error)
+    for (const message of inFlight.values()) message.resolve()
+  }
   const subscribe = () => {
     let next = 0
     return store.subscribe(topic, (text) => {
       const message = inFlight.get(next)
       if (message?.text !== text) {
-        wrong ??= new WrongResult(`a subscriber got ${text} instead of message ${next}`)
-        for (const each of inFlight.values()) each.resolve()
+        fail(new WrongResult(`a subscriber got ${text} instead of message ${next}`))
       } else if (--message.missing === 0) {
         inFlight.delete(next)
         message.resolve()
@@ -101,16 +104,18 @@ async function messages(store: Store): Promise<Load> {
     })
   }
   const ends = await Promise.all(Array.from({ length: SUBSCRIBERS }, subscribe))
-  const check = () => (wrong === undefined ? Promise.resolve() : Promise.reject(wrong))
   return {
     async call() {
-      if (wrong !== undefined) throw wrong
+      if (failures.length > 0) throw failures[0]
       const text = valueOf(String(published))
       const { promise, resolve } = Promise.withResolvers<void>()
       inFlight.set(published++, { text, missing: SUBSCRIBERS, resolve })
-      await Promise.all([store.publish(topic, text), promise])
+      await Promise.all([store.publish(topic, text).catch(fail), promise])
+      if (failures.length > 0) throw failures[0]
     },
-    check,
+    async check() {
+      if (failures.length > 0) throw failures[0]
+    },
     close: async () => void (await Promise.all(ends.map((end) => end()))),
   }
 }

@@ -8,6 +8,8 @@ import type * as Library from '../../../../../member/src/sdk/index.ts'
 import type { Store } from './store.ts'
 
 const ENTRIES = join(import.meta.dirname, '../../../../../dist/entries')
+/** A slow request waits as long as a write to Redis does, instead of spoiling the run. */
+const ADAPTER_OPTIONS = { timeoutMs: 10_000 }
 
 const load = <T>(entry: string) => import(join(ENTRIES, `${entry}.js`)) as Promise<T>
 
@@ -59,7 +61,10 @@ function storeOf(cluster: Library.Cluster, connectAgain?: () => Library.Connecte
     async expressStores() {
       const { SessionStore } = await load<typeof Session>('session')
       const { ExpressRateLimitStore } = await load<typeof RateLimit>('rate-limit')
-      return { sessions: new SessionStore(cluster), limits: new ExpressRateLimitStore(cluster) }
+      return {
+        sessions: new SessionStore(cluster, ADAPTER_OPTIONS),
+        limits: new ExpressRateLimitStore(cluster, ADAPTER_OPTIONS),
+      }
     },
   }
 }

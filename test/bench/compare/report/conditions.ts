@@ -1,0 +1,41 @@
+// Lists the conditions under which the results of a table were measured.
+
+import type { Measure } from '../measures/bench.ts'
+import type { Result } from '../results.ts'
+
+const OTHER_LOAD_CORES_MAX = 0.25
+
+const distinct = <T>(values: readonly T[]) => [...new Set(values)]
+const code = (name: string) => `\`${name}\``
+
+function conditionsOf(result: Result): readonly string[] {
+  const { machine, systems, pairs, seconds, scale, spoiled } = result
+  const spoiledSystems = distinct(spoiled.map((reason) => reason.split(':', 1)[0])).join(' and ')
+  return [
+    `Machine: ${machine}`,
+    `Versions: ${systems.join('; ')}`,
+    `Pairs of runs: ${pairs}, with loads of ${seconds} s`,
+    ...['raftbase', 'etcd']
+      .filter((_, side) => result.samples[side]?.some(({ run }) => (run?.retries ?? 0) > 0))
+      .map((name) => `${name} rejected some requests as overload`),
+    ...(scale < 1 ? [`Stores were shrunk to ${scale} of the stated size`] : []),
+    ...(result.otherLoadCores > OTHER_LOAD_CORES_MAX
+      ? [`Other programs used more than ${OTHER_LOAD_CORES_MAX} cores`]
+      : []),
+    ...(spoiled.length > 0 ? [`Repeated runs of ${spoiledSystems}: ${spoiled.length}`] : []),
+  ]
+}
+
+/** Lists each condition once, and names its measures unless it holds for all of them. */
+export function conditions(results: readonly Result[], measures: readonly Measure[]): string {
+  const items = distinct(results.flatMap(conditionsOf)).map((condition) => {
+    const names = results
+      .filter((result) => conditionsOf(result).includes(condition))
+      .map(({ measure }) => code(measure))
+    return names.length === results.length ? condition : `${condition} (${names.join(', ')})`
+  })
+  const missing = measures.filter(({ name }) => !results.some(({ measure }) => measure === name))
+  if (missing.length > 0)
+    items.push(`Not measured: ${missing.map(({ name }) => code(name)).join(', ')}`)
+  return items.map((item) => `* ${item}.`).join('\n')
+}
