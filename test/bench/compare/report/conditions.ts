@@ -4,6 +4,7 @@ import type { Measure } from '../measures/bench.ts'
 import type { Result } from '../results.ts'
 
 const OTHER_LOAD_CORES_MAX = 0.25
+const WARM_SECONDS_MIN = 10
 
 const distinct = <T>(values: readonly T[]) => [...new Set(values)]
 const code = (name: string) => `\`${name}\``
@@ -18,6 +19,9 @@ function conditionsOf(result: Result): readonly string[] {
     ...['raftbase', 'etcd']
       .filter((_, side) => result.samples[side]?.some(({ run }) => (run?.retries ?? 0) > 0))
       .map((name) => `${name} rejected some requests as overload`),
+    ...(seconds < WARM_SECONDS_MIN
+      ? ['Loads this short may end before Node.js has optimized the code, so the figures are rough']
+      : []),
     ...(scale < 1 ? [`Stores were shrunk to ${scale} of the stated size`] : []),
     ...(result.otherLoadCores > OTHER_LOAD_CORES_MAX
       ? [`Other programs used more than ${OTHER_LOAD_CORES_MAX} cores`]
