@@ -2,7 +2,7 @@
 // another member, so damage always causes an error and never yields a state.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { StoreRestorer } from '../mvcc/restore.ts'
+import { type RestorerOptions, StoreRestorer } from '../mvcc/restore.ts'
 import type { Store } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
 import { isMalformed } from '../wire/reader.ts'
@@ -19,6 +19,8 @@ import {
   type StateHeader,
 } from './state-snapshot.ts'
 
+export type { RestorerOptions }
+
 /** No membership, leases and users need more. A longer header is corrupt, and is not buffered. */
 const HEADER_BYTES_MAX = 64 * 1024 * 1024
 
@@ -34,10 +36,11 @@ interface RestoredState extends ReadHeader {
 
 /** Builds a state machine from the stream of a snapshot. */
 export class StateMachineRestorer {
-  readonly #reader = new StateReader()
+  readonly #reader: StateReader
   readonly #knownLevel: number
 
-  constructor(knownLevel = FEATURE_LEVEL) {
+  constructor(knownLevel = FEATURE_LEVEL, options: RestorerOptions = {}) {
+    this.#reader = new StateReader(options)
     this.#knownLevel = knownLevel
   }
 
@@ -56,13 +59,17 @@ export class StateMachineRestorer {
 }
 
 class StateReader {
-  readonly #store = new StoreRestorer()
+  readonly #store: StoreRestorer
   /** This collects a length first, and then the header or block of that length. */
   #pending = new Uint8Array(HEADER_LENGTH_BYTES)
   #filled = 0
   #hasLength = false
   #header: ReadHeader | undefined
   readonly #blocks: RevisionBlock[] = []
+
+  constructor(options: RestorerOptions) {
+    this.#store = new StoreRestorer(options)
+  }
 
   /** Takes the next bytes, split anywhere, and keeps no reference. Throws SNAPSHOT_CORRUPT. */
   addChunk(bytes: Uint8Array): void {

@@ -14,20 +14,19 @@ export class WordHash {
   #state = 0x52_42_4b_56
 
   add(word: number): void {
-    let mixed = Math.imul(word, 0xcc9e2d51)
-    mixed = (mixed << 15) | (mixed >>> 17)
-    const state = this.#state ^ Math.imul(mixed, 0x1b873593)
-    this.#state = (Math.imul((state << 13) | (state >>> 19), 5) + 0xe6546b64) | 0
+    this.#state = mix(this.#state, word)
   }
 
   addAll(words: Uint32Array, from: number, to: number): void {
     let state = this.#state
-    for (let i = from; i < to; i++) {
-      let mixed = Math.imul(words[i]!, 0xcc9e2d51)
-      mixed = (mixed << 15) | (mixed >>> 17)
-      state ^= Math.imul(mixed, 0x1b873593)
-      state = (Math.imul((state << 13) | (state >>> 19), 5) + 0xe6546b64) | 0
-    }
+    for (let i = from; i < to; i++) state = mix(state, words[i]!)
+    this.#state = state
+  }
+
+  /** Adds the little-endian words between two byte offsets, which need not be aligned. */
+  addBytes(view: DataView, from: number, to: number): void {
+    let state = this.#state
+    for (let at = from; at < to; at += 4) state = mix(state, view.getInt32(at, true))
     this.#state = state
   }
 
@@ -38,6 +37,12 @@ export class WordHash {
     value = Math.imul(value ^ (value >>> 13), 0xc2b2ae35)
     return (value ^ (value >>> 16)) >>> 0
   }
+}
+
+function mix(state: number, word: number): number {
+  const scaled = Math.imul(word, 0xcc9e2d51)
+  const mixed = state ^ Math.imul((scaled << 15) | (scaled >>> 17), 0x1b873593)
+  return (Math.imul((mixed << 13) | (mixed >>> 19), 5) + 0xe6546b64) | 0
 }
 
 export interface HashScope {

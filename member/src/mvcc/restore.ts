@@ -1,7 +1,8 @@
 // Builds a store from the stream of a snapshot (format: snapshot.ts). The bytes come from a disk or
-// another member, so every length, order and hash is checked. Damage always causes an error and
-// never yields a store.
+// another member, so every length and order is checked, and so is the hash unless the caller has
+// verified a checksum. Damage always causes an error and never yields a store.
 
+import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { REMEMBERED_MAX, type Remembered } from './compaction.ts'
 import { WordHash } from './hash.ts'
@@ -35,18 +36,25 @@ const RECORD_WORDS_MIN = 5
 /** END, number of records, number of compactions. */
 const TRAILER_WORDS_MIN = 4
 const COMPACTION_WORDS = 5
+const EMPTY_VIEW = new DataView(new ArrayBuffer(0))
 const KNOWN_FLAGS =
   TOMBSTONE | REWRITTEN | LEASED | SNAPSHOT_DEADLINE | (DISPOSABLE_MAX << DISPOSABLE_SHIFT)
 
+export interface RestorerOptions {
+  /** Set this only if a checksum has already verified every byte. */
+  readonly skipsHash?: boolean
+}
+
 export class StoreRestorer {
   readonly #state = new State()
-  readonly #hash = new WordHash()
-  /** The bytes from `#start` to `#end` have not been parsed yet. */
-  #buffer = new Uint8Array(0)
-  /** Invariant: `#start` is a multiple of 4. */
-  #words = new Uint32Array(this.#buffer.buffer)
+  readonly #hash: WordHash | undefined
+  /** Its first `#partialBytes` are the beginning of an item that the last chunk did not complete. */
+  #partial = new Uint8Array(0)
+  #partialBytes = 0
+  /** These are the bytes being parsed, and the position of the next item in them. */
+  #buffer: Uint8Array = EMPTY_BYTES
+  #view: DataView = EMPTY_VIEW
   #start = 0
-  #end = 0
   #offset = 0
   #stage: 'header' | 'trimmed' | 'records' | 'done' = 'header'
   #revision = 0
@@ -56,10 +64,14 @@ export class StoreRestorer {
   #lastSub = -1
   #remembered: Remembered[] = []
 
+  constructor({ skipsHash }: RestorerOptions = {}) {
+    this.#hash = skipsHash === true ? undefined : new WordHash()
+  }
+
   /** Takes the next bytes, split anywhere, and keeps no reference. Throws SNAPSHOT_CORRUPT. */
   addChunk(bytes: Uint8Array): void {
-    this.#keep(bytes)
-    while (this.#maybeReadItem());
+    const rest = bytes.subarray(this.#completePartial(bytes))
+    this.#keep(rest.subarray(this.#readItems(rest)))
   }
 
   /**
@@ -73,11 +85,42 @@ export class StoreRestorer {
     return new Store({ state, remembered: this.#remembered })
   }
 
+  /**
+   * Continues the item that spans chunks, and returns how many of `bytes` it used. The item's size
+   * may be unknown, so each attempt doubles the kept bytes.
+   */
+  #completePartial(bytes: Uint8Array): number {
+    let used = 0
+    while (this.#partialBytes > 0 && used < bytes.length) {
+      const taken = bytes.subarray(used, used + this.#partialBytes)
+      this.#keep(taken)
+      used += taken.length
+      const read = this.#readItems(this.#partial.subarray(0, this.#partialBytes))
+      if (read === 0) continue
+      // The unread bytes follow the completed item, so all of them came from `bytes`.
+      used -= this.#partialBytes - read
+      this.#partialBytes = 0
+    }
+    return used
+  }
+
+  /** Reads the complete items in place, and returns their size in bytes. */
+  #readItems(bytes: Uint8Array): number {
+    // A Buffer's own `subarray` is slower, and would give the log keys of a second shape.
+    this.#buffer = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#start = 0
+    while (this.#maybeReadItem());
+    this.#buffer = EMPTY_BYTES
+    this.#view = EMPTY_VIEW
+    return this.#start
+  }
+
   /** Reads one header, record or trailer if all of it is here. */
   #maybeReadItem(): boolean {
-    const available = Math.floor((this.#end - this.#start) / 4)
+    const available = Math.floor((this.#buffer.length - this.#start) / 4)
     if (this.#stage === 'done') {
-      this.#check(this.#end === this.#start, 'bytes after the end of the snapshot')
+      this.#check(this.#start === this.#buffer.length, 'bytes after the end of the snapshot')
       return false
     }
     if (this.#stage === 'header') return available >= HEADER_WORDS && this.#readHeader()
@@ -122,8 +165,8 @@ export class StoreRestorer {
       bytes += length
       this.#check(length > 0 && bytes <= PREFIXES_BYTES_MAX, 'prefix length out of range')
       if (available < at + length) return false
-      const first = this.#start / 4 + at
-      prefixes.push(Uint8Array.from(this.#words.subarray(first, first + length)))
+      const first = at
+      prefixes.push(Uint8Array.from({ length }, (_, i) => this.#word(first + i)))
       at += length
     }
     this.#state.trimmed = new TrimmedPrefixes(prefixes, this.#long(0))
@@ -197,14 +240,16 @@ export class StoreRestorer {
       })
     }
     this.#consume(words)
-    this.#check(this.#word(0) === this.#hash.value, 'snapshot hash differs')
+    if (this.#hash !== undefined) {
+      this.#check(this.#word(0) === this.#hash.value, 'snapshot hash differs')
+    }
     this.#consume(1)
     this.#stage = 'done'
     return true
   }
 
   #word(index: number): number {
-    return this.#words[this.#start / 4 + index]!
+    return this.#view.getUint32(this.#start + index * 4, true)
   }
 
   #long(index: number): number {
@@ -215,24 +260,20 @@ export class StoreRestorer {
 
   /** Moves past words that have been parsed, and hashes them. */
   #consume(words: number): void {
-    const first = this.#start / 4
-    this.#hash.addAll(this.#words, first, first + words)
+    this.#hash?.addBytes(this.#view, this.#start, this.#start + words * 4)
     this.#start += words * 4
     this.#offset += words * 4
   }
 
   #keep(bytes: Uint8Array): void {
-    const rest = this.#end - this.#start
-    const needed = rest + bytes.length
-    const source = this.#buffer.subarray(this.#start, this.#end)
-    if (needed > this.#buffer.length) {
-      this.#buffer = new Uint8Array((needed >>> 1) * 4 + 4)
-      this.#words = new Uint32Array(this.#buffer.buffer)
+    const needed = this.#partialBytes + bytes.length
+    if (needed > this.#partial.length) {
+      const grown = new Uint8Array(2 * needed)
+      grown.set(this.#partial.subarray(0, this.#partialBytes))
+      this.#partial = grown
     }
-    this.#buffer.set(source)
-    this.#buffer.set(bytes, rest)
-    this.#start = 0
-    this.#end = needed
+    this.#partial.set(bytes, this.#partialBytes)
+    this.#partialBytes = needed
   }
 
   #check(isGood: boolean, message: string): asserts isGood {

@@ -13,6 +13,7 @@ import { BufferedWriter } from './buffered-writer.ts'
 import { readAhead } from './read-ahead.ts'
 import {
   type Chunks,
+  type DecodeOptions,
   decodeSnapshotEnd,
   encodeSnapshotStream,
   END_PAYLOAD_BYTES,
@@ -167,8 +168,8 @@ export class SnapshotStore {
    * data is known to be complete only when the generator ends. Throws SNAPSHOT_CORRUPT (details:
    * file, offset).
    */
-  async *read(path: string): AsyncGenerator<Uint8Array, void, undefined> {
-    const decoder = new SnapshotDecoder({ file: path })
+  async *read(path: string, options?: DecodeOptions): AsyncGenerator<Uint8Array, void, undefined> {
+    const decoder = new SnapshotDecoder({ file: path }, options)
     const file = await this.#fs.open(path, 'read')
     try {
       for await (const chunk of readAhead(file, READ_BYTES)) yield* decoder.push(chunk)

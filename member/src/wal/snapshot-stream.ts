@@ -40,6 +40,11 @@ export interface SnapshotHeader {
   readonly meta: SnapshotMeta
 }
 
+export interface DecodeOptions {
+  /** If true, the SHA-256 is not verified. The frames' CRCs still cover every byte. */
+  readonly skipsDigest?: boolean
+}
+
 interface SnapshotEnd {
   readonly frameCount: number
   readonly dataBytes: number
@@ -134,7 +139,7 @@ function readEnd(payload: Buffer): SnapshotEnd {
  */
 export class SnapshotDecoder {
   readonly #context: Readonly<Record<string, unknown>>
-  readonly #hash: Hash = createHash('sha256')
+  readonly #hash: Hash | undefined
   #header: SnapshotHeader | undefined
   /** This collects a preamble, frame header or payload that spans several chunks. */
   #partial: Buffer = Buffer.alloc(0)
@@ -149,8 +154,9 @@ export class SnapshotDecoder {
   #frameNumber = 0
   #dataBytes = 0
 
-  constructor(context: Readonly<Record<string, unknown>>) {
+  constructor(context: Readonly<Record<string, unknown>>, { skipsDigest }: DecodeOptions = {}) {
     this.#context = context
+    this.#hash = skipsDigest === true ? undefined : createHash('sha256')
   }
 
   /** Set once its frame has been read. */
@@ -257,7 +263,7 @@ export class SnapshotDecoder {
         this.#header = this.#decodeHeader(payload)
         return undefined
       case DATA:
-        this.#hash.update(payload)
+        this.#hash?.update(payload)
         this.#dataBytes += payload.length
         return payload
       default:
@@ -282,7 +288,9 @@ export class SnapshotDecoder {
     if (end.frameCount !== dataFrames || end.dataBytes !== this.#dataBytes) {
       throw this.#corrupt('snapshot has lost frames')
     }
-    if (!this.#hash.digest().equals(end.digest)) throw this.#corrupt('snapshot digest differs')
+    if (this.#hash !== undefined && !this.#hash.digest().equals(end.digest)) {
+      throw this.#corrupt('snapshot digest differs')
+    }
     this.#expect('end', 1)
   }
 

@@ -118,15 +118,18 @@ describe('snapshot', () => {
     expect(copyOf(store).hash(0)).toEqual(store.hash(0))
   })
 
-  test('the stream may be cut anywhere', () => {
+  test('the stream may be cut anywhere, and arrive in one reused buffer at any alignment', () => {
     const store = filled(30)
     const stream = streamOf(store)
     const prng = new SeededPrng(3)
     const restorer = new StoreRestorer()
+    const buffer = new Uint8Array(256)
     for (let at = 0; at < stream.length; ) {
-      const end = at + prng.next(40)
-      restorer.addChunk(stream.subarray(at, end))
-      at = end
+      const piece = stream.subarray(at, at + prng.next(prng.next(4) === 0 ? 250 : 40))
+      const offset = prng.next(4)
+      buffer.fill(0xee).set(piece, offset)
+      restorer.addChunk(buffer.subarray(offset, offset + piece.length))
+      at += piece.length
     }
     expect(stateOf(restorer.finish())).toEqual(stateOf(store))
   })

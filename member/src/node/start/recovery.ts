@@ -9,7 +9,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../../lib/prng.ts'
 import { INVALID_DOWNGRADE } from '../../apply/request.ts'
 import { type MemberRecord, StateMachine } from '../../apply/state-machine.ts'
-import { StateMachineRestorer } from '../../apply/state-restorer.ts'
+import { type RestorerOptions, StateMachineRestorer } from '../../apply/state-restorer.ts'
 import type { InitialState } from '../../raft/raw-node.ts'
 import type { ConfState, Index } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
@@ -77,7 +77,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
   const stateMachine =
     snapshot === undefined
       ? freshState(options)
-      : await restoreState(snapshots.read(snapshot.path), yielder, settings.knownLevel)
+      : await loadState(options, { snapshots, path: snapshot.path, yielder })
   const { tailBytesMax } = settings
   const tail = new ReplayedTail({ stateMachine, after: snapshot?.meta, tailBytesMax, log })
   const opened = await openLog(directory, {
@@ -159,6 +159,19 @@ async function sweep(stateMachine: StateMachine, yielder: Yielder): Promise<void
 }
 
 /**
+ * The CRCs alone verify a member's own snapshot (docs/decisions/storage.md#0094). A peer's snapshot
+ * gets every check again, because it may have failed one after it was stored.
+ */
+function loadState(
+  { directory, settings }: RecoverOptions,
+  from: { readonly snapshots: SnapshotStore; readonly path: string; readonly yielder: Yielder },
+): Promise<StateMachine> {
+  const isOwn = !directory.isCopy
+  const chunks = from.snapshots.read(from.path, { skipsDigest: isOwn })
+  return restoreState(chunks, from.yielder, settings.knownLevel, { skipsHash: isOwn })
+}
+
+/**
  * Builds a state from the chunks of a snapshot, yielding to the event loop between them. Rejects with PROTOCOL_MISMATCH if the
  * cluster was raised to a feature level above `knownLevel`.
  */
@@ -166,8 +179,9 @@ export async function restoreState(
   chunks: AsyncIterable<Uint8Array>,
   yielder: Yielder,
   knownLevel: number,
+  options?: RestorerOptions,
 ): Promise<StateMachine> {
-  const restorer = new StateMachineRestorer(knownLevel)
+  const restorer = new StateMachineRestorer(knownLevel, options)
   for await (const chunk of chunks) {
     restorer.addChunk(chunk)
     await yielder.pause()
