@@ -2,6 +2,7 @@
 // later do two things:
 //
 // - They hash the state as it was before. Members remember the hashes of their last compactions.
+//   The oldest slabs are skipped for as long as they are unchanged since the last such hash.
 // - They sweep the slabs. Keys whose newest record is an old deletion leave the index. A slab that
 //   is at least a quarter dead is copied without its dead records, and is joined with the slab
 //   before it if both are small.
@@ -9,7 +10,7 @@
 // Nothing visible depends on the progress of these steps. Deletions at the compact revision itself
 // are kept, so that a watch from that revision misses nothing.
 
-import { type HashScope, HashTask, WORDS_PER_RECORD } from './hash.ts'
+import { type HashScope, HashTask, type SlabHashes, WORDS_PER_RECORD } from './hash.ts'
 import { type Refusal, refuse } from './refusal.ts'
 import { isRetained, Slab, SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from './slab.ts'
 import type { Slices } from './slices.ts'
@@ -79,6 +80,8 @@ export class Compactor {
   /** Oldest first. Invariant: those without a hash are at the end. */
   #remembered: Remembered[]
   #task: HashTask | undefined
+  /** Only steps use these. A hash that is computed on request reads every record. */
+  readonly #slabHashes: SlabHashes = new WeakMap()
   #sweep: Sweep | undefined
   /** The horizon of the last completed sweep. Invariant: it is at most the compact revision. */
   #sweptRevision: number
@@ -227,7 +230,7 @@ export class Compactor {
     if (this.#task?.revision !== revision) {
       this.#task = new HashTask({ revision, compactRevision, trimmed })
     }
-    const { left, isDone } = this.#task.step(this.#state.log.slabs, budget)
+    const { left, isDone } = this.#task.step(this.#state.log.slabs, budget, this.#slabHashes)
     if (isDone) {
       pending.hash = this.#task.value
       this.#task = undefined

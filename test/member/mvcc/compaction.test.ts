@@ -1,6 +1,7 @@
 // Tests compaction and the state hash against etcd's documented behaviour, rule by rule.
 
 import { describe, expect, test } from 'vitest'
+import { SeededPrng } from '../../../lib/prng.ts'
 import { Store } from '../../../member/src/mvcc/store.ts'
 import { accepted, bytes, copyOf, FROM, put, reasonOf, rows, text } from './support.ts'
 
@@ -34,6 +35,16 @@ function readHashes(store: Store): unknown[] {
     const result = store.hash(3 + 2 * i)
     return result.ok ? [3 + 2 * i, result.hash, result.compactRevision] : result.reason
   })
+}
+
+/** Compacts, compares the hash with one that read every record, and returns the step count. */
+function compactAndCompare(store: Store, revision = store.revision): number {
+  const expected = store.hash(revision)
+  accepted(store.compact(revision))
+  let steps = 1
+  while (store.compactStep(100)) steps++
+  expect(store.hash(revision)).toEqual(expected)
+  return steps
 }
 
 function changesFrom(store: Store, revision: number): [string, number][] {
@@ -226,6 +237,52 @@ describe('hash', () => {
     expect(readHashes(copyOf(eager))).toEqual(expected)
     finishSteps(lazy)
     expect(readHashes(lazy)).toEqual(expected)
+  })
+})
+
+describe('the hash of a compaction in a store of many slabs', () => {
+  /** A value of this size ends a slab. */
+  const LARGE = new Uint8Array(270_000)
+
+  /** Puts the keys s0/a, s0/b, s1/a and so on, each pair in another slab. */
+  function sealedSlabs(): Store {
+    const store = new Store()
+    for (let i = 0; i < 10; i++) {
+      // The second value is too large for the death of the first to make a sweep copy the slab.
+      put(store, `s${i}/a`, 'small')
+      put(store, `s${i}/b`, 'v'.repeat(5000))
+      accepted(store.put({ key: bytes(`large${i}`), value: LARGE }))
+    }
+    return store
+  }
+
+  test('does not read the oldest slabs again while they are unchanged', () => {
+    const store = sealedSlabs()
+    put(store, 's0/a', 'dead, but not worth a copy')
+    put(store, 'hot')
+    expect(compactAndCompare(store)).toBeGreaterThanOrEqual(10)
+    put(store, 'hot')
+    expect(compactAndCompare(store)).toBeGreaterThanOrEqual(10)
+    put(store, 'hot')
+    // Only the newest slab is read, which the last sweep has rewritten.
+    expect(compactAndCompare(store)).toBeLessThanOrEqual(2)
+  })
+
+  test('notices every overwrite, deletion and trim', () => {
+    const store = sealedSlabs()
+    const prng = new SeededPrng(1)
+    for (let round = 0; round < 60; round++) {
+      const prefix = `s${prng.next(10)}/`
+      const key = `${prefix}${'aab'[prng.next(3)]}`
+      const dice = prng.next(8)
+      if (dice === 0) store.maybeTrim(bytes(prefix), store.revision)
+      else if (dice === 1) accepted(store.delete({ key: bytes(key) }))
+      else if (dice === 2) accepted(store.put({ key: bytes(`more${round}`), value: LARGE }))
+      else if (dice < 5) put(store, key, `round ${round}`)
+      for (let i = 0; i < 2; i++) put(store, 'hot')
+      compactAndCompare(store, store.revision - prng.next(2))
+    }
+    expect(copyOf(store).hash(0)).toEqual(store.hash(0))
   })
 })
 
