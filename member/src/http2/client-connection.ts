@@ -152,12 +152,6 @@ export class ClientConnection implements RequestCarrier {
     this.#writer.ping()
   }
 
-  /** Accepts no more requests, and closes the connection when the last one has ended. */
-  close(): void {
-    this.#isClosing = true
-    this.#maybeEnd()
-  }
-
   /** Closes the connection at once. Readers are notified after this call has returned. */
   destroy(): void {
     this.#isAbandoned = true

@@ -3,14 +3,17 @@
 import { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { MemberLogger } from '../../../../member/src/sdk/embed/logger.ts'
 import { EmbeddedMember } from '../../../../member/src/sdk/embed/member.ts'
+import { unpack } from '../../../../member/src/sdk/embed/port-codec.ts'
 import type { FromMember, MemberState } from '../../../../member/src/sdk/embed/port-messages.ts'
 import { MEMBER_IDS, MemoryMemberNode } from '../../../support/memory-member-node.ts'
 
 function scene(logger?: MemberLogger) {
-  const thread = Object.assign(new EventEmitter(), { postMessage() {} })
+  const thread = Object.assign(new EventEmitter(), {
+    postMessage: vi.fn<(batch: readonly unknown[]) => void>(),
+  })
   const options = {
     name: 'n1',
     logger,
@@ -72,4 +75,13 @@ test('dropped log lines are counted separately each time that the logger fails',
     tell({ type: 'log', line: JSON.stringify({ level: 'info', msg }) })
   }
   expect(lines).toEqual(['a', 2, 'b', 'c', 1])
+})
+
+test('the calls of one turn reach the thread in one message', async () => {
+  const { member, thread } = scene()
+  void member.kv.get('a')
+  for (let i = 0; i < 20; i++) await Promise.resolve()
+  void member.kv.put('b', '1')
+  await setImmediate()
+  expect(thread.postMessage.mock.calls.map(([batch]) => unpack(batch).length)).toEqual([2])
 })
