@@ -5,6 +5,7 @@ import { performance } from 'node:perf_hooks'
 import timers from 'node:timers'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { isFakeTimer } from '../../client/end-of-turn.ts'
 
 // Some fake timers replace the functions of node:timers too, so these are kept from the import.
 const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = timers
@@ -25,8 +26,7 @@ export const realTimers: Timers = {
 
 /** Throws CONFIG_INVALID if the import came too late to get the real timers. */
 export function mustHaveRealTimers(): void {
-  // The fakes of jest and vitest carry their clock, and those of node:test are bound methods.
-  if (!('clock' in setTimeout) && !setTimeout.name.startsWith('bound ')) return
+  if (!isFakeTimer(setTimeout)) return
   const message =
     'fake timers were on when raftbase/testing was imported, and a cluster needs real ones: turn them on after the import, for example in beforeEach'
   throw new RaftbaseError('CONFIG_INVALID', message)
