@@ -1,5 +1,5 @@
-// Takes the job queue to twenty client pods, through an upgrade with new rules and two rollbacks,
-// and back to none. The tests continue on the same cluster.
+// Takes the job queue to twenty client pods, and with four through an upgrade with new rules and two
+// rollbacks, and back to none. The tests continue on the same cluster.
 
 import { expect, test } from 'vitest'
 import { JobQueueWithClients, STEP_MS_MAX } from '../support/job-queue-clients.ts'
@@ -7,7 +7,9 @@ import { JOB_QUEUE_IMAGES as IMAGES } from '../support/job-queue-images.ts'
 import { condition } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
 
-const COUNT = 20
+const COUNT = 4
+/** All of kind's nodes share a few cores, which twenty programs that start at once would exhaust. */
+const STEPS_UP = [4, 8, 11, 14, 17, 20]
 const jobs = new JobQueueWithClients(namespaceOf('client-rollout'))
 
 async function rollOut(image: string) {
@@ -24,9 +26,10 @@ async function expectScalingWithoutFailure(count: number): Promise<void> {
   expect(await jobs.writer.acknowledges(5)).toMatchObject({ failures, lastFailure })
 }
 
-test('twenty client pods join', async () => {
-  await expectScalingWithoutFailure(COUNT)
+test('twenty client pods join, and sixteen leave at once', async () => {
+  for (const count of STEPS_UP) await expectScalingWithoutFailure(count)
   await jobs.clientsWork()
+  await expectScalingWithoutFailure(COUNT)
 })
 
 test('new rules reach both tiers and stay inactive', async () => {

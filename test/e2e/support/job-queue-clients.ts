@@ -5,14 +5,15 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest'
 import { ClusterWriter } from './cluster-writer.ts'
 import { printDiagnostics } from './diagnostics.ts'
-import { kubectl } from './kubectl.ts'
+import { apply, kubectl } from './kubectl.ts'
 import { RaftCluster, type RaftClusterObject } from './raft-cluster.ts'
 import { waitFor } from './wait.ts'
 
 const MANIFEST = join(import.meta.dirname, '../../../examples/job-queue/raftcluster.yaml')
 const SELECTOR = '--selector=app.kubernetes.io/name=raftbase-clients'
-/** With a smaller CPU request than the voters', client pods starve on a busy machine. */
-const RESOURCES = { requests: { cpu: '100m', memory: '64Mi' }, limits: { memory: '256Mi' } }
+/** On a busy machine, requests decide the shares of CPU. Starting clients must not starve voters. */
+const VOTER_RESOURCES = { requests: { cpu: '600m' } }
+const CLIENT_RESOURCES = { requests: { cpu: '100m', memory: '64Mi' }, limits: { memory: '256Mi' } }
 
 export const STEP_MS_MAX = 420_000
 
@@ -26,9 +27,13 @@ export class JobQueueWithClients {
     this.#namespace = namespace
     this.cluster = RaftCluster.named(namespace, 'jobs', 3)
     beforeAll(async () => {
-      await RaftCluster.apply(namespace, MANIFEST, this.cluster)
-      const clients = { replicas: 0, resources: RESOURCES }
-      await this.change({ update: { minHealthySeconds: 3 }, application: { clients } })
+      const spec = {
+        resources: VOTER_RESOURCES,
+        update: { minHealthySeconds: 3 },
+        application: { clients: { replicas: 0, resources: CLIENT_RESOURCES } },
+      }
+      const patch = ['patch', '--local', '--filename', MANIFEST, '--type=merge', '--output=json']
+      await apply(namespace, JSON.parse(await kubectl([...patch, '-p', JSON.stringify({ spec })])))
       await this.hasClients(0)
       await this.change({ application: { clients: { replicas: null } } })
       this.#writer = await ClusterWriter.start(namespace, 'jobs', { addsJobs: true })
