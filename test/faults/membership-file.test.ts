@@ -82,7 +82,7 @@ test('a member that lost its disk waits for its replacement, whichever phase the
   const [n1, n2, n3] = operated.cluster.members as [MemberProcess, MemberProcess, MemberProcess]
   await operated.publish(operated.document())
   operated.start(n1, n2, n3)
-  await operated.until(n3, 'ready', (status) => status.ready)
+  for (const member of [n1, n2, n3]) await operated.until(member, 'ready', (status) => status.ready)
   expect(await put(n1, 'k')).toBe(200)
   await operated.cluster.kill(n3)
   await rm(n3.dataDir, { recursive: true })
