@@ -67,7 +67,7 @@ export const CLIENT_PATHS = {
 
 /**
  * Returns the Authorization header of an activation. The port has no TLS, so the header holds a
- * signature instead of the token. Whoever reads it can only repeat the same activation.
+ * signature instead of the token. An eavesdropper can only repeat the same activation.
  */
 export function activationHeader(
   token: string,

@@ -101,7 +101,7 @@ export class ClientConnection implements RequestCarrier {
   /** The data that has arrived since the last update of the connection's window. */
   #consumedBytes = 0
   #unreadAcks = 0
-  /** What the socket had buffered at the last acknowledgement. */
+  /** The bytes that the socket had buffered at the last acknowledgement. */
   #unreadBytes = 0
   #isOpen = false
   #isScheduled = false

@@ -63,7 +63,7 @@ export interface HashScope {
   readonly includesTrimmed?: true
 }
 
-/** What hashing a sealed slab did to the state of a hash. */
+/** The state of a hash before and after one sealed slab. */
 interface SlabHash {
   readonly before: number
   readonly after: number
