@@ -18,7 +18,13 @@ import {
 } from '../api/labels.ts'
 import { applicationServiceName } from '../api/names.ts'
 import type { RaftClusterSpec } from '../api/raft-cluster.ts'
-import { type Builder, childMeta, type RenderContext, withoutDraining } from './render.ts'
+import {
+  type Builder,
+  childMeta,
+  PRE_STOP_RENDERER,
+  type RenderContext,
+  withoutDraining,
+} from './render.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -41,12 +47,17 @@ export type ProgramTemplate = {
 }
 
 /** A deleted pod keeps serving this long, while the nodes take it out of the Services. */
-const DRAIN_SECONDS = 2
-export const PRE_STOP = { preStop: { sleep: { seconds: DRAIN_SECONDS } } }
+export const PRE_STOP = { preStop: { sleep: { seconds: 2 } } }
+/** A program's callers do not retry as a member's do, and busy nodes need several seconds. */
+export const PROGRAM_PRE_STOP = { preStop: { sleep: { seconds: 10 } } }
 /** The root file system is read-only, and most programs expect to write here. */
 const TMP_MOUNT = { name: 'raftbase-tmp', mountPath: '/tmp' }
 
-export function withApplication(template: Json, clusterSpec: RaftClusterSpec): Json {
+export function withApplication(
+  template: Json,
+  clusterSpec: RaftClusterSpec,
+  renderer: number,
+): Json {
   const application = programOfVoters(clusterSpec)
   if (application === undefined) return template
   const { metadata, spec } = template as ProgramTemplate
@@ -60,14 +71,15 @@ export function withApplication(template: Json, clusterSpec: RaftClusterSpec): J
     },
     spec: {
       ...spec,
-      containers: [{ ...containerOf(member, application), volumeMounts }, ...others],
+      containers: [{ ...containerOf(member, application, renderer), volumeMounts }, ...others],
       volumes: hasTmp ? spec.volumes : [...spec.volumes, { name: TMP_MOUNT.name, emptyDir: {} }],
     },
   }
 }
 
-function containerOf(member: Container, application: ApplicationSpec): Json {
+function containerOf(member: Container, application: ApplicationSpec, renderer: number): Json {
   const { command, args, ports = [] } = application
+  const preStop = renderer >= PRE_STOP_RENDERER ? PROGRAM_PRE_STOP : PRE_STOP
   return defined({
     ...member,
     // The API server drops empty lists, which would look like drift.
@@ -84,7 +96,7 @@ function containerOf(member: Container, application: ApplicationSpec): Json {
       httpGet: { path: APPLICATION_READY_PATH, port: 'metrics' },
       periodSeconds: 1,
     },
-    lifecycle: ports.length === 0 ? member['lifecycle'] : PRE_STOP,
+    lifecycle: ports.length === 0 ? member['lifecycle'] : preStop,
   })
 }
 

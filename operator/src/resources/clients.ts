@@ -12,7 +12,7 @@ import type { KubeObject } from '../api/kube-object.ts'
 import { RENDERER_ANNOTATION, TEMPLATE_ANNOTATION } from '../api/labels.ts'
 import { clientServiceName, clientsName, DATA_VOLUME, PORTS, serviceUrl } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
-import type { ProgramTemplate } from './application.ts'
+import { PROGRAM_PRE_STOP, type ProgramTemplate } from './application.ts'
 import { SECRET_MODE } from './backup-location.ts'
 import { buildPodTemplate } from './pod-template.ts'
 import { childMeta, REQUESTS_RENDERER, stamped, type TemplateContext } from './render.ts'
@@ -31,12 +31,6 @@ const MEMBER_VOLUMES = new Set([DATA_VOLUME, 'membership', 'config', 'peer-tls',
 const MEMBER_PORTS = new Set(['client', 'peer', 'api'])
 /** The CRD reserves this name and path. */
 const CREDENTIALS_MOUNT = { name: 'cluster-auth', mountPath: '/etc/raftbase/client' } as const
-
-/**
- * A deleted pod keeps serving this long. An autoscaler deletes many at once, often on busy nodes,
- * which then need several seconds to stop routing to them.
- */
-const PRE_STOP = { preStop: { sleep: { seconds: 10 } } }
 
 /** No new pod counts as available for a year, so Kubernetes replaces no further pod. */
 const HELD_SECONDS = 365 * 24 * 3600
@@ -60,7 +54,7 @@ export function buildClientTemplate(context: TemplateContext, clusterId?: string
     ...program,
     env: program.env.map((one) => (one['name'] === MEMBER_ARGS_VARIABLE ? settings : one)),
     ports: without(MEMBER_PORTS, program.ports),
-    lifecycle: PRE_STOP,
+    lifecycle: PROGRAM_PRE_STOP,
     volumeMounts: [
       ...without(MEMBER_VOLUMES, program.volumeMounts),
       ...credentials.map(() => ({ ...CREDENTIALS_MOUNT, readOnly: true })),

@@ -51,7 +51,7 @@ const SECRET_MODE = 0o440
 export const MEMBER_CONTAINER = 'member'
 
 export function buildPodTemplate(context: TemplateContext): Json {
-  return withApplication(memberTemplate(context), context.cluster.spec)
+  return withApplication(memberTemplate(context), context.cluster.spec, context.renderer)
 }
 
 function memberTemplate(context: TemplateContext): Json {

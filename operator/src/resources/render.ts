@@ -96,7 +96,8 @@ export interface Builder {
  * - 2: Settings that can change without a restart are in a mounted file.
  * - 3: Members also listen on IPv6.
  * - 4: Members request CPU and memory by default.
- * - 5: Images that a checkout builds are never pulled, and every pod has a preStop hook.
+ * - 5: Images that a checkout builds are never pulled, and every pod has a preStop hook, which is
+ *   longer for a program with ports.
  */
 export const RENDERER_REVISION = 5
 

@@ -1,5 +1,6 @@
-// Takes the job queue to twenty client pods, and with four through an upgrade with new rules and two
-// rollbacks, and back to none. The tests continue on the same cluster.
+// Takes the job queue to twenty client pods, and with a few through an upgrade with new rules, two
+// rollbacks, TLS, a new password and hibernation, and back to none. The tests continue on the same
+// cluster.
 
 import { expect, test } from 'vitest'
 import { JobQueueWithClients, STEP_MS_MAX } from '../support/job-queue-clients.ts'
@@ -7,9 +8,9 @@ import { JOB_QUEUE_IMAGES as IMAGES } from '../support/job-queue-images.ts'
 import { condition } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
 
-const COUNT = 4
+const COUNT = 3
 /** All of kind's nodes share a few cores, which twenty programs that start at once would exhaust. */
-const STEPS_UP = [4, 8, 11, 14, 17, 20]
+const STEPS_UP = [4, 7, 10, 12, 14, 16, 18, 20]
 const jobs = new JobQueueWithClients(namespaceOf('client-rollout'))
 
 async function rollOut(image: string) {
@@ -26,7 +27,9 @@ async function expectScalingWithoutFailure(count: number): Promise<void> {
   expect(await jobs.writer.acknowledges(5)).toMatchObject({ failures, lastFailure })
 }
 
-test('twenty client pods join, and sixteen leave at once', async () => {
+test('twenty client pods join, and seventeen leave at once', {
+  timeout: 2 * STEP_MS_MAX,
+}, async () => {
   for (const count of STEPS_UP) await expectScalingWithoutFailure(count)
   await jobs.clientsWork()
   await expectScalingWithoutFailure(COUNT)
@@ -64,10 +67,44 @@ test('an image that diverges is rolled back from its first client pod', async ()
   expect(await jobs.cluster.podFingerprints()).toEqual(voters)
 })
 
-test('the voters take the program back, and the client pods leave', async () => {
+test('the voters take the program back', async () => {
   const update = { onFailure: 'Pause', progressDeadlineSeconds: 600 }
   await jobs.change({ application: { plainVoters: null }, update })
   await jobs.hasClients(COUNT)
+  const images = '--output=jsonpath={.spec.template.spec.containers[0].image}'
+  expect(await jobs.kubectl('get', 'statefulset', 'jobs', images)).toBe(IMAGES.newRules)
+})
+
+test('both tiers get TLS and users', async () => {
+  await jobs.kubectl('create', 'secret', 'generic', 'root', '--from-literal=password=for-a-test')
+  const auth = { enabled: true, rootCredentialsSecretRef: { name: 'root' } }
+  await jobs.change({ tls: { client: { source: 'SelfManaged' } }, auth })
+  expect(condition(await jobs.hasClients(COUNT), 'AuthReady')?.status).toBe('True')
+  await jobs.clientsWork()
+})
+
+test('client pods switch to a new password without a restart or a failed request', async () => {
+  const pods = await jobs.clientRestarts()
+  const { failures, lastFailure } = await jobs.writer.report()
+  expect(await jobs.clientUsers()).toEqual(['raftbase-clients-a'])
+  await jobs.kubectl('annotate', 'raftcluster', 'jobs', 'raftbase.io/rotate-client-password=now')
+  await expect
+    .poll(() => jobs.clientUsers(), { timeout: STEP_MS_MAX, interval: 5000 })
+    .toEqual(['raftbase-clients-b'])
+  expect(await jobs.writer.acknowledges(20)).toMatchObject({ failures, lastFailure })
+  expect(await jobs.clientRestarts()).toEqual(pods)
+})
+
+test('hibernation stops the client pods, and their count returns', async () => {
+  await jobs.change({ replicas: 0 })
+  await jobs.cluster.shows('hibernation', STEP_MS_MAX, (one) => one.status?.phase === 'Hibernated')
+  expect(await jobs.clientImages()).toEqual([])
+  await jobs.change({ replicas: 3 })
+  await jobs.hasClients(COUNT)
+  await jobs.clientsWork()
+})
+
+test('the client pods leave', async () => {
   await expectScalingWithoutFailure(0)
   expect(await jobs.clientImages()).toEqual([])
 })

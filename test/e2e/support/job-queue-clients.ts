@@ -3,6 +3,7 @@
 
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest'
+import type { ClientStatus } from '../../../lib/contracts/client-pod.ts'
 import { ClusterWriter } from './cluster-writer.ts'
 import { printDiagnostics } from './diagnostics.ts'
 import { apply, kubectl } from './kubectl.ts'
@@ -88,9 +89,27 @@ export class JobQueueWithClients {
     return seen
   }
 
-  async clientImages(): Promise<readonly string[]> {
-    const path = '--output=jsonpath={.items[*].spec.containers[0].image}'
-    return (await this.kubectl('get', 'pods', SELECTOR, path)).split(/\s+/).filter(Boolean)
+  clientImages(): Promise<readonly string[]> {
+    return this.#ofEachClient('{.spec.containers[0].image}')
+  }
+
+  /** Lists each client pod's name with its number of restarts. */
+  clientRestarts(): Promise<readonly string[]> {
+    return this.#ofEachClient('{.metadata.name}:{.status.containerStatuses[0].restartCount}')
+  }
+
+  /** Lists the distinct users as which the client pods make requests. */
+  async clientUsers(): Promise<readonly (string | undefined)[]> {
+    const users = (await this.#ofEachClient('{.metadata.name}')).map(async (pod) => {
+      const path = `/api/v1/namespaces/${this.#namespace}/pods/${pod}:2381/proxy/v1/status`
+      return (JSON.parse(await kubectl(['get', '--raw', path])) as ClientStatus).user
+    })
+    return [...new Set(await Promise.all(users))]
+  }
+
+  async #ofEachClient(template: string): Promise<readonly string[]> {
+    const output = `--output=jsonpath={range .items[*]}${template} {end}`
+    return (await this.kubectl('get', 'pods', SELECTOR, output)).split(/\s+/).filter(Boolean)
   }
 
   /** Resolves once a worker in a client pod has completed a job. */

@@ -44,6 +44,18 @@ test('a client pod has its own resources and credentials, and nothing of a membe
   expect(text).toContain('{"name":"demo-server-tls","items":[{"key":"ca.crt","path":"ca.crt"}]}')
 })
 
+test.each([
+  { renderer: 4, seconds: 2 },
+  { renderer: 5, seconds: 10 },
+])(
+  "a voter's program serves for $seconds seconds after its deletion in revision $renderer",
+  ({ renderer, seconds }) => {
+    const template = buildPodTemplate({ ...contextOf({ application: APPLICATION }), renderer })
+    const [container] = (template as ProgramTemplate).spec.containers
+    expect(container['lifecycle']).toEqual({ preStop: { sleep: { seconds } } })
+  },
+)
+
 test("client pods leave the voters' template alone, and plain voters get nothing of the program", () => {
   const application = { ...APPLICATION, clients: { replicas: 3 } }
   expect(buildPodTemplate(contextOf({ application }))).toEqual(
