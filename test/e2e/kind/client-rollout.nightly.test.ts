@@ -1,6 +1,6 @@
-// Takes the job queue to twenty client pods, and with a few through an upgrade with new rules, two
-// rollbacks, TLS, a new password and hibernation, and back to none. The tests continue on the same
-// cluster.
+// Takes the job queue to twenty client pods, and with two through a change of voters, an upgrade with
+// new rules, two rollbacks, TLS, a new password and hibernation, and back to none. The tests continue
+// on the same cluster.
 
 import { expect, test } from 'vitest'
 import { JobQueueWithClients, STEP_MS_MAX } from '../support/job-queue-clients.ts'
@@ -8,7 +8,7 @@ import { JOB_QUEUE_IMAGES as IMAGES } from '../support/job-queue-images.ts'
 import { condition } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
 
-const COUNT = 3
+const COUNT = 2
 /** All of kind's nodes share a few cores, which twenty programs that start at once would exhaust. */
 const STEPS_UP = [4, 7, 10, 12, 14, 16, 18, 20]
 const jobs = new JobQueueWithClients(namespaceOf('client-rollout'))
@@ -27,12 +27,21 @@ async function expectScalingWithoutFailure(count: number): Promise<void> {
   expect(await jobs.writer.acknowledges(5)).toMatchObject({ failures, lastFailure })
 }
 
-test('twenty client pods join, and seventeen leave at once', {
+test('twenty client pods join, and eighteen leave at once', {
   timeout: 2 * STEP_MS_MAX,
 }, async () => {
   for (const count of STEPS_UP) await expectScalingWithoutFailure(count)
   await jobs.clientsWork()
   await expectScalingWithoutFailure(COUNT)
+})
+
+test('two voters join and leave without a failed request', async () => {
+  const { failures, lastFailure } = await jobs.writer.report()
+  for (const replicas of [5, 3]) {
+    await jobs.change({ replicas })
+    await jobs.cluster.hasSize(replicas, STEP_MS_MAX)
+  }
+  expect(await jobs.writer.acknowledges(5)).toMatchObject({ failures, lastFailure })
 })
 
 test('new rules reach both tiers and stay inactive', async () => {
