@@ -39,7 +39,10 @@ test('two voters join and leave without a failed request', async () => {
   const { failures, lastFailure } = await jobs.writer.report()
   for (const replicas of [5, 3]) {
     await jobs.change({ replicas })
-    await jobs.cluster.hasSize(replicas, STEP_MS_MAX)
+    await jobs.cluster.shows(`${replicas} voters`, STEP_MS_MAX, ({ status }) => {
+      return status?.votingMembers === replicas && status.operation === undefined
+    })
+    expect((await jobs.hasClients(COUNT)).status?.ready).toBe(`${replicas}/${replicas}`)
   }
   expect(await jobs.writer.acknowledges(5)).toMatchObject({ failures, lastFailure })
 })
