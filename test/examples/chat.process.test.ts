@@ -52,9 +52,9 @@ test.runIf(CHROMIUM !== undefined)(
     const dev = await DevRun.start(join(ROOT, 'examples/chat/server.ts'))
     const browser = await launch()
     onTestFinished(() => browser.close())
-    const instances = await Promise.all(['n1', 'n2', 'n3'].map((name) => instanceOf(dev, name)))
-    const leader = instances.find(({ name }) => name === dev.leader)!
-    const [first, second] = instances.filter((one) => one !== leader) as [Instance, Instance]
+    const first = await instanceOf(dev, 'n1')
+    const second = await instanceOf(dev, 'n2')
+    const leader = await instanceOf(dev, 'n3')
     const ada = await logIn(browser, first, 'ada')
     const bob = await logIn(browser, second, 'bob')
 
@@ -79,7 +79,7 @@ test.runIf(CHROMIUM !== undefined)(
     }
     await talk(ada, 'Hello, Bob.')
     await talk(bob, MARKUP)
-    expect(dev.leader).toBe(leader.name)
+    await dev.makeLeader(leader.name)
     process.kill(leader.pid, 'SIGKILL')
     await talk(ada, 'The leader is gone.')
     await talk(bob, 'I can still read you.')

@@ -10,11 +10,14 @@ import { ROOT } from '../support/documents.ts'
 import { eventually } from '../support/eventually.ts'
 
 const PRELOAD = new URL('from-sources.ts', import.meta.url).href
+const API_PORTS = [8080, 8081, 8082]
 
 export class DevRun {
   output = ''
   /** Stops the command as Ctrl-C does, and resolves with its exit code. */
   readonly stop: () => Promise<unknown>
+  /** The ports stay below the range of ephemeral ports. */
+  readonly #portOffset = 1000 + Math.floor(Math.random() * 20_000)
   #hasEnded = false
 
   static async start(program: string): Promise<DevRun> {
@@ -28,8 +31,7 @@ export class DevRun {
 
   private constructor(program: string) {
     const cwd = mkdtempSync(join(tmpdir(), 'raftbase-dev-run-'))
-    // The ports stay below the range of ephemeral ports.
-    const dev = ['dev', `--port-offset=${1000 + Math.floor(Math.random() * 20_000)}`]
+    const dev = ['dev', `--port-offset=${this.#portOffset}`]
     const command = [process.execPath, '--import', PRELOAD, program]
     const argv = [join(ROOT, 'member/raftbase.js'), ...dev, '--', ...command]
     const child = spawn(process.execPath, argv, { cwd, env: { ...process.env, HOST: '127.0.0.1' } })
@@ -51,6 +53,22 @@ export class DevRun {
   /** The Raft leader in the latest table. */
   get leader(): string | undefined {
     return [...this.output.matchAll(/^(n\d) +leader /gm)].at(-1)?.[1]
+  }
+
+  /** Transfers leadership to this instance. Only the leader accepts that, so all are asked. */
+  async makeLeader(target: string): Promise<void> {
+    const request = {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ target }),
+    }
+    const ask = (port: number) =>
+      fetch(`http://127.0.0.1:${port + this.#portOffset}/cluster/leader`, request)
+    const leads = async () => {
+      const responses = await Promise.all(API_PORTS.map(ask))
+      return responses.some(({ ok }) => ok) && this.leader === target
+    }
+    await eventually(`${target} to lead`, leads, { explain: () => this.output })
   }
 
   /** Returns the matches among the lines that this instance has printed. */

@@ -97,15 +97,17 @@ async function stateOf(api: string): Promise<unknown> {
   return { term, revision, membershipEpoch, members, compactRevision, committed }
 }
 
-/** Sends the requests concurrently, and returns the status of each target. */
+/**
+ * Returns the status of each target. The requests go one at a time, because on a busy machine
+ * dozens of concurrent TLS handshakes outlast the peer port's deadline.
+ */
 async function statuses(
   targets: readonly Target[],
   ask: (target: Target) => Promise<number>,
 ): Promise<Record<string, number>> {
-  const entries = await Promise.all(
-    targets.map(async (target) => [`${target.method} ${target.path}`, await ask(target)] as const),
-  )
-  return Object.fromEntries(entries)
+  const told: Record<string, number> = {}
+  for (const target of targets) told[`${target.method} ${target.path}`] = await ask(target)
+  return told
 }
 
 function all(targets: readonly Target[], status: number): Record<string, number> {
