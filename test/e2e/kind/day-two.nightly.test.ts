@@ -3,7 +3,6 @@
 // killed on the way, and no acknowledged write is lost.
 
 import { afterAll, beforeEach, expect, test } from 'vitest'
-import { VERSION } from '../../../member/src/version.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'
@@ -119,7 +118,7 @@ test('a cluster without replicas keeps its data, and comes back with it', LONG, 
 test('a new RaftCluster adopts the volumes of a deleted one', LONG, async () => {
   const [size, storageClassName] = (await cluster.volumeKinds())[0]!.split(' ')
   await drill(NAMESPACE, 'Undo a deletion')
-  const others = { '0.3.0': VERSION, '{size: 1Gi}': JSON.stringify({ size, storageClassName }) }
+  const others = { '{size: 1Gi}': JSON.stringify({ size, storageClassName }) }
   await Promise.all([
     drill(NAMESPACE, 'Undo a deletion', { step: 1, others }),
     killOperatorsWhen('a first status', ({ status }) => status !== undefined),

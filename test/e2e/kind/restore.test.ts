@@ -2,7 +2,6 @@
 // URL while the operator is killed, upgraded after another backup, and moved to another storage class.
 
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { VERSION } from '../../../member/src/version.ts'
 import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
@@ -69,7 +68,7 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
   const { status: backup } = (await getObject<Backup>(NAMESPACE, 'raftbackup', 'drill'))!
   const volume = { persistentVolumeClaim: { claimName: 'backups' } }
   const files = await serveFile(NAMESPACE, volume, backup.object)
-  const others = { '0.3.0': VERSION, 'https://files.example.com': files }
+  const others = { 'https://files.example.com': files }
   const restored = RaftCluster.named(NAMESPACE, 'restored', 3)
   const fetched = RaftCluster.named(NAMESPACE, 'fetched', 1)
   const [refusal] = await Promise.all([
@@ -103,7 +102,7 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
 })
 
 test('an upgrade takes its backup before it changes a pod', LONG, async () => {
-  const others = { '0.3.1': RUN.nextVersion }
+  const others = { NEW_VERSION: RUN.nextVersion }
   await Promise.all([
     drill(NAMESPACE, 'Back up before an upgrade', { others }),
     waitFor({ what: 'a second backup', timeoutMs: STEP_MS_MAX, periodMs: 500 }, async () => {

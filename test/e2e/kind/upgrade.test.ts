@@ -36,8 +36,8 @@ afterAll(async () => {
 })
 
 async function upgrade({ name }: RaftCluster, version: string): Promise<void> {
-  const command = `kubectl patch raftcluster demo --type=merge -p '{"spec":{"version":"0.3.1"}}'`
-  const others = { 'raftcluster demo': `raftcluster ${name}`, '0.3.1': version }
+  const command = `kubectl patch raftcluster demo --type=merge -p '{"spec":{"version":"NEW_VERSION"}}'`
+  const others = { 'raftcluster demo': `raftcluster ${name}`, NEW_VERSION: version }
   await asDocumented(NAMESPACE, command, others)
 }
 
