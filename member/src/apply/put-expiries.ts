@@ -26,7 +26,7 @@ export function withExpiries<Body extends RequestBody>(
 ): Body {
   if (expiries.length === 0) return body
   let count = 0
-  const result = mapPuts(body, (put) => ({ ...put, ...expiries[count++] }))
+  const result = mapPuts(body, (put) => withExpiry(put, expiries[count++] ?? put))
   if (count !== expiries.length) malformed('the numbers of puts and expiries differ', { count })
   return result
 }
@@ -34,9 +34,16 @@ export function withExpiries<Body extends RequestBody>(
 /** Returns the request with the deadlines that its TTLs give at `timeMs`. */
 export function withDeadlines<Body extends RequestBody>(body: Body, timeMs: number): Body {
   return mapPuts(body, (put) => {
-    const { ttlMs = 0 } = put
-    return ttlMs === 0 ? put : { ...put, deadlineMs: timeMs + ttlMs }
+    const { ttlMs = 0, disposable = 0 } = put
+    return ttlMs === 0 ? put : withExpiry(put, { ttlMs, deadlineMs: timeMs + ttlMs, disposable })
   })
+}
+
+/** The fields are listed, because a spread would cost more than decoding the put. */
+function withExpiry(put: PutRequest, expiry: Partial<PutExpiry>): PutRequest {
+  const { key, value, lease = '', prevKv = false, ignoreValue = false, ignoreLease = false } = put
+  const { ttlMs = 0, deadlineMs = 0, disposable = 0 } = expiry
+  return { key, value, lease, prevKv, ignoreValue, ignoreLease, ttlMs, deadlineMs, disposable }
 }
 
 /** Returns true if a TTL or deadline of the request is out of range, or if a put has both. */
@@ -67,7 +74,9 @@ type PutMapper = (put: PutRequest) => PutRequest
 
 function mapPuts<Body extends RequestBody>(body: Body, map: PutMapper): Body {
   if (body.type === 'put') return { ...body, ...map(body satisfies PutBody) }
-  return body.type === 'txn' ? { ...body, ...mapTxn(body satisfies TxnBody, map) } : body
+  if (body.type !== 'txn') return body
+  const { compares, success, failure } = mapTxn(body, map)
+  return { type: 'txn', compares, success, failure } satisfies TxnBody as Body
 }
 
 function mapTxn({ compares, success, failure }: TxnRequest, map: PutMapper): TxnRequest {

@@ -10,6 +10,7 @@ import type { ClientConnection } from '../http2/client-connection.ts'
 import type { ClientStream, ResponseReader } from '../http2/client-stream.ts'
 import { NO_ERROR } from '../http2/frames.ts'
 import type { Field } from '../http2/hpack.ts'
+import { SerialTable } from '../serial-table.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
@@ -251,7 +252,7 @@ class Connection {
   readonly #options: ChannelOptions
   readonly position: number
   readonly watchdog: Watchdog
-  readonly #calls = new Set<Http2Call>()
+  readonly #calls = new SerialTable<Http2Call>()
   #isProbing = false
   #isLeft = false
   #roundTripMs: number | undefined
@@ -317,7 +318,7 @@ class Connection {
   }
 
   get requestBytes(): number {
-    return [...this.#calls].reduce((sum, call) => sum + call.sentBytes, 0)
+    return [...this.#calls.values()].reduce((sum, call) => sum + call.sentBytes, 0)
   }
 
   get roundTripMs(): number {
@@ -401,12 +402,12 @@ class Connection {
   evacuate(): void {
     this.#isLeft = true
     this.#unsent.clear()
-    for (const call of this.#calls)
+    for (const call of this.#calls.values())
       if (call.sentBytes === 0 || call.kind === 'repeatable') call.end(SILENT)
   }
 
   abandon(): void {
-    for (const call of this.#calls) if (call.kind === 'write') call.end(SILENT)
+    for (const call of this.#calls.values()) if (call.kind === 'write') call.end(SILENT)
     if (!this.isBusy) this.close()
   }
 
@@ -479,15 +480,17 @@ interface CallParts {
   readonly messageBytesMax: number
   /** Only a repeatable call or stream may be ended early once it has been sent. */
   readonly kind: 'repeatable' | 'write' | 'stream'
-  /** The call is in this set until it ends. */
-  readonly calls: Set<Http2Call>
+  /** The call is in this table until it ends. */
+  readonly calls: SerialTable<Http2Call>
 }
 
 class Http2Call implements StreamingCall, ResponseReader {
+  static #count = 0
   readonly kind: CallParts['kind']
   /** This is 0 until the first message has left. */
   sentBytes = 0
-  readonly #calls: Set<Http2Call>
+  readonly #number = ++Http2Call.#count
+  readonly #calls: SerialTable<Http2Call>
   #listener: Listener | undefined
   #reader: MessageReader | undefined
   readonly #stream: ClientStream
@@ -500,7 +503,8 @@ class Http2Call implements StreamingCall, ResponseReader {
     { messageBytesMax, kind, calls }: CallParts,
   ) {
     this.kind = kind
-    this.#calls = calls.add(this)
+    this.#calls = calls
+    calls.add(this.#number, this)
     this.#stream = session.request(fields, this)
     this.#messageBytesMax = messageBytesMax
   }
@@ -532,7 +536,7 @@ class Http2Call implements StreamingCall, ResponseReader {
   }
 
   cancel(): void {
-    this.#calls.delete(this)
+    this.#calls.delete(this.#number)
     this.#reader?.close()
     this.#stream.cancel()
   }
