@@ -6,10 +6,11 @@
 // ones.
 
 import type { MsgReadIndex, MsgReadIndexResp } from './message.ts'
+import { jointVotes } from './quorum.ts'
 import type { ReadRequest } from './read-rounds.ts'
 import { broadcastHeartbeat } from './replication.ts'
 import type { RaftState } from './state.ts'
-import type { Index } from './types.ts'
+import type { Index, MemberId } from './types.ts'
 
 /** Starts a local read, which ends in exactly one of Ready's `readStates` and `refusedReads`. */
 export function requestRead(state: RaftState, context: string): void {
@@ -25,10 +26,22 @@ export function requestRead(state: RaftState, context: string): void {
   state.send({ type: 'MsgReadIndex', from: id, to: leader, term, context })
 }
 
-/** Queues a read that another member has forwarded, or rejects it. */
+/** Confirms, queues or rejects a read that another member has forwarded in the current term. */
 export function handleReadIndex(state: RaftState, message: MsgReadIndex): void {
   const request = { from: message.from, context: message.context }
-  if (state.role !== 'leader' || !state.reads.maybeAdd(request)) refuse(state, request)
+  if (state.role !== 'leader') refuse(state, request)
+  else if (state.hasCommittedInTerm && isQuorumWith(state, message.from))
+    respond(state, request, state.log.committed)
+  else if (!state.reads.maybeAdd(request)) refuse(state, request)
+}
+
+/**
+ * A forwarded read proves that its sender was still in this term after the read began, as its
+ * response to a heartbeat would. If the two members are a quorum, no round is needed.
+ */
+function isQuorumWith({ id, confState }: RaftState, peer: MemberId): boolean {
+  const votes = new Map([id, peer].map((member) => [member, true]))
+  return jointVotes(confState, votes) === 'won'
 }
 
 export function handleReadIndexResp(state: RaftState, message: MsgReadIndexResp): void {
@@ -51,7 +64,7 @@ export function maybeBeginRound(state: RaftState): void {
 }
 
 /** Records that a peer still followed this leader during the round that `context` names. */
-export function handleRoundAck(state: RaftState, from: RaftState['id'], context: string): void {
+export function handleRoundAck(state: RaftState, from: MemberId, context: string): void {
   const progress = state.tracker.get(from)
   const number = roundNumber(state, context)
   if (progress === undefined || number <= progress.acknowledgedRound) return

@@ -13,6 +13,7 @@ import {
   respondToHeartbeat,
   changeOf,
   elect,
+  JOINT,
   pass,
   read,
   receivers,
@@ -156,8 +157,24 @@ describe('a read (§6.4)', () => {
     }
   })
 
+  test.each([
+    ['one of three voters', true, 2, settledLeader],
+    ['one of four voters', false, 2, () => settledLeader({ confState: confStateOf([1, 2, 3, 4]) })],
+    ['a learner', false, 4, () => settledLeader({ confState: confStateOf([1, 2, 3], [4]) })],
+    ['a voter of only the old half', false, 2, () => settledLeader({ confState: JOINT })],
+    ['a voter of only the new half', false, 4, () => settledLeader({ confState: JOINT })],
+    ['a voter whose leader has not committed in its term', false, 2, () => elect(lone())],
+  ])('from %s is confirmed without a round: %s', (_who, isConfirmed, from, create) => {
+    const leader = create()
+    const sent = leader.step({ type: 'MsgReadIndex', ...route(leader, from), context: 'a' })
+    expect(sent.filter(({ type }) => type === 'MsgReadIndexResp')).toMatchObject(
+      isConfirmed ? [{ context: 'a', reject: false }] : [],
+    )
+  })
+
   test('from a peer is rejected if the leader steps down, is in a later term or is at its limit', () => {
-    const leader = settledLeader({ config: { maxPendingReads: 1 } })
+    const confState = confStateOf([1, 2, 3, 4, 5])
+    const leader = settledLeader({ confState, config: { maxPendingReads: 1 } })
     const ask = (context: string) =>
       leader.step({ type: 'MsgReadIndex', ...route(leader, 2), term: 1, context })
     ask('waits')

@@ -1,6 +1,6 @@
 // Checks read-index reads (§6.4). A leader responds to another member's read only after a majority
 // has confirmed its leadership since the read was requested. The checker counts the heartbeat
-// responses that were sent, independently of the leader.
+// responses and forwarded reads that were sent, independently of the leader.
 
 import type { MsgReadIndexResp, PeerMessage } from '../../raft/message.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -10,7 +10,7 @@ export class ReadRule implements Checker {
   readonly name = 'read rule'
   /** The time at which each read was first requested, by its context. */
   readonly #requestedMs = new Map<string, number>()
-  /** The time at which each member last confirmed a round, by leader and term, then by member. */
+  /** The time at which each member last confirmed a leader, by leader and term, then by member. */
   readonly #confirmedMs = new Map<string, Map<MemberId, number>>()
 
   onMessage(message: PeerMessage, view: View): void {
@@ -18,19 +18,22 @@ export class ReadRule implements Checker {
       case 'MsgReadIndex':
         if (!this.#requestedMs.has(message.context))
           this.#requestedMs.set(message.context, view.nowMs)
+        this.#confirm(message, view)
         return
-      case 'MsgHeartbeatResp': {
-        if (message.context === '') return
-        const key = `${message.to} ${message.term}`
-        const confirmed = this.#confirmedMs.get(key) ?? new Map<MemberId, number>()
-        this.#confirmedMs.set(key, confirmed.set(message.from, view.nowMs))
+      case 'MsgHeartbeatResp':
+        if (message.context !== '') this.#confirm(message, view)
         return
-      }
       case 'MsgReadIndexResp':
         if (!message.reject) this.#check(message, view)
         return
       default:
     }
+  }
+
+  #confirm({ from, to, term }: PeerMessage, { nowMs }: View): void {
+    const key = `${to} ${term}`
+    const confirmed = this.#confirmedMs.get(key) ?? new Map<MemberId, number>()
+    this.#confirmedMs.set(key, confirmed.set(from, nowMs))
   }
 
   #check({ from, term, context }: MsgReadIndexResp, { members, nameOf }: View): void {
