@@ -304,6 +304,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/grpc/status.ts' },
       { path: 'member/src/grpc/message-reader.ts' },
       { path: 'member/src/http2/' },
+      { path: 'member/src/serial-table.ts' },
       { path: 'member/src/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
     ],
   },
