@@ -12,7 +12,7 @@ import { unavailable } from './tools.ts'
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The commit of each release. */
-const RELEASES = { '0.1.0': 'e1295be', '0.2.0': '8872348c', '0.3.0': '8b39898a' } as const
+export const RELEASES = { '0.1.0': 'e1295be', '0.2.0': '8872348c', '0.3.0': '8b39898a' } as const
 
 export interface Released {
   readonly version: string

@@ -22,7 +22,8 @@ import { JOB_QUEUE_DOCKERFILES, JOB_QUEUE_IMAGES } from './job-queue-images.ts'
 import { apply, kubectl } from './kubectl.ts'
 import { fence, SUBNETS } from './nodes.ts'
 import { applyCrd, installOperator, uninstallOperator } from './operator-release.ts'
-import { namespaceOf, RUN, SCENARIOS } from './run.ts'
+import { PREVIOUS, withPreviousSources } from './previous-release.ts'
+import { namespaceOf, RUN, type Scenario, SCENARIOS } from './run.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..', '..')
 const KIND_CONFIG = JSON.stringify({
@@ -85,8 +86,10 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const members = [memberImage, nextMemberImage, brokenMemberImage]
   const operators = [operatorImage, nextOperatorImage, olderOperatorImage]
   const applications = needsJobQueue() ? Object.values(JOB_QUEUE_IMAGES) : []
-  const chat = needsChat() ? ['raftbase/chat:dev'] : []
-  await loadImages([...members, ...operators, ...applications, ...chat], await created)
+  const chat = runsAtNight('chat') ? ['raftbase/chat:dev'] : []
+  const previous = runsAtNight('released') ? Object.values(PREVIOUS.images) : []
+  const images = [...members, ...operators, ...applications, ...chat, ...previous]
+  await loadImages(images, await created)
   await requireVersion(process.env['E2E_KUBERNETES'] ?? '')
   const namespaces = [RUN.operatorNamespace, ...SCENARIOS.map(namespaceOf)]
   if (current) undo.push(() => removeNamespaces(namespaces))
@@ -107,15 +110,16 @@ async function buildImages(): Promise<void> {
     // The operator rejects a member's flags and exits, so it serves as a broken member.
     await run('docker', ['tag', RUN.operatorImage, RUN.brokenMemberImage], 20_000)
     await buildOlderOperator()
+    if (runsAtNight('released')) await withPreviousSources(buildPreviousImages)
     if (needsJobQueue()) await buildJobQueue()
-    if (needsChat()) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
+    if (runsAtNight('chat')) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
   })
 }
 
-function needsChat(): boolean {
+function runsAtNight(scenario: Scenario): boolean {
   const picked = (process.env['E2E_SCENARIOS'] ?? '').trim()
   if (picked === '') return IS_NIGHTLY
-  return picked.split(/\s+/).some((prefix) => 'chat.nightly.test.ts'.startsWith(prefix))
+  return picked.split(/\s+/).some((prefix) => `${scenario}.nightly.test.ts`.startsWith(prefix))
 }
 
 function needsJobQueue(): boolean {
@@ -125,8 +129,15 @@ function needsJobQueue(): boolean {
     'sidecar.nightly.test.ts',
     'client-scaling.test.ts',
     'client-rollout.nightly.test.ts',
+    'released.nightly.test.ts',
   ]
   return picked.some((prefix) => files.some((file) => file.startsWith(prefix)))
+}
+
+/** The release's job queue has the same tag as this version's, so it is built first and renamed. */
+async function buildPreviousImages(sources: string): Promise<void> {
+  await run('make', ['--directory', sources, 'images', 'example-image'], 900_000)
+  await run('docker', ['tag', JOB_QUEUE_IMAGES.first, PREVIOUS.images.jobQueue], 20_000)
 }
 
 async function buildJobQueue(): Promise<void> {

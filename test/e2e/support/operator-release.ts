@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { asDocumented } from './drills.ts'
 import { getObject, helm, kubectl } from './kubectl.ts'
+import { withPreviousSources } from './previous-release.ts'
 import { namespaceOf, OPERATOR_DEPLOYMENT, RUN, SCENARIOS } from './run.ts'
 import { waitFor } from './wait.ts'
 
@@ -21,6 +22,15 @@ export async function installOperator(): Promise<void> {
 export async function installOlderOperator(): Promise<void> {
   const tag = RUN.olderOperatorImage.slice(RUN.olderOperatorImage.lastIndexOf(':') + 1)
   await release(['upgrade', RUN.release, CHART, '--set', `image.tag=${tag}`])
+}
+
+/** Replaces the running operator, its chart and its CRDs with those of the previous release. */
+export function installPreviousOperator(): Promise<void> {
+  return withPreviousSources((sources) => replaceChart(join(sources, 'charts/raftbase-operator')))
+}
+
+export function replaceChart(chart = CHART): Promise<void> {
+  return release(['upgrade', RUN.release, chart, '--reset-values'])
 }
 
 /**

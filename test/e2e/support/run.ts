@@ -40,6 +40,7 @@ const SCENARIOS_ALONE = [
   'pod-unschedulable',
   'scaling',
   'node-drained',
+  'released',
   'operator-reinstalled',
   'node-lost',
 ] as const
