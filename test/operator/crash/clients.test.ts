@@ -138,6 +138,21 @@ test.each([
   expect(votersOf(world)).toEqual(voters)
 })
 
+test('an operator that returns after the deadline asks the new client pod before it rolls back', async () => {
+  const world = await started(
+    { plainVoters: true, clients: { replicas: 2 } },
+    { minHealthySeconds: 10 },
+  )
+  change(world, { image: 'app:2' })
+  await world.until('it waits for the new pod', () => world.status.operation?.step === 'WaitReady')
+  await world.until('that pod is ready', () => tagsOf(world.clients.ready).includes('2'))
+  expect(world.status.operation?.step).toBe('WaitReady')
+  world.skip(2 * DEADLINE_SECONDS * 1000)
+  world.replaceOperators(world.newestRenderer)
+  await serving(world, 2, '2')
+  expect(world.status.application?.failed).toBeUndefined()
+})
+
 test('the voters scale and hibernate while a rollout of client pods is stuck', async () => {
   const world = await started(
     { plainVoters: true, clients: { replicas: 2 } },

@@ -13,6 +13,7 @@ import { applicationProblem } from '../facts/application.ts'
 import { areClientsServing } from '../facts/clients.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
+import type { ClientObservation } from '../observed.ts'
 import { backupWaitOf } from './backup-before.ts'
 import { outdatedPods, updateRevision, type Versions, whyDeferred } from './revision.ts'
 import { releaseIn } from '../facts/written-for.ts'
@@ -85,12 +86,17 @@ function failureOf(facts: Facts, stalled: OperationStatus | undefined): FailedRo
 /** A voter that is down says nothing about a release that it does not run. */
 function isReleaseToBlame(facts: Facts, { member }: OperationStatus): boolean {
   const { metadata, spec, status } = facts.cluster
-  if (member === clientsName(metadata.name)) return true
+  if (member === clientsName(metadata.name)) return !facts.clients?.updated.some(isUnasked)
   const proven = status.application?.proven
   const werePlain = proven?.version === spec.version && programOfVoters(proven) === undefined
   if (werePlain && programOfVoters(spec) === undefined) return false
   const awaited = facts.members.find(({ name }) => name === member)
   return awaited !== undefined && (awaited.pod === undefined || isUpdated(facts, awaited))
+}
+
+/** An operator that has just started has no response yet, which says nothing against the pod. */
+function isUnasked({ pod, report, silence }: ClientObservation): boolean {
+  return pod.isReady && report === undefined && silence === undefined
 }
 
 /** A restart is no reason to try a failed image again. */
