@@ -58,6 +58,16 @@ test.each([
   await world.until('the pods are gone', () => world.kubernetes.pods().length === replicas)
 })
 
+test('an outage of the operator does not count as time to leave the Services', async () => {
+  const world = await serving(3)
+  world.change('hibernation', { replicas: 0 })
+  await world.until('the drain begins', () => world.status.operation?.step === 'LeaveServices')
+  world.skip(40_000)
+  await world.until('it drains', isDraining(world))
+  world.invariants.routing.sample()
+  expect(world.invariants.routing.unrouted()).toHaveLength(3)
+})
+
 test('a drained voter stays, and serves again, if another member fails meanwhile', async () => {
   const world = await serving(5)
   world.change('three members', { replicas: 3 })

@@ -3,6 +3,7 @@
 // The pod's label is the only record of it: the Services and the membership file follow the label.
 
 import type { OperationStatus } from '../../api/raft-cluster.ts'
+import { MEMBERSHIP } from '../../resources/children.ts'
 import { isHeld, POD_METADATA } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
@@ -12,7 +13,7 @@ const LEAVE_SERVICES = 'LeaveServices'
 const DRAIN = 'Drain'
 /** The nodes update their routes within this time, and the member closes its idle connections. */
 const DRAIN_SECONDS_MIN = 5
-/** Neither step waits longer, because some requests never end. */
+/** Neither step waits longer for a member, because some requests never end. */
 const STEP_SECONDS_MAX = 30
 
 /**
@@ -37,7 +38,7 @@ export function afterDrain(
   const leaving = wait(LEAVE_SERVICES, 'leaving the Services')
   const finishing = wait(DRAIN, 'waiting for open requests to finish')
   if (step === LEAVE_SERVICES) {
-    return isLate || serving.every((member) => hasLeft(facts, member)) ? finishing : leaving
+    return serving.every((member) => hasLeft(facts, member, isLate)) ? finishing : leaving
   }
   if (step === DRAIN) {
     const isBusy = serving.some(({ report }) => (report?.application?.openRequests ?? 0) > 0)
@@ -46,10 +47,15 @@ export function afterDrain(
   return step === final.step ? { ...final, drains } : leaving
 }
 
-/** The Services are written before the membership file, so the file proves that they have changed. */
-function hasLeft({ recorded }: Facts, { name, report }: MemberView): boolean {
-  if (recorded?.draining?.includes(name) !== true) return false
-  return (report?.membershipFile?.epoch ?? 0) >= recorded.epoch
+/**
+ * The Services are written before the membership file, so the file proves that they have changed.
+ * A late step still needs that proof, because the operator itself may have been down.
+ */
+function hasLeft({ recorded, observed }: Facts, member: MemberView, isLate: boolean): boolean {
+  if (recorded?.draining?.includes(member.name) !== true) {
+    return isLate && isHeld(observed, MEMBERSHIP.title)
+  }
+  return isLate || (member.report?.membershipFile?.epoch ?? 0) >= recorded.epoch
 }
 
 /**
