@@ -191,9 +191,12 @@ const SCENARIOS: readonly NamedScenario[] = [
       await bootstrap(world)
       const [pods, claims] = [uidsOf(world.kubernetes.pods()), uidsOf(world.kubernetes.claims())]
       await resize(world, { size: '16Gi' }, ['16Gi default', '16Gi default', '16Gi default'])
-      expect([uidsOf(world.kubernetes.claims()), world.data.growingMax]).toEqual([claims, 1])
+      const lostPods = world.lostPodAtMs === undefined ? 0 : 1
+      expect(uidsOf(world.kubernetes.claims())).toEqual(claims)
+      // A file system cannot grow while its pod is gone, so the next claim does not wait for it.
+      expect(world.data.growingMax).toBeOneOf([1, 1 + lostPods])
       const kept = uidsOf(world.kubernetes.pods()).filter((uid) => pods.includes(uid))
-      expect(kept.length).toBeGreaterThanOrEqual(world.lostPodAtMs === undefined ? 3 : 2)
+      expect(kept.length).toBeGreaterThanOrEqual(3 - lostPods)
       expect(world.store.find(STATEFUL_SET)).toMatchObject({
         spec: {
           volumeClaimTemplates: [{ spec: { resources: { requests: { storage: '16Gi' } } } }],
