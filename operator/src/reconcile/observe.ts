@@ -10,7 +10,7 @@ import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'
 import { claimName, memberHost, memberName, shortMemberHost } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
-import { PODS, RAFT_CLUSTERS, VOLUME_CLAIMS } from '../api/resource-types.ts'
+import { PODS, RAFT_CLUSTERS, SERVICES, VOLUME_CLAIMS } from '../api/resource-types.ts'
 import { readRaftCluster } from '../api/validate.ts'
 import type { CacheSet } from '../controller/cache.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
@@ -95,7 +95,7 @@ export async function observe(
     observePods(cluster, options, { bypassCache: careful, signal }),
     observeClaims(cluster, options, { bypassCache: careful, signal }),
   ])
-  const children = await observeChildren(cluster, options, { bypassCache: careful, signal })
+  const children = await observeChildren(cluster, pods, options, { bypassCache: careful, signal })
   const { uid, namespace } = cluster.metadata
   const statefulSet = children.get(STATEFUL_SET.title)
   const query = { api: options.api, namespace, nowMs: options.clock.wallMs(), signal }
@@ -200,6 +200,7 @@ interface ReadMode {
  */
 async function observeChildren(
   cluster: RaftCluster,
+  pods: readonly PodFacts[],
   { api, caches, render: { newestRenderer } }: ObserveOptions,
   { bypassCache, signal }: ReadMode,
 ): Promise<ReadonlyMap<string, KubeObject>> {
@@ -211,7 +212,9 @@ async function observeChildren(
   ): Promise<readonly (readonly [string, KubeObject])[]> => {
     const key = { namespace, name: kind.nameOf(name) }
     const isWitness = kind === SERVICE_ACCOUNT && cluster.metadata.deletionTimestamp !== undefined
-    const decides = kind === STATEFUL_SET || kind === MEMBERSHIP || isWitness
+    // A cached Service may still have the selector of the previous member's drain.
+    const drains = kind.type === SERVICES && pods.some(({ isDraining }) => isDraining)
+    const decides = kind === STATEFUL_SET || kind === MEMBERSHIP || isWitness || drains
     const cached = bypassCache && decides ? undefined : caches.of(kind.type).get(key)
     if (cached !== undefined) return [[kind.title, cached]]
     if (!kind.isWanted(cluster, size)) return []
