@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import { messagesOf } from './messages.ts'
-import { bootstrap, isSettled } from './suite.ts'
+import { bootstrap, isOfSize, isSettled } from './suite.ts'
 import { ClusterSimulation } from './cluster-simulation.ts'
 
 const MEBIBYTE = 1024 ** 2
@@ -144,4 +144,14 @@ test('a volume that is not provisioned is explained in the words of its driver',
   kubernetes.record(claim, { type: 'Normal', reason: 'ExternalProvisioning', note: 'waiting' })
   await world.runSteps(10)
   expect(textOf(world)).toContain('not bound yet: no disks left')
+})
+
+test('no recovery is asked for if the last member restarts just after the other was removed', async () => {
+  const world = new ClusterSimulation({ seed: 1 })
+  await bootstrap(world)
+  world.change('one member', { replicas: 1 })
+  await world.until('one voter is left', () => world.members.raft?.voters.length === 1)
+  world.kubernetes.lose('demo-0', { withVolume: false })
+  await world.until('it has settled', isOfSize(world, 1))
+  expect(world.events.map(({ reason }) => reason)).not.toContain('RecoveryRequired')
 })

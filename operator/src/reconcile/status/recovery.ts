@@ -1,6 +1,7 @@
 // Decides whether the cluster can regain its quorum on its own, and otherwise lists the best
 // survivors.
 
+import { quorumOf } from '../../../../lib/health.ts'
 import type { FindingOf } from '../../api/conditions.ts'
 import { describeMembers } from '../facts/members.ts'
 import { rankSurvivors } from '../operations/recover.ts'
@@ -27,12 +28,19 @@ export function recoveryRequired(model: Model): FindingOf<'RecoveryRequired'> {
       message: 'spec.recovery is in progress',
     }
   }
+  // The roster still lists a member that was just removed, as long as no other member answers.
+  const removed = members.find(
+    ({ name, isVoter, reason }) =>
+      isVoter && reason === 'Tombstoned' && name === model.work.operation?.member,
+  )
+  const voters = electorate.voters - (removed === undefined ? 0 : 1)
   const lost = members.filter(
     (member) =>
       member.isVoter &&
+      member !== removed &&
       (isVolumeLost(member) || (member.report !== undefined && LOST_REASONS.has(member.reason))),
   )
-  if (electorate.voters - lost.length < electorate.quorum && !hasStoredOtherDomain(model)) {
+  if (voters - lost.length < quorumOf(voters) && !hasStoredOtherDomain(model)) {
     const message =
       `${describeMembers(lost)}: too few members are left for a quorum. ` + describeSurvivors(model)
     return { type, status: 'True', reason: 'MajorityLost', message }
