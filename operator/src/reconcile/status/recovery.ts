@@ -29,9 +29,10 @@ export function recoveryRequired(model: Model): FindingOf<'RecoveryRequired'> {
     }
   }
   // The roster still lists a member that was just removed, as long as no other member answers.
+  const { operation } = model.work
+  const leaving = operation?.type === 'ScaleDown' ? operation.member : undefined
   const removed = members.find(
-    ({ name, isVoter, reason }) =>
-      isVoter && reason === 'Tombstoned' && name === model.work.operation?.member,
+    ({ name, isVoter, reason }) => isVoter && reason === 'Tombstoned' && name === leaving,
   )
   const voters = electorate.voters - (removed === undefined ? 0 : 1)
   const lost = members.filter(
