@@ -301,6 +301,13 @@ test('the Service always has a program while it moves between voters and clients
 test.each([
   ['hibernation', (world: ClusterSimulation) => world.scale(0)],
   ['deletion', (world: ClusterSimulation) => world.deleteCluster()],
+  [
+    'deletion that the operator sees late',
+    (world: ClusterSimulation) => {
+      world.deleteCluster()
+      world.skip(90_000)
+    },
+  ],
 ])('in a %s the members outlast the client pods, but not for ever', async (_, stop) => {
   const world = await started({ clients: { replicas: 1 } })
   world.clients.lingering.add(world.clients.pods()[0]!.metadata.name)

@@ -310,6 +310,7 @@ function operationOf(model: Model): OperationStatus | undefined {
       step: deletion.step,
       version: isRecreating(model) ? cluster.status.operation?.version : undefined,
       startedAt,
+      stepStartedAt: deletion.since,
       message: deletion.message.slice(0, MESSAGE_LENGTH_MAX),
     })
   }

@@ -6,7 +6,7 @@ import { FOREGROUND_FINALIZER, isOwnerless, ORPHAN_FINALIZER } from '../../api/l
 import { desired, MEMBERSHIP, SERVICE_ACCOUNT, STATEFUL_SET } from '../../resources/children.ts'
 import type { Action, StepResult } from '../actions.ts'
 import { NOTHING, stop } from '../actions.ts'
-import { isAwaitingClients } from '../operations/hibernate.ts'
+import { isAwaitingClients, STOP_CLIENTS } from '../operations/hibernate.ts'
 import { clientsDeletion } from './clients.ts'
 import { actionsFor } from './foundations.ts'
 import type { Model } from './model.ts'
@@ -67,12 +67,23 @@ function restored({ cluster, observed, render }: Model): readonly Action[] {
 }
 
 /**
+ * Returns when the wait for the client pods began, as long as it lasts. The deletion itself may be
+ * much older, because it was held or the operator was down.
+ */
+function clientsAwaitedSince(model: Model): string | undefined {
+  const { operation } = model.cluster.status
+  const isBegun = operation?.type === 'Delete' && operation.step !== 'Held'
+  const since = isBegun ? operation.stepStartedAt : model.observed.now
+  return isAwaitingClients(model, since) ? since : undefined
+}
+
+/**
  * Returns the current step of a deletion and what it waits for, or undefined if there is no
  * deletion.
  */
 export function deletionStep(
   model: Model,
-): { readonly step: string; readonly message: string } | undefined {
+): { readonly step: string; readonly message: string; readonly since?: string } | undefined {
   const { observed, isDeleting } = model
   if (!isDeleting) return undefined
   if (isDeletionHeld(model)) {
@@ -87,8 +98,9 @@ export function deletionStep(
       message: 'only the RaftCluster is deleted (--cascade=orphan): the members keep running',
     }
   }
-  if (isAwaitingClients(model, model.cluster.metadata.deletionTimestamp)) {
-    return { step: 'StopClients', message: 'waiting for the client pods to terminate' }
+  const since = clientsAwaitedSince(model)
+  if (since !== undefined) {
+    return { step: STOP_CLIENTS, message: 'waiting for the client pods to terminate', since }
   }
   if (observed.pods.length > 0) {
     const names = observed.pods.map(({ name }) => name).join(', ')
@@ -118,8 +130,8 @@ export function planDeletion(model: Model): StepResult {
   const jobs = jobDeletions(model)
   if (jobs.length > 0) return stop(1, 'StopMembers', jobs)
   const clients = clientsDeletion(model)
-  if (clients.length > 0 || isAwaitingClients(model, model.cluster.metadata.deletionTimestamp)) {
-    return stop(1, 'StopClients', clients)
+  if (clients.length > 0 || clientsAwaitedSince(model) !== undefined) {
+    return stop(1, STOP_CLIENTS, clients)
   }
   const stopping = stopMembers(model)
   if (stopping !== undefined) return stop(2, 'StopMembers', stopping)
