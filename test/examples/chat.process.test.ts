@@ -34,6 +34,10 @@ async function logIn(browser: Browser, { name, url }: Instance, user: string): P
   return page
 }
 
+async function post(page: Page, { url }: Instance, path: string, data: object): Promise<number> {
+  return (await page.request.post(url + path, { data })).status()
+}
+
 /** Resolves with the status of the request, once the page has shown its result. */
 async function say(page: Page, text: string): Promise<number> {
   await page.getByLabel('Message').fill(text)
@@ -61,8 +65,6 @@ test.runIf(CHROMIUM !== undefined)(
     // Bob's instance finds the count from before he had an account in the cache.
     await expectText(bob.locator('#stats'), `Accounts: 1, as counted by ${first.name}.`)
     // Ada's cookie works on every instance, and her account is known to all.
-    const post = async (page: Page, { url }: Instance, path: string, data: object) =>
-      (await page.request.post(url + path, { data })).status()
     expect((await ada.request.get(`${leader.url}/stats`)).status()).toBe(200)
     expect((await fetch(`${leader.url}/stats`)).status).toBe(401)
     expect(await post(bob, second, '/login', { user: 'ada', password: 'a wrong guess' })).toBe(401)

@@ -38,8 +38,8 @@ test('an application of 0.3.0 upgrades, and can roll back until it is finalized'
   }
   const rollOut = async (library: string, signal: 'SIGTERM' | 'SIGKILL') => {
     for (const member of cluster.members) {
-      expect(cluster.running, cluster.outputs()).toHaveLength(3)
-      expect(await cluster.kill(member, signal), member.output).toBe(
+      expect(cluster.running, `The members printed: ${cluster.outputs()}`).toHaveLength(3)
+      expect(await cluster.kill(member, signal), `${member.name}: ${member.output}`).toBe(
         signal === 'SIGTERM' ? 0 : null,
       )
       await run(member, library)

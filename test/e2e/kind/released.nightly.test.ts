@@ -39,6 +39,10 @@ async function rollOut(version: string, image: string): Promise<void> {
   await Promise.all([change(plain, { version }), change(jobs, { version, application: { image } })])
 }
 
+function members(): Promise<unknown[]> {
+  return ofBoth(async (one) => identities((await one.get())!))
+}
+
 async function expectMembers(version: string, featureLevel: number): Promise<void> {
   const statuses = (await ofBoth((one) => one.memberStatuses())).flat() as Status[]
   expect(statuses).toMatchObject(Array.from({ length: 6 }, () => ({ version, featureLevel })))
@@ -86,7 +90,6 @@ test('the new operator takes over without a restart', async () => {
 })
 
 test('the members upgrade, and roll back while the window is open', async () => {
-  const members = () => ofBoth(async (one) => identities((await one.get())!))
   const before = await members()
   await rollOut(VERSION, JOB_QUEUE_IMAGES.first)
   await expectMembers(VERSION, PREVIOUS.featureLevel)
