@@ -14,7 +14,8 @@ const COPIES: readonly { readonly files: readonly string[]; readonly prefix: Reg
   { files: ['examples/*/package.json'], prefix: /"raftbase": "\^/ },
   {
     files: ['charts/*/Chart.yaml', 'examples/{*,*/*}.{yaml,md}', 'docs/*.md', 'README.md'],
-    prefix: /^ *(?:version|appVersion): |"version":"|^VERSION=|raftbase\/(?:member|operator):|raftbase-/,
+    prefix:
+      /^ *(?:version|appVersion): |"version":"|^VERSION=|raftbase\/(?:member|operator):|raftbase-/,
   },
 ]
 
