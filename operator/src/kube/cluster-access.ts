@@ -2,7 +2,9 @@
 // to the API server. @kubernetes/client-node produces them, and renews tokens as they expire.
 // Each correction of the library has its reason beside it (docs/decisions/operator.md#0019).
 
+import type { ClientRequest } from 'node:http'
 import type { Agent, RequestOptions } from 'node:https'
+import type { Socket } from 'node:net'
 import { checkServerIdentity } from 'node:tls'
 import { KubeConfig } from '@kubernetes/client-node'
 import { systemTimers } from '../../../lib/clock.ts'
@@ -117,7 +119,22 @@ function proxyAgent(agent: Agent, cluster: Target['cluster'], tls: Credentials['
   Object.assign(agent.options, tls, { timeout: PROXY_TIMEOUT_MS })
   agent.options.checkServerIdentity = (_, certificate) => checkServerIdentity(name, certificate)
   if (cluster.proxyUrl?.startsWith('http')) agent.options.host = hostname
-  return agent
+  return Object.assign(agent, { addRequest: addTunneledRequest })
+}
+
+/**
+ * Node.js 26 hangs up if a connection has unread bytes before its request, and no option turns that
+ * off. A proxy's tunnel is never reused, so those bytes are the server's TLS handshake.
+ */
+function addTunneledRequest(this: Agent, request: ClientRequest, options: RequestOptions): void {
+  const attach = request.onSocket.bind(request) as (socket?: Socket, error?: Error) => void
+  request.onSocket = (socket?: Socket, error?: Error) => {
+    const handle = socket && (Reflect.get(socket, '_handle') as object | null)
+    if (handle) Reflect.set(handle, 'hasPendingRead', undefined)
+    attach(socket, error)
+  }
+  const inherited = Object.getPrototypeOf(this) as { addRequest: typeof addTunneledRequest }
+  inherited.addRequest.call(this, request, options)
 }
 
 function loginFailure({ path, user }: Target, error: NodeJS.ErrnoException): KubeError {

@@ -1,9 +1,8 @@
 // Performs one HTTP/1.1 exchange with the API server over keep-alive connections. It returns the
 // response, or fails with `unavailable`, `aborted` or `malformed`. Callers interpret the status.
 
-import http, { type ClientRequest, type IncomingMessage } from 'node:http'
+import http, { type IncomingMessage } from 'node:http'
 import https from 'node:https'
-import type { Socket } from 'node:net'
 import type { Credentials } from './cluster-access.ts'
 import { describeConnectionError } from './connection-error.ts'
 import { KubeError } from './errors.ts'
@@ -51,7 +50,6 @@ export class HttpConnections {
         return
       }
       const sent = isSecure ? https.request(url, options) : http.request(url, options)
-      if (proxy !== undefined) skipStaleDataCheck(sent)
       const onAbort = () => {
         const aborted = new KubeError('aborted', 'request was aborted')
         sent.destroy(aborted)
@@ -70,19 +68,6 @@ export class HttpConnections {
   close(): void {
     this.#plain.destroy()
     this.#secure.destroy()
-  }
-}
-
-/**
- * Node.js 26 hangs up if a connection has unread bytes before its request, and no option turns that
- * off. A proxy's tunnel is never reused, so those bytes are the server's TLS handshake.
- */
-function skipStaleDataCheck(request: ClientRequest): void {
-  const attach = request.onSocket.bind(request) as (socket?: Socket, error?: Error) => void
-  request.onSocket = (socket?: Socket, error?: Error) => {
-    const handle = socket && (Reflect.get(socket, '_handle') as object | null)
-    if (handle) Reflect.set(handle, 'hasPendingRead', undefined)
-    attach(socket, error)
   }
 }
 
