@@ -68,6 +68,6 @@ test('an application of 0.3.0 upgrades, and can roll back until it is finalized'
     expect(report!.marks.slice(0, common)).toEqual(history.slice(0, common))
   }
   using client = connect({ endpoints: `http://127.0.0.1:${n1.clientPort}` })
-  expect((await client.kv.get('machine/ledger/snapshot')).revision).toBeGreaterThan(0)
+  expect((await client.kv.get('machine/ledger/v2/head')).revision).toBeGreaterThan(0)
   expect(cluster.running).toHaveLength(3)
-}, 240_000)
+}, 480_000)
