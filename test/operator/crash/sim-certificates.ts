@@ -55,6 +55,8 @@ export class SimCertificates {
   readonly #kubernetes: SimKubernetes
   /** The mounts by pod UID. */
   readonly #mounts = new Map<string, Mount>()
+  /** The member of a lost pod keeps its certificates until it stops, which may be a turn later. */
+  readonly #formerMounts = new Map<string, Mount>()
   readonly #application: Mount = {
     name: 'an application',
     uses: [],
@@ -87,7 +89,9 @@ export class SimCertificates {
   step(nowMs: number): void {
     const pods = this.#kubernetes.pods().filter((pod) => isRunning(pod))
     for (const uid of this.#mounts.keys()) {
-      if (!pods.some(({ metadata }) => metadata.uid === uid)) this.#mounts.delete(uid)
+      if (pods.some(({ metadata }) => metadata.uid === uid)) continue
+      this.#formerMounts.set(uid, this.#mounts.get(uid)!)
+      this.#mounts.delete(uid)
     }
     for (const pod of pods) this.#look(this.#mountOf(pod), nowMs)
     const isSecured = [...this.#mounts.values()].some(({ uses }) => uses.includes('server'))
@@ -140,7 +144,7 @@ export class SimCertificates {
 
   /** Returns the `tls` field of a member's status. */
   tlsOf(podUid: string): Status['tls'] {
-    const mount = this.#mounts.get(podUid)
+    const mount = this.#mounts.get(podUid) ?? this.#formerMounts.get(podUid)
     if (mount === undefined || mount.uses.length === 0) return undefined
     const use = (name: 'peer' | 'server') => {
       const files = mount.files.get(name)
