@@ -172,10 +172,11 @@ export class ClusterReconciler implements Reconciler {
         return { observed, planned: plan(observed) }
       }
       const first = await look(false)
-      // Just after an operation, the caches may still show the pods as they were before it.
+      // The caches may show the pods as they were before an operation, or before they started.
       const isDoubtful =
         !needsFreshReads(cluster) &&
-        first.planned.events.some(({ reason }) => reason === 'QuorumLost')
+        (first.planned.events.some(({ reason }) => reason === 'QuorumLost') ||
+          first.planned.actions.some(({ type }) => type === 'replacePod'))
       const { observed, planned } = isDoubtful ? await look(true) : first
       const quorum = conditionOf(planned.status.conditions, 'QuorumAvailable')?.reason
       if (quorum === 'Electing') memory.electingSinceMs ??= this.#options.clock.monotonicMs()
