@@ -10,11 +10,6 @@ import type { Persister } from './persister.ts'
 import { fasterSuccessor, storingSuccessor } from '../cluster/successor.ts'
 
 /**
- * How long requests wait for another member to take over from a leader with a full disk before they
- * are rejected.
- */
-const TRANSFER_GRACE_MS = 100
-/**
  * Writes are bounded in size, so a disk can fall far behind without any slow write. A backlog that
  * is older than this multiple of `fsyncSlowMs` also counts as slow.
  */
@@ -85,12 +80,13 @@ export class DiskWatch {
 
   /**
    * Decides whether a leader may propose. While it cannot store entries, the result is `later` at
-   * first, because another member may take over, and then `no`.
+   * first, because another member may take over, and then `no`. A successor has to store the log
+   * before it takes over, so it gets as long as an fsync may take.
    */
   mayPropose(nowMs: number): 'yes' | 'later' | 'no' {
-    const { persister, raft, unstoredBytesMax } = this.#options
+    const { persister, raft, fsyncSlowMs, unstoredBytesMax } = this.#options
     const fullMs = persister.fullMs(nowMs)
     if (fullMs === undefined) return this.#unstoredBytes > unstoredBytesMax ? 'later' : 'yes'
-    return fullMs < TRANSFER_GRACE_MS && raft.confState.voters.length > 1 ? 'later' : 'no'
+    return fullMs < fsyncSlowMs && raft.confState.voters.length > 1 ? 'later' : 'no'
   }
 }

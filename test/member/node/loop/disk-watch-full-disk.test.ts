@@ -119,6 +119,18 @@ describe('one full disk among three', () => {
     expect(await outcomeOf(cluster, put(leader, 'through it', '1'))).toBe('done')
   })
 
+  test('on a leader rejects no write while a slow network delays the transfer', async () => {
+    const cluster = await MemberCluster.started({ count: 3, settings: SETTINGS, delayMs: 80 })
+    const [follower] = cluster.followers as [Host]
+    fill(cluster.leader)
+    const writes: Watched[] = []
+    for (let i = 0; i < 20; i++) {
+      writes.push(put(follower, `k${i}`, VALUE))
+      await cluster.pass(50)
+    }
+    for (const write of writes) expect(await outcomeOf(cluster, write)).toBe('done')
+  })
+
   test('on a leader does not block membership changes, which the next leader makes', async () => {
     const cluster = await MemberCluster.started({ count: 3, settings: SETTINGS })
     const { leader: full } = cluster

@@ -109,8 +109,8 @@ test.each<readonly [string, Situation, string]>([
 
 test.each<readonly [string, Situation, string]>([
   ['with space', {}, 'yes'],
-  ['without space for a moment, as another may take over', { fullMs: 99 }, 'later'],
-  ['without space', { fullMs: 100 }, 'no'],
+  ['without space for a moment, as another may take over', { fullMs: SLOW_MS - 1 }, 'later'],
+  ['without space', { fullMs: SLOW_MS }, 'no'],
   ['without space and alone', { fullMs: 0, voters: [SELF] }, 'no'],
 ])('a leader %s decides whether it accepts writes', (_, situation, expected) => {
   expect(watchOf(situation).mayPropose(0)).toBe(expected)
