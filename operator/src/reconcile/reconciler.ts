@@ -8,7 +8,7 @@ import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { conditionOf } from '../api/conditions.ts'
 import { CLIENTS_TITLE } from '../api/clients.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
-import { STATUS_FIELD_MANAGER } from '../api/labels.ts'
+import { MANAGED_BY_LABEL, STATUS_FIELD_MANAGER } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
 import { manualLinkFor } from '../api/manual-links.ts'
 import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
@@ -530,10 +530,11 @@ function isForArchiver(action: Action): boolean {
 
 /**
  * Labels and annotations may be briefly wrong, but creating, changing or deleting an object
- * requires a current RaftCluster.
+ * requires a current RaftCluster. So does the label of a drain, because it routes clients.
  */
-function needsCurrentCluster({ type }: Action): boolean {
-  return type !== 'labelPod' && type !== 'annotatePod' && type !== 'remember'
+function needsCurrentCluster(action: Action): boolean {
+  if (action.type === 'labelPod') return MANAGED_BY_LABEL in action.labels
+  return action.type !== 'annotatePod' && action.type !== 'remember'
 }
 
 /**
