@@ -368,6 +368,8 @@ export class ClusterSimulation implements Gate, Scene {
         reconcileId: '',
       })
       operator.dueAtMs = this.nowMs + (result.kind === 'wait' ? result.afterMs : 0)
+      // After a conflict, the operator cannot write its status until its cache has caught up.
+      if (result.kind === 'wait' && result.reason === 'Conflict') return
       this.#recordReconcile(operator, viewMs)
     } catch (error) {
       // Like the controller, retry later when a response is lost.
