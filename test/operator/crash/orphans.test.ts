@@ -83,9 +83,10 @@ const SCENARIOS: readonly NamedScenario[] = [
       await protectedOutlives(world)
       world.change('no protection', { deletionProtection: false })
       await world.until('the cluster is gone', () => world.cluster === undefined)
-      await world.until('its objects are gone', () => world.kubernetes.pods().length === 0)
+      const left = () => [...OWNED, 'v1/pods'].flatMap((kind) => world.store.list(kind))
+      await world.until('its objects are gone', () => left().length === 0)
       await world.runSteps(10)
-      expect(OWNED.flatMap((collection) => world.store.list(collection))).toEqual([])
+      expect(left()).toEqual([])
     },
     9,
   ],
