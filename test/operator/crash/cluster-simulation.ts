@@ -103,7 +103,7 @@ export class ClusterSimulation implements Gate, Scene {
   nowMs = Date.parse('2026-03-01T08:00:00Z')
   /** Selects the changes that the API server refuses, as an admission policy or a quota would. */
   refuses: (effect: SideEffect) => boolean = () => false
-  /** While this is set, the caches receive no changes. */
+  /** While this is set, only the cache of RaftClusters receives changes. */
   areWatchesStalled = false
   /** The newest renderer revision of the operators that start from now on. */
   newestRenderer: number
@@ -240,7 +240,9 @@ export class ClusterSimulation implements Gate, Scene {
       () => {
         for (const operator of this.#operators) {
           if (!operator.caches.isCurrent) operator.dueAtMs = this.nowMs
-          if (!this.areWatchesStalled) operator.caches.deliver(() => this.#prng.next(5))
+          operator.caches.deliver((collection) =>
+            this.areWatchesStalled && collection !== CLUSTER.collection ? 0 : this.#prng.next(5),
+          )
         }
       },
     ]

@@ -29,9 +29,9 @@ export class SimCaches implements CacheSet {
     return cache
   }
 
-  /** Delivers up to `countOf()` pending changes of each type. */
-  deliver(countOf: () => number): void {
-    for (const cache of this.#caches.values()) cache.deliver(countOf())
+  /** Delivers up to `countOf()` pending changes of each collection. */
+  deliver(countOf: (collection: string) => number): void {
+    for (const [collection, cache] of this.#caches) cache.deliver(countOf(collection))
   }
 
   /** True if no change is pending. */
