@@ -53,22 +53,27 @@ test.each(['own', 'node'])(
     await Promise.all([one.kv.put('a', value, PATIENT), other.kv.put('b', value, PATIENT)])
     const pair = { key: btoa('c'), value: value.toString('base64') }
     expect((await call(`${urls[0]!.client}/v3/kv/put`, pair)).message).toBeUndefined()
+    const expectPutsAt = async (i: number, since: number, count: number): Promise<void> => {
+      let seen = 0
+      for await (const change of clientOf(urls[i]!.client).watch({ since })) {
+        expect(change.type === 'put' && value.equals(change.entry.bytes)).toBe(true)
+        if (++seen === count) break
+      }
+    }
     members[2] = await start(2)
     await members[2].prints('snapshot installed')
-    let count = 0
-    for await (const change of clientOf(urls[2]!.client).watch({ since: 1 })) {
-      expect(change.type === 'put' && value.equals(change.entry.bytes)).toBe(true)
-      if (++count === 3) break
-    }
+    await expectPutsAt(2, 1, 3)
     // A member saves no snapshot that would only repeat its log, so two of the values have to go.
     for (const key of ['a', 'b']) await one.kv.delete(key, PATIENT)
     await callUntilDone(`${urls[0]!.client}/v3/kv/compaction`, { revision: 6 })
     await members[0]!.prints('snapshot saved')
+    for (const key of ['a', 'b']) await one.kv.put(key, value, PATIENT)
     await Promise.all(members.map((member) => member.stop('SIGKILL')))
     await Promise.all([0, 1, 2].map(start))
-    for (const { client } of urls) {
+    for (const [i, { client }] of urls.entries()) {
       const { bytes } = await clientOf(client).kv.get('c', PATIENT)
       expect(value.equals(bytes!)).toBe(true)
+      await expectPutsAt(i, 6, 2)
     }
   },
 )
