@@ -308,10 +308,28 @@ test.each([
       world.skip(90_000)
     },
   ],
+  [
+    'hibernation that the operator continues late',
+    async (world: ClusterSimulation) => {
+      world.scale(0)
+      await world.until('it begins', () => world.status.operation?.type === 'Hibernate')
+      world.skip(90_000)
+    },
+  ],
+  [
+    'deletion that begins without a leader',
+    async (world: ClusterSimulation) => {
+      for (const name of ['demo-0', 'demo-1', 'demo-2']) world.members.silent.add(name)
+      await world.until('no leader is known', () => world.status.leader === undefined)
+      world.deleteCluster()
+      await world.until('it begins', () => world.status.operation?.type === 'Delete')
+      world.members.silent.clear()
+    },
+  ],
 ])('in a %s the members outlast the client pods, but not for ever', async (_, stop) => {
   const world = await started({ clients: { replicas: 1 } })
   world.clients.lingering.add(world.clients.pods()[0]!.metadata.name)
-  stop(world)
+  await stop(world)
   await world.runSteps(60)
   expect([world.clients.ready.length, world.members.hasQuorum]).toEqual([0, true])
   await world.until('the members stop', () => world.kubernetes.pods().length === 0)

@@ -36,16 +36,21 @@ function isStopped({ observed, statefulSet }: Facts): boolean {
   return observed.pods.length === 0 && (replicasOf(statefulSet) ?? 0) === 0
 }
 
-/** Client pods need the members to finish their work and release their locks. */
-export function isAwaitingClients({ clients, electorate, observed }: Facts, since = ''): boolean {
+/**
+ * Client pods need the members to finish their work and release their locks. The wait goes on
+ * without a quorum, because a short election would otherwise end it.
+ */
+export function isAwaitingClients({ clients, observed }: Facts, since = ''): boolean {
   const seconds = (Date.parse(observed.now) - Date.parse(since)) / 1000
-  return (clients?.instances.length ?? 0) > 0 && electorate.serves && seconds < CLIENTS_SECONDS
+  return (clients?.instances.length ?? 0) > 0 && seconds < CLIENTS_SECONDS
 }
 
 export const advanceHibernate: Advancing = (facts, operation) => {
   if (isStopped(facts)) return DONE
   const isEarly = operation.step === 'Begin' || operation.step === STOP_CLIENTS
-  if (isEarly && isAwaitingClients(facts, operation.startedAt)) {
+  // The operation itself may be much older than the wait, because the operator was down.
+  const since = operation.step === STOP_CLIENTS ? operation.stepStartedAt : facts.observed.now
+  if (isEarly && isAwaitingClients(facts, since)) {
     return waiting(STOP_CLIENTS, 'waiting for the client pods to terminate')
   }
   const final = waiting('StopMembers', 'waiting for every member to stop; the volumes are kept')
