@@ -10,8 +10,8 @@ const DESIGN_LIMITS = `Three differences follow from the design:
 
 * **Memory.** raftbase keeps every value and all uncompacted history [in memory](memory.md). etcd maps a file, whose
   pages the kernel can reclaim. Resident memory includes such pages and anonymous memory does not.
-* **Restarts.** A raftbase member reads, verifies and copies every value before it serves. etcd only rebuilds its key
-  index.
+* **Restarts.** A raftbase member reads, verifies and copies every value, and replays the log since its last
+  snapshot, before it serves. etcd only rebuilds its key index.
 * **Cores.** A raftbase member serves requests on one thread, while etcd uses every core. Here all members and the load
   generator share one machine, so CPU time per request decides most results. More cores favor etcd, and network latency
   or slow disks narrow the differences.`
