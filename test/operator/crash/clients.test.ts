@@ -298,7 +298,7 @@ test('the Service always has a program while it moves between voters and clients
   expect(behind(world, 'demo-app')).toHaveLength(3)
 })
 
-test.each([
+test.each<[string, (world: ClusterSimulation) => void | Promise<void>]>([
   ['hibernation', (world: ClusterSimulation) => world.scale(0)],
   ['deletion', (world: ClusterSimulation) => world.deleteCluster()],
   [
