@@ -2,6 +2,7 @@
 // error. A request that may have been applied is retried only if it is idempotent.
 
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
@@ -118,12 +119,19 @@ export class Caller {
         method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
       if (isLastAttempt || this.isClosed || !isRetryable(error, method.isIdempotent)) {
         // Even if the last attempt was certainly not applied, an earlier one may have been.
-        throw isInDoubt
-          ? new RaftbaseError('OUTCOME_UNKNOWN', error.message, { cause: error })
-          : error
+        throw isInDoubt ? withCode('OUTCOME_UNKNOWN', error) : this.#notAppliedError(error)
       }
       await this.pause(pauseMs, signal)
     }
+  }
+
+  /** Returns the error for a read, or for a write that was certainly not applied. */
+  #notAppliedError(error: RaftbaseError): RaftbaseError {
+    const isUnanswered = error.code === 'OUTCOME_UNKNOWN'
+    if (this.isClosed && (isUnanswered || error.code === 'PEER_UNREACHABLE')) {
+      return closedError(this.failure)
+    }
+    return isUnanswered ? withCode('TIMEOUT', error) : error
   }
 
   /** Returns the error for a wait that timed out here. It names a missing majority as the cause. */
@@ -159,6 +167,12 @@ export class Caller {
   close(): void {
     this.#channel.close()
   }
+}
+
+/** Keeps the message and the reason of `cause`. */
+function withCode(code: 'OUTCOME_UNKNOWN' | 'TIMEOUT', cause: RaftbaseError): RaftbaseError {
+  const details = defined({ reason: cause.details['reason'] })
+  return new RaftbaseError(code, cause.message, { cause, details })
 }
 
 /** Returns the error for a call on something that has been closed. */
