@@ -46,7 +46,7 @@ const GUARD_TEXT =
 const MARKER = 'member.link'
 
 /** The log moves first and the identity last, so that an older version refuses every step between. */
-const STORE_NAMES = [
+export const STORE_NAMES = [
   'wal',
   'snap',
   STAGING_DIRECTORY,

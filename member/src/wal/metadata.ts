@@ -38,6 +38,8 @@ export const STAGING_DIRECTORY = 'recovering.staged'
 export const FORCED_FILE = 'forced'
 /** etcd refuses a data directory that has a file of this name. */
 export const ETCD_GUARD_FILE = 'proxy'
+/** This file exists in a data directory inside a project (boot/ignore-data.ts). */
+export const GIT_IGNORE_FILE = '.gitignore'
 /** These are the places in a data directory where a member's files can be (boot/data-layout.ts). */
 export const STORE_PLACES = ['.', 'member/raftbase', 'member.moving/raftbase'] as const
 /** One version covers all files in a data directory. The member's status reports it. */

@@ -15,6 +15,7 @@ import {
   abandonRestore,
   completeRestore,
   ETCD_GUARD_FILE,
+  GIT_IGNORE_FILE,
   DIRECTORY_IDS_FILE,
   METADATA_FILE,
   readMetadata,
@@ -41,6 +42,7 @@ const IGNORED_FILES: readonly string[] = [
   `${LOCK_FILE}-journal`,
   'lost+found',
   ETCD_GUARD_FILE,
+  GIT_IGNORE_FILE,
   `${RESTORING_FILE}.tmp`,
   // These are left by a member that was killed before it had recorded its identity.
   DIRECTORY_IDS_FILE,
