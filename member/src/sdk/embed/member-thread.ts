@@ -2,6 +2,7 @@
 // every unexpected exit into an error with a cause.
 
 import cluster from 'node:cluster'
+import type { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { startThread } from '../../start-thread.ts'
@@ -10,7 +11,11 @@ import type { FromMember } from './port-messages.ts'
 import type { ThreadData } from './thread.ts'
 
 /** By default, PM2 stops the old process within 5 s of starting the new one. */
-const PREDECESSOR_WAIT_MS = 30_000
+export const PREDECESSOR_WAIT_MS = 30_000
+
+/** A member's thread, or something that emits the same events and takes the same messages. */
+export type MemberThread = EventEmitter & Pick<Worker, 'postMessage'>
+export type ThreadOptions = Omit<ThreadData, 'predecessorWaitMs'> & Partial<ThreadData>
 
 export interface ThreadListener {
   message(message: FromMember): void
@@ -19,15 +24,15 @@ export interface ThreadListener {
   exited(): void
 }
 
-export function startMemberThread(data: Omit<ThreadData, 'predecessorWaitMs'>): Worker {
+export function startMemberThread(data: ThreadOptions): Worker {
   const predecessorWaitMs = cluster.isWorker ? PREDECESSOR_WAIT_MS : 0
-  const workerData: ThreadData = { ...data, predecessorWaitMs }
+  const workerData: ThreadData = { predecessorWaitMs, ...data }
   const name = `raftbase ${data.config.name}`
   const transferList = data.test === undefined ? [] : [data.test.expiryPort]
   return startThread('raftbase-member', { workerData, name, transferList })
 }
 
-export function followThread(worker: Worker, listener: ThreadListener): void {
+export function followThread(worker: MemberThread, listener: ThreadListener): void {
   let hasStopped = false
   worker.on('message', (messages: unknown) => {
     // Under `node --watch`, Node.js reports the files that the thread loads on the same port.
@@ -41,7 +46,7 @@ export function followThread(worker: Worker, listener: ThreadListener): void {
     const message = `the member's thread has exited: ${String(cause)}`
     listener.failed(new RaftbaseError('INTERNAL', message, { cause }))
   })
-  worker.on('exit', (exitCode) => {
+  worker.on('exit', (exitCode: number) => {
     if (!hasStopped) {
       const message = `the member's thread exited with code ${exitCode}`
       listener.failed(new RaftbaseError('INTERNAL', message, { details: { exitCode } }))

@@ -39,6 +39,18 @@ export class PortCalls {
     this.#options = options
   }
 
+  /** Ignores the messages that belong to no call. */
+  receive(message: ToMember): void {
+    if (message.type === 'call') this.begin(message)
+    else if (message.type === 'read') this.read(message.id, message.count)
+    else if (message.type === 'cancel') this.cancel(message.id)
+  }
+
+  /** Cancels every call, because the program is gone. */
+  close(): void {
+    for (const id of this.#calls.keys()) this.cancel(id)
+  }
+
   begin(request: Extract<ToMember, { type: 'call' }>): void {
     const { accept } = this.#options
     const call = new PortCall(request, this.#options, () => this.#calls.delete(request.id))

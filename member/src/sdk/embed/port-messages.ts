@@ -1,4 +1,5 @@
-// The messages between a program and its member's thread. All data in them is copied.
+// The messages between a program and its member's thread. All data in them is copied. They also
+// travel between workers, so an incompatible change needs a new PROTOCOL in sharing/link.ts.
 
 import type { ApplicationReport } from '../../../../lib/contracts/application.ts'
 import type { NodeInfo, NodeStatus } from '../../node/types.ts'

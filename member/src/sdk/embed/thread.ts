@@ -17,6 +17,7 @@ import { unpack } from './port-codec.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
 import { serializeError } from './serialized-error.ts'
+import { type HostRequest, SharingHost } from './sharing/host.ts'
 
 /** The data with which the program starts the thread. */
 export interface ThreadData {
@@ -24,12 +25,14 @@ export interface ThreadData {
   readonly logLevel: LogLevel | 'silent'
   /** The start waits this long for ports or a data directory that another process holds. */
   readonly predecessorWaitMs: number
+  /** True if others who open the data directory may use this member. */
+  readonly isShared?: boolean
   readonly managed?: ManagedThreadData
   readonly test?: TestThreadData
 }
 
 const port = parentPort!
-const { config, logLevel, predecessorWaitMs, managed, test } = workerData as ThreadData
+const { config, logLevel, predecessorWaitMs, isShared, managed, test } = workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
 const levels = new LogLevels()
@@ -40,6 +43,7 @@ const log = createLogger({
   ...(managed?.hasLogger === false ? {} : { destination }),
 })
 const parts = managed && openThreadParts(managed, { log, levels }, (one) => outbox.send(one))
+const host = isShared === true ? new SharingHost(port, log) : undefined
 
 async function run(): Promise<void> {
   raiseAddressTimeout()
@@ -48,9 +52,11 @@ async function run(): Promise<void> {
     if (message.type === 'stop') stopping.abort()
     else earlyMessages.push(message)
   }
-  port.on('message', (batch: readonly unknown[]) => {
-    for (const message of unpack<ToMember>(batch)) serve(message)
+  port.on('message', (batch: readonly unknown[] | HostRequest) => {
+    if (batch === 'resume' || batch instanceof Int32Array) void host?.request(batch)
+    else for (const message of unpack<ToMember>(batch)) serve(message)
   })
+  if (host !== undefined && !(await host.open(config))) return
   const deps = { log, signal: stopping.signal, live: parts?.live, application: parts?.application }
   const waiting = { ...deps, waitMs: predecessorWaitMs, clock: systemClock, timers: systemTimers }
   const testClock = test && new OffsetClock(test.clockMemory)
@@ -64,9 +70,12 @@ async function run(): Promise<void> {
   for (const message of earlyMessages) serve(message)
   publishState(member)
   outbox.send({ type: 'started' })
+  host?.serve(member.accept)
   const failure = await Promise.race([stop.promise, member.failed])
   if (failure !== undefined) outbox.send({ type: 'failed', error: serializeError(failure) })
+  else await host?.drain()
   await member.stop()
+  await host?.close()
   outbox.send({ type: 'stopped' })
 }
 
@@ -75,13 +84,9 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
   return (message) => {
     switch (message.type) {
       case 'call':
-        calls.begin(message)
-        break
       case 'read':
-        calls.read(message.id, message.count)
-        break
       case 'cancel':
-        calls.cancel(message.id)
+        calls.receive(message)
         break
       case 'report':
       case 'activated':
@@ -103,6 +108,7 @@ function publishState({ node }: RunningMember): void {
       isScheduled = false
       const state = { status: node.status(), members: node.nodes(), isReady: node.isReady() }
       outbox.send({ type: 'state', state })
+      host?.publish(state)
     })
   }
   node.onChange(schedule)
@@ -114,6 +120,7 @@ async function runThread(): Promise<void> {
   try {
     await run()
   } catch (error) {
+    await host?.close()
     outbox.send({ type: 'refused', error: serializeError(error) })
   }
   outbox.flush()
