@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { LOCK_FILE } from '../wal/file-system.ts'
-import { ETCD_GUARD_FILE, GIT_IGNORE_FILE } from '../wal/metadata.ts'
+import { ETCD_GUARD_FILE, GIT_IGNORE_FILE, SHARING_FOLDER } from '../wal/metadata.ts'
 import { STORE_NAMES } from './data-layout.ts'
 
 const OWN_NAMES = [
@@ -14,6 +14,7 @@ const OWN_NAMES = [
   LOCK_FILE,
   `${LOCK_FILE}-journal`,
   ETCD_GUARD_FILE,
+  SHARING_FOLDER,
   'member/raftbase',
   'member/snap',
   'member.link',

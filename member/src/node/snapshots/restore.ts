@@ -23,6 +23,7 @@ import {
   RESTORING_FILE,
   TOMBSTONE_FILE,
   writeMetadata,
+  SHARING_FOLDER,
 } from '../../wal/metadata.ts'
 import { type PortableSnapshot, readPortableSnapshot } from '../../wal/portable-snapshot.ts'
 import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
@@ -41,6 +42,7 @@ const IGNORED_FILES: readonly string[] = [
   // This file exists while the lock is held, and after its holder was killed.
   `${LOCK_FILE}-journal`,
   'lost+found',
+  SHARING_FOLDER,
   ETCD_GUARD_FILE,
   GIT_IGNORE_FILE,
   `${RESTORING_FILE}.tmp`,

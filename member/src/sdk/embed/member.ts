@@ -2,7 +2,6 @@
 // handles no signals, never exits the process, and logs nothing without a logger.
 
 import { EventEmitter } from 'node:events'
-import type { Worker } from 'node:worker_threads'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { Caller, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
 import { endOfTurn } from '../../client/end-of-turn.ts'
@@ -22,7 +21,7 @@ import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../me
 import { CALL_KINDS, checkOptions } from '../options.ts'
 import { guarded, logLine, type MemberLogger } from './logger.ts'
 import { type ManagedMachines, managedHost } from './managed/machine-registry.ts'
-import { followThread } from './member-thread.ts'
+import { followThread, type MemberThread } from './member-thread.ts'
 import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState } from './port-messages.ts'
@@ -79,7 +78,7 @@ export class EmbeddedMember extends Cluster {
   #failure: Error | undefined
 
   /** @internal */
-  constructor(worker: Worker, options: Host & { readonly name: string }) {
+  constructor(worker: MemberThread, options: Host & { readonly name: string }) {
     const channel = new PortChannel(worker, endOfTurn)
     const { dependencies = SYSTEM_DEPENDENCIES } = options
     const asUser = withLogin(channel, options.account, dependencies)

@@ -15,6 +15,7 @@ import { EmbeddedMember, type Host } from './member.ts'
 import { configOf } from './member-settings.ts'
 import { startMemberThread } from './member-thread.ts'
 import type { MemberSettings } from './settings.gen.ts'
+import { SharedThread } from './sharing/shared-thread.ts'
 import { warnOfUnusedSettings } from './unused-settings.ts'
 
 export interface MemberOptions extends MemberSettings, LoginOptions {
@@ -49,7 +50,11 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
   return member
 }
 
-async function start(options: Omit<MemberOptions, 'instance'>): Promise<EmbeddedMember> {
+/** @internal With `isShared`, all who open the data directory use one member. */
+export async function start(
+  options: Omit<MemberOptions, 'instance'>,
+  { isShared = false } = {},
+): Promise<EmbeddedMember> {
   const { logger, signal, user, password, join: givenJoin, ...settings } = options
   const account = accountOf('startMember', { user, password })
   if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
@@ -75,6 +80,7 @@ async function start(options: Omit<MemberOptions, 'instance'>): Promise<Embedded
   const log = logger ?? (settings.logLevel && createLogger({ level: config.logLevel }))
   warnOfUnusedSettings(settings, config, log)
   const host = {
+    isShared,
     logger: log,
     account,
     joinAccount,
@@ -92,13 +98,15 @@ async function start(options: Omit<MemberOptions, 'instance'>): Promise<Embedded
 
 async function launch(
   config: MemberConfig,
-  host: Host,
+  host: Host & { readonly isShared: boolean },
   signal: AbortSignal | undefined,
 ): Promise<EmbeddedMember> {
   signal?.throwIfAborted()
   const { logger } = host
   const logLevel = logger === undefined ? 'silent' : config.logLevel
-  const worker = startMemberThread({ config, logLevel })
+  const worker = host.isShared
+    ? new SharedThread({ config, logLevel })
+    : startMemberThread({ config, logLevel })
   const member = new EmbeddedMember(worker, { name: config.name, ...host })
   await member.waitForStart(member.started, signal)
   return member

@@ -5,11 +5,12 @@ import { dial } from '../../client/dial.ts'
 import type { Cluster } from '../cluster.ts'
 import { CONNECT_KINDS, type ConnectOptions, readConnectOptions } from '../connect.ts'
 import { mustLog } from '../embed/logger.ts'
-import { type MemberOptions, startMember } from '../embed/start-member.ts'
+import type { MemberOptions } from '../embed/start-member.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { CALL_KINDS, checkArgument, checkOptions, type Kind } from '../options.ts'
 import { OpenedClient } from './client.ts'
 import { openManagedClient } from './managed-client.ts'
+import { openSharedMember } from './shared-member.ts'
 
 export interface OpenOptions extends MemberOptions {
   /**
@@ -47,7 +48,8 @@ const NEEDS_ENDPOINTS: Kind = {
 /**
  * Opens the cluster. With `endpoints`, the program is a client, as with `connect`. In a pod of a
  * RaftCluster and under `raftbase dev`, the environment says whether it is a member or a client, and
- * the call resolves once the cluster serves it. Otherwise the call acts as `startMember`.
+ * the call resolves once the cluster serves it. Otherwise the call acts as `startMember`, except
+ * that all who open the same data directory, such as the workers of PM2, share one member.
  */
 export async function openCluster(options: OpenOptions = {}): Promise<OpenedCluster> {
   checkArgument('openCluster', 'options', options, OBJECT)
@@ -66,7 +68,7 @@ async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedClust
   signal?.throwIfAborted()
   if (endpoints === undefined) {
     checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
-    return isClientInstance() ? openManagedClient(memberOptions) : startMember(memberOptions)
+    return isClientInstance() ? openManagedClient(memberOptions) : openSharedMember(memberOptions)
   }
   checkOptions('openCluster', options, CLIENT_KINDS)
   const { urls, access } = readConnectOptions('openCluster', { endpoints, tls, user, password })

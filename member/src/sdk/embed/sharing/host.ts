@@ -12,11 +12,12 @@ import type { MemberConfig } from '../../../config/config.ts'
 import type { Accept } from '../../../grpc/connection.ts'
 import { DiskFileSystem } from '../../../wal/disk.ts'
 import { type DirectoryLock, lockDirectory } from '../../../wal/file-system.ts'
+import { SHARING_FOLDER } from '../../../wal/metadata.ts'
 import { Outbox } from '../outbox.ts'
 import { PortCalls } from '../port-calls.ts'
 import { unpack } from '../port-codec.ts'
 import type { FromMember, MemberState, ToMember } from '../port-messages.ts'
-import { HANDOVER_MS, Link, LOOPBACK, type Proofs, publishAddress, SHARING_FOLDER } from './link.ts'
+import { HANDOVER_MS, Link, LOOPBACK, type Proofs, publishAddress } from './link.ts'
 
 const GUESTS_MAX = 1024
 

@@ -8,10 +8,9 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import type { MemberConfig } from '../../../config/config.ts'
+import { SHARING_FOLDER } from '../../../wal/metadata.ts'
 
 export const LOOPBACK = '127.0.0.1'
-/** This folder of the data directory has the host's lock and address. */
-export const SHARING_FOLDER = 'sharing'
 /** A host that stops waits this long for the calls of its guests. */
 export const HANDOVER_MS = 3000
 /** Raise this if port-messages.ts or port-codec.ts changes incompatibly: a reload mixes releases. */
