@@ -2,11 +2,12 @@
 // has opened the same directory. It carries the messages of a member's thread over loopback. The
 // host leaves its port and a secret in the directory, and each side proves that it can read them.
 
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, timingSafeEqual } from 'node:crypto'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
+import { randomId } from '../../../../../lib/prng.ts'
 import type { MemberConfig } from '../../../config/config.ts'
 import { SHARING_FOLDER } from '../../../wal/metadata.ts'
 
@@ -21,7 +22,7 @@ const UINT32_BYTES = 4
 export type Proofs = Readonly<Record<'host' | 'guest', Buffer>>
 
 export async function publishAddress(config: MemberConfig, port: number): Promise<Proofs> {
-  const secret = randomBytes(32).toString('hex')
+  const secret = randomId() + randomId()
   const proofs = await proofsOf(config, secret)
   await writeFile(addressFile(config), `${port} ${secret}`, { mode: 0o600 })
   return proofs

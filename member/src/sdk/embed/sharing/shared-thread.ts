@@ -159,7 +159,7 @@ export class SharedThread extends EventEmitter {
     try {
       this.emit('message', [message])
     } catch (error) {
-      process.nextTick(() => {
+      systemTimers.endOfTurn(() => {
         throw error
       })
     }
