@@ -4,6 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import {
+  createECDH,
   createHash,
   createPrivateKey,
   createPublicKey,
@@ -87,6 +88,33 @@ export function redateCa(ca: CertificatePair, validity: Validity): CertificatePa
   const { name, keyId, privateKey } = readIssuer(ca)
   const spki = createPublicKey(privateKey).export({ type: 'spki', format: 'der' })
   return selfSignedCa(validity, name, { privateKey, spki, keyId })
+}
+
+/**
+ * Creates the CA whose private key is these 32 secret bytes, so that all who know them have the same
+ * CA. With `signer`, the certificate is a cross-certificate: it makes those who trust only `signer`
+ * accept what this CA has signed.
+ */
+export function deriveCa(
+  secret: Buffer,
+  request: Validity & { readonly commonName: string },
+  signer?: CertificatePair,
+): CertificatePair {
+  const curve = createECDH('prime256v1')
+  curve.setPrivateKey(secret)
+  const point = curve.getPublicKey()
+  const [x, y] = [point.toString('base64url', 1, 33), point.toString('base64url', 33)]
+  const jwk = { kty: 'EC', crv: 'P-256', d: secret.toString('base64url'), x, y }
+  const privateKey = createPrivateKey({ key: jwk, format: 'jwk' })
+  const spki = createPublicKey(privateKey).export({ type: 'spki', format: 'der' })
+  const key = { privateKey, spki, keyId: keyIdOf(spki) }
+  const subject = nameOf(`${request.commonName} ${key.keyId.toString('hex', 0, 4)}`)
+  const extensions = [
+    extension(OID.basicConstraints, sequence(TRUE), 'critical'),
+    extension(OID.keyUsage, KEY_USAGE_CA, 'critical'),
+  ]
+  const issuer = signer === undefined ? { name: subject, ...key } : readIssuer(signer)
+  return issue({ request, subject, extensions, key, issuer })
 }
 
 function selfSignedCa(request: Validity, subject: Buffer, key: KeyPair): CertificatePair {

@@ -10,6 +10,7 @@ import { RaftbaseError } from '../../lib/errors.ts'
 /** Each thread is an entry of the bundle. This maps the entry's name to its source. */
 export const THREAD_ENTRIES = {
   'raftbase-member': 'sdk/embed/thread.ts',
+  'raftbase-instance': 'sdk/discovery/thread.ts',
   'raftbase-passwords': 'login/password-thread.ts',
 } as const
 

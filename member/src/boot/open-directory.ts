@@ -1,7 +1,10 @@
 // Prepares the data directory before the member reads it: the guards against an empty store, the
 // layout, and what etcd's command line asks to be done to the data.
 
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { describeInitialCluster } from '../../../lib/contracts/identity.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { randomId } from '../../../lib/prng.ts'
 import type { MemberConfig } from '../config/config.ts'
@@ -11,6 +14,7 @@ import { prepareSoleMember } from '../node/start/sole-member.ts'
 import type { Survivor } from '../node/start/survivor.ts'
 import type { PeerNetwork } from '../transport/peer-transport.ts'
 import type { FileSystem } from '../wal/file-system.ts'
+import { DISCOVERY_FOLDER, readMetadata, RECORD_FILE } from '../wal/metadata.ts'
 import type { DataLayout } from './data-layout.ts'
 import { hasMemberData } from './etcd-data.ts'
 import { refuseLateBootstrap } from './rejoin-advice.ts'
@@ -26,6 +30,7 @@ export async function openDirectory(options: {
   const { config, layout, fs } = options
   const { name, dataDir, initialCluster: members, initialClusterToken: token } = config
   const isNew = config.membershipFile === undefined && config.initialClusterState === 'new'
+  if (isNew) await refuseDiscovered(fs, config)
   if (isNew && !hasMemberData(dataDir)) {
     const identity = identityOf({ token, name, members })
     await refuseMisplaced(fs, dataDir, identity)
@@ -37,6 +42,14 @@ export async function openDirectory(options: {
   const path = layout.storePath
   const whyNotAlone = describeSplit(config, layout)
   await prepareSoleMember({ ...options, path, name, isForced, whyNotAlone, requestId: randomId() })
+}
+
+/** An instance that has lost its variables must not become a second cluster. */
+async function refuseDiscovered(fs: FileSystem, { dataDir, name }: MemberConfig): Promise<void> {
+  if (!existsSync(join(dataDir, DISCOVERY_FOLDER, RECORD_FILE))) return
+  if ((await readMetadata(fs, dataDir))?.name === name) return
+  const message = `${dataDir} belongs to a cluster that uses discovery: call openCluster() with RAFTBASE_DISCOVER and RAFTBASE_SECRET set, or use another data directory`
+  throw new RaftbaseError('DATA_DIR_FOREIGN', message, { details: { directory: dataDir } })
 }
 
 /** Members that were each restored alone would each accept writes as a cluster of their own. */

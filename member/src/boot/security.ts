@@ -64,7 +64,7 @@ export async function openSecurity(options: {
     peer: peer === undefined ? undefined : await openUse('peer', peer, options),
   }
   registerExpiry(registry, () => holdersOf(opened))
-  warnOfNames(config, opened, log)
+  if (peer?.inMemory === undefined) warnOfNames(config, opened, log)
   const renewals = (['client', 'peer'] as const)
     .filter((use) => config.tls[use]?.isSelfSigned)
     .map((use) =>
@@ -123,7 +123,7 @@ async function openUse(
   const { files } = use
   const isMutual = name === 'peer'
   const options = { use: name, files, isMutual, clock: systemClock, timers: systemTimers, log }
-  return { use, holder: await TlsHolder.open(options) }
+  return { use, holder: await TlsHolder.open({ ...options, inMemory: use.inMemory }) }
 }
 
 async function makeSelfSigned(
@@ -190,7 +190,8 @@ function securePeers(config: MemberConfig, { use, holder }: Opened, log: Logger)
   const { versions, checksPeerHosts } = config.tls
   const { allowed, isSelfSigned, requiresCertificate } = use
   const options = { holder, versions, allowed, isSelfSigned, requiresCertificate, checksPeerHosts }
-  return peerSecurity({ ...options, clock: systemClock, timers: systemTimers, log })
+  const acceptsAnyHost = use.inMemory !== undefined
+  return peerSecurity({ ...options, acceptsAnyHost, clock: systemClock, timers: systemTimers, log })
 }
 
 function frontSecurer(

@@ -43,6 +43,7 @@ import { openDirectory } from './open-directory.ts'
 import { withRejoinAdvice } from './rejoin-advice.ts'
 import { NodeMetrics } from '../metrics/member-metrics.ts'
 import { nodeSettings, type UserSettings } from '../node/settings.ts'
+import type { Assignment } from '../node/start/start-plan.ts'
 import { type OpenMemberOptions, Starter } from '../node/start/starter.ts'
 import { STATE_HASH_VERSION } from '../node/state-check/state-hash.ts'
 import { Survivor } from '../node/start/survivor.ts'
@@ -80,7 +81,9 @@ export interface RunningMember {
   /** Resolves when the member is ready for the first time. */
   readonly serving: Promise<void>
   /** The member's status and readiness. */
-  readonly node: MemberNode
+  readonly node: MemberNode & Pick<MemberHost, 'member'>
+  /** A draining member ends its streams and refuses new calls of etcd's services. */
+  readonly setDraining: (isDraining: boolean) => void
   /** Serves a call of etcd's services that does not come over the network. */
   readonly accept: Accept
   /** The port of each listener for clients, which the kernel may have chosen. */
@@ -101,6 +104,7 @@ export async function startMember(
     readonly testClock?: Clock | undefined
     /** If it returns true at shutdown, all members are stopping, so none could take over. */
     readonly skipsTransfer?: () => boolean
+    readonly assignment?: Assignment
   },
 ): Promise<RunningMember> {
   checkLimits()
@@ -116,6 +120,7 @@ export async function startMember(
       application: deps.application,
       testClock: deps.testClock,
       skipsTransfer: deps.skipsTransfer,
+      assignment: deps.assignment,
       log,
       lifecycle,
       onFailure: failed.resolve,
@@ -130,6 +135,8 @@ export async function startMember(
   }
 }
 
+type FrontEnds = Pick<RunningMember, 'node' | 'accept' | 'clientPorts' | 'setDraining'>
+
 interface OpenOptions {
   readonly config: MemberConfig
   /** Without it, the configuration never changes. */
@@ -137,6 +144,7 @@ interface OpenOptions {
   readonly application: Application | undefined
   readonly testClock: Clock | undefined
   readonly skipsTransfer: (() => boolean) | undefined
+  readonly assignment: Assignment | undefined
   readonly log: Logger
   readonly lifecycle: Lifecycle
   readonly onFailure: (error: Error) => void
@@ -144,9 +152,7 @@ interface OpenOptions {
 }
 
 /** The front ends respond from the first moment. Only the member itself waits for its disk. */
-async function openAll(
-  options: OpenOptions,
-): Promise<Pick<RunningMember, 'node' | 'accept' | 'clientPorts'>> {
+async function openAll(options: OpenOptions): Promise<FrontEnds> {
   const { config, live, log, lifecycle } = options
   const registry = new Registry()
   const startedAtMs = systemClock.wallMs() - process.uptime() * 1000
@@ -211,7 +217,8 @@ async function openAll(
       await host.member?.transferBeforeStop(SHUTDOWN_TRANSFER_TIMEOUT_MS)
     },
   })
-  return { node: host, accept: (call) => grpc.accept(call), clientPorts }
+  const setDraining = (isDraining: boolean): void => grpc.setDraining(isDraining)
+  return { node: host, accept: (call) => grpc.accept(call), clientPorts, setDraining }
 }
 
 function announceServing(host: MemberHost, { config, log, onServing }: OpenOptions): void {
@@ -317,6 +324,7 @@ function createStarter(
       initialClusterState: config.initialClusterState,
       ...config.cluster,
       discoveredAs: config.cluster.discoveredAs,
+      assignment: options.assignment,
     },
     get dataDir() {
       return layout.storePath

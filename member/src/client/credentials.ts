@@ -19,6 +19,8 @@ export interface Credentials {
   readonly ca?: string
   readonly cert?: string
   readonly key?: string
+  /** Discovery accepts every certificate of its CA, whichever host it names. */
+  readonly checkServerIdentity?: () => undefined
 }
 
 const FIELDS = ['ca', 'cert', 'key'] as const

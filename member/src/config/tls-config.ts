@@ -16,6 +16,11 @@ import { CIPHER_SUITES, TLS_VERSIONS, type TlsSettingName } from './tls-settings
 /** The TLS configuration for either clients or peers. */
 export interface TlsUse {
   readonly files: TlsFiles
+  /**
+   * With discovery, this has the PEM text for each name in `files`, and no file is read. Addresses
+   * change there, so a certificate need not name its host.
+   */
+  readonly inMemory?: Readonly<Record<string, string>>
   /** True if the member creates the files itself. The other side is then not verified. */
   readonly isSelfSigned: boolean
   readonly requiresCertificate: boolean

@@ -76,6 +76,7 @@ export class GrpcServer {
   #leaderlessChecks = 0
   #onAllClosed: (() => void) | undefined
   #isStopping = false
+  #isDraining = false
 
   constructor(options: GrpcServerOptions) {
     this.#options = options
@@ -165,6 +166,12 @@ export class GrpcServer {
     })
   }
 
+  /** While it drains, the server refuses calls as if it stopped. Those in progress may finish. */
+  setDraining(isDraining: boolean): void {
+    this.#isDraining = isDraining
+    if (isDraining) this.endLongLivedCalls()
+  }
+
   /** Sends GOAWAY, so that clients finish their calls here and make new ones on a new connection. */
   sendClientsAway(): void {
     for (const connection of this.#connections.keys()) connection.close()
@@ -186,7 +193,7 @@ export class GrpcServer {
   #accept(call: Call): CallHandler {
     const method = METHODS.get(call.path)
     if (method === undefined) return refused(call, unknownMethod(call.path))
-    if (this.#isStopping) return refused(call, STOPPED)
+    if (this.#isStopping || this.#isDraining) return refused(call, STOPPED)
     if (!isText(call.header('client-api-version'))) return refused(call, INVALID_API_VERSION)
     const { member } = this.#services
     const refusal = leaderRefusal(call, member, this.#options.electionMs)

@@ -22,6 +22,8 @@ export interface MemberOptions {
   readonly initialMembers: readonly InitialMember[]
   /** The peers that a joining member talks to until it has received the membership. */
   readonly joinPeers?: readonly PeerAddress[]
+  /** If this is set, peers are dialled at the URLs that it returns, and not at the recorded ones. */
+  readonly locate?: ((id: PeerAddress['id']) => readonly string[]) | undefined
   /**
    * Asks another initial member what it knows about this one. An initial member with a blank disk
    * must do so before it participates (bootstrap-decision.ts). Where disks are never lost, as in a

@@ -261,6 +261,11 @@ export class Member implements MemberView, ServingMember {
     })
   }
 
+  /** Called when the option `locate` has other results. */
+  relocatePeers(): void {
+    setPeers(this.#options, this.stateMachine)
+  }
+
   /** Called when a peer reports that this member was removed from the cluster. */
   onRemovalReported(): void {
     this.#onRemoved()
@@ -567,9 +572,10 @@ function withSpaceReclaim(
 
 /** A joining member talks to its first peers until its state has the members. */
 function setPeers(options: MemberOptions, { members }: StateMachine): void {
-  const { transport, directory, joinPeers = [] } = options
+  const { transport, directory, joinPeers = [], locate } = options
   const others = [...members.values()].filter(({ id }) => id !== directory.identity.memberId)
-  transport.setPeers(members.size === 0 ? joinPeers : others)
+  const peers = members.size === 0 ? joinPeers : others
+  transport.setPeers(locate ? peers.map((peer) => ({ ...peer, peerUrls: locate(peer.id) })) : peers)
 }
 
 function createQueues(options: MemberOptions, isDelayed: () => boolean): Queues {

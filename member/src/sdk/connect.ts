@@ -7,9 +7,17 @@ import type { Caller } from '../client/caller.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
+import {
+  DISCOVER_KINDS,
+  type DiscoverOptions,
+  hasDiscovery,
+  readDiscovery,
+} from './discovery/options.ts'
+import { locatingChannel } from './discovery/routed-channel.ts'
 import { INSTANCE, type InstanceOptions, readInstanceOption } from './instances/instance-options.ts'
 import { accountOf, LOGIN_KINDS, type LoginOptions } from './login-options.ts'
 import { checkOptions, type Kinds } from './options.ts'
+import { warner } from './warnings.ts'
 
 const GIVEN_LENGTH_MAX = 200
 
@@ -21,6 +29,9 @@ export interface ConnectOptions extends LoginOptions {
   /** Registers this program, so that `instances()` lists it. By default it does not register. */
   readonly instance?: boolean | InstanceOptions | undefined
 }
+
+/** Without `endpoints`, a client finds the voters by discovery. It never becomes one. */
+export interface DiscoveredOptions extends Omit<ConnectOptions, 'endpoints'>, DiscoverOptions {}
 
 /** `user`, `password` and `tls` default to the member's own user and certificate files. */
 export interface JoinOptions extends Omit<ConnectOptions, 'instance'> {
@@ -66,15 +77,25 @@ export const CONNECT_KINDS: Kinds<Omit<ConnectOptions, 'instance'>> = {
 
 /**
  * Creates a client, which connects on its first request. Throws INVALID_ARGUMENT if an endpoint or
- * `tls` is invalid.
+ * `tls` is invalid, and CONFIG_INVALID if a setting of discovery is.
  */
-export function connect(options: ConnectOptions): ConnectedCluster {
-  checkOptions('connect', options, { ...CONNECT_KINDS, instance: INSTANCE })
+export function connect(options: ConnectOptions | DiscoveredOptions = {}): ConnectedCluster {
+  const hasEndpoints = (options as Partial<ConnectOptions> | null)?.endpoints !== undefined
+  const kinds = { ...CONNECT_KINDS, instance: INSTANCE, ...(hasEndpoints ? {} : DISCOVER_KINDS) }
+  checkOptions('connect', options, kinds)
   const instance = readInstanceOption('connect', options.instance)
-  const { urls, access } = readConnectOptions('connect', options)
-  const cluster = new ConnectedCluster(dial(urls, access), access)
+  const { caller, access } =
+    !hasEndpoints && hasDiscovery(options as DiscoveredOptions)
+      ? locatingChannel(readDiscovery(options), accountOf('connect', options), warner(undefined))
+      : dialEndpoints(options as ConnectOptions)
+  const cluster = new ConnectedCluster(caller, access)
   if (instance !== undefined) cluster.registration.start(instance)
   return cluster
+}
+
+function dialEndpoints(options: ConnectOptions): { caller: Caller; access: Access } {
+  const { urls, access } = readConnectOptions('connect', options)
+  return { caller: dial(urls, access), access }
 }
 
 /** @internal `call` names the function in errors. */

@@ -8,8 +8,10 @@ export {
   connect,
   type ConnectedCluster,
   type ConnectOptions,
+  type DiscoveredOptions,
   type JoinOptions,
 } from './connect.ts'
+export type { DiscoverOptions, SeatOptions } from './discovery/options.ts'
 export { Entry, type Json, type Key, type Missing, type Value } from './entry.ts'
 export type { Expiry, Incremented } from './expiry.ts'
 export {

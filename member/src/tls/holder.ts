@@ -25,6 +25,8 @@ interface TlsHolderOptions {
   /** The name of the use in log lines. */
   readonly use: string
   readonly files: TlsFiles
+  /** If this is set, it has the text for each name in `files`, which never changes. */
+  readonly inMemory?: Readonly<Record<string, string>> | undefined
   /** True if all holders of these certificates trust the same CAs, as peers do. */
   readonly isMutual: boolean
   readonly clock: Clock
@@ -65,7 +67,10 @@ export class TlsHolder {
   /** Reads the files. Rejects with CONFIG_INVALID, whose details list every problem. */
   static async open(options: TlsHolderOptions): Promise<TlsHolder> {
     const holder = new TlsHolder(options)
-    const contents = await holder.#files.start()
+    const { inMemory } = options
+    const contents: FileContents = inMemory
+      ? new Map(Object.entries(inMemory).map(([name, pem]) => [name, { bytes: Buffer.from(pem) }]))
+      : await holder.#files.start()
     const read = readMaterial(options.files, (path) => contents.get(path))
     if (!read.ok) {
       holder.stop()

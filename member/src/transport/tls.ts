@@ -23,6 +23,8 @@ export interface PeerTlsOptions {
   readonly requiresCertificate: boolean
   /** True if a member's certificate must be valid for the host of one of its peer URLs. */
   readonly checksPeerHosts: boolean
+  /** True if a dial accepts every certificate of a trusted CA. */
+  readonly acceptsAnyHost?: boolean
   readonly clock: Clock
   readonly timers: Timers
   readonly log: TransportLog
@@ -65,6 +67,7 @@ export function peerSecurity(options: PeerTlsOptions): PeerSecurity {
         ALPNProtocols: ['http/1.1'],
         ...(isIP(host) === 0 ? { servername: serverName(host) } : {}),
         ...(isSelfSigned ? {} : serverChecks((presented) => gate.validate(socket, presented))),
+        ...(options.acceptsAnyHost ? { checkServerIdentity: () => undefined } : {}),
       })
       socket.setNoDelay(true)
       return socket

@@ -36,6 +36,9 @@ export const STAGING_DIRECTORY = 'recovering.staged'
  * over: it would split a cluster that this member has grown or joined since.
  */
 export const FORCED_FILE = 'forced'
+/** An instance that uses discovery keeps its lock and the record of its cluster here. */
+export const DISCOVERY_FOLDER = 'discovery'
+export const RECORD_FILE = 'cluster'
 /** etcd refuses a data directory that has a file of this name. */
 export const ETCD_GUARD_FILE = 'proxy'
 /** This file exists in a data directory inside a project (boot/ignore-data.ts). */
@@ -126,6 +129,31 @@ export async function writeDirectoryIds(
   const body = life === undefined ? others : { life, ...others }
   const text = `${JSON.stringify({ ...body, checksum: checksumOf(body) }, undefined, 2)}\n`
   await replaceFile(fs, { directory, name: DIRECTORY_IDS_FILE, text })
+}
+
+/** Reads what `writeChecked` wrote, or undefined if it is missing. Rejects with METADATA_CORRUPT. */
+export async function readChecked<Body>(
+  fs: FileSystem,
+  directory: string,
+  name: string,
+): Promise<Body | undefined> {
+  const path = join(directory, name)
+  const text = await readText(fs, path)
+  if (text === undefined) return undefined
+  // A killed process may have renamed the file without fsyncing the directory.
+  await fs.fsyncDirectory(directory)
+  const { checksum, ...body } = parseObject(text, path)
+  if (checksum !== checksumOf(body)) throw corrupt(path, 'checksum differs')
+  return body as Body
+}
+
+/** Durably replaces a file by `body` as JSON, with a checksum. */
+export function writeChecked(
+  fs: FileSystem,
+  { directory, name, body }: { directory: string; name: string; body: object },
+): Promise<void> {
+  const text = `${JSON.stringify({ ...body, checksum: checksumOf({ ...body }) }, undefined, 2)}\n`
+  return replaceFile(fs, { directory, name, text })
 }
 
 /** Durably records that the snapshot of the member in RESTORING_FILE is complete. */

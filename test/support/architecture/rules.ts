@@ -182,12 +182,14 @@ function checkFacades(sources: readonly SourceFile[]): string[] {
   return violations
 }
 
-/** These construct every module: three with the real seams, and the simulator with its own. */
+/** These construct every module: most with the real seams, and the simulator with its own. */
 function isCompositionRoot(path: string): boolean {
   return isWithin(path, [
     'member/src/boot/server.ts',
     'member/src/boot/front-ends.ts',
     'member/src/boot/open-directory.ts',
+    'member/src/discovery/',
+    'member/src/sdk/discovery/thread.ts',
     'member/src/simulator/',
   ])
 }

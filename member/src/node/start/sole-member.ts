@@ -62,15 +62,24 @@ async function force(locked: LockedDirectory, options: SoleMemberOptions): Promi
     return
   }
   const clusterId = recoveredClusterIdOf(identity.clusterId, { requestId, survivor: identity.name })
+  await forceNewCluster(locked, { survivor, clusterId })
+  log.warn(
+    { oldCluster: identity.clusterId, newCluster: clusterId },
+    'forced a new cluster of this member alone: remove --force-new-cluster, then wipe the other members and add them again',
+  )
+}
+
+/** The directory must have an identity. Rejects as Survivor does. */
+export async function forceNewCluster(
+  locked: LockedDirectory,
+  { survivor, clusterId }: { readonly survivor: Survivor; readonly clusterId: string },
+): Promise<void> {
+  const identity = locked.found.identity!
   const initialState = new StateMachine(
     initialMembershipOf(identity.token, membersOf(identity.initialCluster)),
   )
   const directory = locked.use(identity)
   await survivor.makeCluster({ directory, initialState, clusterId, isWanted: () => true })
-  log.warn(
-    { oldCluster: identity.clusterId, newCluster: clusterId },
-    'forced a new cluster of this member alone: remove --force-new-cluster, then wipe the other members and add them again',
-  )
 }
 
 async function rebootstrapRestored(

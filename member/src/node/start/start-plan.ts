@@ -50,6 +50,20 @@ export interface ConfiguredStart {
    * the ids follow. This is the placeholder of this member.
    */
   readonly discoveredAs: string | undefined
+  /** With discovery, this replaces the settings above. */
+  readonly assignment?: Assignment | undefined
+}
+
+/** The member that an instance's agent starts (discovery/agent.ts). */
+export interface Assignment {
+  /** This is the identity in the data directory, or one that no member has used. */
+  readonly identity: Identity
+  /** The peers that a learner talks to until its log has the membership. */
+  readonly peers: readonly PeerAddress[]
+  /** True if the agent has found the member's data. */
+  readonly hasData: boolean
+  /** Returns the URLs at which a peer is now. They replace those that the cluster has recorded. */
+  readonly locate: (id: Identity['memberId']) => readonly string[]
 }
 
 /** Simulations and tests start from these. A real member takes every field from its configuration. */
@@ -162,6 +176,7 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
   if (directory.isTombstoned) {
     return refuse('MEMBER_REMOVED', REMOVED_TEXT, { directory: path })
   }
+  if (configured.assignment !== undefined) return planAssigned(configured.assignment, directory)
   const isNew = initialClusterState === 'new'
   const stored = recorded ?? directory.restored
   // Members that were each restored alone would become separate clusters, so they are refused below.
@@ -188,6 +203,14 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
     return { type: 'join', peers: initialCluster.filter((member) => member.name !== name) }
   }
   return bootstrap(identity, initialCluster, 'whoeverAnswers')
+}
+
+/** A blank initial member still passes the bootstrap gate. */
+function planAssigned({ identity, peers, hasData }: Assignment, found: FoundDirectory): StartPlan {
+  const stored = found.identity ?? found.restored
+  if (stored?.memberId === (hasData ? identity.memberId : undefined)) return resume(identity, peers)
+  const message = 'another process has changed the data directory'
+  return refuse('DATA_DIR_FOREIGN', message, { directory: found.path })
 }
 
 /** A member that was added without a name has learned the token from its cluster, and needs none in its settings. */

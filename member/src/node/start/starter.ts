@@ -19,6 +19,7 @@ import type { DataDirectoryStatus } from '../types.ts'
 import type { MembershipSource } from './membership-source.ts'
 import { awaitingReplacement, type LostDiskKind } from './lost-disk-errors.ts'
 import {
+  type Assignment,
   type ConfiguredStart,
   FENCED,
   planStart,
@@ -81,6 +82,7 @@ const QUERY_RETRY_MS = 2000
 export interface OpenMemberOptions {
   readonly directory: DataDirectory
   readonly plan: Startable
+  readonly locate: Assignment['locate'] | undefined
   readonly queryInitialPeer: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
   /** Called when the peer `knownBy` knows this member from another disk. */
   readonly onDiskLost: (knownBy: string) => void
@@ -311,6 +313,7 @@ export class Starter {
       member = await openMember({
         directory,
         plan,
+        locate: configured.assignment?.locate,
         queryInitialPeer: (peer) => this.#queryInitialPeer(plan, peer),
         onDiskLost: (knownBy) => this.#onDiskLost(knownBy, kind),
         onRemoved: () => this.#onRemoved(),
@@ -353,7 +356,10 @@ export class Starter {
     peer: InitialPeer,
   ): Promise<PeerKnowledge | undefined> {
     const { queryPeers, configured } = this.#options
-    if (configured.discoveredAs === undefined) return (await queryPeers(identity, [peer]))[0]
+    if (configured.discoveredAs === undefined) {
+      const peerUrls = configured.assignment?.locate(peer.id) ?? peer.peerUrls
+      return (await queryPeers(identity, [{ ...peer, peerUrls }]))[0]
+    }
     const responses = await queryPeers(identity, initialPeersOf(identity, members))
     if (responses.some(({ clusterId }) => clusterId !== identity.clusterId)) return undefined
     return responses.find(({ memberId }) => memberId === peer.id)

@@ -41,7 +41,7 @@ export interface LeaseUser {
 
 export class Registration {
   readonly #caller: Caller
-  readonly #defaults: Pick<InstanceRecord, 'name' | 'kind'>
+  #defaults: Pick<InstanceRecord, 'name' | 'kind'>
   readonly #changed: Wakeup
   readonly users = new Set<LeaseUser>()
   #record: InstanceRecord | undefined
@@ -130,6 +130,15 @@ export class Registration {
       timeoutMs,
     )
     return Math.max(1, timeoutMs - (clock.monotonicMs() - begunMs))
+  }
+
+  /** With discovery, a program gains and loses its member while it runs. */
+  setKind(kind: InstanceRecord['kind']): void {
+    this.#defaults = { ...this.#defaults, kind }
+    if (this.#record === undefined || this.#record.kind === kind) return
+    this.#record = { ...this.#record, kind }
+    this.#version++
+    this.#notify()
   }
 
   /** A draining program gives up its partitions, but keeps its lease and its view of the owners. */

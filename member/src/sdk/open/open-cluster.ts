@@ -1,24 +1,28 @@
 // Opens a cluster as a member or as a client, so that one program runs in every kind of instance.
 
-import { isClientInstance } from '../embed/managed/settings.ts'
+import { isClientInstance, isManaged } from '../embed/managed/settings.ts'
+import { defined } from '../../../../lib/defined.ts'
 import { dial } from '../../client/dial.ts'
 import type { Cluster } from '../cluster.ts'
 import { CONNECT_KINDS, type ConnectOptions, readConnectOptions } from '../connect.ts'
+import { openDiscovered } from '../discovery/open-discovered.ts'
+import { type DiscoverOptions, hasDiscovery, type SeatOptions } from '../discovery/options.ts'
 import { mustLog } from '../embed/logger.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { CALL_KINDS, checkArgument, checkOptions, type Kind } from '../options.ts'
+import { warner } from '../warnings.ts'
 import { OpenedClient } from './client.ts'
 import { openManagedClient } from './managed-client.ts'
 import { openSharedMember } from './shared-member.ts'
 
-export interface OpenOptions extends MemberOptions {
+export interface OpenOptions extends MemberOptions, DiscoverOptions, SeatOptions {
   /**
    * Makes the program a client of the members with these client URLs, even in a pod. The settings
    * of a member cannot be combined with it.
    */
   readonly endpoints?: ConnectOptions['endpoints'] | undefined
-  /** The TLS settings for https endpoints. */
+  /** The TLS settings for https endpoints, or the certificates that replace `secret`. */
   readonly tls?: ConnectOptions['tls']
   /** Describes this program in `instances()`. It registers unless this is false. */
   readonly instance?: boolean | InstanceOptions | undefined
@@ -41,15 +45,16 @@ const OBJECT: Kind = {
 }
 const CLIENT_KINDS = { ...CONNECT_KINDS, logger: OBJECT, signal: CALL_KINDS.signal }
 const NEEDS_ENDPOINTS: Kind = {
-  accepted: 'nothing unless endpoints is given',
+  accepted: 'nothing unless endpoints or discover is given',
   isValid: (value) => value === undefined,
 }
 
 /**
  * Opens the cluster. With `endpoints`, the program is a client, as with `connect`. In a pod of a
  * RaftCluster and under `raftbase dev`, the environment says whether it is a member or a client, and
- * the call resolves once the cluster serves it. Otherwise the call acts as `startMember`, except
- * that all who open the same data directory, such as the workers of PM2, share one member.
+ * the call resolves once the cluster serves it. So it does with `discover`, where the instances form
+ * a cluster by themselves. Otherwise the call acts as `startMember`, except that all who open the
+ * same data directory, such as the workers of PM2, share one member.
  */
 export async function openCluster(options: OpenOptions = {}): Promise<OpenedCluster> {
   checkArgument('openCluster', 'options', options, OBJECT)
@@ -61,13 +66,24 @@ export async function openCluster(options: OpenOptions = {}): Promise<OpenedClus
 }
 
 async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedCluster> {
-  const { endpoints, tls, ...memberOptions } = options
+  const { discover, secret, basePort, voters, create, vote, listenHost, ...others } = options
+  const discovery = { discover, secret, basePort, voters, create, vote, listenHost }
+  const { endpoints, tls, ...memberOptions } = others
   const { logger, signal, user, password } = options
   if (logger !== undefined) mustLog(logger)
   if (signal !== undefined) checkArgument('openCluster', 'signal', signal, CALL_KINDS.signal)
   signal?.throwIfAborted()
   if (endpoints === undefined) {
-    checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
+    const isConfigured = isClientInstance() || isManaged()
+    if (hasDiscovery(discovery) && !isConfigured) {
+      return openDiscovered(discovery, { ...memberOptions, tls })
+    }
+    const unused = Object.keys(defined(discovery)).join(', ')
+    if (unused !== '' && !isConfigured) {
+      const message = `this instance does not use discovery, so these options have no effect: ${unused}. Set discover or RAFTBASE_DISCOVER, or remove them.`
+      warner(logger)('discovery', message)
+    }
+    if (!hasDiscovery(discovery)) checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
     return isClientInstance() ? openManagedClient(memberOptions) : openSharedMember(memberOptions)
   }
   checkOptions('openCluster', options, CLIENT_KINDS)

@@ -45,7 +45,7 @@ export function mustBeOnlyInstance(): void {
  * Many libraries load the package signal-exit, whose listeners do nothing while a signal has any
  * other. Its versions 3 and 4 publish their numbers, so that they are not taken for handlers.
  */
-function passiveListenerCount(): number {
+export function passiveListenerCount(): number {
   const emitters = [
     Reflect.get(process, '__signal_exit_emitter__'),
     Reflect.get(globalThis, Symbol.for('signal-exit emitter')),

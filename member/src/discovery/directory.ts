@@ -1,0 +1,186 @@
+// The data directory of an instance: the files of its member, if it has one, and the record of the
+// cluster that it belongs to (docs/storage.md#discovery). After a crash, `load` finishes whatever
+// was begun. The caller holds the lock of the record's folder, and has stopped the member.
+
+import { join } from 'node:path'
+import { recoveredClusterIdOf } from '../../../lib/contracts/identity.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { hostOf, isLoopback } from '../config/address.ts'
+import type { Identity } from '../node/identity.ts'
+import { LockedDirectory } from '../node/start/data-directory.ts'
+import { forceNewCluster } from '../node/start/sole-member.ts'
+import { membersOf } from '../node/start/start-plan.ts'
+import type { Survivor } from '../node/start/survivor.ts'
+import { type FileSystem, lockDirectory } from '../wal/file-system.ts'
+import {
+  COPY_FILE,
+  DIRECTORY_IDS_FILE,
+  DISCOVERY_FOLDER,
+  DIVERGED_FILE,
+  METADATA_FILE,
+  readChecked,
+  readMetadata,
+  readTombstone,
+  RECORD_FILE,
+  RESTORED_FILE,
+  RESTORING_FILE,
+  TOMBSTONE_FILE,
+  writeChecked,
+} from '../wal/metadata.ts'
+import { namesIn } from '../wal/snapshot-file.ts'
+import type { Founding } from './report.ts'
+
+const MEMBER_FOLDERS = ['wal', 'snap']
+/** The identity and then the tombstone go last, because they tell `load` what is left to do. */
+const MEMBER_FILES = [
+  DIRECTORY_IDS_FILE,
+  COPY_FILE,
+  DIVERGED_FILE,
+  RESTORED_FILE,
+  METADATA_FILE,
+  TOMBSTONE_FILE,
+]
+const PREDECESSORS_MAX = 16
+
+export interface ClusterRecord {
+  /** This begins with the cluster's ID. */
+  readonly cluster: string
+  readonly predecessors: readonly string[]
+  /** The instance has consented to this cluster, under this name. */
+  readonly consent?: { readonly founding: Founding; readonly name: string } | undefined
+  /** The ID that a recovery from this directory is about to give the cluster. */
+  readonly successor?: string
+}
+
+interface DirectoryOptions {
+  readonly fs: FileSystem
+  readonly path: string
+  readonly survivor: Survivor
+  readonly newId: () => string
+}
+
+export class InstanceDirectory {
+  readonly #options: DirectoryOptions
+  /** Invariant: the record is durable, and exists whenever `identity` does. */
+  record: ClusterRecord | undefined
+  /** The member whose data `load` has found. */
+  identity: Identity | undefined
+
+  constructor(options: DirectoryOptions) {
+    this.#options = options
+  }
+
+  get path(): string {
+    return this.#options.path
+  }
+
+  /** Rejects with DATA_DIR_LOCKED, DATA_DIR_UNUSABLE, METADATA_CORRUPT or the disk's error. */
+  async load(): Promise<void> {
+    const { fs, path, survivor } = this.#options
+    const lock = await lockDirectory(fs, path)
+    try {
+      await survivor.finish(path)
+      this.record = await readChecked<ClusterRecord>(fs, join(path, DISCOVERY_FOLDER), RECORD_FILE)
+      this.identity = await this.#reconcile(
+        (await readMetadata(fs, path)) ?? (await readMetadata(fs, path, RESTORED_FILE)),
+      )
+    } finally {
+      await lock.release()
+    }
+  }
+
+  async save(record: ClusterRecord): Promise<void> {
+    const { fs, path } = this.#options
+    const directory = join(path, DISCOVERY_FOLDER)
+    await fs.makeDirectory(directory)
+    await writeChecked(fs, { directory, name: RECORD_FILE, body: record })
+    this.record = record
+  }
+
+  /** Marks the data of a member whose removal is committed, so that `load` deletes it. */
+  async markRemoved(): Promise<void> {
+    const { fs, path } = this.#options
+    if (await readTombstone(fs, path)) return
+    // An empty file fits on a full disk.
+    await (await fs.open(join(path, TOMBSTONE_FILE), 'create')).close()
+  }
+
+  /** Makes this directory's member the only one of a new cluster, which `load` then records. */
+  async recover(): Promise<void> {
+    const { fs, path, survivor, newId } = this.#options
+    const { clusterId, name } = this.identity!
+    const successor = recoveredClusterIdOf(clusterId, { requestId: newId(), survivor: name })
+    await this.save({ ...this.record!, successor })
+    const locked = await LockedDirectory.open(fs, path)
+    try {
+      await forceNewCluster(locked, { survivor, clusterId: successor })
+    } finally {
+      await locked.release()
+    }
+  }
+
+  /** Makes the record and the member's files agree. Returns the identity if its data stays. */
+  async #reconcile(identity: Identity | undefined): Promise<Identity | undefined> {
+    const { fs, path } = this.#options
+    const isItsCluster = (cluster = ''): boolean =>
+      identity !== undefined && cluster.startsWith(identity.clusterId)
+    const isSuperseded = this.record?.predecessors.some(isItsCluster) === true
+    if (identity !== undefined && !isSuperseded && !isItsCluster(this.record?.cluster)) {
+      await this.save(this.#recordOf(identity))
+    }
+    if (await readTombstone(fs, path)) {
+      await fs.fsyncDirectory(path)
+      if (this.record?.consent) await this.save({ ...this.record, consent: undefined })
+      await this.#clear(undefined)
+    } else if (isSuperseded) {
+      await this.#clear(join(path, `before-recovery-${identity!.clusterId}`))
+    } else if (identity !== undefined) return identity
+    else await this.#handleLeftovers()
+    return undefined
+  }
+
+  /** Data always wins over the record: it was restored, recovered, or written without discovery. */
+  #recordOf({ clusterId, initialCluster }: Identity): ClusterRecord {
+    const { record } = this
+    if (record?.successor === clusterId) {
+      const predecessors = [...record.predecessors, record.cluster].slice(-PREDECESSORS_MAX)
+      return { cluster: clusterId, predecessors }
+    }
+    // Programs that ran alone with default settings all have the same cluster ID.
+    const [first, ...others] = membersOf(initialCluster)
+    const isCommon = others.length === 0 && first?.peerUrls.some((url) => isLoopback(hostOf(url)))
+    const cluster = isCommon ? `${clusterId}-${this.#options.newId()}` : clusterId
+    return { cluster, predecessors: [] }
+  }
+
+  /** A member that crashes in its first start leaves a log without an identity. So does damage. */
+  async #handleLeftovers(): Promise<void> {
+    const { fs, path } = this.#options
+    const folders = await Promise.all(MEMBER_FOLDERS.map((name) => namesIn(fs, join(path, name))))
+    const isRestoring = (await fs.readDirectory(path)).includes(RESTORING_FILE)
+    if (!isRestoring && folders.flat().length === 0) return
+    if (this.record !== undefined && !isRestoring) {
+      return this.#clear(join(path, 'unidentified'))
+    }
+    const message = `${path} has a member's data but no ${METADATA_FILE}: put that file back, restore a snapshot into an empty directory, or empty this one`
+    throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: path } })
+  }
+
+  /** Moves the member's files to `target`, or deletes them. Other files stay. */
+  async #clear(target: string | undefined): Promise<void> {
+    const { fs, path } = this.#options
+    const clear = async (folder: string, names: readonly string[]): Promise<void> => {
+      if (names.length === 0) return
+      const [from, to] = [join(path, folder), target && join(target, folder)]
+      if (to) await fs.makeDirectory(to)
+      for (const name of names) {
+        await (to ? fs.rename(join(from, name), join(to, name)) : fs.unlink(join(from, name)))
+      }
+      if (to) await fs.fsyncDirectory(to)
+      await fs.fsyncDirectory(from)
+    }
+    for (const folder of MEMBER_FOLDERS) await clear(folder, await namesIn(fs, join(path, folder)))
+    const present = await fs.readDirectory(path)
+    for (const name of MEMBER_FILES) if (present.includes(name)) await clear('.', [name])
+  }
+}

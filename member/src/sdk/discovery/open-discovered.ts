@@ -1,0 +1,146 @@
+// Opens a cluster by discovery. The program is always a client, and its instance merely starts or
+// stops a member beside it, so the program does not notice when it gains or loses a seat.
+
+import { closedError } from '../../client/caller.ts'
+import type { ClientTls } from '../../client/credentials.ts'
+import { createLogger } from '../../../../lib/telemetry/logger.ts'
+import { PORT_OFFSETS } from '../../discovery/addresses.ts'
+import { withEnvironment } from '../embed/environment.ts'
+import { guarded, logLine, type MemberLogger } from '../embed/logger.ts'
+import { configOf } from '../embed/member-settings.ts'
+import type { MemberOptions } from '../embed/start-member.ts'
+import { accountOf } from '../login-options.ts'
+import { OpenedClient } from '../open/client.ts'
+import { checkOptions } from '../options.ts'
+import { unlessAborted } from '../signals.ts'
+import { warner } from '../warnings.ts'
+import { InstanceThread } from './instance-thread.ts'
+import { refuseReplaced } from './member-config.ts'
+import {
+  DISCOVER_KINDS,
+  type DiscoverOptions,
+  invalid,
+  readDiscovery,
+  readSeating,
+  SEAT_KINDS,
+  type SeatOptions,
+  VARIABLES,
+} from './options.ts'
+import { locatingChannel, RoutedChannel } from './routed-channel.ts'
+import type { InstanceData } from './thread.ts'
+
+/** Resolves once the cluster serves, however long that takes. Warnings say what it waits for. */
+export async function openDiscovered(
+  own: DiscoverOptions & SeatOptions,
+  options: Omit<MemberOptions, 'instance'> & { readonly tls: ClientTls | undefined },
+): Promise<OpenedClient> {
+  const { logger: given, signal, user, password, tls, ...others } = options
+  checkOptions('openCluster', own, { ...DISCOVER_KINDS, ...SEAT_KINDS })
+  refuseReplaced(others)
+  const { standalone: _standalone, ...settings } = others
+  const account = accountOf('openCluster', { user, password })
+  const discovery = readDiscovery({ ...own, tls })
+  const seating = readSeating(own, discovery)
+  const config = configOf(withEnvironment(settings, warner(given), Object.values(VARIABLES)))
+  const logger = given ?? (settings.logLevel && createLogger({ level: config.logLevel }))
+  if (!seating.votes) {
+    const channel = locatingChannel(discovery, account, warner(logger))
+    channel.start()
+    return whenServed(new OpenedClient(channel.caller, channel.access, { logger }), channel, signal)
+  }
+  refuseApplicationPort(discovery.basePort)
+  const channel = new RoutedChannel(discovery.tls, account)
+  const logLevel = logger === undefined ? 'silent' : config.logLevel
+  const instance = new Instance(channel, { ...discovery, ...seating, config, logLevel }, logger)
+  return whenServed(instance, instance, signal)
+}
+
+async function whenServed(
+  client: OpenedClient,
+  { served }: { readonly served: Promise<void> },
+  signal: AbortSignal | undefined,
+): Promise<OpenedClient> {
+  try {
+    await (signal === undefined ? served : unlessAborted(served, signal))
+    return client
+  } catch (error) {
+    await client.close()
+    throw error
+  }
+}
+
+function refuseApplicationPort(basePort: number): void {
+  const port = Number(process.env['PORT'])
+  if (!(port >= basePort && port <= basePort + PORT_OFFSETS.api)) return
+  const reason = `is ${basePort}, so raftbase would take the application's PORT ${port}: change one of them`
+  throw invalid(VARIABLES.basePort, reason)
+}
+
+class Instance extends OpenedClient {
+  /** Rejects if the thread fails, or the process is told to stop, before the cluster serves. */
+  readonly served: Promise<void>
+  readonly #thread: InstanceThread
+  readonly #log: MemberLogger
+  #leaving: Promise<void> | undefined
+  #isExiting = false
+
+  constructor(
+    channel: RoutedChannel,
+    data: Omit<InstanceData, 'ended' | 'program'>,
+    logger: MemberLogger | undefined,
+  ) {
+    super(channel.caller, channel.access, { logger })
+    const refused = Promise.withResolvers<void>()
+    const warnOnce = warner(logger)
+    let isOpen = false
+    this.served = Promise.race([channel.served, refused.promise])
+    this.#log = guarded(logger)
+    this.#thread = new InstanceThread(
+      { ...data, program: this.name },
+      {
+        message: (message) => {
+          if (message.type === 'log') logLine(this.#log, message.line)
+          // The thread decides how often a warning may be repeated.
+          if (message.type === 'warning') warner(logger)('', message.message)
+          if (message.type !== 'route') return
+          isOpen ||= message.route.isServed
+          channel.follow(message.route)
+          this.registration.setKind(message.isMember ? 'member' : 'client')
+        },
+        failed: (error) => {
+          if (!isOpen) return refused.reject(error)
+          const text = `discovery has failed in this instance, and keeps restarting until you remove the cause: ${error.message}`
+          warnOnce(error.message, text)
+        },
+        signalled: ({ isHandled }) => {
+          if (!isHandled) void this.#exit()
+          // The program's handler has no cluster to close yet.
+          else if (!isOpen) refused.reject(closedError())
+        },
+      },
+    )
+  }
+
+  override async close(): Promise<void> {
+    await this.#leave()
+    await super.close()
+  }
+
+  /** Calls still work during the handover. */
+  #leave(): Promise<void> {
+    this.#thread.beginStop()
+    this.#leaving ??= Promise.all([this.locks.close(), this.registration.close()]).then(() =>
+      this.#thread.close(),
+    )
+    return this.#leaving
+  }
+
+  async #exit(): Promise<void> {
+    if (this.#isExiting) return
+    this.#isExiting = true
+    // The program's locks reject from now on, which it has no reason to expect.
+    process.on('uncaughtException', (err) => this.#log.info({ err }, 'interrupted by the stop'))
+    await this.#leave()
+    process.exit()
+  }
+}

@@ -1,0 +1,76 @@
+// Real processes that find each other by discovery go through the deploys of common platforms.
+
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { newSecret, Platform } from './platform.ts'
+
+test('instances without disks are replaced one by one and all at once, and no call fails', async () => {
+  const platform = new Platform()
+  const first = await platform.start(3)
+  await platform.voters()
+  const [old, next] = [platform.secret, newSecret()]
+  // The two deploys also rotate the secret.
+  platform.secret = `${next},${old}`
+  for (const [i, manner] of (['close', 'exit', 'unhandled'] as const).entries()) {
+    if (i > 0) await platform.stop([first[i]!])
+    await platform.start([{ manner }])
+    if (i === 0) await platform.stop([first[i]!])
+  }
+  const second = await platform.voters()
+  platform.secret = next
+  const third = await platform.start(3)
+  await platform.stop(second)
+  expect(await platform.voters()).toEqual(third)
+  await platform.expectNothingNoticed()
+  expect(second.filter(({ dataDir }) => existsSync(join(dataDir, 'member.json')))).toEqual([])
+})
+
+test('of five instances three vote, and seats are refilled after a crash and a scale-down', async () => {
+  const platform = new Platform()
+  await platform.start(5)
+  const [crashed] = await platform.voters()
+  await using client = platform.connect()
+  await expect
+    .poll(async () => (await client.instances()).map(({ kind }) => kind).toSorted())
+    .toEqual(['client', 'client', 'member', 'member', 'member'])
+  await platform.kill([crashed!])
+  const voters = await platform.voters()
+  const [returned] = await platform.start([{ dataDir: crashed!.dataDir }])
+  await platform.stop(voters.slice(1))
+  expect(await platform.voters()).toContain(returned)
+  await platform.expectNothingLost()
+})
+
+test('instances on one volume restart at other addresses, and the voters’ data is used first', async () => {
+  const platform = new Platform()
+  const shared = { dataDir: join(platform.folder, 'volume') }
+  await platform.start([shared, shared, shared, shared])
+  await platform.voters()
+  expect(platform.output).toContain('several instances keep their data in')
+  await platform.stop(platform.running)
+  const restarted = await platform.start([shared, shared, shared])
+  await platform.voters()
+  await platform.expectNothingNoticed()
+  expect(restarted.map(({ stderr }) => stderr).join()).not.toContain('new, empty cluster')
+})
+
+test('a cluster shrinks to one instance after a deploy that lowers the number of voters', async () => {
+  const platform = new Platform()
+  const old = await platform.start(3)
+  await platform.voters()
+  await platform.start([{ environment: { RAFTBASE_VOTERS: '1' } }])
+  await platform.stop(old)
+  await platform.voters(1)
+  await platform.expectNothingNoticed()
+})
+
+test('workers of one machine are one instance, and the next one continues with its data', async () => {
+  const platform = new Platform()
+  const environment = { RAFTBASE_VOTERS: '1' }
+  const [first] = await platform.start([{ environment }])
+  const [second] = await platform.start([{ environment, host: first!.host }])
+  await platform.stop([first!])
+  expect(await platform.voters(1)).toEqual([second])
+  await platform.expectNothingNoticed()
+})
