@@ -35,6 +35,7 @@ export interface AgentOptions extends LocatorOptions {
   readonly directory: InstanceDirectory
   readonly facts: Pick<Report, 'program' | 'voterCount' | 'keepsDisk'>
   readonly create: CreatePolicy
+  readonly hasLongGrace?: boolean
   /** The program reaches its own member at this address, whatever discovery lists. */
   readonly localAddress: string
   readonly log: Pick<Logger, 'debug' | 'info' | 'error'>
@@ -142,10 +143,10 @@ export class Agent {
   }
 
   #tick(): void {
-    const { clock, create, names, onRoute, localAddress } = this.#options
+    const { clock, create, names, onRoute, localAddress, hasLongGrace } = this.#options
     const nowMs = clock.monotonicMs()
     const closedMs = nowMs - (this.#closedAtMs ?? nowMs)
-    const facts = { ...this.#survey.surroundings, create, closedMs }
+    const facts = { ...this.#survey.surroundings, create, closedMs, hasLongGrace }
     const draft = this.#observe(facts.contacts)
     const self = this.#publish({ ...draft, view: viewOf({ ...facts, self: draft }) })
     const { cluster } = self

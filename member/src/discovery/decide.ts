@@ -38,6 +38,8 @@ export interface Observation extends Surroundings {
   readonly viewMs: number
   /** The time since the phase became `closed`, or 0. */
   readonly closedMs: number
+  /** True if the platform is known to wait 30 seconds before it kills a process. */
+  readonly hasLongGrace?: boolean | undefined
 }
 
 export type Step =
@@ -157,7 +159,8 @@ function yieldsToCopy(self: Report, ours: readonly Report[]): boolean {
   )
 }
 
-function mayExit({ self, contacts, closedMs }: Observation, ours: readonly Report[]): boolean {
+function mayExit(observed: Observation, ours: readonly Report[]): boolean {
+  const { self, contacts, closedMs, hasLongGrace } = observed
   if (self.member === undefined) return true
   if (closedMs < NOTICE_MS) return false
   const voters = votersOf(ours)
@@ -168,13 +171,16 @@ function mayExit({ self, contacts, closedMs }: Observation, ours: readonly Repor
   )
   const isCopying = successors.some(({ member }) => member !== undefined)
   const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
-  if (closedMs >= (isCopying || isShrinking ? HANDOVER_MS_MAX : WAIT_MS_MAX)) return true
+  if (closedMs >= (isCopying || isShrinking || hasLongGrace ? HANDOVER_MS_MAX : WAIT_MS_MAX))
+    return true
   if (!hasMajority(ours) && !hasLeader(ours)) return true
   // The leader may be promoting this learner right now, so it waits for its removal.
   if (!voters.includes(self.memberId!)) return false
   if (successors.length > 0 || (isShrinking && running.length > 0)) return false
   const staying = runningVoters(ours).filter((one) => one.phase === 'running' && isServing(one))
   if (staying.length >= quorumOf(voters.length)) return true
+  // The data would end with this member, and a successor may be starting that DNS does not list yet.
+  if (!self.keepsDisk) return false
   // The cluster stops with this member, so it stays while a program needs it or a successor starts.
   const isAwaited = contacts.some(
     ({ isStarting, isListed, report }) => isStarting || (isListed && report && !report.cluster),

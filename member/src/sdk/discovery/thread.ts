@@ -143,6 +143,7 @@ class InstanceHost {
         directory,
         facts: { program, voterCount, keepsDisk: keepsDisk(path) },
         create: hasCluster && directory.record === undefined ? 'never' : this.#create,
+        hasLongGrace: process.env['KUBERNETES_SERVICE_HOST'] !== undefined,
         localAddress,
         log,
         newId: randomId,
