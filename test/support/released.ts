@@ -12,7 +12,12 @@ import { unavailable } from './tools.ts'
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The commit of each release. */
-export const RELEASES = { '0.1.0': 'e1295be', '0.2.0': '8872348c', '0.3.0': '8b39898a' } as const
+export const RELEASES = {
+  '0.1.0': 'e1295be',
+  '0.2.0': '8872348c',
+  '0.3.0': '8b39898a',
+  '0.4.0': '65445972',
+} as const
 
 export interface Released {
   readonly version: string
@@ -43,7 +48,7 @@ export async function checkOutRelease(
   return {
     version,
     program: await bundle(directory),
-    library: join(directory, 'member/src/embed/index.ts'),
+    library: join(directory, `member/src/${version < '0.4.0' ? 'embed' : 'sdk'}/index.ts`),
     remove: () => rm(directory, { recursive: true, force: true }),
   }
 }

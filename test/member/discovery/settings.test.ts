@@ -1,0 +1,58 @@
+// The settings of discovery as people type them, and the kinds of disk that containers have.
+
+import { X509Certificate } from 'node:crypto'
+import { afterEach, expect, test, vi } from 'vitest'
+import { credentialsFrom } from '../../../member/src/discovery/secret.ts'
+import { isKept } from '../../../member/src/discovery/volume.ts'
+import { readDiscovery } from '../../../member/src/sdk/discovery/options.ts'
+import { openCluster } from '../../../member/src/sdk/index.ts'
+
+const SECRET = '6f1c09a7d35be2480c7a91f4e6d2b8035a9c47e1f08d63b2'
+
+afterEach(() => void vi.unstubAllEnvs())
+
+test.each([
+  ['"App"\r', ['app:2379']],
+  [' a, b:4000 ,\n10.0.0.3,', ['a:2379', 'b:4000', '10.0.0.3:2379']],
+  ['fd00::1,[fd00::2]:4000', ['[fd00::1]:2379', '[fd00::2]:4000']],
+  ['“tasks.my_app.”', ['tasks.my_app.:2379']],
+])('RAFTBASE_DISCOVER=%j is read', (text, names) => {
+  vi.stubEnv('RAFTBASE_DISCOVER', text)
+  expect(readDiscovery({ secret: `'${SECRET}'\n` }).names).toEqual(names)
+})
+
+test.each([
+  [{ RAFTBASE_SECRET: '' }, {}, /^RAFTBASE_SECRET is missing.*openssl rand/],
+  [{ RAFTBASE_SECRET: 'changeme' }, {}, /^RAFTBASE_SECRET has a secret of fewer than 32/],
+  [{}, { secret: 'changeme123'.repeat(4) }, /^secret is easy to guess/],
+  [{ RAFTBASE_SECRET: `${SECRET} # shared` }, {}, /^RAFTBASE_SECRET has a comment/],
+  [{ RAFTBASE_DISCOVER: 'http://app' }, {}, /^RAFTBASE_DISCOVER has "http.*without a scheme/],
+  [{ RAFTBASE_VOTERS: '2' }, {}, /^RAFTBASE_VOTERS must be one of 1, 3, 5, 7/],
+  [{ PORT: '2381' }, {}, /^RAFTBASE_BASE_PORT is 2379.*PORT 2381/],
+  [{}, { clientUrl: 'http://0.0.0.0:2379' }, /^clientUrl cannot be combined with discovery/],
+  [{}, { join: 'http://a:2379' }, /^join cannot be combined with discovery/],
+])('%j with %j is refused before anything starts', async (variables, options, message) => {
+  const all = { RAFTBASE_DISCOVER: 'localhost', RAFTBASE_SECRET: SECRET, ...variables }
+  for (const [name, value] of Object.entries(all)) vi.stubEnv(name, value)
+  await expect(openCluster(options)).rejects.toThrow(message)
+})
+
+test('a secret gives the same CA in every release', () => {
+  expect(new X509Certificate(credentialsFrom([SECRET]).ca).subject).toBe('CN=raftbase secret 19fe8e74')
+})
+
+test.each([
+  ['/app/data', false],
+  ['/my data/n1', true],
+  ['/my database', false],
+  ['/scratch/n1', false],
+  ['/run/n1', false],
+])('%s outlasts its container: %s', (path, expected) => {
+  const mounts = [
+    '1 0 0:1 / / rw - overlay overlay rw',
+    String.raw`2 1 8:1 /volumes/a/_data /my\040data rw master:1 - ext4 /dev/sda1 rw`,
+    '3 1 8:1 /pods/p/volumes/kubernetes.io~empty-dir/s /scratch rw - ext4 /dev/sda1 rw',
+    '4 1 0:2 / /run rw - tmpfs tmpfs rw',
+  ].join('\n')
+  expect(isKept(path, { mounts, isContainer: false })).toBe(expected)
+})
