@@ -139,7 +139,7 @@ list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
 NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory application soak)
-NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-bench nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-kind
+NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-bench nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-containers nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
 test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
@@ -187,6 +187,9 @@ nightly-oldest-helm: $(INSTALLED)
 nightly-oldest-kubernetes:
 	@E2E_KUBERNETES=$(OLDEST_KUBERNETES) E2E_KIND_IMAGE=kindest/node:v$(OLDEST_KUBERNETES).13 \
 	  $(MAKE) test-e2e-kind E2E_SCENARIOS='bootstrap sidecar'
+
+nightly-containers:
+	@RAFTBASE_TEST_TIER=nightly $(MAKE) test-e2e-containers
 
 nightly-kind:
 	@RAFTBASE_TEST_TIER=nightly $(MAKE) test-e2e-kind

@@ -86,7 +86,7 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const members = [memberImage, nextMemberImage, brokenMemberImage]
   const operators = [operatorImage, nextOperatorImage, olderOperatorImage]
   const applications = needsJobQueue() ? Object.values(JOB_QUEUE_IMAGES) : []
-  const chat = runsAtNight('chat') ? ['raftbase/chat:dev'] : []
+  const chat = needsChat() ? ['raftbase/chat:dev'] : []
   const previous = runsAtNight('released') ? Object.values(PREVIOUS.images) : []
   const images = [...members, ...operators, ...applications, ...chat, ...previous]
   await loadImages(images, await created)
@@ -112,8 +112,12 @@ async function buildImages(): Promise<void> {
     await buildOlderOperator()
     if (runsAtNight('released')) await withPreviousSources(buildPreviousImages)
     if (needsJobQueue()) await buildJobQueue()
-    if (runsAtNight('chat')) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
+    if (needsChat()) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
   })
+}
+
+function needsChat(): boolean {
+  return runsAtNight('chat') || runsAtNight('chat-deployment')
 }
 
 function runsAtNight(scenario: Scenario): boolean {

@@ -36,6 +36,7 @@ const SCENARIOS_ALONE = [
   'store',
   'client-scaling',
   'client-rollout',
+  'chat-deployment',
   'operator-killed',
   'pod-unschedulable',
   'scaling',

@@ -1,0 +1,54 @@
+// Checks a chat that uses discovery after each change of its deployment, on any platform.
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import { waitFor } from './wait.ts'
+
+export const CHAT = join(import.meta.dirname, '../../../examples/chat')
+export const CHAT_IMAGE = 'raftbase/chat:dev'
+const USER_PROGRAM = readFileSync(join(import.meta.dirname, 'chat-user.mjs'), 'utf8')
+export const USER_COMMAND = ['node', '--input-type=module', '--eval', USER_PROGRAM]
+export const STATUS_COMMAND = ['node_modules/.bin/raftbase', 'status', '-o', 'json']
+const WAIT = { timeoutMs: 120_000, periodMs: 1000 }
+
+interface Probes {
+  /** Returns everything that chat-user.mjs has printed. */
+  userLog(): Promise<string>
+  /** Returns the output of STATUS_COMMAND in any instance. */
+  status(): Promise<string>
+}
+
+export class ChatChecks {
+  readonly #probes: Probes
+  #checkedCount = 0
+
+  constructor(probes: Probes) {
+    this.#probes = probes
+  }
+
+  /** Expects three healthy voters and every session. After a planned change, no request has failed. */
+  async after(change: 'planned' | 'outage'): Promise<void> {
+    await waitFor({ what: 'three healthy voters', ...WAIT }, async () => {
+      const { members } = JSON.parse(await this.#probes.status()) as {
+        members: { health: string }[]
+      }
+      return members.map(({ health }) => health).join() === 'ok,ok,ok' || { notYet: members }
+    })
+    const before = (await this.#responses()).length
+    const responses = await waitFor({ what: 'a request with each session', ...WAIT }, async () => {
+      const all = await this.#responses()
+      const sessions = all.filter((line) => line === '/login 204').length
+      const used = all.slice(before).filter((line) => line.startsWith('/stats')).length
+      return used > sessions ? all : { notYet: all.slice(-5) }
+    })
+    const accepted = change === 'planned' ? / 20[04]$/ : / (20[04]|503)$/
+    expect(responses.slice(this.#checkedCount).filter((line) => !accepted.test(line))).toEqual([])
+    expect(responses.slice(before).filter((line) => line.endsWith(' 503'))).toEqual([])
+    this.#checkedCount = responses.length
+  }
+
+  async #responses(): Promise<string[]> {
+    return (await this.#probes.userLog()).split('\n').slice(0, -1)
+  }
+}
