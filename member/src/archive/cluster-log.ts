@@ -1,4 +1,4 @@
-// Follows the log of a running cluster through the given endpoints, and through no others. It stays
+// Follows the log of a running cluster through the given or discovered endpoints only. It stays
 // with one follower. When that member is silent, the request also goes to the next one and the
 // first page wins, so a slow cluster is never mistaken for a dead one.
 
@@ -12,6 +12,7 @@ import {
   type Timers,
 } from '../../../lib/clock.ts'
 import {
+  currentEndpoints,
   mustBeOneCluster,
   unreachable,
   verifiedChunks,
@@ -68,7 +69,7 @@ export class ClusterLog implements ArchiveSource {
   readonly #timers: Timers
   readonly #timeoutMs: number
   /** The endpoint that gave the last page comes first. */
-  #endpoints: readonly Endpoint[]
+  #endpoints: readonly Endpoint[] = []
   #access: ClusterAccess
   #members: MemberClient
   /** The previous client stays open for the requests that it has under way. */
@@ -86,13 +87,7 @@ export class ClusterLog implements ArchiveSource {
     this.#clock = clock
     this.#timers = timers
     this.#timeoutMs = Math.min(access.timeoutMs, RESPONSE_MS)
-    this.#endpoints = [...new Set(access.endpoints)].map((url) => ({
-      url,
-      standing: 'failed',
-      // A member may be restarting together with the archiver.
-      heardAtMs: clock.monotonicMs(),
-      notifyAtMs: -Infinity,
-    }))
+    this.#useEndpoints(access.endpoints)
     this.#access = access
     this.#members = this.#newClient()
     this.#renewedAtMs = clock.monotonicMs()
@@ -100,11 +95,12 @@ export class ClusterLog implements ArchiveSource {
 
   async readLog(request: LogRequest): Promise<LogPage> {
     this.#throwIfEnded()
-    if (this.#clock.monotonicMs() - this.#renewedAtMs >= RENEW_MS) this.#renew()
+    const isDue = this.#clock.monotonicMs() - this.#renewedAtMs >= RENEW_MS
+    if (isDue || this.#endpoints.length === 0) await this.#renew()
     let round = await this.#round(request)
     if (round.page === undefined) {
-      const hasNewCredentials = this.#renew()
-      if (hasNewCredentials || this.#mustSurvey) round = await this.#round(request)
+      const hasChanged = await this.#renew()
+      if (hasChanged || this.#mustSurvey) round = await this.#round(request)
     }
     const { page, failed } = round
     if (page === undefined) throw whyNoPage(failed)
@@ -278,15 +274,27 @@ export class ClusterLog implements ArchiveSource {
     )
   }
 
-  /** Returns whether the credentials have changed. */
-  #renew(): boolean {
+  /** Returns whether the credentials or the endpoints may have changed. */
+  async #renew(): Promise<boolean> {
     const before = this.#access
     this.#access = { ...before, ...before.rereadCredentials?.() }
     this.#retired?.close()
     this.#retired = this.#members
     this.#members = this.#newClient()
     this.#renewedAtMs = this.#clock.monotonicMs()
-    return !isDeepStrictEqual(before, this.#access)
+    if (before.locate === undefined) return !isDeepStrictEqual(before, this.#access)
+    this.#useEndpoints(await currentEndpoints(before))
+    return true
+  }
+
+  /** The endpoints that stay keep their order and their standing. */
+  #useEndpoints(urls: readonly string[]): void {
+    const kept = this.#endpoints.filter(({ url }) => urls.includes(url))
+    const added = [...new Set(urls)].filter((url) => !kept.some((one) => one.url === url))
+    // A member may be restarting together with the archiver.
+    const heardAtMs = this.#clock.monotonicMs()
+    const unknown = { standing: 'failed', heardAtMs, notifyAtMs: -Infinity } as const
+    this.#endpoints = [...kept, ...added.map((url) => ({ url, ...unknown }))]
   }
 
   #newClient(): MemberClient {

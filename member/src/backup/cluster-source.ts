@@ -3,6 +3,7 @@
 // one is tried. Only the given endpoints are used, because behind a tunnel a member's advertised
 // address may lead to another cluster.
 
+import { RaftbaseError } from '../../../lib/errors.ts'
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import {
@@ -49,7 +50,7 @@ export async function withSnapshot<T>(
   { access, signal }: { readonly access: ClusterAccess; readonly signal: AbortSignal },
   store: (offer: Offer) => Promise<T>,
 ): Promise<T> {
-  const cluster = new ClusterClient(access)
+  const cluster = new ClusterClient({ ...access, endpoints: await currentEndpoints(access) })
   const timeoutMs = Math.min(access.timeoutMs, CONFIRM_MS)
   const reasons: Reasons = new Map()
   try {
@@ -190,6 +191,20 @@ export function denialOf(error: unknown): BackupFailure | undefined {
       'give a certificate that the members trust and, with authentication, a user with the role root',
     cause: error,
   })
+}
+
+/** Returns the given endpoints, or those that discovery finds now. Rejects with a BackupFailure. */
+export async function currentEndpoints(access: ClusterAccess): Promise<readonly string[]> {
+  try {
+    return (await access.locate?.()) ?? access.endpoints
+  } catch (cause) {
+    if (!(cause instanceof RaftbaseError)) throw cause
+    const { code, message } = cause
+    const options = { remedy: 'check the result with "raftbase status"', cause }
+    if (code === 'CERTIFICATE_REFUSED') throw new BackupFailure('CLUSTER_DENIED', message, options)
+    if (code === 'CLUSTER_MISMATCH') throw new BackupFailure('CONFIG_INVALID', message, options)
+    throw new BackupFailure('CLUSTER_UNREACHABLE', message, options)
+  }
 }
 
 export function unreachable(detail: string): BackupFailure {

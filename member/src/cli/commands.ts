@@ -6,6 +6,7 @@ import { ARCHIVE_COMMANDS } from './archive/commands.ts'
 import { BACKUP_COMMANDS } from './backup/commands.ts'
 import { CLIENT_SETTINGS } from './client/settings.ts'
 import type { Command, CommandTable } from './command.ts'
+import { DISCOVERY_COMMANDS } from './discovery/commands.ts'
 import { ETCDUTL_COMMAND } from './etcdutl/command.ts'
 import { KEY_COMMANDS } from './keys/commands.ts'
 import { FINALIZE_COMMAND, LEADER_COMMANDS, MEMBER_COMMANDS } from './membership/commands.ts'
@@ -50,7 +51,9 @@ variable PORT is 3000, 3001 and so on. Its output appears under the instance's n
     about: `The command gets the member list from the first endpoint that responds, then queries each
 member. LAG is the number of log entries by which a member trails the most advanced one. HEALTH is "ok"
 (ready), "not ready", "alarm: NOSPACE" (ready, but out of space and rejecting writes), or "unreachable" (the
-member did not respond to this command). The command fails if the endpoints belong to different clusters.`,
+member did not respond to this command). The command fails if the endpoints belong to different clusters.
+
+With discovery, it first lists every instance with its address and role, even without a majority or a cluster.`,
     exitCodes:
       '0 an endpoint answered, 1 none did or their clusters differ, 2 malformed command line',
     run: async (command, argv) => (await import('./membership/status.ts')).runStatus(command, argv),
@@ -59,6 +62,7 @@ member did not respond to this command). The command fails if the endpoints belo
   ...MEMBER_COMMANDS,
   ...LEADER_COMMANDS,
   FINALIZE_COMMAND,
+  ...DISCOVERY_COMMANDS,
   {
     name: 'compaction',
     summary: 'discard the history before a revision',

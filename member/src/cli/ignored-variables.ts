@@ -10,6 +10,14 @@ import type { Command } from './command.ts'
 
 /** The member's image sets this for every command. */
 const IMAGE_DATA_DIR = { field: 'RAFTBASE_DATA_DIR', value: '/data' }
+/** A command that runs in an instance's container inherits these from the program. */
+const OF_INSTANCE =
+  /^RAFTBASE_(DISCOVER|SECRET|VOTERS|CREATE|VOTE|LISTEN_HOST|DATA_DIR|STANDALONE)$/
+
+/** True if the environment is that of a program which uses discovery. */
+export function isInInstance(environment: Readonly<Record<string, string | undefined>>): boolean {
+  return unwrap(environment['RAFTBASE_DISCOVER'] ?? '') !== ''
+}
 
 export function describeIgnoredVariables(
   command: Command,
@@ -21,6 +29,7 @@ export function describeIgnoredVariables(
     if (!capitals.startsWith(ENVIRONMENT_PREFIX) || value === '' || read.includes(field))
       return false
     if (field === IMAGE_DATA_DIR.field && value === IMAGE_DATA_DIR.value) return false
+    if (isInInstance(environment) && OF_INSTANCE.test(field)) return false
     return !isForeignVariable(capitals)
   })
   if (ignored.length === 0) return []
@@ -37,6 +46,7 @@ function variablesReadBy({ settings, arguments: all }: Command): readonly string
         ? variablesOf(setting)
         : [],
     ),
+    ...(settings.some(({ name }) => name === 'discover') ? ['RAFTBASE_SECRET'] : []),
     ...all.flatMap((argument) => argument.variable ?? []),
   ]
 }

@@ -27,6 +27,11 @@ const READ_MS = 2000
 
 export interface ClusterAccess {
   readonly endpoints: readonly string[]
+  /**
+   * With discovery, `endpoints` is empty, and this finds the current ones, of which there is at
+   * least one. It rejects with a RaftbaseError.
+   */
+  readonly locate?: (() => Promise<readonly string[]>) | undefined
   readonly timeoutMs: number
   readonly tls: ClientTls
   readonly login?: ClientLogin | undefined

@@ -11,6 +11,8 @@ export interface ClientTls {
   readonly ca: Buffer | undefined
   readonly cert: Buffer | undefined
   readonly key: Buffer | undefined
+  /** This is set with discovery, whose certificates name no host. */
+  readonly checkServerIdentity?: () => undefined
 }
 
 export interface ClientLogin {
@@ -34,6 +36,11 @@ export function explainTls(
   if (refusal === undefined) {
     const problem = dialProblem(error)
     return problem === SPEAKS_NO_TLS ? `${problem} (try http://${url.host})` : problem
+  }
+  if (tls?.checkServerIdentity !== undefined) {
+    const remedy =
+      "give this cluster's secret or certificates, or unset RAFTBASE_SECRET if it has none"
+    return whyUntrusted(refusal, { nowMs, trusted: 'of RAFTBASE_SECRET or -cacert', remedy })
   }
   const [trusted, remedy] =
     tls?.ca === undefined

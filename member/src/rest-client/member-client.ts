@@ -10,7 +10,7 @@ import { objectOf, problemOf, type RestResponse } from './body.ts'
 import { isCut, speaksTls } from './connection-errors.ts'
 import { type ClientLogin, type ClientTls, explainTls, withFlags } from './credentials.ts'
 import { RequestError } from './request-error.ts'
-import { type Connection, type Download, download, request } from './request.ts'
+import { type Connection, type Download, download, request, type RestRequest } from './request.ts'
 
 const POOL = { keepAlive: true, maxSockets: 4 } as const
 const RESPONSE_BYTES_MAX = 1024 * 1024
@@ -143,6 +143,11 @@ export class MemberClient {
     )
     if ('status' in response) throw refusalIn(response)
     return response
+  }
+
+  /** Returns the response as it is, whatever its status. */
+  forward(apiUrl: string, options: RestRequest): Promise<RestResponse> {
+    return this.#send(new URL(apiUrl), (connection) => request(connection, options))
   }
 
   close(): void {

@@ -179,6 +179,7 @@ export class Cluster {
         ca: tls.ca?.toString(),
         cert: tls.cert?.toString(),
         key: tls.key?.toString(),
+        checkServerIdentity: tls.checkServerIdentity,
       }),
       account: login === undefined ? undefined : { name: login.user, password: login.password },
     })

@@ -53,7 +53,8 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
     const ended = new AbortController()
     const { signal } = ended
     const warn = (detail: string): void => log.warn({ detail }, 'storage warning')
-    const settings = { endpoints: access.endpoints, retentionSeconds: policy.retentionMs / 1000 }
+    const where = access.names ? { discover: access.names } : { endpoints: access.endpoints }
+    const settings = { ...where, retentionSeconds: policy.retentionMs / 1000 }
     let archive: OpenedArchive
     try {
       archive = await open({ signal, warn })

@@ -11,6 +11,7 @@ import { type ClientFlags, readClientFlags } from './settings.ts'
 import { ClusterClient, GaveUpError } from '../../rest-client/cluster-client.ts'
 import { type CommandFlags, readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
+import { findInstances, type Instances, mustHaveEndpoints } from '../discovery/instances.ts'
 import { ProblemError } from '../../rest-client/member-client.ts'
 import { describeRefusal, type Failure, type KnownNodes } from '../../rest-client/refusals.ts'
 
@@ -39,7 +40,13 @@ export async function runClientCommand<Own>(options: {
   readonly command: Command
   readonly argv: readonly string[]
   readonly read: (flags: CommandFlags) => Own
-  readonly run: (client: ClusterClient, own: Own) => Promise<Printed>
+  /** If true, `run` is also called if discovery finds instances of which none runs a member. */
+  readonly worksWithoutMembers?: boolean
+  readonly run: (
+    client: ClusterClient,
+    own: Own,
+    access: ClientFlags & { readonly instances: Instances | undefined },
+  ) => Promise<Printed>
 }): Promise<number> {
   const { command, argv } = options
   const found = readCommandFlags(command, argv)
@@ -49,13 +56,18 @@ export async function runClientCommand<Own>(options: {
   for (const warning of found.flags.warnings) printWarning(warning)
   const refusal = found.flags.refusal()
   if (refusal !== undefined) return refusal
-  const cluster = new ClusterClient(client)
-  const { output } = client
+  let cluster: ClusterClient | undefined
+  const { output, names, tls } = client
   try {
-    const outlet = { command, output, nodes: () => cluster.knownNodes }
-    return await printOutcome(outlet, () => options.run(cluster, own))
+    const outlet = { command, output, nodes: () => cluster?.knownNodes ?? [] }
+    return await printOutcome(outlet, async () => {
+      const instances = names && (await findInstances(names, tls))
+      if (instances && options.worksWithoutMembers !== true) mustHaveEndpoints(instances)
+      cluster = new ClusterClient({ ...client, endpoints: (instances ?? client).endpoints })
+      return options.run(cluster, own, { ...client, instances })
+    })
   } finally {
-    cluster.close()
+    cluster?.close()
   }
 }
 

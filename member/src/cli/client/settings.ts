@@ -6,9 +6,11 @@ import { parseAdvertiseUrl } from '../../config/address.ts'
 import { listOf, oneOf, parsePath } from '../../config/setting-values.ts'
 import type { ClusterAccess } from '../../rest-client/cluster-client.ts'
 import { LOGIN_SETTINGS, readClientLogin } from './login.ts'
-import { readClientTls, TLS_CLIENT_SETTINGS } from './tls.ts'
+import { TLS_CLIENT_SETTINGS } from './tls.ts'
 import type { CommandFlags } from '../command-flags.ts'
 import type { CommandSetting } from '../command.ts'
+import { DISCOVERY_SETTINGS, readNames, readTlsOrSecret } from '../discovery/flags.ts'
+import { findInstances, mustHaveEndpoints } from '../discovery/instances.ts'
 
 const ENDPOINTS_DEFAULT = 'http://127.0.0.1:8080'
 const TIMEOUT_DEFAULT = '10s'
@@ -25,22 +27,25 @@ export const OUTPUT_SETTING: CommandSetting = {
   words: OUTPUTS,
 }
 
+export const TIMEOUT_SETTING: CommandSetting = {
+  name: 'timeout',
+  aliases: [],
+  help: 'how long to keep trying before the command fails',
+  fallback: TIMEOUT_DEFAULT,
+  accepted: 'a duration like 500ms, 10s or 5m, from 100ms to 10m',
+}
+
 export const CLIENT_SETTINGS: readonly CommandSetting[] = [
   {
     name: 'endpoints',
     aliases: ['endpoint'],
     help: 'REST API URLs of members (their -api-addr), tried in order; any member can locate the leader',
-    fallback: ENDPOINTS_DEFAULT,
+    fallback: `the voters that -discover finds, or else ${ENDPOINTS_DEFAULT}`,
     accepted: 'http://HOST:PORT or https://HOST:PORT, several separated by commas',
     isInEnvironment: true,
   },
-  {
-    name: 'timeout',
-    aliases: [],
-    help: 'how long to keep trying before the command fails',
-    fallback: TIMEOUT_DEFAULT,
-    accepted: 'a duration like 500ms, 10s or 5m, from 100ms to 10m',
-  },
+  ...DISCOVERY_SETTINGS,
+  TIMEOUT_SETTING,
   ...TLS_CLIENT_SETTINGS,
   ...LOGIN_SETTINGS,
   OUTPUT_SETTING,
@@ -48,24 +53,34 @@ export const CLIENT_SETTINGS: readonly CommandSetting[] = [
 
 export interface ClientFlags extends ClusterAccess {
   readonly output: (typeof OUTPUTS)[number]
+  /** The entries of -discover, if the command uses discovery. */
+  readonly names: readonly string[] | undefined
 }
 
 export function readClientFlags(flags: CommandFlags): ClientFlags {
-  const endpoints = flags.read('endpoints', [ENDPOINTS_DEFAULT], listOf(parseEndpoint(flags)))
+  const names = readNames(flags)
+  const endpoints = names
+    ? []
+    : flags.read('endpoints', [ENDPOINTS_DEFAULT], listOf(parseEndpoint(flags)))
   const tlsFields = flags.fieldsOf(['cacert', 'cert', 'key'])
-  if (tlsFields.length > 0 && endpoints.every((url) => url.startsWith('http:'))) {
+  if (!names && tlsFields.length > 0 && endpoints.every((url) => url.startsWith('http:'))) {
     flags.warn(
       `${tlsFields.join(', ')}: not used for ${endpoints.join(',')}: write https:// for TLS`,
     )
   }
-  return {
+  const access = {
+    names,
     endpoints,
     timeoutMs: flags.read('timeout', 10_000, parseTimeout),
     output: readOutput(flags),
-    tls: readClientTls(flags),
+    tls: readTlsOrSecret(flags),
     login: readClientLogin(flags),
     rereadCredentials: () => rereadCredentials(flags.withoutProblems()),
   }
+  if (names === undefined) return access
+  const locate = async (): Promise<readonly string[]> =>
+    mustHaveEndpoints(await findInstances(names, (access.rereadCredentials() ?? access).tls))
+  return { ...access, locate }
 }
 
 function rereadCredentials(flags: CommandFlags): Pick<ClusterAccess, 'tls' | 'login'> | undefined {
@@ -74,7 +89,7 @@ function rereadCredentials(flags: CommandFlags): Pick<ClusterAccess, 'tls' | 'lo
   )
   // A pipe or a terminal can be read only once. A second read could block for ever.
   if (paths.some((path) => path !== undefined && !isRegularFile(path))) return undefined
-  const credentials = { tls: readClientTls(flags), login: readClientLogin(flags) }
+  const credentials = { tls: readTlsOrSecret(flags), login: readClientLogin(flags) }
   return flags.problems.length === 0 ? credentials : undefined
 }
 

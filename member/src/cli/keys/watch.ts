@@ -7,7 +7,7 @@ import { printOut } from '../../../../lib/process/terminal.ts'
 import type { KeyEntry } from '../../rest/contract.ts'
 import { CommandError, printOutcome } from '../client/command.ts'
 import { readClientFlags } from '../client/settings.ts'
-import { ClusterClient } from '../../rest-client/cluster-client.ts'
+import { type ClusterAccess, ClusterClient } from '../../rest-client/cluster-client.ts'
 import { readCommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import { displayValue, displayKey } from './key-text.ts'
@@ -16,6 +16,7 @@ import { isAuthRefusal, ProblemError } from '../../rest-client/member-client.ts'
 
 interface Watched {
   readonly cluster: ClusterClient
+  readonly locate: ClusterAccess['locate']
   readonly prefix: string
   readonly timeoutMs: number
   readonly signal: AbortSignal
@@ -31,7 +32,7 @@ export async function runWatch(command: Command, argv: readonly string[]): Promi
   const refusal = flags.refusal()
   if (refusal !== undefined) return refusal
   const cluster = new ClusterClient(client)
-  const { output, timeoutMs } = client
+  const { output, timeoutMs, locate } = client
   const interrupted = new AbortController()
   const onSignal = (): void => interrupted.abort()
   process.once('SIGINT', onSignal)
@@ -40,7 +41,7 @@ export async function runWatch(command: Command, argv: readonly string[]): Promi
   const print = output === 'json' ? printJson : printText
   try {
     return await printOutcome({ command, output }, async () => {
-      await watch({ cluster, prefix: flags.words[0] ?? '', timeoutMs, signal, print })
+      await watch({ cluster, locate, prefix: flags.words[0] ?? '', timeoutMs, signal, print })
       return { json: {}, text: '' }
     })
   } finally {
@@ -65,11 +66,12 @@ function printText(type: string, data: string): void {
  * changes have been compacted.
  */
 async function watch(watched: Watched): Promise<void> {
-  const { cluster, timeoutMs, signal } = watched
+  const { cluster, locate, timeoutMs, signal } = watched
+  let endpoints = (await locate?.()) ?? cluster.endpoints
   const state: Progress = { since: undefined, heardAtMs: systemClock.monotonicMs() }
   for (;;) {
     const reasons: string[] = []
-    for (const apiUrl of cluster.endpoints) {
+    for (const apiUrl of endpoints) {
       try {
         await follow(apiUrl, watched, state)
       } catch (error) {
@@ -78,7 +80,14 @@ async function watch(watched: Watched): Promise<void> {
         reasons.push(`${apiUrl}: ${reasonOf(error)}`)
       }
     }
-    if (systemClock.monotonicMs() - state.heardAtMs > timeoutMs) {
+    const tried = new Set(endpoints)
+    try {
+      endpoints = (await locate?.()) ?? endpoints
+    } catch (error) {
+      reasons.push(reasonOf(error))
+    }
+    const hasTriedAll = endpoints.every((url) => tried.has(url))
+    if (hasTriedAll && systemClock.monotonicMs() - state.heardAtMs > timeoutMs) {
       throw new CommandError(reasons.join('; '), 'PEER_UNREACHABLE')
     }
     await cluster.pause()

@@ -16,6 +16,7 @@ import { loadMemberConfig } from '../../config/config.ts'
 import { CONFIG_BYTES_MAX } from '../../config/limits.ts'
 import { adoptConfig } from '../../boot/process-duties.ts'
 import { MEMBER_SETTINGS } from '../../config/settings.ts'
+import { isInInstance } from '../ignored-variables.ts'
 import { serveMember } from './serve-member.ts'
 
 /** Returns the exit code. Does not return before the member has stopped. */
@@ -41,6 +42,11 @@ export async function runMember(argv: readonly string[]): Promise<number> {
   if (ofVersion.length > 0) return refuse(ofVersion, config.terminationLog)
   const levels = new LogLevels()
   const log = createLogger({ level: config.logLevel, levels })
+  if (isInInstance(process.env)) {
+    log.warn(
+      'RAFTBASE_DISCOVER and RAFTBASE_SECRET have no effect on this member, because discovery is for programs that call openCluster(): start your program instead, or unset them and give -initial-cluster',
+    )
+  }
   const live = adoptConfig({ ...sources, loaded, log, levels })
   return serveMember(config, log, async (signal) => {
     const { startMember } = await import('../../boot/server.ts')

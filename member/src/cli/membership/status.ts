@@ -8,11 +8,12 @@ import {
   isAbsentInitialMember,
 } from '../../boot/absent-initial-members.ts'
 import type { Node, Status } from '../../rest/contract.ts'
-import { CommandError, runClientCommand } from '../client/command.ts'
+import { CommandError, type Printed, printWarning, runClientCommand } from '../client/command.ts'
 import type { ClusterClient } from '../../rest-client/cluster-client.ts'
 import type { Command } from '../command.ts'
 import { isAuthRefusal, type MemberClient } from '../../rest-client/member-client.ts'
 import { whyDifferentClusters } from '../client/one-cluster.ts'
+import { describeInstances, type Instances } from '../discovery/instances.ts'
 import { renderTable } from '../output/table.ts'
 
 /**
@@ -55,7 +56,9 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
     command,
     argv,
     read: () => undefined,
-    run: async (cluster) => {
+    worksWithoutMembers: true,
+    run: async (cluster, _own, { instances }) => {
+      if (instances !== undefined) return statusWithInstances(cluster, instances)
       const [rows, split] = await Promise.all([readRows(cluster), whyDifferentClusters(cluster)])
       if (split !== undefined) throw new CommandError(split, 'CLUSTER_MISMATCH')
       for (const { name } of rows.filter((row) => row.neverJoined)) {
@@ -67,6 +70,24 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
       return { json: { members: rows }, text: renderRows(rows) }
     },
   })
+}
+
+/** The instances are shown even if no member runs or responds. */
+async function statusWithInstances(client: ClusterClient, instances: Instances): Promise<Printed> {
+  const { cluster = null, endpoints } = instances
+  const problems = [...instances.problems]
+  let members: readonly MemberRow[] = []
+  try {
+    if (endpoints.length > 0) members = await readRows(client)
+  } catch (error) {
+    if (isAuthRefusal(error)) throw error
+    problems.push(`the members are not shown, because none responds: ${reasonOf(error)}`)
+  }
+  for (const problem of problems) printWarning(problem)
+  if (members.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
+  const { rows, table } = describeInstances(instances)
+  const text = members.length === 0 ? table : `${table}\n${renderRows(members)}`
+  return { json: { cluster, instances: rows, members, problems }, text }
 }
 
 /** Rejects if no endpoint responds. Any other member may be unreachable. */

@@ -29,6 +29,7 @@ import { DiskFileSystem } from '../../wal/disk.ts'
 import type { Printed } from '../client/command.ts'
 import type { CommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
+import { isInInstance } from '../ignored-variables.ts'
 import { type FileRequest, readFileRequest, runLocalCommand } from '../local-command.ts'
 import { withLocalSnapshot } from '../../backup/local-snapshot.ts'
 import { shellWord } from '../output/shell-word.ts'
@@ -203,6 +204,9 @@ function describe(request: RestoreRequest, { identity, source, revision }: Resto
 /** Returns the line with the command that starts the restored member. */
 export function describeStart(flags: CommandFlags, target: RestoreTarget): string {
   const { directory, name, token, members } = target
+  if (isInInstance(process.env) && members.length === 1) {
+    return `Start one instance with RAFTBASE_DATA_DIR=${shellWord(directory)}, and then the others with empty data directories.\n`
+  }
   const { peerUrls } = members.find((member) => member.name === name)!
   // A member can advertise a host name, but cannot listen on one.
   const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)

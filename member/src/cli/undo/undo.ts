@@ -99,6 +99,7 @@ class Dialog {
    * commands that it prints use it.
    */
   async narrow(access: UndoAccess): Promise<UndoAccess> {
+    if (access.locate !== undefined) return { ...access, endpoints: await access.locate() }
     const cluster = new ClusterClient(access)
     const endpoints = await endpointsOfOneCluster(cluster).finally(() => cluster.close())
     const unused = access.endpoints.filter((url) => !endpoints.includes(url))
