@@ -18,23 +18,26 @@ const project = new Project({
   },
 })
 
-test.runIf(canRun)('the chat under PM2 fails no request in a reload, and loses nothing in a crash', async ({ annotate }) => {
-  cpSync(join(ROOT, 'examples/chat'), join(project.folder, 'chat'), { recursive: true })
-  const PM2_HOME = join(project.folder, 'pm2')
-  mkdirSync(PM2_HOME)
-  // Without this file, PM2's first run looks for a newer version.
-  project.write('pm2/touch', '')
-  project.write('chat.log', '')
-  const { status, output } = await project.run([...NODE, 'chat-under-pm2.mjs'], {
-    PM2_HOME,
-    PM2_DISABLE_VERSION_CHECK: 'true',
-    PM2_DISCRETE_MODE: 'true',
-    PM2_NO_INTERACTION: 'true',
-  })
-  await annotate(output + readFileSync(join(project.folder, 'chat.log'), 'utf8'))
-  expect(status).toBe(0)
-  expect(JSON.parse(output)).toMatchObject({ reload: [], lost: [], restarts: 2 * 3 + 1 })
-})
+test.runIf(canRun)(
+  'the chat under PM2 fails no request in a reload, and loses nothing in a crash',
+  async ({ annotate }) => {
+    cpSync(join(ROOT, 'examples/chat'), join(project.folder, 'chat'), { recursive: true })
+    const PM2_HOME = join(project.folder, 'pm2')
+    mkdirSync(PM2_HOME)
+    // Without this file, PM2's first run looks for a newer version.
+    project.write('pm2/touch', '')
+    project.write('chat.log', '')
+    const { status, output } = await project.run([...NODE, 'chat-under-pm2.mjs'], {
+      PM2_HOME,
+      PM2_DISABLE_VERSION_CHECK: 'true',
+      PM2_DISCRETE_MODE: 'true',
+      PM2_NO_INTERACTION: 'true',
+    })
+    await annotate(output + readFileSync(join(project.folder, 'chat.log'), 'utf8'))
+    expect(status).toBe(0)
+    expect(JSON.parse(output)).toMatchObject({ reload: [], lost: [], restarts: 2 * 3 + 1 })
+  },
+)
 
 test.runIf(canRun)('an imported and a required copy of the package share one store', async () => {
   project.write(

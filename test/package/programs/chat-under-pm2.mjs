@@ -18,7 +18,13 @@ let userCount = 0
 async function send(path, { body, cookie = '', localAddress }) {
   const headers = { 'content-type': 'application/json', cookie }
   const method = body === undefined ? 'GET' : 'POST'
-  const options = { method, headers, localAddress, agent: false, signal: AbortSignal.timeout(15_000) }
+  const options = {
+    method,
+    headers,
+    localAddress,
+    agent: false,
+    signal: AbortSignal.timeout(15_000),
+  }
   const sent = request(`http://127.0.0.1:3000${path}`, options).end(JSON.stringify(body))
   const [response] = await once(sent, 'response')
   await text(response)
@@ -73,7 +79,10 @@ async function killMember() {
 }
 
 try {
-  await run('pm2', ...'start chat/server.ts -i 3 --interpreter node --merge-logs --log chat.log'.split(' '))
+  await run(
+    'pm2',
+    ...'start chat/server.ts -i 3 --interpreter node --merge-logs --log chat.log'.split(' '),
+  )
   await untilStarted(3)
   const reload = await underLoad(9, async () => {
     await run('pm2', 'reload', 'server')

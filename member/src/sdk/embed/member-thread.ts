@@ -15,7 +15,7 @@ export const PREDECESSOR_WAIT_MS = 30_000
 
 /** A member's thread, or something that emits the same events and takes the same messages. */
 export type MemberThread = EventEmitter & Pick<Worker, 'postMessage'>
-export type ThreadOptions = Omit<ThreadData, 'predecessorWaitMs'> & Partial<ThreadData>
+export type ThreadOptions = Omit<ThreadData, 'predecessorWaitMs'>
 
 export interface ThreadListener {
   message(message: FromMember): void
@@ -26,7 +26,7 @@ export interface ThreadListener {
 
 export function startMemberThread(data: ThreadOptions): Worker {
   const predecessorWaitMs = cluster.isWorker ? PREDECESSOR_WAIT_MS : 0
-  const workerData: ThreadData = { predecessorWaitMs, ...data }
+  const workerData: ThreadData = { ...data, predecessorWaitMs }
   const name = `raftbase ${data.config.name}`
   const transferList = data.test === undefined ? [] : [data.test.expiryPort]
   return startThread('raftbase-member', { workerData, name, transferList })

@@ -52,13 +52,15 @@ async function run(): Promise<void> {
     if (message.type === 'stop') stopping.abort()
     else earlyMessages.push(message)
   }
-  port.on('message', (batch: readonly unknown[] | HostRequest) => {
-    if (batch === 'resume' || batch instanceof Int32Array) void host?.request(batch)
-    else for (const message of unpack<ToMember>(batch)) serve(message)
+  port.on('message', (batch: unknown[] | HostRequest) => {
+    if (Array.isArray(batch)) for (const message of unpack<ToMember>(batch)) serve(message)
+    else void host?.request(batch)
   })
-  if (host !== undefined && !(await host.open(config))) return
+  const attempt = host ? await host.elected(config, stopping.signal) : { predecessorWaitMs }
+  if (attempt === undefined) return
+  const waitMs = attempt.predecessorWaitMs
   const deps = { log, signal: stopping.signal, live: parts?.live, application: parts?.application }
-  const waiting = { ...deps, waitMs: predecessorWaitMs, clock: systemClock, timers: systemTimers }
+  const waiting = { ...deps, waitMs, clock: systemClock, timers: systemTimers }
   const testClock = test && new OffsetClock(test.clockMemory)
   const skipsTransfer = (): boolean => test !== undefined && Atomics.load(test.discarded, 0) === 1
   const start = (): Promise<RunningMember> =>

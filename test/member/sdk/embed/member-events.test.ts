@@ -2,7 +2,6 @@
 
 import { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
-import type { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'
 import type { MemberLogger } from '../../../../member/src/sdk/embed/logger.ts'
 import { EmbeddedMember } from '../../../../member/src/sdk/embed/member.ts'
@@ -21,7 +20,7 @@ function scene(logger?: MemberLogger) {
     joinAccount: undefined,
     credentials: () => ({}),
   }
-  const member = new EmbeddedMember(thread as unknown as Worker, options)
+  const member = new EmbeddedMember(thread, options)
   return { member, thread, tell: (message: FromMember) => thread.emit('message', [message]) }
 }
 

@@ -22,9 +22,14 @@ import { HANDOVER_MS, Link, LOOPBACK, type Proofs, publishAddress } from './link
 const GUESTS_MAX = 1024
 
 /** The host and its own program send these beside the batches of messages. */
-export type HostNotice = 'otherHost' | 'otherProcess'
+export type HostNotice = 'waiting' | 'otherProcess'
 /** An array asks for a pause, and is set to 1 once no other process has a call in flight. */
-export type HostRequest = Int32Array | 'resume'
+export type HostRequest = Attempt | Int32Array | 'resume'
+
+/** Asks a waiting thread to become the host. */
+interface Attempt {
+  readonly predecessorWaitMs: number
+}
 
 interface Guest {
   readonly pid: number
@@ -43,7 +48,9 @@ export class SharingHost {
   #proofs: Proofs | undefined
   #accept: Accept | undefined
   #state: MemberState | undefined
+  #attempt = Promise.withResolvers<Attempt | undefined>()
   #isPaused = false
+  #hasOtherProcess = false
 
   constructor(program: MessagePort, log: Logger) {
     this.#program = program
@@ -53,17 +60,27 @@ export class SharingHost {
     this.#server.on('error', (err) => log.warn({ err }, 'the port for other workers has failed'))
   }
 
+  /** Returns the program's attempt that made this thread the host, or undefined after a stop. */
+  async elected(config: MemberConfig, signal: AbortSignal): Promise<Attempt | undefined> {
+    signal.addEventListener('abort', () => this.#attempt.resolve(undefined))
+    while (!signal.aborted) {
+      this.#notify('waiting')
+      const attempt = await this.#attempt.promise
+      this.#attempt = Promise.withResolvers()
+      if (attempt !== undefined && (await this.#open(config)) && !signal.aborted) return attempt
+    }
+    await this.close()
+    return undefined
+  }
+
   /** Returns false if the directory has another host. */
-  async open(config: MemberConfig): Promise<boolean> {
+  async #open(config: MemberConfig): Promise<boolean> {
     try {
       this.#lock = await lockDirectory(new DiskFileSystem(), join(config.dataDir, SHARING_FOLDER))
       await once(this.#server.listen({ host: LOOPBACK, port: 0, exclusive: true }), 'listening')
       this.#proofs = await publishAddress(config, (this.#server.address() as AddressInfo).port)
     } catch (err) {
-      if (hasCode(err, 'DATA_DIR_LOCKED')) {
-        this.#notify('otherHost')
-        return false
-      }
+      if (hasCode(err, 'DATA_DIR_LOCKED')) return false
       // A member starts even on a full disk, and explains an unusable directory itself.
       this.#log.warn({ err }, 'other workers cannot share this member')
     }
@@ -82,6 +99,8 @@ export class SharingHost {
   }
 
   async request(request: HostRequest): Promise<void> {
+    if (request !== 'resume' && 'predecessorWaitMs' in request)
+      return this.#attempt.resolve(request)
     this.#isPaused = request !== 'resume'
     if (request === 'resume') return this.#admit()
     // The program is blocked meanwhile, so guests in its process could not answer.
@@ -106,7 +125,10 @@ export class SharingHost {
     this.#links.add(link)
     const pid = this.#proofs && (await link.verify(this.#proofs.guest))
     if (pid !== undefined) {
-      if (pid !== process.pid) this.#notify('otherProcess')
+      if (pid !== process.pid && !this.#hasOtherProcess) {
+        this.#hasOtherProcess = true
+        this.#notify('otherProcess')
+      }
       link.prove(this.#proofs!.host)
       const guest: Guest = { pid, outbox: new Outbox(link) }
       this.#guests.set(link, guest)

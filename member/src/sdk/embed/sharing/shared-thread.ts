@@ -7,20 +7,18 @@ import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { systemClock, systemTimers, type TimerHandle } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import { PREDECESSOR_WAIT_MS, startMemberThread, type ThreadOptions } from '../member-thread.ts'
+import { PREDECESSOR_WAIT_MS, type ThreadOptions } from '../member-thread.ts'
 import { Outbox } from '../outbox.ts'
 import { unpack } from '../port-codec.ts'
 import type { FromMember, ToMember } from '../port-messages.ts'
 import { serializeError } from '../serialized-error.ts'
-import { pauseBeforeExit } from './exit-pause.ts'
+import { Candidate, type ThreadExit } from './candidate.ts'
 import { GuestCalls, TICK_MS } from './guest-calls.ts'
-import type { HostNotice } from './host.ts'
 import { dialHost, HANDOVER_MS, Link } from './link.ts'
 
 /** A host gets at least this long from taking its lock until it accepts guests. */
 const HOST_WAIT_MS = 3000
-const RETRY_MS_MIN = 20
-const RETRY_MS_MAX = 1000
+const RETRY_MS = 50
 const NOT_SHARED =
   'the data directory is in use by a member that this program cannot share, because it has another name or peerUrl, runs in another container, or does not answer: use the same settings, stop that member, or choose another dataDir'
 
@@ -31,7 +29,7 @@ export class SharedThread extends EventEmitter {
   })
   readonly #ticker = systemTimers.every(TICK_MS, () => this.#calls.tick())
   #leave: (() => void) | undefined
-  #thread: Worker | undefined
+  #candidate: Candidate | undefined
   /** A host stays one until it stops, and its messages pass through unread. */
   #isHost = false
   #hasStarted = false
@@ -46,46 +44,53 @@ export class SharedThread extends EventEmitter {
   }
 
   postMessage(batch: readonly unknown[]): void {
-    if (this.#isHost) return this.#thread!.postMessage(batch, [])
+    if (this.#isHost) return this.#candidate!.thread.postMessage(batch, [])
     for (const message of unpack<ToMember>(batch)) {
       if ('id' in message) this.#calls.send(message)
       else if (message.type === 'stop') {
         this.#isStopping = true
-        this.#thread?.postMessage([message], [])
+        void this.#candidate?.stop()
         this.#leave?.()
       }
     }
   }
 
   async #run(): Promise<void> {
-    const exitCode = await this.#follow().catch((error: unknown) => {
+    const exit = await this.#follow().catch((error: unknown) => {
       this.#deliver({ type: 'refused', error: serializeError(error) })
     })
     this.#ticker.cancel()
-    if (exitCode === undefined) this.#deliver({ type: 'stopped' })
-    this.emit('exit', exitCode ?? 0)
+    await this.#candidate?.stop()
+    if (exit === undefined) this.#deliver({ type: 'stopped' })
+    else if (exit.error !== undefined) this.emit('error', exit.error)
+    this.emit('exit', exit?.code ?? 0)
   }
 
-  /** Returns the exit code of the thread, if the member ended in this process. */
-  async #follow(): Promise<number | undefined> {
+  /** Returns how the thread exited, if the member ended in this process. */
+  async #follow(): Promise<ThreadExit | undefined> {
+    // A reload stops the old worker as soon as this one listens.
+    if (cluster.isWorker) await this.#loadCandidate().idle()
     let lockedSinceMs: number | undefined
     while (!this.#isStopping) {
       const found: unknown = await dialHost(this.#options.config).catch((error: unknown) => error)
       if (found instanceof Link) {
+        if (!cluster.isWorker) this.#dropCandidate()
         await this.#visit(found)
         lockedSinceMs = undefined
         continue
       }
-      const exitCode = await this.#maybeHost()
-      if (exitCode !== undefined || this.#isStopping) return exitCode
+      if (this.#isStopping) break
+      const waitMs = this.#waitUntilMs - systemClock.monotonicMs()
+      const exit = await this.#loadCandidate().maybeHost(waitMs)
+      if (this.#isStopping && !this.#isHost) break
+      if (exit !== undefined) return exit
       const nowMs = systemClock.monotonicMs()
       lockedSinceMs ??= nowMs
       if (nowMs > Math.max(lockedSinceMs + HOST_WAIT_MS, this.#waitUntilMs)) {
         const details = { directory: this.#options.config.dataDir }
         throw new RaftbaseError('DATA_DIR_LOCKED', NOT_SHARED, { details, cause: found })
       }
-      const pauseMs = Math.min(RETRY_MS_MIN + nowMs - lockedSinceMs, RETRY_MS_MAX)
-      await new Promise<void>((resolve) => systemTimers.after(pauseMs, resolve))
+      await new Promise<void>((resolve) => systemTimers.after(RETRY_MS, resolve))
     }
     return undefined
   }
@@ -120,30 +125,26 @@ export class SharedThread extends EventEmitter {
     if (this.#hasStarted) this.#waitUntilMs = systemClock.monotonicMs() + PREDECESSOR_WAIT_MS
   }
 
-  /** Runs the member and returns the thread's exit code, unless another host or a stop comes first. */
-  async #maybeHost(): Promise<number | undefined> {
-    if (this.#isStopping) return undefined
-    const predecessorWaitMs = this.#waitUntilMs - systemClock.monotonicMs()
-    const thread = startMemberThread({ ...this.#options, isShared: true, predecessorWaitMs })
-    this.#thread = thread
-    const notices = new Set<HostNotice>()
-    thread.on('error', (error) => this.emit('error', error))
-    thread.on('message', (batch: HostNotice | readonly unknown[]) => {
-      if (batch === 'otherProcess' && !notices.has(batch)) pauseBeforeExit(thread)
-      if (typeof batch === 'string') notices.add(batch)
-      else if (this.#isHost) this.emit('message', batch)
-      else if (Array.isArray(batch)) this.#receiveWhileStarting(thread, batch)
+  #loadCandidate(): Candidate {
+    this.#candidate ??= new Candidate(this.#options, (batch) => {
+      if (this.#isHost) this.emit('message', batch)
+      else this.#receiveWhileStarting(batch)
     })
-    const exitCode = await new Promise<number>((resolve) => thread.once('exit', resolve))
-    return !this.#isHost && (notices.has('otherHost') || this.#isStopping) ? undefined : exitCode
+    return this.#candidate
   }
 
-  #receiveWhileStarting(thread: Worker, batch: readonly unknown[]): void {
+  /** A development server may open hundreds of guests, which must not cost a thread each. */
+  #dropCandidate(): void {
+    void this.#candidate?.stop()
+    this.#candidate = undefined
+  }
+
+  #receiveWhileStarting(batch: readonly unknown[]): void {
     for (const message of unpack<FromMember>(batch)) {
       if (message.type === 'started') {
         this.#isHost = true
         this.#ticker.cancel()
-        this.#started(thread)
+        this.#started(this.#candidate!.thread)
       } else if (message.type !== 'refused' || !this.#isStopping) this.#deliver(message)
     }
   }

@@ -26,16 +26,20 @@ async function subscribe(): Promise<void> {
 
 void watch()
 void subscribe()
-await cluster.lock(`worker/${process.pid}`, async ({ kv }) => {
-  while (!stopping.signal.aborted) {
-    await kv
-      .increment('count')
-      .then(async ({ value }) => {
-        await cluster.publish('counts', value)
-        return report('counted', value)
-      })
-      .catch(failed)
-  }
-}, { ttlSeconds: 60 })
+await cluster.lock(
+  `worker/${process.pid}`,
+  async ({ kv }) => {
+    while (!stopping.signal.aborted) {
+      await kv
+        .increment('count')
+        .then(async ({ value }) => {
+          await cluster.publish('counts', value)
+          return report('counted', value)
+        })
+        .catch(failed)
+    }
+  },
+  { ttlSeconds: 60 },
+)
 await cluster.close()
 process.exit(0)
