@@ -82,6 +82,8 @@ try {
   await run(
     'pm2',
     ...'start chat/server.ts -i 3 --interpreter node --merge-logs --log chat.log'.split(' '),
+    // On a busy machine, PM2's defaults stop a worker before the next listens, and kill it early.
+    ...'--listen-timeout 60000 --kill-timeout 5000'.split(' '),
   )
   await untilStarted(3)
   const reload = await underLoad(9, async () => {
