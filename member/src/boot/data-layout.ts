@@ -29,6 +29,7 @@ import {
   STAGING_DIRECTORY,
   STORE_PLACES,
   TOMBSTONE_FILE,
+  WATERMARKS_FILE,
 } from '../wal/metadata.ts'
 import { isDuplicate } from './duplicate-files.ts'
 import { isUnstartedRestore } from './etcd-data.ts'
@@ -52,6 +53,7 @@ export const STORE_NAMES = [
   STAGING_DIRECTORY,
   RECOVERING_FILE,
   DIRECTORY_IDS_FILE,
+  WATERMARKS_FILE,
   COPY_FILE,
   DIVERGED_FILE,
   FORCED_FILE,
@@ -65,7 +67,13 @@ const ALWAYS_LINKED = ['wal', 'snap', DIRECTORY_IDS_FILE, METADATA_FILE]
 /** These get their links as they are written. Older versions misread a link that is left over. */
 const LINKED_ON_WRITE = [RECOVERING_FILE, TOMBSTONE_FILE]
 /** These files mean nothing without an identity. */
-const NO_DATA = [LOCK_FILE, `${LOCK_FILE}-journal`, DIRECTORY_IDS_FILE, FORCED_FILE]
+const NO_DATA = [
+  LOCK_FILE,
+  `${LOCK_FILE}-journal`,
+  DIRECTORY_IDS_FILE,
+  WATERMARKS_FILE,
+  FORCED_FILE,
+]
 
 /** An `ownLink` leads into the store, and `empty` is a directory without entries. */
 type Kind = 'absent' | 'ownLink' | 'otherLink' | 'empty' | 'directory' | 'file'
@@ -405,6 +413,8 @@ export class DataLayout {
     // Without the staged snapshot, 0.2.0 refuses an unfinished recovery. If it finished one, it
     // would rename only the link, and the next upgrade would find the recovery still pending.
     if (name === STAGING_DIRECTORY || (await this.#kindOf(name)) === 'ownLink') return
+    // No older version reads this file, or would remove a link to it.
+    if (name === WATERMARKS_FILE) return
     await symlink(targetOf(name), this.#path(name))
     await this.#fsyncParent(name)
   }

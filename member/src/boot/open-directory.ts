@@ -17,6 +17,7 @@ import type { FileSystem } from '../wal/file-system.ts'
 import { DISCOVERY_FOLDER, readMetadata, RECORD_FILE } from '../wal/metadata.ts'
 import type { DataLayout } from './data-layout.ts'
 import { hasMemberData } from './etcd-data.ts'
+import { ignoreInGit } from './ignore-data.ts'
 import { refuseLateBootstrap } from './rejoin-advice.ts'
 
 export async function openDirectory(options: {
@@ -37,6 +38,10 @@ export async function openDirectory(options: {
     if (config.isEtcd) await refuseLateBootstrap(options, identity)
   }
   await layout.open()
+  // If the directory is unusable, locking it gives the better error a moment later.
+  await ignoreInGit(dataDir).catch((err: unknown) =>
+    options.log.info({ err }, 'the data directory has no .gitignore'),
+  )
   if (!config.isEtcd) return
   const isForced = config.forcesNewCluster === true
   const path = layout.storePath

@@ -7,7 +7,7 @@
 // truncate. A disk that later holds less was therefore replaced or rolled back.
 //
 // A leader sends no acknowledgements, so its heartbeats report how much of the committed log it has
-// stored. This copy is in memory. The driver keeps it across restarts in lives.json
+// stored. This copy is in memory. The driver keeps it across restarts in the data directory
 // (docs/decisions/consensus.md#0010).
 
 import type { PeerMessage } from './message.ts'

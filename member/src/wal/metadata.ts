@@ -27,6 +27,11 @@ export const RESTORING_FILE = 'restoring.json'
 export const RESTORED_FILE = 'restored.json'
 /** Holds the data directory IDs of this member and its peers. Version 0.1.0 ignores it. */
 export const DIRECTORY_IDS_FILE = 'lives.json'
+/**
+ * Holds a copy of DIRECTORY_IDS_FILE with newer watermarks. It changes every few seconds, so it has
+ * no extension on which a file watcher would restart the program. Versions up to 0.4.0 ignore it.
+ */
+export const WATERMARKS_FILE = 'watermarks'
 /** The identity that the member has once a recovery is finished. */
 export const RECOVERING_FILE = 'recovering.json'
 /** Holds the new cluster's snapshot until the recovery is finished. */
@@ -106,8 +111,9 @@ const NO_DIRECTORY_IDS: StoredDirectoryIds = { life: undefined, met: {}, seen: {
 export async function readDirectoryIds(
   fs: FileSystem,
   directory: string,
+  name = DIRECTORY_IDS_FILE,
 ): Promise<StoredDirectoryIds | undefined> {
-  const path = join(directory, DIRECTORY_IDS_FILE)
+  const path = join(directory, name)
   const text = await readText(fs, path)
   if (text === undefined) return undefined
   await fs.fsyncDirectory(directory)
@@ -125,10 +131,11 @@ export async function writeDirectoryIds(
   fs: FileSystem,
   directory: string,
   { life, ...others }: StoredDirectoryIds,
+  name = DIRECTORY_IDS_FILE,
 ): Promise<void> {
   const body = life === undefined ? others : { life, ...others }
   const text = `${JSON.stringify({ ...body, checksum: checksumOf(body) }, undefined, 2)}\n`
-  await replaceFile(fs, { directory, name: DIRECTORY_IDS_FILE, text })
+  await replaceFile(fs, { directory, name, text })
 }
 
 /** Reads what `writeChecked` wrote, or undefined if it is missing. Rejects with METADATA_CORRUPT. */

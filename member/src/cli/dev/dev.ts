@@ -9,6 +9,7 @@ import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../../lib/process/exit-codes.ts'
 import { stopSignal } from '../../../../lib/process/lifecycle.ts'
 import { printError, printOut } from '../../../../lib/process/terminal.ts'
+import { ignoreInGit } from '../../boot/ignore-data.ts'
 import { STOP_TIMEOUT_MS } from '../../config/limits.ts'
 import { integerIn, parseDataDir } from '../../config/setting-values.ts'
 import { DEV_CLIENTS_MAX, DEV_MEMBER_COUNTS, DEV_PORT_OFFSET_MAX } from '../../config/settings.ts'
@@ -80,7 +81,11 @@ export async function runDev(command: Command, argv: readonly string[]): Promise
     printError(`raftbase dev: ${obstacle}\n`)
     return EXIT_FAILED
   }
-  if (isSecure) makeCertificates(dataDir)
+  if (isSecure) {
+    // Each member does this for its own directory.
+    await ignoreInGit(resolve(dataDir, 'certificates'))
+    makeCertificates(dataDir)
+  }
   return new DevCluster(plan, clients, certificates).run()
 }
 

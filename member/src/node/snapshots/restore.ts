@@ -24,6 +24,7 @@ import {
   TOMBSTONE_FILE,
   writeMetadata,
   SHARING_FOLDER,
+  WATERMARKS_FILE,
 } from '../../wal/metadata.ts'
 import { type PortableSnapshot, readPortableSnapshot } from '../../wal/portable-snapshot.ts'
 import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
@@ -49,6 +50,7 @@ const IGNORED_FILES: readonly string[] = [
   // These are left by a member that was killed before it had recorded its identity.
   DIRECTORY_IDS_FILE,
   `${DIRECTORY_IDS_FILE}.tmp`,
+  WATERMARKS_FILE,
 ]
 
 /** A summary of a snapshot's contents. */

@@ -11,7 +11,13 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Watermark } from '../../raft/raw-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
-import { readDirectoryIds, type StoredDirectoryIds, writeDirectoryIds } from '../../wal/metadata.ts'
+import {
+  DIRECTORY_IDS_FILE,
+  readDirectoryIds,
+  type StoredDirectoryIds,
+  WATERMARKS_FILE,
+  writeDirectoryIds,
+} from '../../wal/metadata.ts'
 
 /** Far more than a cluster has members, those that were replaced included. */
 const PEERS_MAX = 1000
@@ -28,6 +34,8 @@ export class DirectoryIds {
   #hasWarned = false
   #own: string | undefined
   #isStored: boolean
+  /** The IDs that DIRECTORY_IDS_FILE is known to hold. It is rewritten only when they change. */
+  #storedIds: string | undefined
   #writing: Promise<void> = Promise.resolve()
   /** A write that has not begun yet. It will include all changes made until it does. */
   #next: Promise<void> | undefined
@@ -44,9 +52,10 @@ export class DirectoryIds {
   }): Promise<DirectoryIds> {
     const { fs, directory, fresh } = options
     const stored = await readDirectoryIds(fs, directory)
+    const newer = stored && (await readDirectoryIds(fs, directory, WATERMARKS_FILE))
     return new DirectoryIds(
       { ...options, isStored: stored !== undefined },
-      stored ?? { life: fresh, met: {}, seen: {} },
+      stored === undefined ? { life: fresh, met: {}, seen: {} } : withWatermarks(stored, newer),
     )
   }
 
@@ -64,6 +73,7 @@ export class DirectoryIds {
     this.#log = options.log
     this.#own = directoryId
     this.#isStored = options.isStored
+    this.#storedIds = options.isStored ? JSON.stringify([directoryId, met]) : undefined
     this.#peerIds = new Map(Object.entries(met) as [MemberId, string][])
     this.#watermarks = new Map(Object.entries(seen) as [MemberId, Watermark][])
   }
@@ -162,10 +172,32 @@ export class DirectoryIds {
 
   async #write(): Promise<void> {
     const [met, seen] = [Object.fromEntries(this.#peerIds), Object.fromEntries(this.#watermarks)]
-    await writeDirectoryIds(this.#fs, this.#directory, { life: this.#own, met, seen })
+    const ids = JSON.stringify([this.#own, met])
+    // Only this directory's ID ties the two files together.
+    const isSame = this.#own !== undefined && ids === this.#storedIds
+    const name = isSame ? WATERMARKS_FILE : DIRECTORY_IDS_FILE
+    await writeDirectoryIds(this.#fs, this.#directory, { life: this.#own, met, seen }, name)
+    this.#storedIds = ids
     this.#isStored = true
     this.#hasWarned = false
   }
+}
+
+/**
+ * Either file may have the higher watermarks, because an older version writes only the first. The
+ * second may also be left over from other data, so it counts only where the directory IDs agree.
+ */
+function withWatermarks(
+  stored: StoredDirectoryIds,
+  copy: StoredDirectoryIds | undefined,
+): StoredDirectoryIds {
+  if (copy === undefined || copy.life !== stored.life) return stored
+  const seen = { ...stored.seen }
+  for (const [member, watermark] of Object.entries(copy.seen) as [MemberId, Watermark][]) {
+    if (copy.met[member] !== stored.met[member]) continue
+    seen[member] = maxWatermark(seen[member] ?? NO_WATERMARK, watermark)
+  }
+  return { ...stored, seen }
 }
 
 /**

@@ -8,6 +8,7 @@ import { DirectoryIds } from '../../../../member/src/node/start/directory-ids.ts
 import { recordIdentity } from '../../../../member/src/node/start/recovery.ts'
 import type { MemberId } from '../../../../member/src/raft/types.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
+import { readDirectoryIds, writeDirectoryIds } from '../../../../member/src/wal/metadata.ts'
 
 const ROOT = '/data'
 const PEER = '00000000000000aa' as MemberId
@@ -115,4 +116,26 @@ test('the directory IDs of a thousand members are kept, and further ones evict n
   const again = await open(fs)
   expect(ids.filter((id) => again.of(id) === id)).toEqual(ids.slice(0, 1000))
   expect(ids.filter((id) => again.watermarkOf(id).term > 0)).toEqual(ids.slice(0, 1000))
+})
+
+test('watermarks leave lives.json alone, and count only with the directory IDs that it has', async () => {
+  const fs = await blankDisk()
+  const first = await open(fs)
+  first.recordPeer(PEER, 'peer')
+  await first.store()
+  const before = await readDirectoryIds(fs, ROOT)
+  const restarted = await open(fs)
+  restarted.raiseWatermarks([[PEER, { term: 3, index: 40 }]])
+  await restarted.settled()
+  expect(await readDirectoryIds(fs, ROOT)).toEqual(before)
+
+  // Version 0.4.0 writes only lives.json.
+  const afterRollback = async (fields: object) => {
+    const seen = { [PEER]: { term: 4, index: 7 } }
+    await writeDirectoryIds(fs, ROOT, { ...before!, seen, ...fields })
+    return (await open(fs)).watermarkOf(PEER)
+  }
+  expect(await afterRollback({})).toEqual({ term: 4, index: 40 })
+  expect(await afterRollback({ life: 'other' })).toEqual({ term: 4, index: 7 })
+  expect(await afterRollback({ met: { [PEER]: 'other' } })).toEqual({ term: 4, index: 7 })
 })
