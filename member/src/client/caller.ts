@@ -58,6 +58,8 @@ export interface SharedLease {
 export class Caller {
   /** The leases by TTL in seconds, oldest first. The client and its locks use the same ones. */
   readonly sharedLeases = new Map<number, SharedLease>()
+  /** True from the program's call of `close` on. The channel stays open to release its locks. */
+  isClosing = false
   readonly #channel: Channel
   readonly #dependencies: ClientDependencies
   readonly #gate: WriteGate
@@ -127,6 +129,8 @@ export class Caller {
 
   /** Returns the error for a read, or for a write that was certainly not applied. */
   #notAppliedError(error: RaftbaseError): RaftbaseError {
+    if (this.failure !== undefined && error.code === 'SHUTTING_DOWN')
+      return closedError(this.failure)
     const isUnanswered = error.code === 'OUTCOME_UNKNOWN'
     if (this.isClosed && (isUnanswered || error.code === 'PEER_UNREACHABLE')) {
       return closedError(this.failure)
@@ -180,5 +184,6 @@ export function closedError(
   cause?: Error,
   subject = "this program's member or client",
 ): RaftbaseError {
-  return new RaftbaseError('SHUTTING_DOWN', `${subject} has been closed`, { cause })
+  const ending = cause === undefined ? 'has been closed' : `has stopped: ${cause.message}`
+  return new RaftbaseError('SHUTTING_DOWN', `${subject} ${ending}`, { cause })
 }

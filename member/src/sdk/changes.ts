@@ -89,14 +89,15 @@ export function checkWatchOptions(options: WatchOptions): void {
 /** Closes the watches that a program has dropped without ending them. */
 const ABANDONED = new FinalizationRegistry<Watch>((watch) => watch.close())
 
-/** Starts a watch at once. Its errors are reported only to the reader. */
+/** Starts a watch at once. Its errors are reported only to the reader, unless they pass `isEnd`. */
 export function changesOf(
   caller: Caller,
   keys: Keys,
   options: WatchOptions,
+  isEnd: (error: unknown) => boolean = () => false,
 ): AsyncGenerator<Change, void, void> {
   const watch = new Watch(caller, keys, options)
-  return readerOf(watch, drain(watch))
+  return readerOf(watch, drain(watch, isEnd))
 }
 
 /** Closes the watch when `changes`, which reads from it, is ended or dropped. */
@@ -119,8 +120,15 @@ export function readerOf<T>(
   return changes
 }
 
-async function* drain(watch: Watch): AsyncGenerator<Change, void, void> {
-  for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) yield* taken
+async function* drain(
+  watch: Watch,
+  isEnd: (error: unknown) => boolean,
+): AsyncGenerator<Change, void, void> {
+  try {
+    for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) yield* taken
+  } catch (error) {
+    if (!isEnd(error)) throw error
+  }
 }
 
 export class Watch {

@@ -36,6 +36,7 @@ import {
   type Kind,
   NAME,
 } from './options.ts'
+import { ownCloseOf, quietAtClose } from './own-close.ts'
 import { type Partitions, PartitionSets, type PartitionsOptions } from './partitions/partitions.ts'
 import type { HeldPartition } from './partitions/runs.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
@@ -88,21 +89,23 @@ export class Cluster {
 
   /**
    * Yields each change after this call, once and in order. Throws REVISION_COMPACTED if the
-   * required history is gone, or the signal's reason if it aborts.
+   * required history is gone, or the signal's reason if it aborts. It ends at `close`.
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkWatchOptions(options)
-    return changesOf(this.#caller, this.kv, options)
+    return changesOf(this.#caller, this.kv, options, ownCloseOf(this.#caller))
   }
 
   /**
    * Sends a message to the current subscribers of a topic. Strings and bytes are sent unchanged, and
    * other values as JSON. Calls for one topic keep their order, even if they are not awaited.
    */
-  async publish(topic: string, message: Value, options: CallOptions = {}): Promise<Written> {
-    checkArgument('publish', 'topic', topic, TOPIC)
-    checkOptions('publish', options, CALL_KINDS)
-    return this.#publisher.publish(topic, message, options)
+  publish(topic: string, message: Value, options: CallOptions = {}): Promise<Written> {
+    return quietAtClose(this.#caller, async () => {
+      checkArgument('publish', 'topic', topic, TOPIC)
+      checkOptions('publish', options, CALL_KINDS)
+      return this.#publisher.publish(topic, message, options)
+    })
   }
 
   /**
@@ -119,7 +122,11 @@ export class Cluster {
    * Runs `work` once this program wins the election `name`, and resolves with its result. If the
    * leadership is lost, the work's signal aborts, and the program campaigns again after it returns.
    */
-  async lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
+  lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
+    return quietAtClose(this.#caller, () => this.#lead(name, work, options))
+  }
+
+  async #lead<T>(name: string, work: Work<T>, options: TenureOptions): Promise<T> {
     checkLockArguments('lead', name, work, options)
     const claim = { path: `lead/${name}`, subject: `the leadership of ${JSON.stringify(name)}` }
     const isCancelled = (): boolean => options.signal?.aborted === true
@@ -141,9 +148,11 @@ export class Cluster {
    * Acquires the lock and runs `work` once. Rejects with LOCK_LOST if the lock may have been lost
    * meanwhile. To guard against that, write through the work's `kv` or use its fencing token.
    */
-  async lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
-    checkLockArguments('lock', name, work, options)
-    return this.#runOnce(lockClaim(name), work, options)
+  lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
+    return quietAtClose(this.#caller, async () => {
+      checkLockArguments('lock', name, work, options)
+      return this.#runOnce(lockClaim(name), work, options)
+    })
   }
 
   /**
@@ -151,50 +160,52 @@ export class Cluster {
    * running `work`. `timeoutMs` limits the wait for the cluster's response, and is 10,000 by
    * default.
    */
-  async tryLock<T>(
-    name: string,
-    work: Work<T>,
-    options: LockOptions = {},
-  ): Promise<TryLockResult<T>> {
-    checkLockArguments('tryLock', name, work, options)
-    const { signal, ttlSeconds, holder, timeoutMs = TIMEOUT_MS } = options
-    const claim = { ...lockClaim(name), isTry: true } as const
-    try {
-      const value = await this.#runOnce(claim, work, { signal, ttlSeconds, holder, timeoutMs })
-      return { acquired: true, value }
-    } catch (error) {
-      if (error instanceof LockTaken) return { acquired: false }
-      throw error
-    }
+  tryLock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<TryLockResult<T>> {
+    return quietAtClose(this.#caller, async () => {
+      checkLockArguments('tryLock', name, work, options)
+      const { signal, ttlSeconds, holder, timeoutMs = TIMEOUT_MS } = options
+      const claim = { ...lockClaim(name), isTry: true } as const
+      try {
+        const value = await this.#runOnce(claim, work, { signal, ttlSeconds, holder, timeoutMs })
+        return { acquired: true, value }
+      } catch (error) {
+        if (error instanceof LockTaken) return { acquired: false }
+        throw error
+      }
+    })
   }
 
   /**
    * Acts as `lock`, but up to `permits` calls run their work at once, in order of arrival. Every
    * program should pass the same number. Each holder has its own token.
    */
-  async semaphore<T>(
+  semaphore<T>(
     name: string,
     permits: number,
     work: Work<T>,
     options: LockOptions = {},
   ): Promise<T> {
-    checkArgument('semaphore', 'permits', permits, PERMITS)
-    checkLockArguments('semaphore', name, work, options)
-    const subject = `a permit of the semaphore ${JSON.stringify(name)}`
-    return this.#runOnce({ path: `semaphore/${name}`, subject, permits }, work, options)
+    return quietAtClose(this.#caller, async () => {
+      checkArgument('semaphore', 'permits', permits, PERMITS)
+      checkLockArguments('semaphore', name, work, options)
+      const subject = `a permit of the semaphore ${JSON.stringify(name)}`
+      return this.#runOnce({ path: `semaphore/${name}`, subject, permits }, work, options)
+    })
   }
 
   /**
    * Runs `work` on a cron schedule, in one of the programs that use this name. Resolves after the
    * signal aborts or `close` is called, once running work has finished.
    */
-  async schedule(
+  schedule(
     name: string,
     cron: string,
     work: (tick: Tick) => unknown,
     options: ScheduleOptions = {},
   ): Promise<void> {
-    await new Schedule(this.#caller, { name, cron, work, options }).run(this.locks)
+    return quietAtClose(this.#caller, async () => {
+      await new Schedule(this.#caller, { name, cron, work, options }).run(this.locks)
+    })
   }
 
   /** Lists the running programs that have registered, oldest first. */
@@ -218,12 +229,14 @@ export class Cluster {
    * Adds this program to the instances until it closes. If it is registered already, the given
    * fields are replaced, and the others stay.
    */
-  async register(options: InstanceOptions & CallOptions = {}): Promise<Instance> {
-    checkOptions('register', options, { ...INSTANCE_KINDS, ...CALL_KINDS })
-    const { signal, timeoutMs, ...fields } = options
-    const checked = { ...fields, data: copyOfData(fields.data) }
-    const record = await this.registration.register(checked, { signal, timeoutMs })
-    return instanceOf(structuredClone(record), record.id)
+  register(options: InstanceOptions & CallOptions = {}): Promise<Instance> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('register', options, { ...INSTANCE_KINDS, ...CALL_KINDS })
+      const { signal, timeoutMs, ...fields } = options
+      const checked = { ...fields, data: copyOfData(fields.data) }
+      const record = await this.registration.register(checked, { signal, timeoutMs })
+      return instanceOf(structuredClone(record), record.id)
+    })
   }
 
   /**
@@ -236,7 +249,9 @@ export class Cluster {
     work: (held: HeldPartition) => unknown,
     options: PartitionsOptions = {},
   ): Promise<Partitions> {
-    return this.#partitionSets.join({ name, count, work, options })
+    return quietAtClose(this.#caller, () =>
+      this.#partitionSets.join({ name, count, work, options }),
+    )
   }
 
   /** Opens a replicated state machine that the application defines. The options apply to loading it. */

@@ -44,6 +44,7 @@ import {
   type Kinds,
   REVISION,
 } from './options.ts'
+import { quietAtClose } from './own-close.ts'
 import { type Read, Transaction } from './transaction.ts'
 
 /** A list fetches this many keys per request. */
@@ -204,20 +205,22 @@ export class Keys {
   }
 
   /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
-  async put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
-    checkOptions('kv.put', options, PUT_KINDS)
-    const { ttlSeconds, disposable, ifRevision, keepTtl: ignoreLease = false } = options
-    if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
-    const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value), ignoreLease })
-    const isLasting = ttlSeconds === undefined && disposable === undefined
-    const isPlain = isLasting && ifRevision === undefined && !ignoreLease
-    if (isPlain && this.#ownership === undefined) {
-      return writtenAt(await this.#caller.call(PUT, put, options))
-    }
-    const op = { request: { type: 'requestPut', value: put } } as const
-    const lifetimes = isLasting ? undefined : new Map([[put, { ttlSeconds, disposable }]])
-    const done = await this.#writeIf(conditionsOf(put.key, ifRevision), [op], options, lifetimes)
-    return { revision: done.revision }
+  put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('kv.put', options, PUT_KINDS)
+      const { ttlSeconds, disposable, ifRevision, keepTtl: ignoreLease = false } = options
+      if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
+      const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value), ignoreLease })
+      const isLasting = ttlSeconds === undefined && disposable === undefined
+      const isPlain = isLasting && ifRevision === undefined && !ignoreLease
+      if (isPlain && this.#ownership === undefined) {
+        return writtenAt(await this.#caller.call(PUT, put, options))
+      }
+      const op = { request: { type: 'requestPut', value: put } } as const
+      const lifetimes = isLasting ? undefined : new Map([[put, { ttlSeconds, disposable }]])
+      const done = await this.#writeIf(conditionsOf(put.key, ifRevision), [op], options, lifetimes)
+      return { revision: done.revision }
+    })
   }
 
   /** Returns when a key expires, or undefined if it does not exist or has no time to live. */
@@ -230,42 +233,49 @@ export class Keys {
    * Gives a key a new time to live, and leaves its value and revision as they are. Resolves with
    * undefined if the key does not exist or has expired.
    */
-  async touch(key: Key, options: TouchOptions): Promise<Expiry | undefined> {
-    checkOptions('kv.touch', options, TOUCH_KINDS)
-    checkArgument('kv.touch', 'ttlSeconds', options.ttlSeconds, TTL)
-    return this.#expiring.touch(keyBytes(key), options.ttlSeconds, options)
+  touch(key: Key, options: TouchOptions): Promise<Expiry | undefined> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('kv.touch', options, TOUCH_KINDS)
+      checkArgument('kv.touch', 'ttlSeconds', options.ttlSeconds, TTL)
+      return this.#expiring.touch(keyBytes(key), options.ttlSeconds, options)
+    })
   }
 
   /**
    * Adds to a counter atomically. A counter that does not exist or has expired starts at 0. Rejects
    * with INVALID_ARGUMENT if the key's value or the sum is not a safe integer.
    */
-  async increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
-    checkOptions('kv.increment', options, INCREMENT_KINDS)
-    const { by = 1, ttlSeconds, disposable } = options
-    return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds, disposable }, options)
+  increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('kv.increment', options, INCREMENT_KINDS)
+      const { by = 1, ttlSeconds, disposable } = options
+      return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds, disposable }, options)
+    })
   }
 
   /** Deletes one key, or all keys with a prefix. */
-  async delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
-    checkOptions('kv.delete', options, WRITE_KINDS)
-    checkArgument('kv.delete', 'key', key, DELETED)
-    const isOne = isKey(key)
-    if (!isOne) checkOptions('kv.delete', key, { prefix: KEY })
-    if (!isOne) checkArgument('kv.delete', 'ifRevision', options.ifRevision, absentBeside('prefix'))
-    const bytes = isOne ? keyBytes(key) : keyBytes(key.prefix, 'prefix')
-    const request = newDeleteRangeRequest({
-      key: bytes,
-      ...(isOne ? {} : { rangeEnd: prefixEnd(bytes) }),
+  delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('kv.delete', options, WRITE_KINDS)
+      checkArgument('kv.delete', 'key', key, DELETED)
+      const isOne = isKey(key)
+      if (!isOne) checkOptions('kv.delete', key, { prefix: KEY })
+      if (!isOne)
+        checkArgument('kv.delete', 'ifRevision', options.ifRevision, absentBeside('prefix'))
+      const bytes = isOne ? keyBytes(key) : keyBytes(key.prefix, 'prefix')
+      const request = newDeleteRangeRequest({
+        key: bytes,
+        ...(isOne ? {} : { rangeEnd: prefixEnd(bytes) }),
+      })
+      const { ifRevision } = options
+      if (ifRevision === undefined && this.#ownership === undefined) {
+        const response = await this.#caller.call(DELETE_RANGE, request, options)
+        return { ...writtenAt(response), count: response.deleted }
+      }
+      const op = { request: { type: 'requestDeleteRange', value: request } } as const
+      const done = await this.#writeIf(conditionsOf(bytes, ifRevision), [op], options)
+      return { revision: done.revision, count: done.deleted }
     })
-    const { ifRevision } = options
-    if (ifRevision === undefined && this.#ownership === undefined) {
-      const response = await this.#caller.call(DELETE_RANGE, request, options)
-      return { ...writtenAt(response), count: response.deleted }
-    }
-    const op = { request: { type: 'requestDeleteRange', value: request } } as const
-    const done = await this.#writeIf(conditionsOf(bytes, ifRevision), [op], options)
-    return { revision: done.revision, count: done.deleted }
   }
 
   /**
@@ -273,9 +283,16 @@ export class Keys {
    * it read changes before the commit, `work` runs again, so it must have no side effects. If
    * conflicts outlast the timeout, it rejects with CONDITION_FAILED.
    */
-  async transaction<T>(
+  transaction<T>(
     work: (transaction: Transaction) => Promise<T> | T,
     options: CallOptions = {},
+  ): Promise<T> {
+    return quietAtClose(this.#caller, () => this.#transaction(work, options))
+  }
+
+  async #transaction<T>(
+    work: (transaction: Transaction) => Promise<T> | T,
+    options: CallOptions,
   ): Promise<T> {
     checkArgument('kv.transaction', 'work', work, FUNCTION)
     checkOptions('kv.transaction', options, CALL_KINDS)

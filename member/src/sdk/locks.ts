@@ -150,6 +150,7 @@ export class LockManager {
 
   /** Acts as `suspend`, but waiting and later calls reject with SHUTTING_DOWN. */
   close(): Promise<void> {
+    this.#caller.isClosing = true
     this.#closing.abort(closedError())
     return this.suspend()
   }

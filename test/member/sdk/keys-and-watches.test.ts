@@ -217,7 +217,7 @@ describe('a watch', () => {
 
   test.each([
     ['its signal', 'given up'],
-    ['its client', 'SHUTTING_DOWN'],
+    ['its client', undefined],
   ])('that %s ends between two connections is not restarted', async (what, error) => {
     const program = new Program()
     const aborter = new AbortController()

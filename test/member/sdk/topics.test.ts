@@ -187,7 +187,7 @@ test.each([
   })
 })
 
-test('close ends subscribe and watchInstances without an error, but not watch or later calls', async () => {
+test('close ends subscribe, watchInstances and watch without an error, but not later calls', async () => {
   const program = new Program(new ApplyingMember({ level: 3 }))
   const { cluster } = program
   const instances = cluster.watchInstances()
@@ -201,7 +201,8 @@ test('close ends subscribe and watchInstances without an error, but not watch or
     code: 'SHUTTING_DOWN',
     message: "this program's member or client has been closed",
   }
-  expect(await ends).toMatchObject([ended, ended, { reason: closed }])
+  expect(await ends).toMatchObject([ended, ended, ended])
+  await expect(cluster.watch().next()).rejects.toMatchObject(closed)
   await expect(cluster.subscribe('t').next()).rejects.toMatchObject(closed)
   await expect(cluster.watchInstances().next()).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
 })

@@ -21,6 +21,7 @@ import { Storage } from './storage.ts'
 import { type AppliedCommand, type SubscribeOptions, Subscription } from './subscriptions.ts'
 import { checkDefinition, type MachineDefinition } from './definition.ts'
 import { CALL_KINDS, checkArgument, checkOptions, FLAG, FUNCTION, type Kinds } from '../options.ts'
+import { followsFromClose, quietAtClose } from '../own-close.ts'
 
 /** A program that could not fire a timer retries after this time. */
 const TICK_RETRY_MS = 1000
@@ -183,9 +184,11 @@ export class Machine<State, Command, Result> {
   }
 
   /** Every program applies the command once. Resolves with a copy of what `apply` returns here. */
-  async propose(command: Command, options: CallOptions = {}): Promise<Result> {
-    checkOptions('propose', options, CALL_KINDS)
-    return (await this.#proposer.propose(commandLine(command), options)) as Result
+  propose(command: Command, options: CallOptions = {}): Promise<Result> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('propose', options, CALL_KINDS)
+      return (await this.#proposer.propose(commandLine(command), options)) as Result
+    })
   }
 
   /**
@@ -394,7 +397,8 @@ export class Machine<State, Command, Result> {
     this.#aborter.abort(failure?.error ?? closedError(undefined, 'the machine'))
     this.#timerAlarm.clear()
     this.#quietAlarm.clear()
-    for (const subscription of this.#subscriptions) subscription.end(failure)
+    const ending = followsFromClose(this.#caller, failure?.error) ? undefined : failure
+    for (const subscription of this.#subscriptions) subscription.end(ending)
     if (failure === undefined) this.#ended.resolve()
     else this.#ended.reject(failure.error)
   }
