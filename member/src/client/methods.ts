@@ -4,15 +4,19 @@ import {
   decodeMemberAddResponse,
   decodeMemberListResponse,
   decodeMemberRemoveResponse,
+  decodeMemberUpdateResponse,
   encodeMemberAddRequest,
   encodeMemberListRequest,
   encodeMemberRemoveRequest,
+  encodeMemberUpdateRequest,
   type MemberAddRequest,
   type MemberAddResponse,
   type MemberListRequest,
   type MemberListResponse,
   type MemberRemoveRequest,
   type MemberRemoveResponse,
+  type MemberUpdateRequest,
+  type MemberUpdateResponse,
 } from '../wire/cluster.gen.ts'
 import * as keys from '../wire/keys.gen.ts'
 import {
@@ -171,6 +175,13 @@ export const MEMBER_REMOVE: Method<MemberRemoveRequest, MemberRemoveResponse> = 
   path: '/etcdserverpb.Cluster/MemberRemove',
   encode: encodeMemberRemoveRequest,
   decode: decodeMemberRemoveResponse,
+  isIdempotent: false,
+}
+
+export const MEMBER_UPDATE: Method<MemberUpdateRequest, MemberUpdateResponse> = {
+  path: '/etcdserverpb.Cluster/MemberUpdate',
+  encode: encodeMemberUpdateRequest,
+  decode: decodeMemberUpdateResponse,
   isIdempotent: false,
 }
 

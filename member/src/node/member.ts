@@ -266,6 +266,13 @@ export class Member implements MemberView, ServingMember {
     setPeers(this.#options, this.stateMachine)
   }
 
+  /** Also dials these URLs of peers, by member ID, until the record of any member changes. */
+  suggestPeerUrls(urls: ReadonlyMap<string, readonly string[]>): void {
+    const recorded = (id: MemberId) => this.stateMachine.members.get(id)?.peerUrls ?? []
+    const locate = (id: MemberId) => [...new Set([...(urls.get(id) ?? []), ...recorded(id)])]
+    setPeers({ ...this.#options, locate }, this.stateMachine)
+  }
+
   /** Called when a peer reports that this member was removed from the cluster. */
   onRemovalReported(): void {
     this.#onRemoved()

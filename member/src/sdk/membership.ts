@@ -8,6 +8,7 @@ import type { CallOptions } from '../client/channel.ts'
 import { type Access, dial } from '../client/dial.ts'
 import { isRetryable, mayHaveHappened } from '../client/failures.ts'
 import { MEMBER_LIST, MEMBER_REMOVE, MOVE_LEADER, STATUS } from '../client/methods.ts'
+import { CODES } from '../grpc/status.ts'
 
 const RETRY_MS = 200
 /** An attempt with less time would only replace the cluster's refusal by a timeout. */
@@ -86,20 +87,40 @@ export async function listMembers(caller: Caller, call: CallOptions): Promise<Cl
 export function idToRemove(members: readonly ClusterMember[], nameOrId: string): string {
   if (MEMBER_ID.test(nameOrId) && matching(members, nameOrId).length === 0) return nameOrId
   const { id } = findMember(members, nameOrId)
-  if (members.some((other) => other.id !== id && !other.isLearner)) return id
-  const message = 'the last voter cannot be removed: let another member join first'
-  throw new RaftbaseError('MEMBERSHIP_UNSAFE', message, { details: { member: id } })
+  if (isLastVoter(members, id)) throw lastVoterError(id)
+  return id
 }
 
-export function removeById(caller: Caller, id: string, deadline: Deadline): Promise<void> {
-  return deadline.retry(async () => {
+function isLastVoter(members: readonly ClusterMember[], id: string): boolean {
+  return members.every((other) => other.id === id || other.isLearner)
+}
+
+function lastVoterError(id: string): RaftbaseError {
+  const message =
+    'the last voter cannot be removed: let another member join first, or stop it with close()'
+  return new RaftbaseError('MEMBERSHIP_UNSAFE', message, { details: { member: id } })
+}
+
+export async function removeById(caller: Caller, id: string, deadline: Deadline): Promise<void> {
+  const isLast = await deadline.retry(async () => {
     try {
       await caller.call(MEMBER_REMOVE, { ID: BigInt(`0x${id}`) }, deadline.call)
     } catch (error) {
+      // The others may have left meanwhile. etcd's refusal then blames members that never started.
+      if (isTooFewStarted(error) && isLastVoter(await listMembers(caller, deadline.call), id)) {
+        return true
+      }
       // An earlier attempt or another program has removed it.
       if (!hasCode(error, 'NOT_FOUND')) throw error
     }
+    return false
   })
+  if (isLast) throw lastVoterError(id)
+}
+
+function isTooFewStarted(error: unknown): boolean {
+  if (!(error instanceof RaftbaseError)) return false
+  return error.code === 'MEMBERSHIP_UNSAFE' && error.details['grpcCode'] === CODES.unknown
 }
 
 /** Returns the new leader. Only the leader takes the request, so it may have to be dialled. */

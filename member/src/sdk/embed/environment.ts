@@ -1,10 +1,10 @@
 // Applies the RAFTBASE_ variables that the library reads, and warns of the others, which users copy
 // from the manual of the command line. A managed member reads them all (managed/settings.ts).
 
-import { resolve } from 'node:path'
+import { relative, resolve, sep } from 'node:path'
 import { variable } from '../../../../lib/config/config.ts'
 import { suggest } from '../../../../lib/config/suggest.ts'
-import { unwrap } from '../../../../lib/config/typed-text.ts'
+import { parseBoolean, unwrap } from '../../../../lib/config/typed-text.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { hasMemberData } from '../../boot/etcd-data.ts'
 import { isForeignVariable } from '../../config/foreign-variables.ts'
@@ -15,7 +15,7 @@ import { camelCase } from './setting-names.ts'
 import { EMBEDDED_SETTINGS, rowOf } from './setting-types.ts'
 import type { MemberSettings } from './settings.gen.ts'
 
-export const STANDALONE_VARIABLE = 'RAFTBASE_STANDALONE'
+const STANDALONE_VARIABLE = 'RAFTBASE_STANDALONE'
 const DATA_DIR_VARIABLE = 'RAFTBASE_DATA_DIR'
 const ALWAYS_READ = ['standalone', 'etcd-version', 'failpoints']
 const OF_DISCOVERY = [
@@ -45,10 +45,16 @@ export function withEnvironment(
   warn: Warn,
   alsoRead: readonly string[] = [],
 ): MemberSettings {
+  const applied = withDataDirVariable(settings, warn)
+  warnOfVariables(applied, warn, alsoRead)
+  return applied
+}
+
+/** Throws CONFIG_INVALID. */
+export function withDataDirVariable(settings: MemberSettings, warn: Warn): MemberSettings {
   const given = readVariable(DATA_DIR_VARIABLE)
-  const applies = given !== '' && settings.dataDir === undefined
-  warnOfVariables(settings, warn, applies ? [...alsoRead, DATA_DIR_VARIABLE] : alsoRead)
-  return applies ? { ...settings, dataDir: chooseDataDir(given, settings, warn) } : settings
+  if (given === '' || settings.dataDir !== undefined) return settings
+  return { ...settings, dataDir: chooseDataDir(given, settings, warn) }
 }
 
 /** Warns of each variable that has no effect. No warning shows a value, which may be a secret. */
@@ -64,8 +70,28 @@ export function warnOfVariables(
   }
 }
 
+/** True in production, unless the option or else the variable says that the instance is alone. */
+export function expectsPeers(standalone: boolean | undefined): boolean {
+  const field = STANDALONE_VARIABLE
+  const parsed = parseBoolean(readVariable(field) || 'false')
+  if (parsed.ok) return readVariable('NODE_ENV') === 'production' && !(standalone ?? parsed.value)
+  throw new RaftbaseError('CONFIG_INVALID', `${field} ${parsed.reason}`, { details: { field } })
+}
+
+/** PM2 passes its settings as variables. Its watcher reacts to every file that is not hidden. */
+export function warnOfWatcher(dataDir: string, warn: Warn): void {
+  const { pm_cwd: root, watch, ignore_watch: ignored } = process.env
+  if (root === undefined || watch !== 'true' || ignored !== undefined) return
+  const path = relative(root, dataDir)
+  if (path.split(sep).some((part) => part.startsWith('.') || part === 'node_modules')) return
+  warn(
+    'watcher',
+    `PM2 watches ${dataDir}, so every write restarts this program. Add ${path} to its ignore_watch, or choose a dataDir whose name begins with a dot.`,
+  )
+}
+
 /** Returns an empty string for a variable that is not set. */
-export function readVariable(field: string): string {
+function readVariable(field: string): string {
   return unwrap(process.env[field] ?? '')
 }
 

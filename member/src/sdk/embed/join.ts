@@ -14,12 +14,13 @@ import { CONNECT_KINDS, type JoinOptions, warnOfUnusedTls, urlsOf } from '../con
 import { type ClientTls, type Credentials, readTls } from '../../client/credentials.ts'
 import { type Access, dial } from '../../client/dial.ts'
 import { type ClusterMember, Deadline, idText, listMembers, removeById } from '../membership.ts'
-import { MEMBER_ADD } from '../../client/methods.ts'
+import { MEMBER_ADD, MEMBER_UPDATE } from '../../client/methods.ts'
 import { CALL_KINDS, checkArgument, checkOptions, type Kinds } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE } from '../../wal/metadata.ts'
 import type { MemberState } from './port-messages.ts'
 import type { MemberSettings } from './settings.gen.ts'
+import { REPLACEMENT_ADVICE } from './unmanaged/state-warnings.ts'
 
 const JOIN_TIMEOUT_MS = 60_000
 const UNREGISTER_TIMEOUT_MS = 10_000
@@ -106,7 +107,7 @@ export class Join<Member extends StartedMember> {
     } catch (error) {
       await member?.close()
       await this.#unregister()
-      throw error
+      throw withReplacementAdvice(error)
     } finally {
       this.#caller.close()
     }
@@ -166,20 +167,46 @@ export class Join<Member extends StartedMember> {
     }
   }
 
+  /** A member that the leader has never reached cannot publish its corrected peer URLs itself. */
+  async #correctPeerUrls(member: Member): Promise<void> {
+    const peerURLs = this.#request.config.advertisePeerUrls
+    const members = await listMembers(this.#caller, this.#deadline.call)
+    const own = members.find(({ id }) => id === member.state?.status.memberId)
+    if (own?.name !== '' || own.peerUrls.toSorted().join() === peerURLs.toSorted().join()) return
+    await this.#caller.call(
+      MEMBER_UPDATE,
+      { ID: BigInt(`0x${own.id}`), peerURLs },
+      this.#deadline.call,
+    )
+  }
+
   async #waitForVote(member: Member): Promise<void> {
     const { config, signal } = this.#request
     const failed = new AbortController()
     member.closed.catch((error: unknown) => failed.abort(error))
+    let cause: unknown
+    // The wait does not depend on this, because a member that has joined needs no endpoint.
+    if (this.#addedId === undefined && !isVoter(member.state)) {
+      this.#deadline
+        .retry(() => this.#correctPeerUrls(member))
+        .catch((error: unknown) => (cause = error))
+    }
     while (!isVoter(member.state)) {
       signal?.throwIfAborted()
       failed.signal.throwIfAborted()
       if (this.#deadline.leftMs <= 0) {
-        const message = `the member has not become a voter within join.timeoutMs: check that the others can reach ${config.advertisePeerUrls.join(', ')}, and start it again to continue`
-        throw new RaftbaseError('NOT_READY', message, { details: { reason: 'learner' } })
+        const message = `the member has not become a voter within join.timeoutMs: check that the others can reach ${config.advertisePeerUrls.join(', ')}, and start it again with the same dataDir to continue. To give up instead, call removeMember('${member.state?.status.memberId}') on another member, because an unfinished join can block others`
+        throw new RaftbaseError('NOT_READY', message, { details: { reason: 'learner' }, cause })
       }
       await this.#caller.pause(POLL_MS)
     }
   }
+}
+
+function withReplacementAdvice(cause: unknown): unknown {
+  if (!(cause instanceof RaftbaseError) || cause.code !== 'MEMBERSHIP_UNSAFE') return cause
+  const { code, message, details } = cause
+  return new RaftbaseError(code, `${message}. ${REPLACEMENT_ADVICE}`, { details, cause })
 }
 
 function hasIdentity({ dataDir }: MemberConfig): boolean {

@@ -13,7 +13,8 @@ import { camelCase, fieldOf, withoutFlags } from './setting-names.ts'
 import { acceptedOf, EMBEDDED_SETTINGS, type EmbeddedSetting, isOfType } from './setting-types.ts'
 import type { MemberSettings } from './settings.gen.ts'
 
-const LOCAL_API = '127.0.0.1:8080'
+/** A default port moves up by this much if PORT gives it to the program. */
+const PORT_SHIFT = 10_000
 const SETTINGS: ReadonlyMap<string, EmbeddedSetting> = new Map(
   EMBEDDED_SETTINGS.map((name) => [camelCase(name), name]),
 )
@@ -22,9 +23,11 @@ const SETTINGS: ReadonlyMap<string, EmbeddedSetting> = new Map(
 export function configOf(settings: MemberSettings): MemberConfig {
   const problems: ConfigProblem[] = []
   // The REST API listens on all addresses only if the program explicitly configures that.
-  const { apiAddr = LOCAL_API } = settings
+  const { apiAddr = defaultPort(8080) } = settings
   const local = {
     ...settings,
+    ...movedUrl('clientUrl', 2379, settings.clientUrl ?? settings.advertiseClientUrl),
+    ...movedUrl('peerUrl', 2380, settings.peerUrl ?? settings.advertisePeerUrl),
     apiAddr: typeof apiAddr === 'number' ? `127.0.0.1:${apiAddr}` : apiAddr,
   }
   const loaded = loadMemberConfig({
@@ -39,6 +42,15 @@ export function configOf(settings: MemberSettings): MemberConfig {
   throw refusal(problems)
 }
 
+function defaultPort(usual: number): number {
+  return Number(process.env['PORT']) === usual ? usual + PORT_SHIFT : usual
+}
+
+function movedUrl(option: 'clientUrl' | 'peerUrl', usual: number, given: unknown): MemberSettings {
+  const port = defaultPort(usual)
+  return given === undefined && port !== usual ? { [option]: `http://127.0.0.1:${port}` } : {}
+}
+
 /** The other half of the memory limit is left to the program. */
 export function memberMemoryBytes(): number {
   return systemMemoryLimitBytes() / 2
@@ -47,7 +59,11 @@ export function memberMemoryBytes(): number {
 type FieldAndFlag = readonly [field: string, flag: string]
 
 /** Throws CONFIG_INVALID for unknown names and wrong types. It does not check the values. */
-export function checkedFlagsOf(settings: MemberSettings): readonly FieldAndFlag[] {
+export function checkedFlagsOf(
+  options: MemberSettings & { readonly standalone?: unknown },
+): readonly FieldAndFlag[] {
+  // The environment decides whether a managed instance is alone.
+  const { standalone: _standalone, ...settings } = options
   const problems: ConfigProblem[] = []
   const flags = flagsOf(settings, problems)
   if (problems.length > 0) throw refusal(problems)

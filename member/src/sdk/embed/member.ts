@@ -1,5 +1,5 @@
 // A member embedded in a program. It runs in its own thread. Unless it is managed (managed/), it
-// handles no signals, never exits the process, and logs nothing without a logger.
+// handles no signals, never exits the process, and only warns without a logger.
 
 import { EventEmitter } from 'node:events'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -19,6 +19,7 @@ import { processWarnings, reportingTo } from '../machine/reporting.ts'
 import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
 import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_KINDS, checkOptions } from '../options.ts'
+import type { Warn } from '../warnings.ts'
 import { guarded, logLine, type MemberLogger } from './logger.ts'
 import { type ManagedMachines, managedHost } from './managed/machine-registry.ts'
 import { followThread, type MemberThread } from './member-thread.ts'
@@ -47,6 +48,8 @@ export interface Host {
   readonly credentials: () => Credentials
   /** A test cluster supplies its own clock. */
   readonly dependencies?: ClientDependencies
+  /** A managed member has none, because its supervisor and its log report everything. */
+  readonly warn?: Warn
   readonly managed?: ManagedMachines
 }
 
@@ -71,6 +74,7 @@ export class EmbeddedMember extends Cluster {
   readonly #starting = Promise.withResolvers<void>()
   readonly #closing = Promise.withResolvers<void>()
   #leaving: Promise<void> | undefined
+  #hasStarted = false
   #hasLeft = false
   #state: MemberState | undefined
   /** A summary of the state that the last `change` event reported. */
@@ -242,6 +246,9 @@ export class EmbeddedMember extends Cluster {
       case 'log':
         logLine(this.#log, message.line)
         break
+      case 'warning':
+        this.#host.warn?.(message.key, message.message)
+        break
       case 'activate':
         void this.#host.managed?.machines.activate(message)
         break
@@ -249,6 +256,7 @@ export class EmbeddedMember extends Cluster {
         this.#takeState(message.state)
         break
       case 'started':
+        this.#hasStarted = true
         this.#starting.resolve()
         void this.#missingMachines.run()
         break
@@ -293,6 +301,7 @@ export class EmbeddedMember extends Cluster {
     this.#channel.close(error)
     void this.registration.close()
     this.#starting.reject(error)
+    if (this.#hasStarted) this.#host.warn?.('failed', describeFailure(this.name, error))
     this.events.emit('failed', error)
   }
 
@@ -304,4 +313,9 @@ export class EmbeddedMember extends Cluster {
     if (this.#failure === undefined) this.#closing.resolve()
     else this.#closing.reject(this.#failure)
   }
+}
+
+function describeFailure(name: string, error: Error): string {
+  const code = error instanceof RaftbaseError ? error.code : 'INTERNAL'
+  return `The member ${name} has stopped, so every call fails: ${error.message}. Correct that (docs/errors.md#${code.toLowerCase()}) and restart the program.`
 }

@@ -66,6 +66,7 @@ export type FromMember =
       readonly message: Uint8Array | undefined
     }
   | { readonly type: 'log'; readonly line: string }
+  | { readonly type: 'warning'; readonly key: string; readonly message: string }
   | { readonly type: 'state'; readonly state: MemberState }
   | { readonly type: 'started' }
   | { readonly type: 'refused' | 'failed'; readonly error: SerializedError }

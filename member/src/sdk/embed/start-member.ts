@@ -2,11 +2,13 @@
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import type { JoinOptions } from '../connect.ts'
+import { type JoinOptions, urlsOf } from '../connect.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { accountOf, type LoginOptions } from '../login-options.ts'
-import { CALL_KINDS, checkArgument } from '../options.ts'
+import { CALL_KINDS, checkArgument, FLAG } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
+import { warner } from '../warnings.ts'
+import { expectsPeers, warnOfVariables, warnOfWatcher, withDataDirVariable } from './environment.ts'
 import { credentialsOf, Join, readJoin } from './join.ts'
 import { type MemberLogger, mustLog } from './logger.ts'
 import { isClientInstance, isManaged } from './managed/settings.ts'
@@ -16,6 +18,8 @@ import { configOf } from './member-settings.ts'
 import { startMemberThread } from './member-thread.ts'
 import type { MemberSettings } from './settings.gen.ts'
 import { SharedThread } from './sharing/shared-thread.ts'
+import type { UnmanagedThreadData } from './unmanaged/duties.ts'
+import { explainSecondStart } from './unmanaged/second-start.ts'
 import { warnOfUnusedSettings } from './unused-settings.ts'
 
 export interface MemberOptions extends MemberSettings, LoginOptions {
@@ -26,9 +30,11 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
   readonly join?: string | readonly string[] | JoinOptions | undefined
   /**
    * Without one, the member logs to standard error if `logLevel` is set, in a pod of a RaftCluster
-   * and under `raftbase dev`. Otherwise it logs nothing.
+   * and under `raftbase dev`. Otherwise only the states that need a person become process warnings.
    */
   readonly logger?: MemberLogger | undefined
+  /** Says that this instance is meant to be a cluster of its own, which avoids a warning in production. */
+  readonly standalone?: boolean | undefined
   /** Registers this program, so that `instances()` lists it. By default it does not register. */
   readonly instance?: boolean | InstanceOptions | undefined
   /** Cancels the startup. */
@@ -50,14 +56,18 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
   return member
 }
 
-/** @internal With `isShared`, all who open the data directory use one member. */
+/**
+ * @internal Only `openCluster` passes `opening`, and reads RAFTBASE_DATA_DIR. With `isShared`, all
+ * who open the data directory use one member.
+ */
 export async function start(
   options: Omit<MemberOptions, 'instance'>,
-  { isShared = false } = {},
+  opening?: { readonly isShared: boolean },
 ): Promise<EmbeddedMember> {
-  const { logger, signal, user, password, join: givenJoin, ...settings } = options
+  const { logger, signal, user, password, join: givenJoin, standalone, ...given } = options
   const account = accountOf('startMember', { user, password })
   if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
+  if (standalone !== undefined) checkArgument('startMember', 'standalone', standalone, FLAG)
   signal?.throwIfAborted()
   if (logger !== undefined) mustLog(logger)
   if (isClientInstance()) {
@@ -66,49 +76,60 @@ export async function start(
     throw new RaftbaseError('CONFIG_INVALID', message)
   }
   if (isManaged()) {
-    return startManagedMember(settings, {
+    return startManagedMember(given, {
       logger,
       account,
       signal,
       hasJoin: givenJoin !== undefined,
     })
   }
-  const join = givenJoin === undefined ? undefined : readJoin(givenJoin, settings)
+  const join = givenJoin === undefined ? undefined : readJoin(givenJoin, given)
   const joinAccount = accountOf('join', join ?? {}) ?? account
-  const config = configOf(settings)
   // A program that sets a log level wants a log.
-  const log = logger ?? (settings.logLevel && createLogger({ level: config.logLevel }))
+  const log = logger ?? (given.logLevel && createLogger({ level: configOf(given).logLevel }))
+  const warn = warner(log)
+  const settings = opening === undefined ? given : withDataDirVariable(given, warn)
+  const config = configOf(settings)
+  warnOfVariables({ ...options, ...settings }, warn)
+  warnOfWatcher(config.dataDir, warn)
   warnOfUnusedSettings(settings, config, log)
   const host = {
-    isShared,
+    isShared: opening?.isShared === true,
+    warn,
     logger: log,
     account,
     joinAccount,
     credentials: () => credentialsOf(config, join?.tls),
   }
-  if (join === undefined) return launch(config, host, signal)
+  if (join === undefined) {
+    const peersExpected = expectsPeers(standalone) ? 'production' : undefined
+    return launch(config, { ...host, unmanaged: { peersExpected } }, signal)
+  }
+  const credentials = host.credentials()
+  const urls = urlsOf(join.endpoints, credentials)
+  const unmanaged = { peersExpected: 'join', join: { urls, credentials } } as const
   return new Join({
     options: join,
     config,
-    access: { credentials: host.credentials(), account: joinAccount },
+    access: { credentials, account: joinAccount },
     signal,
-    start: (more) => launch(configOf({ ...settings, ...more }), host, signal),
+    start: (more) => launch(configOf({ ...settings, ...more }), { ...host, unmanaged }, signal),
   }).run()
 }
 
 async function launch(
   config: MemberConfig,
-  host: Host & { readonly isShared: boolean },
+  host: Host & { readonly isShared: boolean; readonly unmanaged: UnmanagedThreadData },
   signal: AbortSignal | undefined,
 ): Promise<EmbeddedMember> {
   signal?.throwIfAborted()
-  const { logger } = host
+  const { logger, unmanaged } = host
   const logLevel = logger === undefined ? 'silent' : config.logLevel
   const worker = host.isShared
-    ? new SharedThread({ config, logLevel })
-    : startMemberThread({ config, logLevel })
+    ? new SharedThread({ config, logLevel, unmanaged })
+    : startMemberThread({ config, logLevel, unmanaged })
   const member = new EmbeddedMember(worker, { name: config.name, ...host })
-  await member.waitForStart(member.started, signal)
+  await member.waitForStart(explainSecondStart(member, config.dataDir), signal)
   return member
 }
 

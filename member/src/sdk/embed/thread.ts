@@ -18,6 +18,8 @@ import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
 import { serializeError } from './serialized-error.ts'
 import { type HostRequest, SharingHost } from './sharing/host.ts'
+import { startDuties, type UnmanagedThreadData } from './unmanaged/duties.ts'
+import { warnOfLine } from './unmanaged/log-warnings.ts'
 
 /** The data with which the program starts the thread. */
 export interface ThreadData {
@@ -28,17 +30,24 @@ export interface ThreadData {
   /** True if others who open the data directory may use this member. */
   readonly isShared?: boolean
   readonly managed?: ManagedThreadData
+  readonly unmanaged?: UnmanagedThreadData
   readonly test?: TestThreadData
 }
 
 const port = parentPort!
-const { config, logLevel, predecessorWaitMs, isShared, managed, test } = workerData as ThreadData
+const { config, logLevel, predecessorWaitMs, isShared, managed, unmanaged, test } =
+  workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
 const levels = new LogLevels()
-const destination = { write: (line: string) => outbox.send({ type: 'log', line }) }
+const warn = (key: string, message: string): void => outbox.send({ type: 'warning', key, message })
+const onlyWarns = unmanaged !== undefined && logLevel === 'silent'
+const destination = {
+  write: (line: string) =>
+    onlyWarns ? warnOfLine(line, warn) : outbox.send({ type: 'log', line }),
+}
 const log = createLogger({
-  level: logLevel,
+  level: onlyWarns ? 'warn' : logLevel,
   levels,
   ...(managed?.hasLogger === false ? {} : { destination }),
 })
@@ -73,7 +82,9 @@ async function run(): Promise<void> {
   publishState(member)
   outbox.send({ type: 'started' })
   host?.serve(member.accept)
+  const endDuties = unmanaged && startDuties(member.node, unmanaged, { config, log, warn })
   const failure = await Promise.race([stop.promise, member.failed])
+  endDuties?.()
   if (failure !== undefined) outbox.send({ type: 'failed', error: serializeError(failure) })
   else await host?.drain()
   await member.stop()

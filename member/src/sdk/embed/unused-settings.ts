@@ -1,7 +1,8 @@
 // Warns of settings that have no effect without another one. A member accepts them, as etcd does.
 
 import type { MemberConfig } from '../../config/config.ts'
-import { guarded, type MemberLogger } from './logger.ts'
+import { warner } from '../warnings.ts'
+import type { MemberLogger } from './logger.ts'
 import type { MemberSettings } from './settings.gen.ts'
 
 /** Without a logger, the warnings become process warnings. */
@@ -10,10 +11,7 @@ export function warnOfUnusedSettings(
   { tls, listenPeer, listenClient }: MemberConfig,
   logger: MemberLogger | undefined,
 ): void {
-  const warn = (message: string): void => {
-    if (logger === undefined) process.emitWarning(message, { type: 'RaftbaseWarning' })
-    else guarded(logger).warn({}, message)
-  }
+  const warn = (message: string): void => warner(logger)(message, message)
   if (settings.autoCompactionMode !== undefined && settings.autoCompactionRetention === undefined) {
     warn('autoCompactionMode has no effect without autoCompactionRetention')
   }

@@ -11,6 +11,7 @@ import {
   type MemberOptions,
   startMember,
 } from '../../../../member/src/sdk/index.ts'
+import { Deadline, removeById } from '../../../../member/src/sdk/membership.ts'
 import { loadSnapshot } from '../../../../member/src/node/snapshots/restore.ts'
 import { DiskFileSystem } from '../../../../member/src/wal/disk.ts'
 import { testCa, leaf } from '../../../support/certificates.ts'
@@ -140,3 +141,46 @@ test('with TLS and users, a program joins, moves the leader, saves a snapshot an
   expect(await n1.lock('a', () => namesAt(n1), SLOW)).toEqual(['n1'])
   expect(await codeOf(startMember(joiner))).toBe('MEMBER_REMOVED')
 }, 180_000)
+
+test('a join continues at a corrected address, and of two that leave the last learns why it cannot', async () => {
+  const [first, second] = [await alone('n1'), await alone('n2')]
+  const endpoints = String(first.clientUrl)
+  await using n1 = await startMember(first)
+  await n1.kv.put('a', '1', SLOW)
+  const advertisePeerUrl = `http://127.0.0.1:${(await freePorts(1))[0]}`
+  const mistake = { ...second, advertisePeerUrl, join: { endpoints, timeoutMs: 3000 } }
+  await expect(startMember(mistake)).rejects.toThrow(`can reach ${advertisePeerUrl}`)
+  await using n2 = await startMember({ ...second, join: endpoints })
+  expect((await n2.kv.get('a', SLOW)).value).toBe('1')
+
+  // This is the step of `leave` that follows its look at the members.
+  await n2.leave(SLOW)
+  const caller = dial([endpoints], {})
+  const removal = removeById(caller, n1.state!.status.memberId!, new Deadline(caller, {}))
+  await expect(removal.finally(() => caller.close())).rejects.toThrow('the last voter')
+}, 180_000)
+
+// Only Linux has more than one loopback address by default.
+test.runIf(process.platform === 'linux')(
+  'members that all move to other hosts find each other through join',
+  async () => {
+    const before = await settingsOf(2)
+    const old = await Promise.all(before.map((settings) => startMember(settings)))
+    await old[0]!.kv.put('a', '1', SLOW)
+    await Promise.all(old.map((member) => member.close()))
+    const moved = before.map((settings, i) => ({
+      ...settings,
+      initialCluster: undefined,
+      clientUrl: String(settings.clientUrl).replace('.1:', `.${i + 2}:`),
+      peerUrl: String(settings.peerUrl).replace('.1:', `.${i + 2}:`),
+    }))
+    const endpoints = moved.map(({ clientUrl }) => clientUrl)
+    await using n1 = await startMember({ ...moved[0], join: endpoints })
+    await using n2 = await startMember({ ...moved[1], join: endpoints })
+    expect((await n2.kv.get('a', SLOW)).value).toBe('1')
+    const recorded = async () =>
+      (await n1.members(SLOW)).flatMap(({ peerUrls }) => peerUrls).toSorted()
+    await expect.poll(recorded, { timeout: 30_000 }).toEqual(moved.map(({ peerUrl }) => peerUrl))
+  },
+  180_000,
+)
