@@ -72,6 +72,7 @@ export class Agent {
   #mustReload = false
   /** This is set from the decision to stop the member, and resolves when it has drained. */
   #draining: PromiseWithResolvers<void> | undefined
+  #isFounding = false
   #isBusy = false
   #isAwake = false
   #hasExited = false
@@ -83,7 +84,7 @@ export class Agent {
     this.#survey = new Survey({ ...options, onChange: this.#wake })
     this.#problems = new ProblemLog(options)
     this.#identity = directory.identity
-    this.#unusedName = directory.record?.consent?.name ?? this.#newName()
+    this.#unusedName = directory.record?.consent?.name ?? directory.keptName ?? this.#newName()
     this.#report = { ...this.#ownFacts(), version: 0, view: undefined, ...NO_MEMBER }
     this.#timer = timers.every(TICK_MS, this.#wake)
     this.#wake()
@@ -158,7 +159,9 @@ export class Agent {
     this.#survey.poll({ self, isUrgent: !route.isServed || self.phase !== 'running' })
     if (self.member?.service === 'drained') this.#draining?.resolve()
     if (this.#isBusy) return
-    const step = decide({ ...facts, self, viewMs: nowMs - this.#viewSinceMs })
+    const isNameKept = this.#options.directory.keptName !== undefined
+    const own = { self, isNameKept, isFounding: this.#isFounding }
+    const step = decide({ ...facts, ...own, viewMs: nowMs - this.#viewSinceMs })
     if (this.#mustReload && step.type !== 'exit') {
       const isDue = this.#holder !== undefined || !this.#failures.isWaiting(nowMs)
       if (self.phase === 'closed') void this.#run(() => this.#exit())
@@ -236,7 +239,10 @@ export class Agent {
     const { directory, newId, log } = this.#options
     const { name } = this.#report
     log.info({ step: step.type, member: name }, 'discovery takes a step')
+    this.#isFounding = step.type === 'found'
     switch (step.type) {
+      case 'keepName':
+        return directory.keepName(name)
       case 'propose': {
         const founding = { token: newId(), voters: step.voters }
         const cluster = founderOf(founding, name).clusterId
@@ -259,8 +265,10 @@ export class Agent {
       }
       case 'resume':
         return this.#start(this.#identity!)
+      case 'stop':
+        return this.#reload()
       case 'discard':
-        return this.#reload(() => directory.markRemoved())
+        return this.#discard()
       case 'exit':
         return this.#exit()
       default:
@@ -300,14 +308,24 @@ export class Agent {
 
   /** Stops the member, changes the directory, and continues with what is in it then. */
   async #reload(change?: () => Promise<void>): Promise<void> {
-    const { directory, clock } = this.#options
+    const { directory } = this.#options
     await this.#stopMember()
     await change?.()
     await directory.load()
     this.#mustReload = false
     const wasSeated = this.#identity !== undefined
     this.#identity = directory.identity
-    if (!wasSeated || this.#identity !== undefined) return
+    if (wasSeated && this.#identity === undefined) this.#rename()
+  }
+
+  async #discard(): Promise<void> {
+    const wasSeated = this.#identity !== undefined
+    await this.#reload(() => this.#options.directory.markRemoved())
+    if (!wasSeated) this.#rename()
+  }
+
+  #rename(): void {
+    const { directory, clock } = this.#options
     this.#unusedName = directory.record?.consent?.name ?? this.#newName()
     this.#losses.add(clock.monotonicMs())
   }

@@ -14,6 +14,7 @@ import {
   reportsOf,
   runningVoters,
   type Surroundings,
+  survivorsOf,
   votersOf,
 } from './report.ts'
 import { oddAtMost, wantedVoterCount } from './seats.ts'
@@ -24,8 +25,8 @@ const STABLE_MS = 1000
 const FRESH_MS = 1000
 /** The others need this long to learn that a member's silence will be no accident. */
 const NOTICE_MS = 200
-/** Platforms usually kill a process ten seconds after the signal. */
-const WAIT_MS_MAX = 8000
+/** Platforms usually kill a process ten seconds after the signal, and a leader may need two to stop. */
+const WAIT_MS_MAX = 7000
 /** A copy that is under way may use the 30 seconds of Kubernetes and ECS. */
 export const HANDOVER_MS_MAX = 25_000
 
@@ -36,6 +37,10 @@ export interface Observation extends Surroundings {
   readonly create: CreatePolicy
   /** The time for which `self.view` has not changed. */
   readonly viewMs: number
+  /** True if the step `keepName` has been taken. */
+  readonly isNameKept?: boolean
+  /** True if the latest step was `found`. */
+  readonly isFounding?: boolean
   /** The time since the phase became `closed`, or 0. */
   readonly closedMs: number
   /** True if the platform is known to wait 30 seconds before it kills a process. */
@@ -44,6 +49,8 @@ export interface Observation extends Surroundings {
 
 export type Step =
   | { readonly type: 'wait' }
+  /** Store this instance's name, so that a proposal with it is still of use after a restart. */
+  | { readonly type: 'keepName' }
   /** Consent to a new cluster of these voters, as the first instance to do so. */
   | { readonly type: 'propose'; readonly voters: readonly string[] }
   /** Record the cluster of this instance, and set aside any data from before its recovery. */
@@ -52,9 +59,11 @@ export type Step =
   | { readonly type: 'founded' }
   /** These three start the member: as a first voter, as a learner, or from its data. */
   | { readonly type: 'found'; readonly founding: Founding }
-  | { readonly type: 'join'; readonly orders: Orders }
+  | { readonly type: 'join'; readonly orders: Pick<Orders, 'clusterId' | 'token'> }
   | { readonly type: 'resume' }
-  /** Stop the member and delete its data. */
+  /** Stop the member, so that it can start in another way. */
+  | { readonly type: 'stop' }
+  /** Stop the member, delete its data, and take a new name. */
   | { readonly type: 'discard' }
   | { readonly type: 'exit' }
 
@@ -72,8 +81,14 @@ export function decide(observed: Observation): Step {
   const { founding } = self
   const isFounder = founding?.voters.includes(self.name) === true
   if (founding !== undefined && hasLeader(isFounder ? [self] : ours)) return { type: 'founded' }
+  // A blank first voter that finds a log waits for most other first voters, in case it has lost a
+  // disk. Its consent proves that it has not, so it starts like a learner instead.
+  const isLate = isFounder && !self.member?.position.index && survivorsOf(ours).length > 0
+  if (isLate && observed.isFounding && !hasLeader(ours)) return { type: 'stop' }
   if (self.member !== undefined || self.fitness === 'unfit') return WAIT
-  if (self.memberId !== undefined) return yieldsToCopy(self, ours) ? WAIT : { type: 'resume' }
+  if (yieldsToCopy(self, ours)) return WAIT
+  if (self.memberId !== undefined) return { type: 'resume' }
+  if (isLate) return { type: 'join', orders: { clusterId: self.cluster, token: founding.token } }
   if (isFounder) return hasConsent(observed, ours) ? { type: 'found', founding } : WAIT
   const orders = ours.find(({ member }) => member?.orders?.admitted.includes(self.name))
   if (orders === undefined || self.phase !== 'running') return WAIT
@@ -81,8 +96,10 @@ export function decide(observed: Observation): Step {
 }
 
 /** A member reports a removal only after applying it, so the removal is committed. */
-export function isRemoved({ memberId }: Report, ours: readonly Report[]): boolean {
-  return memberId !== undefined && ours.some(({ member }) => member?.removed.includes(memberId))
+export function isRemoved({ memberId, name }: Report, ours: readonly Report[]): boolean {
+  if (memberId === undefined)
+    return ours.some(({ member }) => member?.orders?.spent?.includes(name))
+  return ours.some(({ member }) => member?.removed.includes(memberId))
 }
 
 /** Returns an instance of the cluster that a program of `cluster` should belong to instead. */
@@ -136,14 +153,17 @@ export function viewOf(observed: Omit<Observation, 'viewMs'>): string | undefine
 
 function decideCreation(observed: Observation): Step {
   const { self, viewMs } = observed
-  if (self.view === undefined || viewMs < STABLE_MS) return WAIT
+  if (self.view === undefined) return WAIT
+  if (!observed.isNameKept) return { type: 'keepName' }
+  if (viewMs < STABLE_MS) return WAIT
   const listed = completeList(observed)
   if (listed === undefined || listed.some(({ view }) => view !== self.view)) return WAIT
   if (listed.some(({ id }) => id < self.id)) return WAIT
-  const voters = listed
-    .toSorted((a, b) => Number(b.keepsDisk) - Number(a.keepsDisk))
-    .slice(0, oddAtMost(Math.min(listed.length, self.voterCount)))
-  return { type: 'propose', voters: voters.map(({ name }) => name) }
+  const ranked = listed.toSorted((a, b) => Number(b.keepsDisk) - Number(a.keepsDisk))
+  // Copies of one data directory have the same name.
+  const names = [...new Set(ranked.map(({ name }) => name))]
+  const count = oddAtMost(Math.min(names.length, self.voterCount))
+  return { type: 'propose', voters: names.slice(0, count) }
 }
 
 /** An instance that already has a member has seen the consent of all. */
@@ -154,9 +174,7 @@ function hasConsent(observed: Observation, ours: readonly Report[]): boolean {
 
 /** Of two copies of one data directory, only one may run, because each would vote. */
 function yieldsToCopy(self: Report, ours: readonly Report[]): boolean {
-  return ours.some(
-    ({ id, memberId, member }) => memberId === self.memberId && (member || id < self.id),
-  )
+  return ours.some(({ id, name, member }) => name === self.name && (member || id < self.id))
 }
 
 function mayExit(observed: Observation, ours: readonly Report[]): boolean {

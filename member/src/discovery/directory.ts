@@ -41,6 +41,7 @@ const MEMBER_FILES = [
   TOMBSTONE_FILE,
 ]
 const PREDECESSORS_MAX = 16
+const NAME_FILE = 'name'
 
 export interface ClusterRecord {
   /** This begins with the cluster's ID. */
@@ -65,6 +66,8 @@ export class InstanceDirectory {
   record: ClusterRecord | undefined
   /** The member whose data `load` has found. */
   identity: Identity | undefined
+  /** The name from `keepName`. `load` ignores it once there is a record, because it may be used. */
+  keptName: string | undefined
 
   constructor(options: DirectoryOptions) {
     this.#options = options
@@ -84,17 +87,29 @@ export class InstanceDirectory {
       this.identity = await this.#reconcile(
         (await readMetadata(fs, path)) ?? (await readMetadata(fs, path, RESTORED_FILE)),
       )
+      const kept = await readChecked<{ name: string }>(fs, join(path, DISCOVERY_FOLDER), NAME_FILE)
+      this.keptName = this.record === undefined ? kept?.name : undefined
     } finally {
       await lock.release()
     }
   }
 
+  /** Stores the name under which the instance may be proposed as a first voter. */
+  async keepName(name: string): Promise<void> {
+    await this.#write(NAME_FILE, { name })
+    this.keptName = name
+  }
+
   async save(record: ClusterRecord): Promise<void> {
+    await this.#write(RECORD_FILE, record)
+    this.record = record
+  }
+
+  async #write(name: string, body: object): Promise<void> {
     const { fs, path } = this.#options
     const directory = join(path, DISCOVERY_FOLDER)
     await fs.makeDirectory(directory)
-    await writeChecked(fs, { directory, name: RECORD_FILE, body: record })
-    this.record = record
+    await writeChecked(fs, { directory, name, body })
   }
 
   /** Marks the data of a member whose removal is committed, so that `load` deletes it. */

@@ -68,6 +68,8 @@ export interface Orders {
   readonly token: string
   /** The names of the learners that have been added, and should start. */
   readonly admitted: readonly string[]
+  /** The names of members that were removed before they started. Their instances need new ones. */
+  readonly spent?: readonly string[]
   /** This voter should drain, because it is removed next. */
   readonly retiring: MemberId | undefined
 }

@@ -5,6 +5,7 @@ import type { Clock } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { CAUGHT_UP_ENTRIES } from '../../../lib/health.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
+import { memberIdOf } from '../node/identity.ts'
 import type { Member } from '../node/member.ts'
 import type { NodeStatus } from '../node/types.ts'
 import type { MemberId } from '../raft/types.ts'
@@ -63,7 +64,14 @@ export class SeatHolder {
     const status = member.status()
     const seats = this.#observeSeats(status, reports)
     const isLeader = leader === memberId
-    if (isLeader && !isLeaving) this.#lead(planSeats({ leader, seats, reports }), status)
+    const spent = isLeader ? reports.filter((report) => this.#hasSpentName(report)) : []
+    if (isLeader && !isLeaving) {
+      const usable = reports.filter((report) => !spent.includes(report))
+      this.#lead(
+        planSeats({ leader, epoch: status.membershipEpoch, seats, reports: usable }),
+        status,
+      )
+    }
     const { voters } = stateMachine.confState
     const isVoter = voters.includes(memberId)
     const orders = reports.find((report) => report.memberId === leader)?.member?.orders
@@ -78,14 +86,25 @@ export class SeatHolder {
         id && stateMachine.removed.has(id) ? id : [],
       ),
       position: { term: status.lastLogTerm, index: status.lastIndex, revision: status.revision },
-      orders: isLeader ? this.#orders(status) : undefined,
+      orders: isLeader ? this.#orders(status, spent) : undefined,
     }
   }
 
-  #orders({ members }: NodeStatus): Orders {
+  #hasSpentName({ name, memberId }: Report): boolean {
+    const { identity, stateMachine } = this.started.member
+    return memberId === undefined && stateMachine.removed.has(memberIdOf(identity.token, name, 1))
+  }
+
+  #orders({ members }: NodeStatus, spent: readonly Report[]): Orders {
     const { clusterId, token } = this.started.member.identity
     const waiting = members.filter(({ role, version }) => role === 'learner' && version === '')
-    return { clusterId, token, admitted: waiting.map(({ name }) => name), retiring: this.#retiring }
+    return {
+      clusterId,
+      token,
+      admitted: waiting.map(({ name }) => name),
+      spent: spent.map(({ name }) => name),
+      retiring: this.#retiring,
+    }
   }
 
   #serve({ drains }: { readonly drains: boolean }): MemberReport['service'] {

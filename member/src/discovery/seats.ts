@@ -26,6 +26,8 @@ export interface Seat {
 
 export interface Seating {
   readonly leader: MemberId
+  /** The log index of the membership that `seats` describes. */
+  readonly epoch: number
   readonly seats: readonly Seat[]
   /** The instances of this cluster that answer, including the leader's. */
   readonly reports: readonly Report[]
@@ -115,7 +117,8 @@ function retire(seating: Seating, leaving: readonly Seat[]): SeatChange | undefi
   const serving = others.filter((one) => one.silentMs === 0 && isServing(reportOf(seating, one)))
   if (serving.length < quorumOf(others.length)) return undefined
   if (seat.id === leader) {
-    const successor = serving.find((one) => !leaving.includes(one))
+    // A voter ignores a transfer until it has applied the last change, and writes wait meanwhile.
+    const successor = serving.find((one) => reportOf(seating, one)!.member!.epoch === seating.epoch)
     return successor && { type: 'transfer', id: successor.id }
   }
   const service = reportOf(seating, seat)?.member?.service ?? 'drained'
