@@ -158,6 +158,8 @@ nightly-seeds:
 	@$(MAKE) sim HOURS=0.2
 	@$(MAKE) sim HOURS=0.05 LIMITS=$$(date +%s)
 	@SEED=$$(date +%s) SEEDS=100 vitest run test/transport-sim
+	@SEED=$$(date +%s) SEEDS=200 vitest run test/sim/discovery -t random
+	@SEEDS=5 vitest run test/sim/discovery
 
 # This only shows that the benchmark of the library still runs and passes its checks. It saves nothing.
 nightly-bench: bundle

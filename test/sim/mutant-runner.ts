@@ -3,6 +3,8 @@
 // each mutant (mutate.ts).
 
 import { runSeed } from '../transport-sim/run.ts'
+import { Platform } from './discovery/platform.ts'
+import { SCENARIOS } from './discovery/scenarios.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
 import { runPartitionOwners } from './partition-owners.ts'
@@ -89,6 +91,9 @@ async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined
   if (isTransport === true) return (await runSeed(seed)).failure
   if (mutant.isPartitions === true) {
     return runPartitionOwners(seed).then(() => undefined, describeFailure)
+  }
+  if (mutant.discovery !== undefined) {
+    return SCENARIOS[mutant.discovery](new Platform(seed)).then(() => undefined, describeFailure)
   }
   if (story !== undefined) return runStory(seed, story)
   const { archives = false } = conditions

@@ -1,6 +1,7 @@
 // A deliberately broken build, as mutants.ts lists them.
 
 import type { Strain } from '../../member/src/simulator/plan.ts'
+import type { ScenarioName } from './discovery/scenarios.ts'
 import type { Patch } from './patches.ts'
 
 export interface Mutant {
@@ -34,6 +35,8 @@ export interface Mutant {
   readonly isTransport?: boolean
   /** True if the mutant runs against the programs of partition-owners.ts. */
   readonly isPartitions?: boolean
+  /** The mutant runs this scenario of discovery. */
+  readonly discovery?: ScenarioName
   /** The conditions that every run of this mutant has, in addition to those of its seed. */
   readonly with?: MutantConditions
 }

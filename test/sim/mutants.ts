@@ -5,6 +5,7 @@
 import { ALARM_MUTANTS } from './alarm-mutants.ts'
 import { ARCHIVE_MUTANTS } from './archive-mutants.ts'
 import { DEADLINE_MUTANTS } from './deadline-mutants.ts'
+import { DISCOVERY_MUTANTS } from './discovery/mutants.ts'
 import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
@@ -443,4 +444,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...LOST_DISK_MUTANTS,
   ...STRAIN_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...DISCOVERY_MUTANTS,
 ]

@@ -206,9 +206,13 @@ export class MemoryFileSystem implements FileSystem {
   rename(from: string, to: string): Promise<void> {
     return this.#perform({ kind: 'rename', path: from }, () => {
       const directory = this.#directory(dirname(from))
-      if (dirname(to) !== dirname(from)) throw failed('rename between directories', from)
-      this.#find(from)
-      directory.rename(basename(from), basename(to))
+      const inode = this.#find(from)
+      if (dirname(to) === dirname(from)) directory.rename(basename(from), basename(to))
+      else {
+        // Each directory needs its own fsync. Until then the file may keep both names, or neither.
+        this.#directory(dirname(to)).link(basename(to), inode)
+        directory.unlink(basename(from))
+      }
       return () => undefined
     })
   }

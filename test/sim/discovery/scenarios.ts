@@ -1,0 +1,30 @@
+// Every run of the simulation of discovery, by name. A name and a seed determine a run completely.
+
+import { DEPLOYS } from './deploys.ts'
+import { FORMING } from './forming.ts'
+import type { Platform, Scenario } from './platform.ts'
+import { randomDeploys, randomFaults } from './random.ts'
+import { RECOVERING } from './recovering.ts'
+import { SEATING } from './seating.ts'
+
+function everyDeploy(count: number, { keepsDisk }: { readonly keepsDisk: boolean }): Scenario {
+  return async (platform: Platform) => {
+    await platform.grow(count, { keepsDisk })
+    platform.rules.isPlanned = true
+    for (const deploy of Object.values(DEPLOYS)) await deploy(platform)
+    platform.expect('there is one cluster', platform.rules.clusters.size === 1)
+  }
+}
+
+export const SCENARIOS = {
+  'random faults': randomFaults,
+  'random deploys': randomDeploys,
+  'deploys with kept disks fail no write': everyDeploy(3, { keepsDisk: true }),
+  'deploys without disks fail no write': everyDeploy(3, { keepsDisk: false }),
+  'deploys of two instances fail no write': everyDeploy(2, { keepsDisk: false }),
+  ...FORMING,
+  ...SEATING,
+  ...RECOVERING,
+}
+
+export type ScenarioName = keyof typeof SCENARIOS
