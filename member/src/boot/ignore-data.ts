@@ -6,7 +6,12 @@ import { writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { DiskFileSystem } from '../wal/disk.ts'
 import { LOCK_FILE } from '../wal/file-system.ts'
-import { ETCD_GUARD_FILE, GIT_IGNORE_FILE, SHARING_FOLDER } from '../wal/metadata.ts'
+import {
+  DISCOVERY_FOLDER,
+  ETCD_GUARD_FILE,
+  GIT_IGNORE_FILE,
+  SHARING_FOLDER,
+} from '../wal/metadata.ts'
 import { STORE_NAMES } from './data-layout.ts'
 
 const OWN_NAMES = [
@@ -15,6 +20,10 @@ const OWN_NAMES = [
   `${LOCK_FILE}-journal`,
   ETCD_GUARD_FILE,
   SHARING_FOLDER,
+  DISCOVERY_FOLDER,
+  'instance-[0-9]*',
+  'before-recovery-*',
+  'unidentified*',
   'member/raftbase',
   'member/snap',
   'member.link',

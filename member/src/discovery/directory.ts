@@ -25,14 +25,19 @@ import {
   RESTORED_FILE,
   RESTORING_FILE,
   TOMBSTONE_FILE,
+  WATERMARKS_FILE,
   writeChecked,
 } from '../wal/metadata.ts'
 import { namesIn } from '../wal/snapshot-file.ts'
+import type { Warn } from './problems.ts'
 import type { Founding } from './report.ts'
 
 const MEMBER_FOLDERS = ['wal', 'snap']
+/** A user's backup or `lost+found` in those folders does not match this. */
+const OWN_NAME = /^(HOLD|\d+\.tmp|[0-9a-f]{16}(\.wal(\.spare|\.tmp)?|-[0-9a-f]{16}\.snap))$/
 /** The identity and then the tombstone go last, because they tell `load` what is left to do. */
 const MEMBER_FILES = [
+  WATERMARKS_FILE,
   DIRECTORY_IDS_FILE,
   COPY_FILE,
   DIVERGED_FILE,
@@ -58,10 +63,12 @@ interface DirectoryOptions {
   readonly path: string
   readonly survivor: Survivor
   readonly newId: () => string
+  readonly warn?: Warn
 }
 
 export class InstanceDirectory {
   readonly #options: DirectoryOptions
+  #hasFoundLeftovers = false
   /** Invariant: the record is durable, and exists whenever `identity` does. */
   record: ClusterRecord | undefined
   /** The member whose data `load` has found. */
@@ -170,15 +177,28 @@ export class InstanceDirectory {
 
   /** A member that crashes in its first start leaves a log without an identity. So does damage. */
   async #handleLeftovers(): Promise<void> {
-    const { fs, path } = this.#options
-    const folders = await Promise.all(MEMBER_FOLDERS.map((name) => namesIn(fs, join(path, name))))
+    const { fs, path, newId, warn } = this.#options
+    const folders = await Promise.all(MEMBER_FOLDERS.map((name) => this.#filesIn(name)))
     const isRestoring = (await fs.readDirectory(path)).includes(RESTORING_FILE)
     if (!isRestoring && folders.flat().length === 0) return
     if (this.record !== undefined && !isRestoring) {
-      return this.#clear(join(path, 'unidentified'))
+      // Only the first find of a process can be older data. Later ones share a folder, as a bound.
+      const target = join(
+        path,
+        this.#hasFoundLeftovers ? 'unidentified' : `unidentified-${newId()}`,
+      )
+      const message = `${path} had a log but no ${METADATA_FILE}, as after a crash in a member's first start, so the log was moved to ${target}: delete it once the cluster serves its data`
+      if (!this.#hasFoundLeftovers) warn?.('unidentifiedLog', message)
+      this.#hasFoundLeftovers = true
+      return this.#clear(target)
     }
     const message = `${path} has a member's data but no ${METADATA_FILE}: put that file back, restore a snapshot into an empty directory, or empty this one`
     throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: path } })
+  }
+
+  async #filesIn(folder: string): Promise<readonly string[]> {
+    const names = await namesIn(this.#options.fs, join(this.path, folder))
+    return names.filter((name) => OWN_NAME.test(name))
   }
 
   /** Moves the member's files to `target`, or deletes them. Other files stay. */
@@ -194,7 +214,7 @@ export class InstanceDirectory {
       if (to) await fs.fsyncDirectory(to)
       await fs.fsyncDirectory(from)
     }
-    for (const folder of MEMBER_FOLDERS) await clear(folder, await namesIn(fs, join(path, folder)))
+    for (const folder of MEMBER_FOLDERS) await clear(folder, await this.#filesIn(folder))
     const present = await fs.readDirectory(path)
     for (const name of MEMBER_FILES) if (present.includes(name)) await clear('.', [name])
   }

@@ -67,7 +67,9 @@ function networkProblems({ contacts, unresolved }: Situation, afterMs: number): 
   const { untrusted, silent } = Object.groupBy(listed, ({ failure }) => failure?.kind ?? 'answers')
   const problems: Problem[] = []
   if (untrusted !== undefined) {
-    const message = `the instance at ${describe(untrusted)} has another secret or CA: give all instances the same RAFTBASE_SECRET. To change it, deploy NEW,OLD first and then NEW`
+    const message = untrusted.some(({ failure }) => failure!.detail === 'CERT_HAS_EXPIRED')
+      ? `the certificate of the instance at ${describe(untrusted)} has expired: renew it, and restart the instance`
+      : `the instance at ${describe(untrusted)} has another secret or CA: give all instances the same RAFTBASE_SECRET. To change it, deploy NEW,OLD first and then NEW`
     problems.push({ kind: 'otherSecret', afterMs: SOON_MS, message })
   }
   if (unresolved.length > 0) {

@@ -8,35 +8,64 @@ import { type DirectoryLock, type FileSystem, lockDirectory } from '../wal/file-
 import { DISCOVERY_FOLDER, METADATA_FILE, RECORD_FILE, RESTORED_FILE } from '../wal/metadata.ts'
 
 const DIRECTORIES_MAX = 256
+/** A blank directory has the rank 0, and that of a client 1. */
+const RANK_OF_DATA = 2
 const MOUNTS = '/proc/self/mountinfo'
 const TEMPORARY_TYPES = ['overlay', 'fuse.fuse-overlayfs', 'aufs', 'tmpfs', 'ramfs']
 
-interface Claim {
+export interface Claim {
   readonly path: string
   readonly lock: DirectoryLock
   /** True if another instance has locked a directory of this volume. */
   readonly isShared: boolean
-  /** True if any directory of this volume belongs to a cluster. */
-  readonly hasCluster: boolean
 }
 
 /** Locks the free directory that has the newest data. Rejects with DATA_DIR_UNUSABLE. */
 export async function claimDirectory(fs: FileSystem, dataDir: string): Promise<Claim> {
-  const directories = Array.from({ length: DIRECTORIES_MAX }, (_, i) => {
+  const claim = await lockFirst(fs, rankDirectories(dataDir))
+  if (claim !== undefined) return claim
+  const message = `${DIRECTORIES_MAX} instances already share ${dataDir}: give each its own volume`
+  throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: dataDir } })
+}
+
+/** Locks a directory with a member's data that no instance uses, if there is one. */
+export function claimUnusedData(
+  fs: FileSystem,
+  dataDir: string,
+  except: ReadonlySet<string>,
+): Promise<Claim | undefined> {
+  const withData = rankDirectories(dataDir).filter(({ rank }) => rank >= RANK_OF_DATA)
+  return lockFirst(
+    fs,
+    withData.filter(({ path }) => !except.has(path)),
+  )
+}
+
+/** True if any directory of this volume has a member's data, or remembers a cluster. */
+export function belongsToCluster(dataDir: string): boolean {
+  return rankDirectories(dataDir)[0]!.rank > 0
+}
+
+function rankDirectories(dataDir: string): readonly { path: string; rank: number }[] {
+  return Array.from({ length: DIRECTORIES_MAX }, (_, i) => {
     const path = i === 0 ? dataDir : join(dataDir, `instance-${i + 1}`)
     return { path, rank: rankOf(path) }
-  })
-  const hasCluster = directories.some(({ rank }) => rank > 0)
-  for (const [i, { path }] of directories.toSorted((a, b) => b.rank - a.rank).entries()) {
+  }).toSorted((a, b) => b.rank - a.rank)
+}
+
+async function lockFirst(
+  fs: FileSystem,
+  directories: readonly { readonly path: string }[],
+): Promise<Claim | undefined> {
+  for (const [i, { path }] of directories.entries()) {
     try {
       const lock = await lockDirectory(fs, join(path, DISCOVERY_FOLDER))
-      return { path, lock, isShared: i > 0, hasCluster }
+      return { path, lock, isShared: i > 0 }
     } catch (error) {
       if (!hasCode(error, 'DATA_DIR_LOCKED')) throw error
     }
   }
-  const message = `${DIRECTORIES_MAX} instances already share ${dataDir}: give each its own volume`
-  throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: dataDir } })
+  return undefined
 }
 
 /** A voter that was replaced while it was down still has data, but an older log. */
@@ -48,7 +77,7 @@ function rankOf(path: string): number {
   const times = (existsSync(log) ? readdirSync(log) : []).map(
     (name) => statSync(join(log, name), { throwIfNoEntry: false })?.mtimeMs ?? 0,
   )
-  return Math.max(2, ...times)
+  return Math.max(RANK_OF_DATA, ...times)
 }
 
 /** False if the directory is in memory, in a container's own files, or in a pod's emptyDir. */

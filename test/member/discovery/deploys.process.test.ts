@@ -1,6 +1,6 @@
 // Real processes that find each other by discovery go through the deploys of common platforms.
 
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { newSecret, Platform } from './platform.ts'
@@ -18,12 +18,15 @@ test('instances without disks are replaced one by one and all at once, and no ca
     if (i === 0) await platform.stop([first[i]!])
   }
   const second = await platform.voters()
+  const backup = join(second[0]!.dataDir, 'snap/backup.snap')
+  writeFileSync(backup, 'a file of the user')
   platform.secret = next
   const third = await platform.start(3)
   await platform.stop(second)
   expect(await platform.voters()).toEqual(third)
   await platform.expectNothingNoticed()
   expect(second.filter(({ dataDir }) => existsSync(join(dataDir, 'member.json')))).toEqual([])
+  expect(existsSync(backup)).toBe(true)
 })
 
 test('of five instances three vote, and seats are refilled after a crash and a scale-down', async () => {
@@ -53,6 +56,11 @@ test('instances on one volume restart at other addresses, and the voters’ data
   await platform.voters()
   await platform.expectNothingNoticed()
   expect(restarted.map(({ stderr }) => stderr).join()).not.toContain('new, empty cluster')
+
+  // A client continues with the data of a voter that has crashed, which restores the majority.
+  await platform.start([shared])
+  await platform.kill(restarted.slice(1))
+  await platform.expectNothingLost()
 })
 
 test('a cluster shrinks to one instance after a deploy that lowers the number of voters', async () => {

@@ -28,9 +28,10 @@ async function count(): Promise<void> {
 
 async function watch(): Promise<void> {
   let expected = 1
-  for await (const { entry } of cluster.watch({ key })) {
-    if (Number(entry.value) !== expected++) fail(`the watch skipped to ${entry.value}`)
-    console.log(`watched ${entry.value}`)
+  for await (const change of cluster.watch({ key })) {
+    const value = change.type === 'put' ? change.entry.value : 'a deletion'
+    if (Number(value) !== expected++) fail(`the watch skipped to ${value}`)
+    console.log(`watched ${value}`)
   }
 }
 

@@ -38,7 +38,9 @@ test.each([
 })
 
 test('a secret gives the same CA in every release', () => {
-  expect(new X509Certificate(credentialsFrom([SECRET]).ca).subject).toBe('CN=raftbase secret 19fe8e74')
+  expect(new X509Certificate(credentialsFrom([SECRET]).ca).subject).toBe(
+    'CN=raftbase secret 19fe8e74',
+  )
 })
 
 test.each([

@@ -2,8 +2,9 @@
 // handover of the seat to the end of the process, however the program brings that about.
 
 import { isMainThread, type Worker } from 'node:worker_threads'
-import { systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
+import { systemClock, systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { EXIT_FAILED } from '../../../../lib/process/exit-codes.ts'
 import { collectBeforeExit } from '../../../../lib/process/exit-collection.ts'
 import { HANDOVER_MS_MAX } from '../../discovery/decide.ts'
 import type { Phase } from '../../discovery/report.ts'
@@ -18,6 +19,8 @@ const OWN_LISTENER = Symbol.for('raftbase.stopListener')
 /** A member with a hung disk never stops. */
 const CLOSE_MS_MAX = HANDOVER_MS_MAX + 4000
 const RESTART_MS = 2000
+/** A second Ctrl-C ends the process without a handover. npm repeats the first one at once. */
+const REPEATED_SIGNAL_MS = 1000
 
 interface ThreadListener {
   message(message: Exclude<FromInstance, { type: 'ended' }>): void
@@ -33,6 +36,7 @@ export class InstanceThread {
   #worker: Worker | undefined
   #restart: TimerHandle | undefined
   #phase: Phase = 'running'
+  #signalledAtMs: number | undefined
 
   /** Throws CONFIG_INVALID if the thread's file is missing. */
   constructor(data: Omit<InstanceData, 'ended'>, listener: ThreadListener) {
@@ -102,7 +106,14 @@ export class InstanceThread {
   readonly #onSignal = (signal: NodeJS.Signals): void => {
     this.beginStop()
     const others = process.listeners(signal).filter((listener) => !(OWN_LISTENER in listener))
-    this.#listener.signalled({ isHandled: others.length > passiveListenerCount() })
+    const isHandled = others.length > passiveListenerCount()
+    const nowMs = systemClock.monotonicMs()
+    this.#signalledAtMs ??= nowMs
+    if (signal === 'SIGINT' && !isHandled && nowMs - this.#signalledAtMs > REPEATED_SIGNAL_MS) {
+      process.off('exit', this.#onExit)
+      process.exit(EXIT_FAILED)
+    }
+    this.#listener.signalled({ isHandled })
   }
 
   /** The thread still runs here, so a program that calls `process.exit` or crashes hands over too. */

@@ -16,12 +16,20 @@ import { addressOf, PORT_OFFSETS } from '../../discovery/addresses.ts'
 import { Agent, type AgentOptions } from '../../discovery/agent.ts'
 import { InstanceDirectory } from '../../discovery/directory.ts'
 import { HttpsDiscovery, serveDiscovery } from '../../discovery/network.ts'
+import { ProblemLog } from '../../discovery/problems.ts'
 import type { Phase } from '../../discovery/report.ts'
 import { Locator, type Route } from '../../discovery/route.ts'
-import { claimDirectory, keepsDisk } from '../../discovery/volume.ts'
+import {
+  belongsToCluster,
+  type Claim,
+  claimDirectory,
+  claimUnusedData,
+  keepsDisk,
+} from '../../discovery/volume.ts'
 import { Survivor } from '../../node/start/survivor.ts'
 import { DiskFileSystem } from '../../wal/disk.ts'
 import type { SerializedError } from '../embed/port-messages.ts'
+import { startAfterPredecessor } from '../embed/predecessor.ts'
 import { serializeError } from '../embed/serialized-error.ts'
 import { seatConfig } from './member-config.ts'
 import { type Discovery, invalid, type Seating } from './options.ts'
@@ -43,12 +51,19 @@ export type FromInstance =
 const STANDBY_RETRY_MS = 200
 /** Another worker of this program answers on its port within this time. */
 const STRANGER_MS = 10_000
+const PREDECESSOR_MS = 30_000
+const VOLUME_CHECK_MS = 1000
+/** An election ends sooner. */
+const OUTAGE_MS = 5000
+const LINGERING_MS = 120_000
 
 const data = workerData as InstanceData
 const send = (message: FromInstance): void => parentPort!.postMessage(message, [])
 const destination = { write: (line: string) => send({ type: 'log', line }) }
 const log = createLogger({ level: data.logLevel, destination })
 const { host, basePort, tls } = data
+const { dataDir } = data.config
+const fs = new DiskFileSystem()
 const network = new HttpsDiscovery(tls, { host, basePort })
 const localAddress = addressOf(host ?? '127.0.0.1', basePort)
 const ports = `the ports ${basePort} to ${basePort + PORT_OFFSETS.api}`
@@ -58,7 +73,10 @@ class InstanceHost {
   #agent: Agent | undefined
   #lastRoute = ''
   #create = data.create
-  readonly #closed = Promise.withResolvers<void>()
+  #isServed = false
+  /** The directories in which this instance has been during the current outage. */
+  readonly #tried = new Set<string>()
+  readonly #closing = new AbortController()
   readonly #common = {
     names: data.names,
     network,
@@ -67,11 +85,17 @@ class InstanceHost {
     warn: (_kind: string, message: string) => send({ type: 'warning', message }),
     onRoute: (route: Route) => this.#sendRoute(route),
   }
+  readonly #problems = new ProblemLog(this.#common)
 
   enter(phase: Phase): void {
+    if (this.#phase === 'running') {
+      const message =
+        'this program still runs long after a signal to stop, and takes no seat any more: call close() or process.exit() in its signal handler'
+      systemTimers.after(LINGERING_MS, () => this.#problems.report('lingering', message))
+    }
     if (this.#phase !== 'closed') this.#phase = phase
     this.#agent?.beginStop()
-    if (phase === 'closed') this.#closed.resolve()
+    if (phase === 'closed') this.#closing.abort()
   }
 
   /** The port is released last, so that the worker which takes it finds the directory free. */
@@ -80,7 +104,7 @@ class InstanceHost {
     if (server === undefined) return
     server.on('error', (err) => log.warn({ err }, 'discovery connection not accepted'))
     try {
-      await this.#runAgent()
+      await this.#runAgents()
     } finally {
       server.close().closeAllConnections()
     }
@@ -103,8 +127,7 @@ class InstanceHost {
     const locator = new Locator(this.#common)
     const check = systemTimers.after(STRANGER_MS, () => void this.#warnOfStranger())
     try {
-      while (this.#phase !== 'closed') {
-        await new Promise<void>((resolve) => void systemTimers.after(STANDBY_RETRY_MS, resolve))
+      while (await this.#pause(STANDBY_RETRY_MS)) {
         const server = this.#phase === 'running' ? await this.#maybeListen() : undefined
         if (server !== undefined) return server
       }
@@ -123,41 +146,88 @@ class InstanceHost {
     send({ type: 'warning', message })
   }
 
-  async #runAgent(): Promise<void> {
-    const { config, program, voterCount } = data
-    const fs = new DiskFileSystem()
-    refuseOtherLayouts(config.dataDir)
+  async #runAgents(): Promise<void> {
+    refuseOtherLayouts(dataDir)
     // If the directory cannot be written, the next call says why.
-    await ignoreInGit(config.dataDir).catch((err) => log.warn({ err }, '.gitignore not written'))
-    const { path, lock, isShared, hasCluster } = await claimDirectory(fs, config.dataDir)
-    try {
-      if (isShared) {
-        const message = `several instances keep their data in ${config.dataDir}, so one failed disk loses all of it: run them on separate machines, or take regular snapshots`
-        send({ type: 'warning', message })
+    await ignoreInGit(dataDir).catch((err) => log.warn({ err }, '.gitignore not written'))
+    let claim: Claim | undefined = await claimDirectory(fs, dataDir)
+    if (claim.isShared) {
+      const message = `several instances keep their data in ${dataDir}, so one failed disk loses all of it: run them on separate machines, or take regular snapshots`
+      this.#problems.report('sharedDisk', message)
+    }
+    while (claim !== undefined) {
+      const { path, lock } = claim
+      try {
+        this.#agent = await this.#startAgent(path)
+        if (this.#phase !== 'running') this.#agent.beginStop()
+        claim = await this.#nextDirectory(this.#agent, path)
+      } finally {
+        await this.#agent?.close()
+        await lock.release()
       }
-      const survivor = new Survivor({ ...this.#common, fs, log, prng: systemPrng() })
-      const directory = new InstanceDirectory({ fs, path, survivor, newId: randomId })
-      await directory.load()
-      this.#agent = new Agent({
-        ...this.#common,
-        directory,
-        facts: { program, voterCount, keepsDisk: keepsDisk(path) },
-        create: hasCluster && directory.record === undefined ? 'never' : this.#create,
-        hasLongGrace: process.env['KUBERNETES_SERVICE_HOST'] !== undefined,
-        localAddress,
-        log,
-        newId: randomId,
-        startMember: memberStarter(path),
-      })
-      if (this.#phase !== 'running') this.#agent.beginStop()
-      await this.#closed.promise
-      await this.#agent.close()
-    } finally {
-      await lock.release()
     }
   }
 
+  async #startAgent(path: string): Promise<Agent> {
+    const { program, voterCount } = data
+    const survivor = new Survivor({ ...this.#common, fs, log, prng: systemPrng() })
+    const directory = new InstanceDirectory({
+      ...this.#common,
+      fs,
+      path,
+      survivor,
+      newId: randomId,
+    })
+    // A process without discovery may hold the directory until the deploy has stopped it.
+    const waiting = { ...this.#common, waitMs: PREDECESSOR_MS, signal: this.#closing.signal, log }
+    await startAfterPredecessor(() => directory.load(), waiting)
+    return new Agent({
+      ...this.#common,
+      directory,
+      facts: { program, voterCount, keepsDisk: keepsDisk(path) },
+      create: directory.record === undefined && belongsToCluster(dataDir) ? 'never' : this.#create,
+      hasLongGrace: process.env['KUBERNETES_SERVICE_HOST'] !== undefined,
+      localAddress,
+      log,
+      newId: randomId,
+      startMember: memberStarter(path),
+    })
+  }
+
+  /**
+   * During an outage, the data of a missing voter may lie unused on a shared volume. An instance that
+   * does not vote then moves there. Resolves with undefined when the program has closed.
+   */
+  async #nextDirectory(agent: Agent, current: string): Promise<Claim | undefined> {
+    for (let outageMs = 0; await this.#pause(VOLUME_CHECK_MS); ) {
+      outageMs = this.#isServed ? 0 : outageMs + VOLUME_CHECK_MS
+      if (this.#isServed) this.#tried.clear()
+      if (outageMs < OUTAGE_MS || this.#phase !== 'running') continue
+      const claim = await claimUnusedData(fs, dataDir, this.#tried.add(current))
+      if (claim === undefined) continue
+      const { memberId, member } = agent.report
+      if (memberId === undefined || member?.role === 'learner') return claim
+      await claim.lock.release()
+      const message = `no instance uses the member's data in ${claim.path}: start more instances on this volume, before you consider a recovery`
+      if (outageMs >= 2 * OUTAGE_MS) this.#problems.report('unusedData', message)
+    }
+    return undefined
+  }
+
+  /** Resolves with false, and at once, when the program has closed. */
+  async #pause(delayMs: number): Promise<boolean> {
+    const { signal } = this.#closing
+    const { promise, resolve } = Promise.withResolvers<unknown>()
+    const timer = systemTimers.after(signal.aborted ? 0 : delayMs, () => resolve(undefined))
+    signal.addEventListener('abort', resolve)
+    await promise
+    signal.removeEventListener('abort', resolve)
+    timer.cancel()
+    return !signal.aborted
+  }
+
   #sendRoute(route: Route): void {
+    this.#isServed = route.isServed
     const isMember = this.#agent?.report.member !== undefined
     const summary = JSON.stringify([route, isMember])
     if (summary !== this.#lastRoute) send({ type: 'route', route, isMember })
@@ -165,10 +235,10 @@ class InstanceHost {
   }
 }
 
-function memberStarter(dataDir: string): AgentOptions['startMember'] {
+function memberStarter(path: string): AgentOptions['startMember'] {
   return async (assignment, listedAs) => {
     const { name } = assignment.identity
-    const config = seatConfig(data.config, { name, dataDir, tls, host, basePort, listedAs })
+    const config = seatConfig(data.config, { name, dataDir: path, tls, host, basePort, listedAs })
     const running = await startMember(config, { log, assignment }).catch((cause: unknown) => {
       if (!(cause instanceof RaftbaseError) || cause.code !== 'ADDRESS_IN_USE') throw cause
       const message = `another program uses port ${String(cause.details['port'])}: stop it, or give all instances another RAFTBASE_BASE_PORT`

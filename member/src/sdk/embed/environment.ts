@@ -10,6 +10,7 @@ import { hasMemberData } from '../../boot/etcd-data.ts'
 import { isForeignVariable } from '../../config/foreign-variables.ts'
 import { parseDataDir } from '../../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX } from '../../config/settings.ts'
+import { belongsToCluster } from '../../discovery/volume.ts'
 import type { Warn } from '../warnings.ts'
 import { camelCase } from './setting-names.ts'
 import { EMBEDDED_SETTINGS, rowOf } from './setting-types.ts'
@@ -18,15 +19,7 @@ import type { MemberSettings } from './settings.gen.ts'
 const STANDALONE_VARIABLE = 'RAFTBASE_STANDALONE'
 const DATA_DIR_VARIABLE = 'RAFTBASE_DATA_DIR'
 const ALWAYS_READ = ['standalone', 'etcd-version', 'failpoints']
-const OF_DISCOVERY = [
-  'discover',
-  'secret',
-  'voters',
-  'create',
-  'vote',
-  'base-port',
-  'advertise-host',
-]
+const OF_DISCOVERY = ['discover', 'secret', 'voters', 'create', 'vote', 'base-port', 'listen-host']
 
 /** Maps each spelling of a setting to the option that a program passes instead. */
 const OPTIONS: ReadonlyMap<string, string> = new Map([
@@ -100,7 +93,13 @@ function chooseDataDir(given: string, { name = 'n1' }: MemberSettings, warn: War
   const parsed = parseDataDir(given, process.cwd())
   // Version 0.4.0 ignored the variable, so its data is in the default directory.
   const fallback = resolve(`data/${name}`)
-  if (resolve(given) !== fallback && hasMemberData(fallback)) {
+  const hasOtherData = resolve(given) !== fallback && isInUse(fallback)
+  if (hasOtherData && parsed.ok && isInUse(parsed.value)) {
+    warn(
+      field,
+      `This program uses the data in ${field}, and not the other data in ${fallback}. Delete that directory and keep it out of images (.dockerignore), or unset the variable to use it.`,
+    )
+  } else if (hasOtherData) {
     warn(
       field,
       `${field} has no effect, because this program already has data in ${fallback}. Stop the program and move that directory's contents to ${resolve(given)}, or delete them if you do not need them.`,
@@ -109,6 +108,10 @@ function chooseDataDir(given: string, { name = 'n1' }: MemberSettings, warn: War
   }
   if (parsed.ok) return parsed.value
   throw new RaftbaseError('CONFIG_INVALID', `${field} ${parsed.reason}`, { details: { field } })
+}
+
+function isInUse(dataDir: string): boolean {
+  return hasMemberData(dataDir) || belongsToCluster(dataDir)
 }
 
 function adviceOn(field: string, options: Readonly<Record<string, unknown>>): string | undefined {

@@ -92,6 +92,9 @@ test('RAFTBASE_DATA_DIR applies unless it would hide data, and idle variables ar
   rmSync(join(cwd, 'data'), { recursive: true })
   expect(await run(COUNT, env)).toEqual({ out: '1', warnings: [] })
   expect(existsSync(join(cwd, 'volume/member.json'))).toBe(true)
+  // A stray store, as from one start without the variable, does not hide the volume's data.
+  await run(`await cluster.kv.increment('count'); ${COUNT}`)
+  expect(await run(COUNT, env)).toEqual({ out: '2', warnings: matching(/not the other data/) })
 }, 120_000)
 
 test('a cluster of one is reported in production and with join, unless it is meant', async () => {
