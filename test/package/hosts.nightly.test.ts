@@ -124,6 +124,7 @@ describe.each([
   test.each([
     ['member.mjs', 1],
     ['cluster.mjs', 3],
+    ['shared.mjs', 1],
   ])('runs %s', async (program, count) => {
     const quiet = { DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1' }
     const ran = await project.run([runtime, ...flags, program, ...(await portsFor(count))], quiet)
