@@ -71,7 +71,7 @@ export function expectsPeers(standalone: boolean | undefined): boolean {
   throw new RaftbaseError('CONFIG_INVALID', `${field} ${parsed.reason}`, { details: { field } })
 }
 
-/** PM2 passes its settings as variables. Its watcher reacts to every file that is not hidden. */
+/** PM2 watches every file that is not hidden. It passes its settings as variables, except lists. */
 export function warnOfWatcher(dataDir: string, warn: Warn): void {
   const { pm_cwd: root, watch, ignore_watch: ignored } = process.env
   if (root === undefined || watch !== 'true' || ignored !== undefined) return
@@ -79,7 +79,7 @@ export function warnOfWatcher(dataDir: string, warn: Warn): void {
   if (path.split(sep).some((part) => part.startsWith('.') || part === 'node_modules')) return
   warn(
     'watcher',
-    `PM2 watches ${dataDir}, so every write restarts this program. Add ${path} to its ignore_watch, or choose a dataDir whose name begins with a dot.`,
+    `PM2 watches ${dataDir}, so every write restarts this program unless its ignore_watch lists ${path}. Add it there, or choose a dataDir whose name begins with a dot.`,
   )
 }
 
