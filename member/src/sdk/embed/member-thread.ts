@@ -2,19 +2,16 @@
 // every unexpected exit into an error with a cause.
 
 import cluster from 'node:cluster'
-import type { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { startThread } from '../../start-thread.ts'
 import { unpack } from './port-codec.ts'
-import type { FromMember } from './port-messages.ts'
+import type { FromMember, MemberThread } from './port-messages.ts'
 import type { ThreadData } from './thread.ts'
 
 /** By default, PM2 stops the old process within 5 s of starting the new one. */
 export const PREDECESSOR_WAIT_MS = 30_000
 
-/** A member's thread, or something that emits the same events and takes the same messages. */
-export type MemberThread = EventEmitter & Pick<Worker, 'postMessage'>
 export type ThreadOptions = Omit<ThreadData, 'predecessorWaitMs'>
 
 export interface ThreadListener {

@@ -1,9 +1,14 @@
 // The messages between a program and its member's thread. All data in them is copied. They also
 // travel between workers, so an incompatible change needs a new PROTOCOL in sharing/link.ts.
 
+import type { EventEmitter } from 'node:events'
+import type { Worker } from 'node:worker_threads'
 import type { ApplicationReport } from '../../../../lib/contracts/application.ts'
 import type { NodeInfo, NodeStatus } from '../../node/types.ts'
 import type { Status } from '../../grpc/status.ts'
+
+/** A member's thread, or something that emits the same events and takes the same messages. */
+export type MemberThread = EventEmitter & Pick<Worker, 'postMessage'>
 
 /** The data from which the other thread rebuilds an error, because cloning loses the class. */
 export interface SerializedError {
