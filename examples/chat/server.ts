@@ -144,3 +144,5 @@ console.log(`process ${process.pid} listens on http://${HOST}:${PORT}`)
 // If the member fails, the process exits with that error.
 await Promise.race([stopping, cluster.closed])
 await io.close()
+// Under PM2, the channel to the parent would keep the process alive.
+process.channel?.unref()

@@ -38,7 +38,7 @@ export interface AgentOptions extends LocatorOptions {
   readonly hasLongGrace?: boolean
   /** The program reaches its own member at this address, whatever discovery lists. */
   readonly localAddress: string
-  readonly log: Pick<Logger, 'debug' | 'info' | 'error'>
+  readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>
   /** Returns 16 random hex digits. */
   readonly newId: () => string
   /** `listedAs` is this instance's address, if discovery lists it. */
@@ -347,7 +347,7 @@ export class Agent {
     // The member has marked its data, which the reload deletes.
     if (hasCode(err, 'MEMBER_REMOVED')) return
     this.#failures.add(clock.monotonicMs())
-    log.error({ err }, 'member failed')
+    log.warn({ err }, 'member failed')
     const code = err instanceof RaftbaseError ? err.code : 'INTERNAL'
     const message = `this instance cannot run a member in ${directory.path} (${code}: ${(err as Error).message}). It keeps trying, and is a client until you remove the cause`
     this.#problems.report(`memberFailed/${code}`, message)

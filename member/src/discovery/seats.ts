@@ -8,8 +8,8 @@ import { isServing, type Report } from './report.ts'
 
 /** A voter that has been silent for this long is replaced, if another instance can take its seat. */
 export const SILENT_MS = 15_000
-/** A learner costs nothing to give up, so one whose instance does not answer gets less time. */
-const LEARNER_SILENT_MS = 2000
+/** A learner whose instance does not answer gets less time, but enough to start on a busy machine. */
+const LEARNER_SILENT_MS = 5000
 const CATCH_UP_MS_MAX = 600_000
 
 /** A member as the leader sees it. */

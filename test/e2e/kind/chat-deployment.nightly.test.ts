@@ -72,6 +72,7 @@ test('pods without disks survive deploys', { timeout: 900_000 }, async () => {
   // The old pods wait for their successors, even if nothing makes Kubernetes wait for those.
   await run('delete', 'pods', '-l=app=chat')
   await settle(3)
+  expect(await run('logs', '-l=app=chat', '--tail=-1')).not.toContain('new, empty cluster')
 })
 
 test('pods with a volume also survive a restart of all', { timeout: 900_000 }, async () => {

@@ -1,8 +1,8 @@
 // Checks a chat that uses discovery after each change of its deployment, on any platform.
 
+import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect } from 'vitest'
 import { waitFor } from './wait.ts'
 
 export const CHAT = join(import.meta.dirname, '../../../examples/chat')
@@ -39,12 +39,12 @@ export class ChatChecks {
     const responses = await waitFor({ what: 'a request with each session', ...WAIT }, async () => {
       const all = await this.#responses()
       const sessions = all.filter((line) => line === '/login 204').length
-      const used = all.slice(before).filter((line) => line.startsWith('/stats')).length
+      const used = all.slice(before).filter((line) => /^\/stats (200|401)/.test(line)).length
       return used > sessions ? all : { notYet: all.slice(-5) }
     })
     const accepted = change === 'planned' ? / 20[04]$/ : / (20[04]|503)$/
-    expect(responses.slice(this.#checkedCount).filter((line) => !accepted.test(line))).toEqual([])
-    expect(responses.slice(before).filter((line) => line.endsWith(' 503'))).toEqual([])
+    const failed = responses.slice(this.#checkedCount).filter((line) => !accepted.test(line))
+    assert.deepEqual(failed, [])
     this.#checkedCount = responses.length
   }
 

@@ -67,9 +67,9 @@ test('a cluster shrinks to one instance after a deploy that lowers the number of
   const platform = new Platform()
   const old = await platform.start(3)
   await platform.voters()
-  await platform.start([{ environment: { RAFTBASE_VOTERS: '1' } }])
+  const last = await platform.start([{ environment: { RAFTBASE_VOTERS: '1' } }])
   await platform.stop(old)
-  await platform.voters(1)
+  expect(await platform.voters(1)).toEqual(last)
   await platform.expectNothingNoticed()
 })
 

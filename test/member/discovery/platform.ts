@@ -1,6 +1,7 @@
 // A hosting platform on loopback. Each instance is a process of instance-program.ts with an address
 // of its own, and its RAFTBASE_DISCOVER lists the instances that run when it starts.
 
+import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes, randomInt } from 'node:crypto'
 import { once } from 'node:events'
@@ -8,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { expect, onTestFinished } from 'vitest'
+import { onTestFinished } from 'vitest'
 import { addressOf } from '../../../member/src/discovery/addresses.ts'
 import { HttpsDiscovery } from '../../../member/src/discovery/network.ts'
 import { isServing, type Report } from '../../../member/src/discovery/report.ts'
@@ -92,7 +93,7 @@ export class Platform {
 
   async stop(instances: readonly Instance[]): Promise<void> {
     for (const { child } of instances) child.kill('SIGTERM')
-    for (const { exited } of instances) expect(await exited, this.output).toEqual([0, null])
+    for (const { exited } of instances) assert.deepEqual(await exited, [0, null], this.output)
   }
 
   async kill(instances: readonly Instance[]): Promise<void> {
@@ -124,7 +125,7 @@ export class Platform {
     await using client = this.connect()
     for (const { child, acknowledged } of this.all) {
       const { value = 0 } = await client.kv.get(`count/${child.pid}`, { timeoutMs: 60_000 })
-      expect(Number(value)).toBeGreaterThanOrEqual(acknowledged)
+      assert(Number(value) >= acknowledged, `${acknowledged} were acknowledged, ${value} are left`)
     }
   }
 
@@ -134,7 +135,8 @@ export class Platform {
       const { acknowledged } = instance
       await this.until('the watch', () => instance.watched > acknowledged)
     }
-    expect(this.all.flatMap(({ failures }) => failures)).toEqual([])
+    const failures = this.all.flatMap((instance) => instance.failures)
+    assert.deepEqual(failures, [])
     await this.expectNothingLost()
   }
 

@@ -9,6 +9,7 @@ import { withEnvironment } from '../embed/environment.ts'
 import { guarded, logLine, type MemberLogger } from '../embed/logger.ts'
 import { configOf } from '../embed/member-settings.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
+import { warnOfLine } from '../embed/unmanaged/log-warnings.ts'
 import { accountOf } from '../login-options.ts'
 import { OpenedClient } from '../open/client.ts'
 import { checkOptions } from '../options.ts'
@@ -50,7 +51,7 @@ export async function openDiscovered(
   }
   refuseApplicationPort(discovery.basePort)
   const channel = new RoutedChannel(discovery.tls, account)
-  const logLevel = logger === undefined ? 'silent' : config.logLevel
+  const logLevel = logger === undefined ? 'warn' : config.logLevel
   const instance = new Instance(channel, { ...discovery, ...seating, config, logLevel }, logger)
   return whenServed(instance, instance, signal)
 }
@@ -99,7 +100,10 @@ class Instance extends OpenedClient {
       { ...data, program: this.name },
       {
         message: (message) => {
-          if (message.type === 'log') logLine(this.#log, message.line)
+          if (message.type === 'log') {
+            if (logger === undefined) warnOfLine(message.line, warnOnce)
+            else logLine(this.#log, message.line)
+          }
           // The thread decides how often a warning may be repeated.
           if (message.type === 'warning') warner(logger)('', message.message)
           if (message.type !== 'route') return

@@ -37,7 +37,7 @@ import { type Discovery, invalid, type Seating } from './options.ts'
 export interface InstanceData extends Discovery, Seating {
   readonly config: MemberConfig
   readonly program: string
-  readonly logLevel: LogLevel | 'silent'
+  readonly logLevel: LogLevel
   /** The thread sets this shared cell to 1 when it has ended. */
   readonly ended: Int32Array
 }
