@@ -2,6 +2,8 @@
 services:
   chat:
     image: raftbase/chat:dev
+    pull_policy: never
+    deploy: { replicas: 3 }
     environment:
       RAFTBASE_DISCOVER: chat
       RAFTBASE_SECRET: ${RAFTBASE_SECRET:?create one with openssl rand -hex 32}

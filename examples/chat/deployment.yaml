@@ -31,6 +31,7 @@ spec:
       containers:
         - name: chat
           image: raftbase/chat:dev
+          imagePullPolicy: Never
           env:
             - { name: RAFTBASE_DISCOVER, value: chat-instances }
           envFrom:

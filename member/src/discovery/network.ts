@@ -2,10 +2,12 @@
 // discovery port (docs/protocol.md#discovery).
 
 import { Buffer } from 'node:buffer'
+import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Agent as Pool, createServer, request, type Server } from 'node:https'
 import { isIP } from 'node:net'
+import { hostname } from 'node:os'
 import { systemTimers } from '../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { listenHost } from '../../../lib/net/listen.ts'
@@ -36,6 +38,7 @@ export class HttpsDiscovery implements DiscoveryNetwork {
   readonly #pool: Pool
   readonly #own: Listening | undefined
   readonly #lookup = sharedLookup()
+  readonly #dns = new Resolver({ timeout: ASK_MS, tries: 1 })
 
   constructor(tls: InstanceTls, own?: Listening) {
     const trust = { ...tls, ...ANY_HOST, allowPartialTrustChain: true }
@@ -44,15 +47,25 @@ export class HttpsDiscovery implements DiscoveryNetwork {
   }
 
   /** This uses the system's resolver, which knows search domains and /etc/hosts. */
-  lookup(name: string): Promise<readonly string[]> {
+  async lookup(name: string): Promise<readonly string[]> {
     const { host, port } = splitAddress(name)
-    if (isIP(host) !== 0) return Promise.resolve([name])
+    if (isIP(host) !== 0) return [name]
+    const found = await this.#resolve(host)
+    // If the name is also this container's host name, /etc/hosts hides the other instances.
+    const isOwn = found.length === 1 && host === hostname().toLowerCase()
+    const type = isIP(found[0] ?? '') === 6 ? 'AAAA' : 'A'
+    // A machine's own name need not be in DNS at all.
+    const all = isOwn ? await this.#dns.resolve(host, type).catch(() => found) : found
+    return (all.includes(found[0]!) ? all : found).map((address) => addressOf(address, port))
+  }
+
+  #resolve(host: string): Promise<readonly string[]> {
     return new Promise((resolve) => {
       this.#lookup(host, { all: true }, (error, found) => {
         const all = error === null && Array.isArray(found) ? found : []
         // A dual-stack name lists every instance twice.
         const family = isIP(this.#own?.host ?? '') || (all.some((one) => one.family === 4) ? 4 : 6)
-        resolve(all.flatMap((one) => (one.family === family ? addressOf(one.address, port) : [])))
+        resolve(all.flatMap((one) => (one.family === family ? one.address : [])))
       })
     })
   }
@@ -81,6 +94,7 @@ export class HttpsDiscovery implements DiscoveryNetwork {
 
   close(): void {
     this.#pool.destroy()
+    this.#dns.cancel()
   }
 
   async #post<Result>(

@@ -52,11 +52,15 @@ export function problemsOf(situation: Situation): readonly Problem[] {
   const { contacts, self, cluster } = situation
   if (!situation.isSurveyed || (self?.phase ?? 'running') !== 'running') return []
   const all = reportsOf(contacts, self)
-  const listed = reportsOf(contacts.filter(({ isListed }) => isListed))
+  const listed = all.filter(({ id }) =>
+    contacts.some((one) => one.isListed && one.report?.id === id),
+  )
   const ours = inCluster(all, cluster ?? all.find((report) => report.cluster)?.cluster)
   const network = networkProblems(situation, ours.length === 0 ? SOON_MS : STALE_MS)
   const split = splitProblems([...new Set([...ours, ...listed])], cluster)
   if (cluster !== undefined || ours.length > 0) {
+    // The majority may be fine, and merely refuse this instance.
+    if (network[0]?.kind === 'otherSecret' && !hasMajority(ours)) return network
     return [...split, ...clusterProblems(ours), ...network]
   }
   return network.length > 0 ? network : [creationProblem(situation, listed)]
@@ -108,7 +112,12 @@ function creationProblem({ self, names, create }: Situation, listed: readonly Re
 }
 
 function splitProblems(reports: readonly Report[], own: string | undefined): Problem[] {
-  const clusters = new Set([own, ...reports.map(({ cluster }) => cluster)].filter(Boolean))
+  // After a recovery, the instances of the old cluster follow by themselves unless it still serves.
+  const isFollowing = (cluster: string): boolean =>
+    reports.some(({ predecessors }) => predecessors.includes(cluster)) &&
+    !hasMajority(inCluster(reports, cluster))
+  const named = new Set([own, ...reports.map(({ cluster }) => cluster)])
+  const clusters = new Set([...named].filter((cluster) => cluster && !isFollowing(cluster)))
   if (clusters.size < 2) return []
   const described = [...clusters].map(
     (cluster) => `${cluster} on ${programsOf(inCluster(reports, cluster)) || 'this program'}`,

@@ -14,9 +14,9 @@ import {
 } from '../support/chat-deploys.ts'
 
 const env = { RAFTBASE_SECRET: randomBytes(32).toString('hex') }
-/** Each is laid over the example's compose.yaml. */
+/** Each is laid over the example's compose.yaml. The host name hides the service's name in /etc/hosts. */
 const DISKS = {
-  'a shared volume': 'services: { chat: {} }',
+  'a shared volume': 'services: { chat: { hostname: chat } }',
   'volumes of their own': 'services: { chat: { volumes: !override [/app/data] } }',
   'no disks': 'services: { chat: { volumes: !reset [] } }',
 }
@@ -37,9 +37,9 @@ async function deployChat(disks: keyof typeof DISKS) {
     run('docker', ['compose', '-p', project, '-f=compose.yaml', '-f=-', ...args], DISKS[disks])
   const containers = async () => (await compose('ps', '--quiet')).trim().split('\n')
   const scale = (count: number) => compose('up', '-d', '--no-recreate', `--scale=chat=${count}`)
-  /** A container that needs more than the ten seconds of `docker stop` exits with 137. */
+  /** A container that needs too long exits with 137. Only an idle machine is held to ten seconds. */
   const remove = async (ids: readonly string[]): Promise<void> => {
-    await docker('stop', ...ids)
+    await docker('stop', '-t', IS_NIGHTLY ? '10' : '60', ...ids)
     expect(await docker('wait', ...ids)).toBe('0\n'.repeat(ids.length))
     await docker('rm', '--volumes', ...ids)
   }

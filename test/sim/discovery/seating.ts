@@ -185,7 +185,7 @@ export const SEATING = {
   async 'a former member that is slow to discard its data is not added meanwhile'(platform) {
     const [, learner] = await platform.grow(2)
     platform.cut([learner])
-    await platform.pass(5000)
+    await platform.pass(8000)
     learner.disk.fsyncDelayMs = 2000
     platform.heal()
     await expectNoChange(platform, 10_000)
@@ -253,7 +253,7 @@ export const SEATING = {
     const learners = (): number => platform.rules.confState.learners.length
     await platform.until('it is added', 3000, learners)
     platform.cut([voter])
-    await platform.until('it is removed', 5000, () => learners() === 0)
+    await platform.until('it is removed', 8000, () => learners() === 0)
     platform.heal()
     await platform.until('it has joined', 10_000, () => successor.member?.leader)
   },
@@ -361,7 +361,7 @@ export const SEATING = {
     for (let i = 0; i < 2; i++) {
       await platform.settle(5000)
       platform.cut([learner])
-      await platform.pass(4500)
+      await platform.pass(7500)
       platform.heal()
       await platform.until('it discards', 3000, () => !learner.report!.memberId)
     }

@@ -1,6 +1,7 @@
 // `raftbase recover` makes the newest survivor of a lost majority the first voter of a new cluster.
 // The other instances notice that, and follow by themselves.
 
+import { DOCS_URL } from '../../../../lib/addresses.ts'
 import { systemClock } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
@@ -32,8 +33,7 @@ export function runRecover(command: Command, argv: readonly string[]): Promise<n
     argv,
     worksWithoutMembers: true,
     read: (flags) => {
-      const reason =
-        'is missing: run this command in an instance, or give -discover. For a cluster without discovery, see docs/restore.md'
+      const reason = `is missing: run this command in an instance, or give -discover. For a cluster without discovery, see ${DOCS_URL}/restore.md`
       if (!flags.isGiven('discover')) flags.refuse({ field: 'RAFTBASE_DISCOVER', reason })
       return { isConfirmed: flags.isGiven('yes'), hasTimeout: flags.isGiven('timeout') }
     },

@@ -2,6 +2,7 @@
 // from the manual of the command line. A managed member reads them all (managed/settings.ts).
 
 import { relative, resolve, sep } from 'node:path'
+import { DOCS_URL } from '../../../../lib/addresses.ts'
 import { variable } from '../../../../lib/config/config.ts'
 import { suggest } from '../../../../lib/config/suggest.ts'
 import { parseBoolean, unwrap } from '../../../../lib/config/typed-text.ts'
@@ -83,6 +84,15 @@ export function warnOfWatcher(dataDir: string, warn: Warn): void {
   )
 }
 
+/** A deploy into a new directory or container leaves the default data directory behind. */
+export function warnOfNewStore(defaultDir: string, warn: Warn): void {
+  if (readVariable('NODE_ENV') !== 'production' || hasMemberData(defaultDir)) return
+  warn(
+    'newStore',
+    `This program starts with a new, empty store in ${defaultDir}, and will again after each deploy that replaces that directory. Keep the data in a place that deploys do not replace, and name it in ${DATA_DIR_VARIABLE} or dataDir.`,
+  )
+}
+
 /** Returns an empty string for a variable that is not set. */
 function readVariable(field: string): string {
   return unwrap(process.env[field] ?? '')
@@ -117,7 +127,7 @@ function isInUse(dataDir: string): boolean {
 function adviceOn(field: string, options: Readonly<Record<string, unknown>>): string | undefined {
   const name = field.slice(ENVIRONMENT_PREFIX.length).toLowerCase().replaceAll('_', '-')
   if (OF_DISCOVERY.includes(name)) {
-    return 'this instance does not use discovery. Call openCluster() with RAFTBASE_DISCOVER and RAFTBASE_SECRET set (docs/deploying.md), or unset the variable.'
+    return `this instance does not use discovery. Call openCluster() with RAFTBASE_DISCOVER and RAFTBASE_SECRET set (${DOCS_URL}/deploying.md), or unset the variable.`
   }
   if (ALWAYS_READ.includes(name) || isForeignVariable(field)) return undefined
   const option = OPTIONS.get(name)

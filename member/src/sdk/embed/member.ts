@@ -2,6 +2,7 @@
 // handles no signals, never exits the process, and only warns without a logger.
 
 import { EventEmitter } from 'node:events'
+import { DOCS_URL } from '../../../../lib/addresses.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { Caller, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
 import { endOfTurn } from '../../client/end-of-turn.ts'
@@ -317,5 +318,5 @@ export class EmbeddedMember extends Cluster {
 
 function describeFailure(name: string, error: Error): string {
   const code = error instanceof RaftbaseError ? error.code : 'INTERNAL'
-  return `The member ${name} has stopped, so every call fails: ${error.message}. Correct that (docs/errors.md#${code.toLowerCase()}) and restart the program.`
+  return `The member ${name} has stopped, so every call fails: ${error.message}. Correct that (${DOCS_URL}/errors.md#${code.toLowerCase()}) and restart the program.`
 }

@@ -8,7 +8,13 @@ import { accountOf, type LoginOptions } from '../login-options.ts'
 import { CALL_KINDS, checkArgument, FLAG } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { warner } from '../warnings.ts'
-import { expectsPeers, warnOfVariables, warnOfWatcher, withDataDirVariable } from './environment.ts'
+import {
+  expectsPeers,
+  warnOfNewStore,
+  warnOfVariables,
+  warnOfWatcher,
+  withDataDirVariable,
+} from './environment.ts'
 import { credentialsOf, Join, readJoin } from './join.ts'
 import { type MemberLogger, mustLog } from './logger.ts'
 import { isClientInstance, isManaged } from './managed/settings.ts'
@@ -103,6 +109,7 @@ export async function start(
   }
   if (join === undefined) {
     const peersExpected = expectsPeers(standalone) ? 'production' : undefined
+    if (host.isShared && settings.dataDir === undefined) warnOfNewStore(config.dataDir, warn)
     return launch(config, { ...host, unmanaged: { peersExpected } }, signal)
   }
   const credentials = host.credentials()

@@ -101,7 +101,9 @@ test('a cluster of one is reported in production and with join, unless it is mea
   const { run, clientUrl } = await project()
   const body = `while (!cluster.state.isReady) await sleep(20); ${COUNT}`
   const env = { NODE_ENV: 'production' }
-  expect((await run(body, env)).warnings).toEqual(matching(/cluster of its own.*RAFTBASE_DISCOVER/))
+  expect((await run(body, env)).warnings).toEqual(
+    matching(/new, empty store.*RAFTBASE_DATA_DIR/, /cluster of its own.*RAFTBASE_DISCOVER/),
+  )
   expect((await run(body, env, { standalone: true })).warnings).toEqual([])
   expect((await run(body, { ...env, RAFTBASE_STANDALONE: 'true' })).warnings).toEqual([])
   await expect(run(body, { RAFTBASE_STANDALONE: 'maybe' })).rejects.toThrow('neither true nor')
@@ -129,7 +131,7 @@ test('a second start blames this process, and a failed member names its cause', 
     [first, second].map((one) => startMember({ ...one, strictReconfigCheck: false })),
   )
   onTestFinished(async () => void (await Promise.all([n1!.close(), n2!.close()])))
-  await expect(startMember(first)).rejects.toThrow('this process already runs')
+  await expect(startMember(first)).rejects.toThrow('this program already runs')
   await n1!.removeMember(n2!.state!.status.memberId!, { timeoutMs: 60_000 })
   await expect(n2!.closed).rejects.toMatchObject({ code: 'MEMBER_REMOVED' })
   await expect(n2!.kv.get('a')).rejects.toThrow('permanently removed')

@@ -1,11 +1,12 @@
 // Turns the log lines that need a person into warnings, for a program without a logger. These are
 // the errors, the lines with a `cure`, and those listed here. The member handles the rest itself.
 
+import { DOCS_URL } from '../../../../../lib/addresses.ts'
 import type { Warn } from '../../warnings.ts'
 import { withoutFlags } from '../setting-names.ts'
 
-const RENEW = 'replace the certificate files (docs/certificates.md)'
-const SEE_LOG = 'pass a logger for details, and see docs/operations.md#when-something-is-wrong'
+const RENEW = `replace the certificate files (${DOCS_URL}/certificates.md)`
+const SEE_LOG = `pass a logger for details, and see ${DOCS_URL}/operations.md#when-something-is-wrong`
 
 export const CURES: ReadonlyMap<string, string> = new Map([
   ['no space left on the disk, waiting for it', 'free space on the disk of dataDir, or enlarge it'],

@@ -19,7 +19,7 @@ export async function explainSecondStart(member: EmbeddedMember, directory: stri
     forget()
     if (!(cause instanceof RaftbaseError) || ![...running.values()].includes(directory)) throw cause
     if (cause.code !== 'ADDRESS_IN_USE' && cause.code !== 'DATA_DIR_LOCKED') throw cause
-    const message = `this process already runs the member in ${directory}: close it first, keep it in globalThis if its module is loaded twice, or give this member a dataDir and ports of its own`
+    const message = `this program already runs the member in ${directory}: close it first, keep it in globalThis if its module is loaded twice, or give this member a dataDir and ports of its own`
     throw new RaftbaseError(cause.code, message, { details: cause.details, cause })
   }
 }

@@ -1,6 +1,7 @@
 // Finds the states of a member that need a person, for a program that no operator watches. It runs
 // in the member's thread and does no I/O. The program reports each key once.
 
+import { DOCS_URL } from '../../../../../lib/addresses.ts'
 import { isLoopback } from '../../../config/address.ts'
 import type { MemberConfig } from '../../../config/config.ts'
 import type { NodeStatus } from '../../../node/types.ts'
@@ -10,8 +11,7 @@ import type { Warn } from '../../warnings.ts'
 const LEADERLESS_CHECKS = 15
 const ABSENT_CHECKS = 30
 
-const USE_DISCOVERY =
-  'use discovery: call openCluster() with RAFTBASE_DISCOVER and RAFTBASE_SECRET set (docs/deploying.md)'
+const USE_DISCOVERY = `use discovery: call openCluster() with RAFTBASE_DISCOVER and RAFTBASE_SECRET set (${DOCS_URL}/deploying.md)`
 
 export const REPLACEMENT_ADVICE = `A member that has closed still counts as a voter. If your deploys replace instances, call leave() before each one stops, or ${USE_DISCOVERY}.`
 
@@ -44,7 +44,7 @@ export class StateWarnings {
     if (status.alarms.includes('CORRUPT')) {
       this.#warn(
         'corrupt',
-        'The cluster rejects writes, because its members hold different data. Follow docs/state-check.md to repair it.',
+        `The cluster rejects writes, because its members hold different data. Follow ${DOCS_URL}/state-check.md to repair it.`,
       )
     }
     if (this.#hasServed) return
@@ -67,7 +67,7 @@ export class StateWarnings {
       const others = absent.map(({ text }) => text).join(', ') || 'the other members'
       this.#warn(
         'noMajority',
-        `The member ${name} has had no majority for ${LEADERLESS_CHECKS} seconds, so calls fail. It waits for ${others}. Start them or repair the network. If they are lost, see docs/restore.md#recover-a-majority-by-hand. ${REPLACEMENT_ADVICE}`,
+        `The member ${name} has had no majority for ${LEADERLESS_CHECKS} seconds, so calls fail. It waits for ${others}. Start them or repair the network. If they are lost, see ${DOCS_URL}/restore.md#recover-a-majority-by-hand. ${REPLACEMENT_ADVICE}`,
       )
     }
     // Without a leader, no member can be removed.
