@@ -187,15 +187,19 @@ function mayExit(observed: Observation, ours: readonly Report[]): boolean {
     ({ memberId, fitness, keepsDisk }) =>
       !voters.includes(memberId!) && fitness !== 'unfit' && (keepsDisk || !self.keepsDisk),
   )
-  const isCopying = successors.some(({ member }) => member !== undefined)
+  // A learner may be too busy to answer, so the membership says whether a copy is under way.
+  const isCopying = ours.some(({ member }) => member?.hasLearners)
   const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
   if (closedMs >= (isCopying || isShrinking || hasLongGrace ? HANDOVER_MS_MAX : WAIT_MS_MAX))
     return true
   if (!hasMajority(ours) && !hasLeader(ours)) return true
   // The leader may be promoting this learner right now, so it waits for its removal.
   if (!voters.includes(self.memberId!)) return false
-  if (successors.length > 0 || (isShrinking && running.length > 0)) return false
   const staying = runningVoters(ours).filter((one) => one.phase === 'running' && isServing(one))
+  // The new majority can finish the handover, which is better than this process being killed.
+  const isDispensable = !isShrinking && 2 * staying.length > voters.length
+  if (isDispensable && closedMs >= WAIT_MS_MAX) return true
+  if (successors.length > 0 || (isShrinking && running.length > 0)) return false
   if (staying.length >= quorumOf(voters.length)) return true
   // The data would end with this member, and a successor may be starting that DNS does not list yet.
   if (!self.keepsDisk) return false

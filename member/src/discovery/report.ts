@@ -56,6 +56,7 @@ export interface MemberReport {
   /** The log index of the membership that `voters` describes. */
   readonly epoch: number
   readonly voters: readonly MemberId[]
+  readonly hasLearners: boolean
   /** The members that some instance still has, although their removal is committed. */
   readonly removed: readonly MemberId[]
   readonly position: { readonly term: number; readonly index: number; readonly revision: number }

@@ -82,6 +82,7 @@ export class SeatHolder {
       alarms: status.alarms,
       epoch: status.membershipEpoch,
       voters,
+      hasLearners: stateMachine.confState.learners.length > 0,
       removed: reports.flatMap(({ memberId: id }) =>
         id && stateMachine.removed.has(id) ? id : [],
       ),

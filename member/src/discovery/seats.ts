@@ -57,9 +57,9 @@ export function planSeats(seating: Seating): SeatChange | undefined {
   const learners = seats.filter(({ isVoter }) => !isVoter)
   const unwanted = learners.find(({ name }) => !chosen.includes(name))
   if (unwanted !== undefined) return { type: 'remove', id: unwanted.id }
-  // All successors are added first, so that they copy the store at the same time.
+  // The data is safe once a majority of successors has it, so no further copy competes with theirs.
   const name = chosen.find((one) => !seats.some((seat) => seat.name === one))
-  if (name !== undefined) return { type: 'add', name }
+  if (name !== undefined && learners.length < quorumOf(wanted)) return { type: 'add', name }
   const leaving = voters.filter((voter) => !chosen.includes(voter.name))
   const isEven = voters.length % 2 === 0
   if (leaving.length > 0 && (isEven || voters.length > wanted)) return retire(seating, leaving)

@@ -376,8 +376,16 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
       what: 'a voter exits although it has a successor',
       from: 'successors.length > 0 || ',
       to: '',
-      discovery: 'a slow copy may take longer than the usual wait',
+      discovery: 'a voter that the majority can spare leaves a slow copy before it is killed',
       caughtBy: ['scenario'],
+    },
+    {
+      name: 'waits-until-killed',
+      what: 'a voter that is not needed waits for a slow copy',
+      from: 'if (isDispensable && closedMs >= WAIT_MS_MAX) return true',
+      to: '',
+      discovery: 'a voter that the majority can spare leaves a slow copy before it is killed',
+      caughtBy: ['liveness'],
     },
     {
       name: 'exits-while-shrinking',

@@ -285,10 +285,21 @@ export const SEATING = {
   },
 
   async 'a slow copy may take longer than the usual wait'(platform) {
-    const [old, successor] = await beginHandover(platform)
+    const [old, successor] = await platform.grow(2, { voterCount: 1 })
     platform.cut([successor], 'peer')
+    old.terminate({ graceMs: 30_000 })
     await platform.pass(10_000)
     platform.expect('the voter waits', old.life)
+    platform.heal()
+    await platform.retire([old], 4000)
+  },
+
+  async 'a voter that the majority can spare leaves a slow copy before it is killed'(platform) {
+    const [old, successor] = await beginHandover(platform)
+    platform.cut([successor], 'peer')
+    await platform.pass(5000)
+    platform.expect('the voter waits', old.life)
+    await platform.until('it exits', 4000, () => !old.life)
     platform.heal()
     await platform.settle(3000)
   },
