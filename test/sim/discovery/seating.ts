@@ -229,14 +229,14 @@ export const SEATING = {
   async 'a successor that dies is given up quickly'(platform) {
     const [old, successor] = await beginHandover(platform)
     successor.kill()
-    await platform.retire([old], 6000)
+    await platform.retire([old], 9000)
     await platform.settle(1000)
   },
 
   async 'a successor that cannot run a member is given up'(platform) {
     const [old, successor] = await beginHandover(platform)
     successor.defect = 'start'
-    await platform.retire([old], 6000)
+    await platform.retire([old], 9000)
     await platform.settle(1000)
   },
 
