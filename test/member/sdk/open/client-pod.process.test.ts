@@ -244,5 +244,5 @@ test('options that contradict each other are refused', async () => {
   await expect(openCluster({ endpoints: '127.0.0.1:1', dataDir: 'data' })).rejects.toThrow(
     'openCluster has no option dataDir',
   )
-  await expect(openCluster({ tls: {} })).rejects.toThrow('unless endpoints is given')
+  await expect(openCluster({ tls: {} })).rejects.toThrow('unless endpoints or discover is given')
 })
