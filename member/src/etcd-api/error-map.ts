@@ -6,6 +6,7 @@ import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyRefusal } from '../apply/state-machine.ts'
 import type { AuthRefusal } from '../auth/auth-store.ts'
 import { status, type Status, type StatusDetails, TOO_MANY_REQUESTS } from '../grpc/status.ts'
+import { isLagError } from '../node/facade.ts'
 import { COUNTER_REFUSALS } from '../wire/counter.ts'
 import { DISPOSABLE_REFUSALS } from '../wire/disposable.ts'
 
@@ -184,11 +185,16 @@ function withDetails(known: Status, details: Readonly<Record<string, unknown>>):
     : { ...known, details: exposed satisfies StatusDetails }
 }
 
+/** Clients take their calls and streams to another member, which they may not after "no leader". */
+export function lagStatus({ code, message, details }: RaftbaseError): Status {
+  const ending = withDetails(status('unavailable', message), details)
+  return code === 'OUTCOME_UNKNOWN' ? ending : { ...ending, isUndone: true }
+}
+
 /** True if the deadline passed, in which case the outcome of a write may be unknown. */
 export function isTimeout(error: unknown): boolean {
-  return (
-    error instanceof RaftbaseError && (error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN')
-  )
+  if (!(error instanceof RaftbaseError) || isLagError(error)) return false
+  return error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN'
 }
 
 /** Returns undefined for a failure that no client can remedy. The caller should log it. */
@@ -200,6 +206,7 @@ export function failureStatus(error: unknown): Status | undefined {
   if (error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED') {
     return AUTH_REFUSALS[error.details['reason'] as AuthRefusal]
   }
+  if (isLagError(error)) return lagStatus(error)
   const { reason } = error.details
   if (reason === 'txnDepth' || reason === 'txnKeys') {
     // etcd has no such limits, so no client expects one of etcd's messages.

@@ -5,7 +5,7 @@
 import type { Call } from '../grpc/connection.ts'
 import { status, type Status } from '../grpc/status.ts'
 import type { ServingMember } from '../node/facade.ts'
-import { NO_LEADER } from './error-map.ts'
+import { lagStatus, NO_LEADER } from './error-map.ts'
 
 /**
  * An etcd follower keeps reporting a silent leader for up to this many election timeouts. A
@@ -33,6 +33,7 @@ export function leaderRefusal(
   member: ServingMember | undefined,
   electionMs: number,
 ): Status | undefined {
+  if (member?.refusal !== undefined && REOPENED.has(call.path)) return lagStatus(member.refusal)
   if (expectsLeader(member, electionMs)) return undefined
   if (member === undefined && REOPENED.has(call.path)) return NOT_SERVING
   return call.header('hasleader') === 'true' ? NO_LEADER : undefined

@@ -89,6 +89,7 @@ class LongCall<Request> implements CallHandler, LongLivedCall {
   readonly #services: Services
   readonly #aborter = new AbortController()
   readonly needsLeader: boolean
+  readonly isLocal: boolean
   #hasRequest = false
   #isOver = false
   #reservedBytes = 0
@@ -99,6 +100,7 @@ class LongCall<Request> implements CallHandler, LongLivedCall {
     this.#call = call
     this.#method = method
     this.#services = services
+    this.isLocal = method.isForLearners === true
     this.needsLeader = call.header('hasleader') === 'true'
     const free = LONG_CALLS_MAX - services.longCalls
     if (free <= 0 || !services.longCallShares.allows(call.share?.user, 1, free)) {

@@ -17,7 +17,7 @@ import type {
 import { acceptCounted } from '../grpc/counted-call.ts'
 import { GzipScheduler } from '../grpc/gzip-reader.ts'
 import { interceptAuth } from './auth-interceptor.ts'
-import { NO_LEADER, STOPPED } from './error-map.ts'
+import { lagStatus, NO_LEADER, STOPPED } from './error-map.ts'
 import { expectsLeader, leaderRefusal } from './leader-requirement.ts'
 import { OwnConnection } from '../grpc/own-http2.ts'
 import { NodeConnection } from '../grpc/node-http2.ts'
@@ -113,6 +113,7 @@ export class GrpcServer {
     const tickMs = Math.min(CHECK_INTERVAL_MS, intervalMs / 2, timeoutMs / 2)
     this.#timers = [
       timers.every(electionMs, () => this.#checkLeader()),
+      timers.every(electionMs, () => this.#checkLag()),
       timers.every(progressMs, () => {
         for (const call of this.#services.longLived) call.notifyProgress()
       }),
@@ -218,6 +219,14 @@ export class GrpcServer {
       if (due === 'ping') connection.ping()
       else if (due === 'cut') connection.cut()
     }
+  }
+
+  /** Ends the calls that wait for changes which this member does not receive. */
+  #checkLag(): void {
+    const { member, longLived } = this.#services
+    if (member?.refusal === undefined) return
+    const ending = lagStatus(member.refusal)
+    for (const call of longLived) if (call.isLocal !== true) call.stop(ending)
   }
 
   /**

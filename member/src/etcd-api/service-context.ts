@@ -35,6 +35,8 @@ export interface LongLivedCall {
   notifyProgress(): void
   /** True if the client wants the call to end while this member has no leader. */
   readonly needsLeader: boolean
+  /** True if the call needs only what this member has, however far it lags. */
+  readonly isLocal?: boolean
 }
 
 /** A method of a service, which creates the handler of one call. */

@@ -2,6 +2,7 @@
 // and embedding) each hold a `MemberNode`, which exists for the life of the process. It gives them
 // the `ServingMember` while the member takes part in its cluster.
 
+import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../raft/types.ts'
 import type { AuthNode } from './auth-node.ts'
@@ -37,6 +38,7 @@ export type {
   ClusterRequest,
   EtcdMemberView,
 } from './cluster/change-rules.ts'
+export { isLagError } from './loop/lag-watch.ts'
 export type { SizedExport } from './snapshots/exporter.ts'
 
 /** The status of a member, which is available whether or not it participates in its cluster. */
@@ -79,6 +81,8 @@ export interface ServingMember {
   readonly leader: MemberId | undefined
   /** How long this member has not heard from a leader. It is 0 while a leader is known. */
   readonly leaderSilenceMs: number
+  /** This is set while the member cannot follow its cluster, so that its watches would be silent. */
+  readonly refusal: RaftbaseError | undefined
   readonly isLearner: boolean
   readonly stateMachine: Pick<
     StateMachine,
@@ -108,7 +112,7 @@ export interface ServingMember {
 
   /**
    * Rejects with a RaftbaseError. After INVALID_ARGUMENT, REQUEST_TOO_LARGE, OVERLOADED, NO_LEADER,
-   * TIMEOUT, SHUTTING_DOWN or NO_SPACE, the write was not applied and never will be. After
+   * NOT_READY, TIMEOUT, SHUTTING_DOWN or NO_SPACE, the write was not applied and never will be. After
    * OUTCOME_UNKNOWN it may have been. A TTL is refused with LEVEL_UNSUPPORTED below feature level 3.
    */
   put(

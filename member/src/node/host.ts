@@ -153,6 +153,7 @@ export class MemberHost implements MemberNode {
     this.#identity = member.identity
     this.#directory = { state: 'Valid' }
     this.#unsubscribe = member.onChange(() => {
+      if (member.refusal !== undefined) this.#keys.close()
       this.#readiness.wake()
       this.changed()
     })

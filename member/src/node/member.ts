@@ -201,6 +201,10 @@ export class Member implements MemberView, ServingMember {
     return this.#driver.leaderSilenceMs
   }
 
+  get refusal(): RaftbaseError | undefined {
+    return this.#driver.refusal
+  }
+
   clusterTimeMs(): number {
     return this.#driver.clusterClock.nowMs()
   }
@@ -392,7 +396,8 @@ export class Member implements MemberView, ServingMember {
   notReadyReason(): NotReadyReason | undefined {
     if (this.#state !== 'running') return this.#state
     const { raft, leader } = this.#driver
-    return whyNotReady(this.identity.memberId, this.stateMachine, { ...raft.status(), leader })
+    const reason = whyNotReady(this.memberId, this.stateMachine, { ...raft.status(), leader })
+    return reason ?? (this.refusal === undefined ? undefined : 'catchingUp')
   }
 
   tickAgeMs(): number | undefined {
@@ -527,6 +532,7 @@ export class Member implements MemberView, ServingMember {
       onSoftState: (state) => this.#onSoftState(state),
       onHardState: (state) => this.#onHardState(state),
       onConfChanged: () => this.#onConfChanged(),
+      onLagChanged: () => this.#changed(),
       leases: () => this.leases,
       onHashMessage: (from, message) => this.stateCheck.onMessage(from, message),
       onMemberMessage: (from, message) => this.clusterChanges.onMessage(from, message),

@@ -35,6 +35,7 @@ class HealthWatch implements CallHandler, LongLivedCall {
   readonly #call: Call
   readonly #services: Services
   readonly needsLeader = false
+  readonly isLocal = true
   #isOver = false
   needsMessage = true
 

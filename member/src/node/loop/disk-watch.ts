@@ -87,6 +87,9 @@ export class DiskWatch {
     const { persister, raft, fsyncSlowMs, unstoredBytesMax } = this.#options
     const fullMs = persister.fullMs(nowMs)
     if (fullMs === undefined) return this.#unstoredBytes > unstoredBytesMax ? 'later' : 'yes'
-    return fullMs < fsyncSlowMs && raft.confState.voters.length > 1 ? 'later' : 'no'
+    if (raft.confState.voters.length === 1) return 'no'
+    // If only a commit index found no space, it takes an entry to show whose disk has some.
+    if (this.#unstored.length === 0) return 'yes'
+    return fullMs < fsyncSlowMs ? 'later' : 'no'
   }
 }

@@ -4,7 +4,7 @@
 // decisions of its own. Before each input, it gives the core the ticks that have elapsed.
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
-import { RaftbaseError } from '../../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { ApplyResult } from '../../apply/state-machine.ts'
 import type { PeerMessage } from '../../raft/message.ts'
@@ -32,6 +32,7 @@ import type {
 import type { Applier } from './applier.ts'
 import { CatchUp } from '../snapshots/catch-up.ts'
 import { DiskWatch } from './disk-watch.ts'
+import { LagWatch } from './lag-watch.ts'
 import { type LogWriter, Persister } from './persister.ts'
 import { RunningClock } from './running-clock.ts'
 import type { Proposals } from '../requests/proposals.ts'
@@ -82,6 +83,7 @@ export interface DriverOptions {
   readonly onSoftState: (state: SoftState) => void
   readonly onHardState: (state: HardState) => void
   readonly onConfChanged: () => void
+  readonly onLagChanged: () => void
   readonly leases: () => {
     onRequest(from: MemberId, message: LeaseRequest): void
     onResponse(message: LeaseResponse): void
@@ -101,6 +103,7 @@ export class Driver implements TransportHandler {
   readonly #raft: RawNode
   readonly #persister: Persister
   readonly #disk: DiskWatch
+  readonly #lag: LagWatch
   readonly #diskClock: Clock
   readonly #requests: RequestForwarder
   readonly #stamper: Stamper
@@ -130,6 +133,7 @@ export class Driver implements TransportHandler {
     const { fsyncSlowMs, fsyncHungMs, unappliedBytesMax: unstoredBytesMax } = options
     const [persister, raft] = [this.#persister, this.#raft]
     this.#disk = new DiskWatch({ persister, raft, fsyncSlowMs, fsyncHungMs, unstoredBytesMax })
+    this.#lag = new LagWatch({ ...options, persister })
     this.clusterClock = options.clusterClock
     this.#stamper = new Stamper(options)
     this.#requests = new RequestForwarder({
@@ -160,6 +164,15 @@ export class Driver implements TransportHandler {
   /** True while the log waits for disk space. */
   get isDiskFull(): boolean {
     return this.#persister.fullMs(0) !== undefined
+  }
+
+  /** See LagWatch. */
+  get refusal(): RaftbaseError | undefined {
+    return this.#lag.refusal
+  }
+
+  get leaseRefusal(): RaftbaseError | undefined {
+    return this.#lag.leaseRefusal
   }
 
   start(): void {
@@ -235,6 +248,7 @@ export class Driver implements TransportHandler {
       if (message.from === this.#leader || this.#isFromSuccessor(message)) {
         this.#leaderHeardMs = this.#options.clock.monotonicMs()
       }
+      this.#lag.onMessage(message)
       // This is backpressure: the leader sends the entries again, as after any lost message.
       const { applier, unappliedBytesMax } = this.#options
       if (message.type === 'MsgApp' && applier.queuedBytes > unappliedBytesMax) return
@@ -298,7 +312,12 @@ export class Driver implements TransportHandler {
   }
 
   onSnapshot(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#options.snapshotter().receive(from, chunks)
+    const received = this.#options.snapshotter().receive(from, chunks)
+    received.then(
+      () => this.#lag.onSnapshotEnded({ lacksSpace: false }),
+      (error: unknown) => this.#lag.onSnapshotEnded({ lacksSpace: hasCode(error, 'NO_SPACE') }),
+    )
+    return received
   }
 
   // The turn
@@ -352,12 +371,15 @@ export class Driver implements TransportHandler {
       this.#saveSnapshotIfDue()
     }
     this.#checkDisk()
+    this.#lag.check(this.#diskClock.monotonicMs(), this.#leader)
+    this.#maybeRefuseRequests()
     if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnsent) this.#schedule()
   }
 
   #turn(): void {
     if (this.#stopped) return
     this.#beforeInput()
+    this.#maybeRefuseRequests()
     if (this.#leader !== undefined) this.#requests.propose(this.#leader)
     const context = this.#options.reads.startRound()
     if (context !== undefined) this.#raft.readIndex(context)
@@ -376,6 +398,14 @@ export class Driver implements TransportHandler {
     // A compaction can make a snapshot due without any further entry, by shrinking the state.
     this.#saveSnapshotIfDue()
     if (isCompacting || this.#options.applier.hasWork || this.#raft.hasReady()) this.#schedule()
+  }
+
+  /** A member whose state stands still would never learn the outcome of a request. */
+  #maybeRefuseRequests(): void {
+    const { refusal } = this.#lag
+    if (refusal === undefined) return
+    this.#options.proposals.failAll(refusal)
+    this.#options.reads.failAll(refusal)
   }
 
   #saveSnapshotIfDue(): void {

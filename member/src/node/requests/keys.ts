@@ -104,6 +104,7 @@ export class Keys implements KeyNode {
   ): KeyWatch {
     const member = this.#member()
     member.access.mustHave(caller, needOf(prefix))
+    if (member.refusal !== undefined) throw member.refusal
     const { revision, compactRevision } = member.stateMachine.store
     if (since !== undefined && since < compactRevision) {
       const details = { revision, compactRevision }

@@ -161,8 +161,9 @@ export class Leases {
 
   /** Sends the request to the leader, which may be this member. */
   enter(request: WaitingLease, timeoutMs: number): void {
-    if (this.#closed !== undefined) {
-      request.failed(this.#closed)
+    const refusal = this.#closed ?? (request.renews ? this.#options.driver.leaseRefusal : undefined)
+    if (refusal !== undefined) {
+      request.failed(refusal)
       return
     }
     if (this.#waiting.size >= REQUESTS_MAX) {

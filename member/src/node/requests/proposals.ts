@@ -356,17 +356,22 @@ export class Proposals<Result> {
     }
   }
 
-  /**
-   * Fails every request: unsent ones with `error`, and sent ones with OUTCOME_UNKNOWN. Later
-   * requests fail too.
-   */
+  /** Works like `failAll`, and fails later requests too. */
   close(error: RaftbaseError): void {
     this.#closed = error
-    for (const proposal of this.#pending.values()) {
-      this.#giveUp(proposal)
-      proposal.failed(
-        proposal.sentTerm === undefined ? error : unknownOutcome('the member stopped'),
-      )
+    this.failAll(error, 'the member stopped')
+  }
+
+  /** Fails every request: unsent ones with `error`, and sent ones with OUTCOME_UNKNOWN. */
+  failAll(error: RaftbaseError, whyUnknown = error.message): void {
+    // A request that fails frees its admission slot, so another one may enter meanwhile.
+    while (this.#pending.size > 0) {
+      for (const proposal of this.#pending.values()) {
+        this.#giveUp(proposal)
+        proposal.failed(
+          proposal.sentTerm === undefined ? error : unknownOutcome(whyUnknown, error.details),
+        )
+      }
     }
     this.#unsent = []
     this.#refused = []
@@ -438,6 +443,6 @@ function promised<Result, Answer>(options: {
   }
 }
 
-function unknownOutcome(message: string): RaftbaseError {
-  return new RaftbaseError('OUTCOME_UNKNOWN', message)
+function unknownOutcome(message: string, details: RaftbaseError['details'] = {}): RaftbaseError {
+  return new RaftbaseError('OUTCOME_UNKNOWN', message, { details })
 }

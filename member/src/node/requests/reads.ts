@@ -172,6 +172,10 @@ export class Reads {
 
   close(error: RaftbaseError): void {
     this.#closed = error
+    this.failAll(error)
+  }
+
+  failAll(error: RaftbaseError): void {
     const all = [
       ...this.#unsent,
       ...this.#refused,
@@ -179,12 +183,12 @@ export class Reads {
       ...[...this.#rounds.values()].flatMap((round) => round.reads),
       ...this.#confirmed.flatMap((entry) => entry.reads),
     ]
-    for (const read of all) this.#fail(read, error)
     this.#unsent = []
     this.#refused = []
     this.#rounds.clear()
     this.#confirmed = []
     this.#delayed = []
+    for (const read of all) this.#fail(read, error)
   }
 
   #releaseOrDelay(reads: readonly WaitingRead[]): void {

@@ -61,6 +61,7 @@ interface RequestsOptions {
   readonly timers: Timers
   readonly proposals: Proposals<ApplyResult>
   readonly reads: Reads
+  readonly driver: { readonly leaseRefusal: RaftbaseError | undefined }
   readonly stateMachine: () => StateMachine
   /** The ID of this process, which is part of every entry that it proposes. */
   readonly origin: string
@@ -220,6 +221,8 @@ export class Requests {
   #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
+    const { leaseRefusal } = this.#options.driver
+    if (leaseRefusal !== undefined && request.type === 'leaseGrant') return leaseRefusal
     if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {
       return deadlinesUnsupported()
     }

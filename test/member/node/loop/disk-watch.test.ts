@@ -70,6 +70,7 @@ function watchOf(situation: Situation): DiskWatch {
 
 const SLOW = { stalledMs: SLOW_MS + 1 }
 const FULL = { fullMs: 1 }
+const ONE_ENTRY = { number: 1, entries: [{ data: new Uint8Array(1) }] } as unknown as Ready
 const BOTH = { a: 9, b: 9 }
 
 test.each<readonly [string, Situation, string]>([
@@ -113,12 +114,18 @@ test.each<readonly [string, Situation, string]>([
   ['without space', { fullMs: SLOW_MS }, 'no'],
   ['without space and alone', { fullMs: 0, voters: [SELF] }, 'no'],
 ])('a leader %s decides whether it accepts writes', (_, situation, expected) => {
-  expect(watchOf(situation).mayPropose(0)).toBe(expected)
+  const watch = watchOf(situation)
+  watch.enqueued(ONE_ENTRY, 0)
+  expect(watch.mayPropose(0)).toBe(expected)
+})
+
+test('a leader that has no space for a commit index proposes, so that a successor can get ahead', () => {
+  expect(watchOf({ fullMs: SLOW_MS }).mayPropose(0)).toBe('yes')
 })
 
 test('a leader whose writes are quick but fall far behind transfers its leadership', () => {
   const watch = watchOf({ matches: BOTH })
-  watch.enqueued({ number: 1, entries: [{ data: new Uint8Array(1) }] } as unknown as Ready, 0)
+  watch.enqueued(ONE_ENTRY, 0)
   expect(watch.check(3 * SLOW_MS).kind).toBe('fine')
   expect(watch.check(4 * SLOW_MS)).toEqual({ kind: 'transfer', target: A, reason: 'slow' })
   watch.persisted(1)
