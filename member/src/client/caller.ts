@@ -8,7 +8,10 @@ import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
 import type { SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import type { Method } from './methods.ts'
 import type { TimeObserver } from './time-observer.ts'
+import { WatchCalls } from './watch-calls.ts'
+import { type WatchRetries, watchRetries } from './watch-retries.ts'
 import { WriteGate, type WriteHold } from './write-gate.ts'
 
 /** The default timeout of a request. */
@@ -17,19 +20,6 @@ export const TIMEOUT_MS = 10_000
 const ATTEMPT_MS_MAX = 24 * 60 * 60 * 1000
 const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 500
-
-/** One method of etcd's services. */
-export interface Method<Request, Response> {
-  readonly path: string
-  readonly encode: (request: Request) => Uint8Array
-  readonly decode: (bytes: Uint8Array) => Response
-  /** True if applying the request twice has the same effect as applying it once. */
-  readonly isIdempotent: boolean
-  /** True if the request changes nothing, so that a failure never has an unknown outcome. */
-  readonly isRead?: true
-  /** The request is never sent again here, because a retry may have to go to another member. */
-  readonly isSentOnce?: true
-}
 
 /** The clock, timers and ID source of a client. A simulation supplies its own. */
 export interface ClientDependencies {
@@ -60,6 +50,10 @@ export class Caller {
   readonly sharedLeases = new Map<number, SharedLease>()
   /** True from the program's call of `close` on. The channel stays open to release its locks. */
   isClosing = false
+  /** Reports a state that needs a person, once for each key. The library's clients replace it. */
+  warn: (key: string, message: string) => void = () => undefined
+  readonly watchCalls: WatchCalls
+  readonly watchRetries: WatchRetries
   readonly #channel: Channel
   readonly #dependencies: ClientDependencies
   readonly #gate: WriteGate
@@ -67,6 +61,8 @@ export class Caller {
   constructor(channel: Channel, dependencies: ClientDependencies) {
     this.#channel = channel
     this.#dependencies = dependencies
+    this.watchCalls = new WatchCalls(channel, dependencies.timers)
+    this.watchRetries = watchRetries(channel, dependencies.timers)
     this.#gate = new WriteGate(dependencies.timers)
   }
 

@@ -60,6 +60,11 @@ export interface Channel {
   readonly failure?: Error | undefined
   /** True if the member's latest report was that it has no leader. */
   readonly isLeaderless?: boolean | undefined
+  /**
+   * It changes when new calls go to another member. Only a channel over the network has one, and
+   * it must call `opened` of its listeners.
+   */
+  readonly connectionId?: number | undefined
   /** Never rejects. */
   call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply>
   /** Sends one message and then listens. */

@@ -86,6 +86,10 @@ export class Http2Channel implements Channel {
     this.#next = options.first
   }
 
+  get connectionId(): number {
+    return this.#next
+  }
+
   call(
     path: string,
     request: Uint8Array,

@@ -71,6 +71,10 @@ class LoginChannel implements Channel {
     return this.#channel.failure
   }
 
+  get connectionId(): number | undefined {
+    return this.#channel.connectionId
+  }
+
   get isLeaderless(): boolean | undefined {
     return this.#channel.isLeaderless
   }
@@ -113,7 +117,12 @@ class LoginChannel implements Channel {
         cancelled.abort()
         begun?.call.cancel()
       },
-      maybeRenewToken: (refusal) => begun !== undefined && this.#maybeForget(begun.token, refusal),
+      maybeRenewToken: (refusal) => {
+        if (begun === undefined) return false
+        // etcd 3.4 reports a watch call's expired token as a missing permission.
+        const isOld = begun.token !== this.#token && sentenceOf(refusal) === 'permission denied'
+        return isOld || this.#maybeForget(begun.token, refusal)
+      },
     }
   }
 

@@ -65,7 +65,19 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from '../wire/maintenance.gen.ts'
-import type { Method } from './caller.ts'
+
+/** One method of etcd's services. */
+export interface Method<Request, Response> {
+  readonly path: string
+  readonly encode: (request: Request) => Uint8Array
+  readonly decode: (bytes: Uint8Array) => Response
+  /** True if applying the request twice has the same effect as applying it once. */
+  readonly isIdempotent: boolean
+  /** True if the request changes nothing, so that a failure never has an unknown outcome. */
+  readonly isRead?: true
+  /** The request is never sent again here, because a retry may have to go to another member. */
+  readonly isSentOnce?: true
+}
 
 export const RANGE: Method<RangeRequest, RangeResponse> = {
   path: '/etcdserverpb.KV/Range',

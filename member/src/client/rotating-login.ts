@@ -44,6 +44,10 @@ export class RotatingLogin implements Channel {
     return this.#channel.isClosed
   }
 
+  get connectionId(): number | undefined {
+    return this.#channel.connectionId
+  }
+
   get isLeaderless(): boolean | undefined {
     return this.#channel.isLeaderless
   }

@@ -15,8 +15,12 @@ export interface WriteHold {
 
 export class WriteGate {
   readonly #timers: Timers
-  /** Each hold has the writes that wait for it. */
-  readonly #holds = new Map<WriteHold, Set<() => void>>()
+  /** The unreleased holds by their serial numbers, which lie in [oldest, next). */
+  readonly #holds = new Map<number, WriteHold>()
+  /** The waiting writes, by the number of the last hold before them. */
+  readonly #waiting = new Map<number, Set<() => void>>()
+  #oldest = 0
+  #next = 0
 
   constructor(timers: Timers) {
     this.#timers = timers
@@ -27,42 +31,41 @@ export class WriteGate {
   }
 
   hold(): WriteHold {
-    const waiting = new Set<() => void>()
+    const number = this.#next++
     const hold: WriteHold = {
       obstacle: undefined,
       isReleased: false,
       release: () => {
         hold.isReleased = true
-        this.#holds.delete(hold)
-        for (const wake of waiting) wake()
+        this.#holds.delete(number)
+        for (; this.#oldest < this.#next && !this.#holds.has(this.#oldest); this.#oldest++) {
+          for (const wake of this.#waiting.get(this.#oldest) ?? []) wake()
+        }
       },
     }
-    this.#holds.set(hold, waiting)
+    this.#holds.set(number, hold)
     return hold
   }
 
   /** Waits for the current holds, and not for later ones. Rejects with TIMEOUT or the abort reason. */
   async pass(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    let isOver = signal?.aborted === true
-    let wake: (() => void) | undefined
-    const giveUp = (): void => {
-      isOver = true
-      wake?.()
-    }
-    const timer = Number.isFinite(timeoutMs) ? this.#timers.after(timeoutMs, giveUp) : undefined
-    signal?.addEventListener('abort', giveUp)
-    const holds = Array.from(this.#holds)
-    for (const [hold, waiting] of holds) {
-      if (isOver || hold.isReleased) continue
-      await new Promise<void>((resolve) => waiting.add((wake = resolve)))
-      waiting.delete(wake!)
-    }
-    timer?.cancel()
-    signal?.removeEventListener('abort', giveUp)
     signal?.throwIfAborted()
-    const [remaining] = holds.find(([hold]) => !hold.isReleased) ?? []
-    if (remaining === undefined) return
-    const { obstacle: cause } = remaining
+    if (this.isOpen) return
+    const last = this.#next - 1
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const wake = (): void => resolve()
+    const waiting = this.#waiting.get(last) ?? new Set()
+    this.#waiting.set(last, waiting.add(wake))
+    const timer = Number.isFinite(timeoutMs) ? this.#timers.after(timeoutMs, wake) : undefined
+    signal?.addEventListener('abort', wake)
+    await promise
+    waiting.delete(wake)
+    if (waiting.size === 0) this.#waiting.delete(last)
+    timer?.cancel()
+    signal?.removeEventListener('abort', wake)
+    signal?.throwIfAborted()
+    if (this.#oldest > last) return
+    const cause = this.#holds.get(this.#oldest)!.obstacle
     const message = `the write was not sent, because an earlier watch could not start: ${cause?.message ?? 'no answer came in time'}`
     throw new RaftbaseError('TIMEOUT', message, { cause })
   }

@@ -1,6 +1,6 @@
 // The methods that a migration calls beyond those of client/methods.ts.
 
-import type { Method } from '../client/caller.ts'
+import type { Method } from '../client/methods.ts'
 import * as kv from '../wire/kv.gen.ts'
 import * as lease from '../wire/lease.gen.ts'
 import * as migration from '../wire/migration.gen.ts'

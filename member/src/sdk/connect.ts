@@ -46,6 +46,7 @@ export class ConnectedCluster extends Cluster {
   constructor(caller: Caller, access: Access, holder = processName()) {
     super(caller, holder, () => access)
     this.#caller = caller
+    caller.warn = warner(undefined)
   }
 
   /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */

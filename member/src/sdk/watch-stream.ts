@@ -2,31 +2,21 @@
 // next one from the last revision that it is known to have received completely. It fails if that
 // connection leads to a cluster that has been recreated or restored.
 
+import type { TimerHandle } from '../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Caller, closedError } from '../client/caller.ts'
 import type { StreamingCall } from '../client/channel.ts'
 import { errorOf, isRetryable, isTransient } from '../client/failures.ts'
-import { RANGE, WATCH_PATH } from '../client/methods.ts'
-import { status, type Status } from '../grpc/status.ts'
+import { RANGE } from '../client/methods.ts'
+import type { RetryQueue, Round } from '../client/watch-retries.ts'
+import { status } from '../grpc/status.ts'
 import { newRangeRequest } from '../wire/kv.gen.ts'
 import type { Event } from '../wire/mvcc.gen.ts'
-import {
-  decodeWatchResponse,
-  encodeWatchRequest,
-  newWatchCreateRequest,
-  type WatchResponse,
-} from '../wire/watch.gen.ts'
+import type { WatchResponse } from '../wire/watch.gen.ts'
 
 const REPLACED = 'clusterReplaced'
-const RECONNECT_MS = 100
-/**
- * A stream over the network requests its progress this often, so that a quiet one can resume after
- * a compaction that happens while it is disconnected.
- */
-const PROGRESS_MS = 1000
-const PROGRESS_REQUEST = encodeWatchRequest({
-  requestUnion: { type: 'progressRequest', value: {} },
-})
+const REFUSED =
+  'a member has refused a watch, because its memory for clients is full: the watch, subscription or lock gets no changes until a retry succeeds; hold fewer of them, or raise clientMemoryBytes (-client-memory-bytes) of the members'
 
 export interface KeyRange {
   readonly key: Uint8Array
@@ -62,11 +52,10 @@ export class WatchStream {
   #storeRevision: number
   #clusterId: bigint | undefined
   #call: StreamingCall | undefined
-  /** It aborts when the current call ends. */
-  #callEnded = new AbortController()
-  readonly #closed = new AbortController()
+  #retry: TimerHandle | undefined
+  #isClosed = false
   #isFlowing = true
-  #onResumed: (() => void) | undefined
+  #connectsOnResume = false
 
   constructor(
     caller: Caller,
@@ -86,59 +75,45 @@ export class WatchStream {
     if (this.#isFlowing === isWanted) return
     this.#isFlowing = isWanted
     this.#call?.flow(isWanted)
-    if (isWanted) this.#onResumed?.()
+    if (this.#connectsOnResume) this.#connect()
   }
 
   close(): void {
-    this.#closed.abort()
+    this.#isClosed = true
+    this.#retry?.cancel()
     this.#disconnect()
   }
 
   #connect(): void {
+    this.#connectsOnResume = !this.#isFlowing
+    if (this.#isClosed || !this.#isFlowing) return
+    const { key, rangeEnd } = this.#range
     const startRevision = this.#since === undefined ? 0n : BigInt(this.#since + 1)
-    const value = newWatchCreateRequest({ ...this.#range, startRevision, progressNotify: true })
-    const request = encodeWatchRequest({ requestUnion: { type: 'createRequest', value } })
-    this.#callEnded = new AbortController()
-    const { signal } = this.#callEnded
-    this.#call = this.#caller.listen(WATCH_PATH, request, {
-      opened: (send) => void this.#requestProgress(send, signal),
-      isResumable: true,
-      message: (bytes) => {
-        if (!signal.aborted) this.#receive(decodeWatchResponse(bytes))
-      },
-      ended: (ending) => {
-        if (!signal.aborted) this.#ended(ending)
-      },
+    this.#call = this.#caller.watchCalls.add({
+      request: { key, rangeEnd, startRevision },
+      receive: (response) => this.#receive(response),
+      ended: (error) => this.#ended(error),
     })
   }
 
   #disconnect(): void {
-    this.#callEnded.abort()
     this.#call?.cancel()
     this.#call = undefined
-  }
-
-  async #requestProgress(send: (request: Uint8Array) => void, ended: AbortSignal): Promise<void> {
-    for (;;) {
-      await this.#caller.pause(PROGRESS_MS, ended)
-      if (ended.aborted) return
-      if (this.#isFlowing) send(PROGRESS_REQUEST)
-    }
   }
 
   #receive(response: WatchResponse): void {
     const { canceled, created, events, header } = response
     if (canceled) {
       const error = refusalOf(response)
-      const hasOldToken = this.#call?.maybeRenewToken?.(response.cancelReason) === true
-      this.#interrupt(error, hasOldToken || isRetryable(error, false))
+      this.#interrupt(error, isRetryable(error, false))
     } else if (created) {
       this.#created(header?.clusterId, header?.revision ?? 0)
     } else {
       this.#storeRevision = Math.max(this.#storeRevision, header?.revision ?? 0)
       // A response without events reports progress. In any other, the header may be ahead.
-      const revision = events.length === 0 ? header?.revision : events.at(-1)?.kv?.modRevision
-      this.#since = Math.max(this.#since ?? 0, revision ?? 0)
+      // An event overrules earlier progress, which old releases of etcd report too soon.
+      this.#since =
+        events.at(-1)?.kv?.modRevision ?? Math.max(this.#since ?? 0, header?.revision ?? 0)
       if (events.length > 0) this.#listener.received(events)
     }
   }
@@ -149,7 +124,7 @@ export class WatchStream {
       this.#interrupt(replaced('it has another ID'), false)
     } else if (revision < this.#storeRevision) {
       this.#disconnect()
-      void this.#checkRevision()
+      this.#retry = this.#caller.watchRetries.soon.add((round) => void this.#checkRevision(round))
     } else {
       this.#storeRevision = revision
       // The watch delivers every change after this revision.
@@ -162,46 +137,46 @@ export class WatchStream {
    * A recreated cluster can have the ID of the old one. Only a linearizable read tells it from a
    * member that lags, and that read also waits until such a member has caught up.
    */
-  async #checkRevision(): Promise<void> {
-    const { signal } = this.#closed
+  async #checkRevision(round: Round): Promise<void> {
     const request = newRangeRequest({ key: this.#range.key, countOnly: true })
+    const isOwnRead = round.revision === undefined
+    round.revision ??= this.#caller.call(RANGE, request).then(({ header }) => header?.revision ?? 0)
     let revision: number
     try {
-      revision = (await this.#caller.call(RANGE, request, { signal })).header?.revision ?? 0
+      revision = await round.revision
     } catch (error) {
-      if (signal.aborted) return
       // The next connection reports a closed client.
-      this.#interrupt(error as RaftbaseError, isTransient(error))
+      this.#interrupt(error as RaftbaseError, !isOwnRead || isTransient(error))
       return
     }
-    if (signal.aborted) return
     const evidence = `its revision went back from ${this.#storeRevision} to ${revision}`
     if (revision < this.#storeRevision) this.#interrupt(replaced(evidence), false)
-    else await this.#reconnect()
+    else this.#connect()
   }
 
-  #ended(ending: Status): void {
+  #ended(error: RaftbaseError): void {
     const { isClosed, failure } = this.#caller
-    const error = isClosed ? closedError(failure) : errorOf({ status: ending })
-    this.#interrupt(error, !isClosed && isRetryable(error, true))
+    if (isClosed) this.#interrupt(closedError(failure), false)
+    else this.#interrupt(error, isRetryable(error, true))
   }
 
   #interrupt(error: RaftbaseError, mayRetry: boolean): void {
+    if (this.#isClosed) return
     this.#disconnect()
     if (!mayRetry) {
       this.#listener.failed(error)
       return
     }
-    // Another member has already responded if this one was left for its silence.
-    void this.#reconnect(error.details['reason'] === 'memberSilent' ? 0 : RECONNECT_MS)
+    if (error.code === 'OVERLOADED') this.#caller.warn('watchRefused', REFUSED)
+    this.#retry = this.#queueAfter(error).add(() => this.#connect())
     this.#listener.interrupted(error)
   }
 
-  async #reconnect(pauseMs = RECONNECT_MS): Promise<void> {
-    const { signal } = this.#closed
-    await this.#caller.pause(pauseMs, signal)
-    if (!this.#isFlowing) await new Promise<void>((resolve) => (this.#onResumed = resolve))
-    if (!signal.aborted) this.#connect()
+  #queueAfter({ code, details }: RaftbaseError): RetryQueue {
+    const { atOnce, soon, refused } = this.#caller.watchRetries
+    if (code === 'OVERLOADED') return refused
+    // Another member has already responded if this one was left for its silence.
+    return details['reason'] === 'memberSilent' || !this.#isFlowing ? atOnce : soon
   }
 }
 

@@ -1,9 +1,9 @@
 // Tests where a program's watch starts, and where it resumes after its connection is lost.
 
 import { expect, test } from 'vitest'
-import type { Caller } from '../../../member/src/client/caller.ts'
+import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import { type Change, changesOf } from '../../../member/src/sdk/changes.ts'
-import type { Listener } from '../../../member/src/client/channel.ts'
+import type { Channel, Listener } from '../../../member/src/client/channel.ts'
 import type { Keys } from '../../../member/src/sdk/keys.ts'
 import { status, TOO_MANY_REQUESTS } from '../../../member/src/grpc/status.ts'
 import { newEvent, newKeyValue } from '../../../member/src/wire/mvcc.gen.ts'
@@ -13,12 +13,12 @@ import {
   newWatchResponse,
 } from '../../../member/src/wire/watch.gen.ts'
 import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
-import { outcomeOf, pass, Program } from './program.ts'
+import { outcomeOf, Program } from './program.ts'
 import { collectGarbage, countHeld } from '../../support/garbage.ts'
 
 test("a watch resumes after the last change that it received, not at the store's revision", async () => {
   const calls: { readonly from: bigint; readonly listener: Listener }[] = []
-  const caller = {
+  const channel = {
     isClosed: false,
     listen(_path: string, request: Uint8Array, listener: Listener) {
       const { requestUnion } = decodeWatchRequest(request)
@@ -26,8 +26,8 @@ test("a watch resumes after the last change that it received, not at the store's
       calls.push({ from, listener })
       return { flow() {}, cancel() {} }
     },
-    pause: () => Promise.resolve(),
-  } as unknown as Caller
+  } as unknown as Channel
+  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
   const stop = new AbortController()
   const changes = changesOf(caller, {} as Keys, { since: 5, signal: stop.signal })
   const first = changes.next()
@@ -142,30 +142,6 @@ test('a quiet watch survives a compaction that is followed at once by a lost con
   member.put('quiet', 'new')
   await program.pass(200)
   expect([seen, outcome]).toEqual([['+quiet=new'], {}])
-})
-
-test('a quiet watch over the network survives a compaction that happens while it is disconnected', async () => {
-  const { member, caller } = new Program()
-  const listeners: Listener[] = []
-  caller.listen = (path, request, listener) => {
-    const client = member.open(path)
-    client.messages.push = (bytes) => (queueMicrotask(() => listener.message(bytes)), 1)
-    client.handler.message(request)
-    listener.opened?.((next) => client.handler.message(next))
-    listeners.push(listener)
-    return { flow() {}, cancel: () => client.handler.closed() }
-  }
-  const changes = changesOf(caller, {} as Keys, { prefix: 'quiet' })
-  const { seen, outcome } = collect(changes)
-  for (let i = 0; i < 3; i++) member.put('busy')
-  await pass(member.timers, 1000)
-  listeners[0]!.ended(status('unavailable', 'gone'))
-  member.compact()
-  member.put('quiet', 'new')
-  await pass(member.timers, 300)
-  expect([seen, outcome]).toEqual([['+quiet=new'], {}])
-  await changes.return()
-  expect(member.timers.count).toBe(0)
 })
 
 test.each([

@@ -46,6 +46,10 @@ export class RoutedChannel implements Channel {
     return this.#inner.isClosed
   }
 
+  get connectionId(): number {
+    return this.#inner.connectionId
+  }
+
   get isLeaderless(): boolean {
     return !this.#route.isServed
   }

@@ -21,6 +21,7 @@ import { checkDefinition, type MachineDefinition } from '../machine/definition.t
 import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_KINDS, checkOptions } from '../options.ts'
 import type { Warn } from '../warnings.ts'
+import { warner } from '../warnings.ts'
 import { guarded, logLine, type MemberLogger } from './logger.ts'
 import { type ManagedMachines, managedHost } from './managed/machine-registry.ts'
 import { followThread } from './member-thread.ts'
@@ -91,6 +92,7 @@ export class EmbeddedMember extends Cluster {
     const access = () => ({ credentials: options.credentials(), account: options.account })
     super(caller, options.name, access, 'member')
     this.#caller = caller
+    caller.warn = warner(options.logger)
     this.#host = options
     this.name = options.name
     this.#channel = channel

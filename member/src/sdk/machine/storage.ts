@@ -20,10 +20,10 @@ import {
 } from '../../wire/kv.gen.ts'
 import { encodeTrimHistoryRequest, type TrimHistoryRequest } from '../../wire/machines.gen.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
-import type { Caller, Method } from '../../client/caller.ts'
+import type { Caller } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { heldBy, unchanged } from '../compares.ts'
-import { RANGE, TXN } from '../../client/methods.ts'
+import { RANGE, TXN, type Method } from '../../client/methods.ts'
 import {
   counterValue,
   type Head,

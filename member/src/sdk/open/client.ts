@@ -5,6 +5,7 @@ import type { Caller } from '../../client/caller.ts'
 import type { Access } from '../../client/dial.ts'
 import { ConnectedCluster, processName } from '../connect.ts'
 import { guarded, type MemberLogger } from '../embed/logger.ts'
+import { warner } from '../warnings.ts'
 import { type ManagedMachines, managedHost } from '../embed/managed/machine-registry.ts'
 import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
 import { Machine, MACHINE_READ_KINDS, type MachineReadOptions } from '../machine/machine.ts'
@@ -29,6 +30,7 @@ export class OpenedClient extends ConnectedCluster {
   constructor(caller: Caller, access: Access, host: ClientHost) {
     const { name = processName() } = host
     super(caller, access, name)
+    caller.warn = warner(host.logger)
     this.name = name
     this.#caller = caller
     this.#host = host
