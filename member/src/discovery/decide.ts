@@ -26,7 +26,7 @@ const FRESH_MS = 1000
 /** The others need this long to learn that a member's silence will be no accident. */
 const NOTICE_MS = 200
 /** Platforms usually kill a process ten seconds after the signal, and a leader may need two to stop. */
-const WAIT_MS_MAX = 7000
+export const WAIT_MS_MAX = 7000
 /** A copy that is under way may use the 30 seconds of Kubernetes and ECS. */
 export const HANDOVER_MS_MAX = 25_000
 

@@ -3,6 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { WAIT_MS_MAX } from '../../../member/src/discovery/decide.ts'
 import { newSecret, Platform } from './platform.ts'
 
 test('instances without disks are replaced one by one and all at once, and no call fails', async () => {
@@ -22,10 +23,14 @@ test('instances without disks are replaced one by one and all at once, and no ca
   writeFileSync(backup, 'a file of the user')
   platform.secret = next
   const third = await platform.start(3)
+  const signalledAtMs = performance.now()
   await platform.stop(second)
+  // On a slow machine, the last old voter leaves its removal to the new majority.
+  const unremovedMax = performance.now() - signalledAtMs < WAIT_MS_MAX ? 0 : 1
   expect(await platform.voters()).toEqual(third)
   await platform.expectNothingNoticed()
-  expect(second.filter(({ dataDir }) => existsSync(join(dataDir, 'member.json')))).toEqual([])
+  const withData = second.filter(({ dataDir }) => existsSync(join(dataDir, 'member.json')))
+  expect(withData.length).toBeLessThanOrEqual(unremovedMax)
   expect(existsSync(backup)).toBe(true)
 })
 
