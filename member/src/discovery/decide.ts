@@ -95,7 +95,7 @@ export function decide(observed: Observation): Step {
   return { type: 'join', orders: orders.member!.orders! }
 }
 
-/** A member reports a removal only after applying it, so the removal is committed. */
+/** A member reports a removal only after it or a peer has applied it, so the removal is committed. */
 export function isRemoved({ memberId, name }: Report, ours: readonly Report[]): boolean {
   if (memberId === undefined)
     return ours.some(({ member }) => member?.orders?.spent?.includes(name))

@@ -84,7 +84,7 @@ export class SeatHolder {
       voters,
       hasLearners: stateMachine.confState.learners.length > 0,
       removed: reports.flatMap(({ memberId: id }) =>
-        id && stateMachine.removed.has(id) ? id : [],
+        id && (stateMachine.removed.has(id) || (id === memberId && member.isRemoved)) ? id : [],
       ),
       position: { term: status.lastLogTerm, index: status.lastIndex, revision: status.revision },
       orders: isLeader ? this.#orders(status, spent) : undefined,

@@ -277,6 +277,11 @@ export class Member implements MemberView, ServingMember {
     setPeers({ ...this.#options, locate }, this.stateMachine)
   }
 
+  /** True once this member knows that its removal is committed, from its log or from a peer. */
+  get isRemoved(): boolean {
+    return this.#isRemoved
+  }
+
   /** Called when a peer reports that this member was removed from the cluster. */
   onRemovalReported(): void {
     this.#onRemoved()

@@ -59,6 +59,20 @@ export const SEATING = {
     await platform.settle(1000)
   },
 
+  async 'a voter that learns of its removal from a peer while it stops discards its data'(
+    platform,
+  ) {
+    const [, deaf] = await platform.grow(4)
+    platform.cut([deaf])
+    await platform.until('it is removed', REPLACED_MS, () => !votes(platform, deaf))
+    deaf.terminate()
+    await platform.until('it closes', 6000, () => deaf.report!.phase === 'closed')
+    deaf.member!.onRemovalReported()
+    await platform.until('it ends', 5000, () => deaf.life === undefined)
+    const { fs, root } = deaf.disk
+    platform.expect('its data is gone', !fs.names(root).includes('member.json'))
+  },
+
   async 'seats move to instances that keep their disks, and stay there'(platform) {
     await platform.grow(1, { voterCount: 1, keepsDisk: false })
     const [kept] = platform.add(1, { keepsDisk: true })
