@@ -305,6 +305,8 @@ export class EmbeddedMember extends Cluster {
     void this.registration.close()
     this.#starting.reject(error)
     if (this.#hasStarted) this.#host.warn?.('failed', describeFailure(this.name, error))
+    // A member whose disk hangs never finishes stopping.
+    if (error instanceof RaftbaseError && 'stalledMs' in error.details) this.#closing.reject(error)
     this.events.emit('failed', error)
   }
 

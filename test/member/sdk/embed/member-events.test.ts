@@ -3,6 +3,8 @@
 import { EventEmitter } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { serializeError } from '../../../../member/src/sdk/embed/serialized-error.ts'
 import type { MemberLogger } from '../../../../member/src/sdk/embed/logger.ts'
 import { EmbeddedMember } from '../../../../member/src/sdk/embed/member.ts'
 import { unpack } from '../../../../member/src/sdk/embed/port-codec.ts'
@@ -83,4 +85,13 @@ test('the calls of one turn reach the thread in one message', async () => {
   void member.kv.put('b', '1')
   await setImmediate()
   expect(thread.postMessage.mock.calls.map(([batch]) => unpack(batch).length)).toEqual([2])
+})
+
+test('`closed` and `close()` do not wait for a disk that hangs', async () => {
+  const { member, tell } = scene()
+  const details = { stalledMs: 30_001 }
+  const error = serializeError(new RaftbaseError('DISK_FAILED', 'it hangs', { details }))
+  tell({ type: 'failed', error })
+  await member.close()
+  await expect(member.closed).rejects.toMatchObject({ code: 'DISK_FAILED' })
 })
