@@ -9,6 +9,7 @@ import type { Mutant, MutantConditions } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
 import { runPartitionOwners } from './partition-owners.ts'
 import { type Plan, planOf } from '../../member/src/simulator/plan.ts'
+import { checkProgress } from './progress.ts'
 import { describeFailure, type RunFailure, runPlan } from './run.ts'
 import { Scenario } from './scenario.ts'
 import { STORIES } from './stories.ts'
@@ -91,6 +92,9 @@ async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined
   if (isTransport === true) return (await runSeed(seed)).failure
   if (mutant.isPartitions === true) {
     return runPartitionOwners(seed).then(() => undefined, describeFailure)
+  }
+  if (mutant.progress !== undefined) {
+    return checkProgress(mutant.progress, seed).then(() => undefined, describeFailure)
   }
   if (mutant.discovery !== undefined) {
     return SCENARIOS[mutant.discovery](new Platform(seed)).then(() => undefined, describeFailure)

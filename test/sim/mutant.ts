@@ -3,6 +3,7 @@
 import type { Strain } from '../../member/src/simulator/plan.ts'
 import type { ScenarioName } from './discovery/scenarios.ts'
 import type { Patch } from './patches.ts'
+import type { FaultName } from './progress.ts'
 
 export interface Mutant {
   readonly name: string
@@ -35,6 +36,8 @@ export interface Mutant {
   readonly isTransport?: boolean
   /** True if the mutant runs against the programs of partition-owners.ts. */
   readonly isPartitions?: boolean
+  /** The mutant runs against the programs of progress.ts, with this fault. */
+  readonly progress?: FaultName
   /** The mutant runs this scenario of discovery. */
   readonly discovery?: ScenarioName
   /** The conditions that every run of this mutant has, in addition to those of its seed. */

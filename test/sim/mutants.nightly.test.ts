@@ -68,6 +68,7 @@ const CONTROLS = [
   MUTANTS.find(({ limits }) => limits !== undefined)!,
   MUTANTS.find(({ isTransport }) => isTransport === true)!,
   MUTANTS.find(({ isPartitions }) => isPartitions === true)!,
+  MUTANTS.find(({ progress }) => progress !== undefined)!,
   MUTANTS.find(({ discovery }) => discovery !== undefined)!,
   MUTANTS.find(({ story }) => story !== undefined)!,
   MUTANTS.find((mutant) => mutant.with?.archives === true)!,

@@ -11,6 +11,7 @@ import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
 import type { Mutant } from './mutant.ts'
 import { PARTITION_MUTANTS } from './partition-mutants.ts'
+import { PROGRESS_MUTANTS } from './progress-mutants.ts'
 import { STRAIN_MUTANTS } from './strain-mutants.ts'
 import { USER_MUTANTS } from './user-mutants.ts'
 import { WATCH_MUTANTS } from './watch-mutants.ts'
@@ -444,5 +445,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...LOST_DISK_MUTANTS,
   ...STRAIN_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...PROGRESS_MUTANTS,
   ...DISCOVERY_MUTANTS,
 ]
