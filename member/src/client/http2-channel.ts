@@ -11,6 +11,7 @@ import type { ClientStream, ResponseReader } from '../http2/client-stream.ts'
 import { NO_ERROR } from '../http2/frames.ts'
 import type { Field } from '../http2/hpack.ts'
 import { SerialTable } from '../serial-table.ts'
+import { AddressOrder } from './address-order.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
@@ -42,6 +43,10 @@ const SILENT: Status = {
 }
 const LATE = status('unavailable', 'no answer came in time')
 const UNREADABLE = status('unavailable', 'the answer is too large, or compressed')
+const HTTP_REFUSALS: Readonly<Record<number, keyof typeof CODES>> = {
+  401: 'unauthenticated',
+  403: 'permissionDenied',
+}
 
 interface ChannelOptions {
   readonly endpoints: readonly string[]
@@ -64,6 +69,7 @@ export class Http2Channel implements Channel {
   readonly #unusable = new Set<string>()
   /** True once any endpoint has worked. From then on, a member's problem may be temporary. */
   #hasWorked = false
+  readonly #addresses = new AddressOrder()
   readonly #failover = new SilenceFailover<Connection>({
     isCurrent: (connection) => connection === this.#connection,
     dial: (silent, distance, onOpen) => this.#dialStandby(silent, distance, onOpen),
@@ -180,6 +186,7 @@ export class Http2Channel implements Channel {
   #dial(position: number): Connection {
     const connection = new Connection(this.#endpointAt(position), this.#options, {
       position,
+      addresses: this.#addresses,
       onTick: () => this.#failover.check(connection),
       onPing: () => this.#failover.relax(),
     })
@@ -194,7 +201,7 @@ export class Http2Channel implements Channel {
 
   #dialStandby(silent: Connection, distance: number, onOpen: (standby: Connection) => void) {
     const position = silent.position + distance
-    // A sole endpoint may be a load balancer, where another connection reaches another member.
+    // A sole endpoint may be a load balancer or have several addresses, and lead to another member.
     const count = this.#options.endpoints.length
     if (count === 1 ? !silent.wasOpen : distance >= count) return undefined
     const standby = this.#dial(position)
@@ -233,13 +240,14 @@ export class Http2Channel implements Channel {
 }
 
 /** Any other code is the member's decision on the request, and the others would decide alike. */
-function shouldFailOver({ code }: Status): boolean {
-  return code === CODES.unavailable
+function shouldFailOver({ code, details }: Status): boolean {
+  return code === CODES.unavailable || details?.['httpStatus'] !== undefined
 }
 
 interface ConnectionOwner {
   /** The index of the endpoint, which keeps counting beyond the end of the list. */
   readonly position: number
+  readonly addresses: AddressOrder
   readonly onTick: () => void
   readonly onPing: () => void
 }
@@ -286,7 +294,8 @@ class Connection {
       [':scheme', protocol.slice(0, -1)],
       [':authority', host],
     ]
-    this.#session = openHttp2(endpoint, credentials, {
+    const route = { credentials, addresses: owner.addresses }
+    this.#session = openHttp2(endpoint, route, {
       onOpen: () => {
         this.wasOpen = true
         this.watchdog.pingAnswered()
@@ -463,6 +472,8 @@ class Connection {
   #ping(): void {
     if (this.watchdog.isPingOutstanding) return
     this.watchdog.pingSent()
+    // etcd disconnects a client that sends three pings without a response to a call between them.
+    if (!this.isBusy) this.probe()
     const sentMs = systemClock.monotonicMs()
     this.#session.ping(() => {
       const durationMs = systemClock.monotonicMs() - sentMs
@@ -552,7 +563,9 @@ class Http2Call implements StreamingCall, ResponseReader {
   }
 
   data(bytes: Uint8Array): void {
-    if (this.#reader!.push(bytes, this.#messageBytesMax) !== undefined) this.end(UNREADABLE)
+    // The body of an error page holds no messages.
+    if (this.#ending?.details?.['httpStatus'] !== undefined) this.end(this.#ending)
+    else if (this.#reader!.push(bytes, this.#messageBytesMax) !== undefined) this.end(UNREADABLE)
   }
 
   closed(isRefused: boolean): void {
@@ -568,11 +581,7 @@ function fieldOf(fields: readonly Field[], name: string): string | undefined {
 /** Returns undefined for headers that do not end the call. */
 function statusOf(fields: readonly Field[]): Status | undefined {
   const code = fieldOf(fields, 'grpc-status')
-  if (code === undefined) {
-    const http = Number(fieldOf(fields, ':status') ?? 200)
-    if (http <= 200) return undefined
-    return status('unavailable', `the endpoint is not a member's client URL (HTTP ${http})`)
-  }
+  if (code === undefined) return httpStatusOf(fields)
   if (code === '0') return OK
   const hint = fieldOf(fields, 'raftbase-hint')
   const details = detailsOf(fieldOf(fields, 'raftbase-details'))
@@ -583,6 +592,18 @@ function statusOf(fields: readonly Field[]): Status | undefined {
     ...(hint === undefined ? {} : { hint: decoded(hint) }),
     ...(details === undefined ? {} : { details }),
   }
+}
+
+/**
+ * Returns undefined unless the response comes from something other than a gRPC server. gRPC would
+ * also make 400 and 404 final, but a proxy sends those while its routes change.
+ */
+function httpStatusOf(fields: readonly Field[]): Status | undefined {
+  const httpStatus = Number(fieldOf(fields, ':status') ?? 200)
+  const isGrpc = fieldOf(fields, 'content-type')?.startsWith('application/grpc') ?? true
+  if (httpStatus < 200 || (httpStatus === 200 && isGrpc)) return undefined
+  const message = `the endpoint answered with HTTP ${httpStatus} instead of gRPC: check that it is a member's client URL, or a proxy that admits this client and reaches a member`
+  return { ...status(HTTP_REFUSALS[httpStatus] ?? 'unavailable', message), details: { httpStatus } }
 }
 
 /** Returns undefined if the header is missing or malformed. */

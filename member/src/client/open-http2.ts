@@ -4,6 +4,7 @@ import net from 'node:net'
 import tls from 'node:tls'
 import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
 import { ClientConnection, type ClientEvents } from '../http2/client-connection.ts'
+import type { AddressOrder } from './address-order.ts'
 import type { Credentials } from './credentials.ts'
 import { endOfTurn } from './end-of-turn.ts'
 
@@ -11,14 +12,20 @@ const WINDOW_BYTES = 4 * 1024 * 1024
 
 export function openHttp2(
   endpoint: string,
-  credentials: Credentials,
+  { credentials, addresses }: { credentials: Credentials; addresses: AddressOrder },
   events: ClientEvents,
 ): ClientConnection {
   const url = new URL(endpoint)
   const isSecure = url.protocol === 'https:'
   const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
   const port = url.port === '' ? (isSecure ? 443 : 80) : Number(url.port)
-  const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS }
+  const address = {
+    host,
+    port,
+    lookup: addresses.lookupFor(port),
+    autoSelectFamily: true,
+    autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
+  }
   const socket = isSecure
     ? tls.connect({
         ...address,
@@ -30,6 +37,7 @@ export function openHttp2(
       })
     : net.connect(address)
   socket.setNoDelay(true)
+  socket.on('connectionAttempt', (ip: string) => addresses.tried(ip, port))
   // A pending write would turn the precise error of a failed TLS handshake into EPROTO.
   socket.cork()
   socket.once(isSecure ? 'secureConnect' : 'connect', () => socket.uncork())

@@ -9,7 +9,7 @@ import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 export const TICK_MS = 40
 /** A member is probed after this many ticks without a byte from it. */
 const QUIET_TICKS = 2
-/** The connection is closed if its handshake or a ping takes this long. */
+/** The connection is closed if nothing arrives for this long during its handshake or a ping. */
 const DEAD_TICKS = 2000 / TICK_MS
 
 export interface WatchedConnection {
@@ -30,7 +30,7 @@ export class Watchdog {
   #quietTicks = 0
   /** The ticks since a probe after which nothing has arrived, or undefined if there is none. */
   #silentTicks: number | undefined
-  /** The age of the handshake or ping that is outstanding. */
+  /** For how long the outstanding handshake or ping has waited without a byte arriving. */
   #pingTicks: number | undefined
 
   constructor(connection: WatchedConnection, timers: Timers, onTick: () => void) {
@@ -113,6 +113,8 @@ export class Watchdog {
     this.#receivedBytes = receivedBytes
     this.#quietTicks = 0
     this.#silentTicks = undefined
+    // On a slow link, the response to a ping waits behind the data.
+    if (this.#pingTicks !== undefined) this.#pingTicks = 0
     return true
   }
 }

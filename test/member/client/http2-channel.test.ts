@@ -1,6 +1,7 @@
 // Tests which member a client uses after the last one has refused, hung or failed, and how the
 // affected call ends.
 
+import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer, type ServerHttp2Stream } from 'node:http2'
 import {
@@ -10,22 +11,23 @@ import {
   type Server,
   type Socket,
 } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Reply, SendOptions } from '../../../member/src/client/channel.ts'
+import { errorOf } from '../../../member/src/client/failures.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
-async function urlOf(server: Server): Promise<string> {
+async function urlOf(server: Server, host = '127.0.0.1', port = 0): Promise<string> {
   const sockets: Socket[] = []
   server.on('connection', (socket: Socket) => sockets.push(socket.on('error', () => undefined)))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await once(server.listen(port, host), 'listening')
   onTestFinished(() => {
     for (const socket of sockets) socket.destroy()
     server.close()
   })
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  return `http://${host}:${(server.address() as AddressInfo).port}`
 }
 
 /**
@@ -200,4 +202,34 @@ test('a silent member does not hide that another one has reported a missing lead
     message: `the members have no leader: a majority has to be up and connected (${url} cannot be used: nobody answers)`,
     details: { reason: 'noLeader' },
   })
+})
+
+test.each([
+  [200, 'OUTCOME_UNKNOWN'],
+  [401, 'UNAUTHENTICATED'],
+  [403, 'PERMISSION_DENIED'],
+  [502, 'OUTCOME_UNKNOWN'],
+])("a proxy's page with status %i is %s, and the client fails over", async (httpStatus, code) => {
+  const proxy = createServer((_, response) => {
+    response.writeHead(httpStatus, { 'content-type': 'text/html' }).end('<h1>Sorry</h1>')
+  })
+  const { call, whoAnswers } = channelTo([await urlOf(proxy), await member('b')])
+  const message = expect.stringContaining(`HTTP ${httpStatus}`)
+  expect(errorOf(await call('/write'))).toMatchObject({ code, message, details: { httpStatus } })
+  expect(await whoAnswers()).toBe('b')
+})
+
+test('a client takes the next address of a name when the first one accepts and is silent', async () => {
+  const { port } = new URL(await member('b'))
+  const frozen = createTcpServer()
+  await urlOf(frozen, '127.0.0.2', Number(port))
+  const found = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }))
+  const lookup = (_host: string, _options: object, done: () => void): void =>
+    process.nextTick(done, null, found)
+  using _ = vi.spyOn(dns, 'lookup').mockImplementation(lookup as never)
+  const { call, timers, whoAnswers } = channelTo([`http://members.test:${port}`])
+  const reply = call('/5')
+  await once(frozen, 'connection')
+  timers.advance(2000)
+  expect([(await reply).isUnsent, await whoAnswers()]).toEqual([true, 'b'])
 })

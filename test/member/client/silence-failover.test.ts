@@ -233,3 +233,22 @@ test('a program whose event loop is blocked after a ping keeps its member and it
   a.held[0]!()
   expect((await write).status.message).toBe('a')
 })
+
+test('a ping may wait behind data for as long as that keeps arriving', () => {
+  const timers = new ManualTimers()
+  let isClosed = false
+  const close = (): void => void (isClosed = true)
+  const connection = { receivedBytes: 0, isBusy: true, probe: () => true, close }
+  new Watchdog(connection, timers, () => undefined).pingSent()
+  for (; connection.receivedBytes < 10; connection.receivedBytes++) timers.advance(1000)
+  expect(isClosed).toBe(false)
+  timers.advance(2000)
+  expect(isClosed).toBe(true)
+})
+
+test('an idle client makes a call with its ping, because etcd limits pings between calls', async () => {
+  const { a, timers } = await setUp()
+  timers.advance(2000)
+  await eventually(() => a.received.length === 2)
+  expect(a.received[1]).toContain('Health')
+})
