@@ -60,7 +60,6 @@ export async function checkProgress(name: FaultName, seed: number): Promise<void
 
   const fault: Fault = FAULTS[name]
   for (const member of minority) fault.begin(member, scenario)
-  const hasBegun = ({ disk, member }: SimMember) => !disk.isFull || member!.driver.isDiskFull
   await scenario.until('a log without space', () => minority.every(hasBegun), 60_000)
   await scenario.pass(SETTLE_MS + (fault.extraMs ?? 0))
   for (let i = 0; i < PERIODS; i++)
@@ -74,6 +73,11 @@ export async function checkProgress(name: FaultName, seed: number): Promise<void
   }
   await scenario.pass(SETTLE_MS)
   await mustProgress(scenario, [...affected, ...others], 'after the fault')
+}
+
+/** A full disk has no effect until the log has used the space that it has set aside. */
+function hasBegun({ disk, member }: SimMember): boolean {
+  return !disk.isFull || member!.driver.isDiskFull
 }
 
 async function mustProgress(scenario: Scenario, programs: readonly Program[], when: string) {

@@ -172,8 +172,11 @@ export class Agent {
   #ownFacts() {
     const { directory, facts, clock } = this.#options
     const nowMs = clock.monotonicMs()
-    const isUnfit =
-      this.#failures.isWaiting(nowMs) || this.#holder?.started.member.driver.isDiskFull
+    const member = this.#holder?.started.member
+    // An unfit learner is removed at once, which one slow write must not cause.
+    const lag = member?.isLearner ? undefined : member?.driver.leaseRefusal?.details['reason']
+    const hasBadDisk = member?.driver.isDiskFull || lag === 'diskFull' || lag === 'diskStalled'
+    const isUnfit = this.#failures.isWaiting(nowMs) || hasBadDisk
     return {
       ...this.#process,
       ...facts,

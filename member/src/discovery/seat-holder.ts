@@ -131,14 +131,19 @@ export class SeatHolder {
     return status.members.map(({ id, name, role, version }) => {
       const known = before.get(id)
       const peer = status.role === 'leader' ? status.peers.find((one) => one.id === id) : undefined
-      const isActive = peer === undefined || (peer.active === true && peer.connected)
+      const lastReport = reports.find((report) => report.name === name) ?? known?.lastReport
+      // A member whose disk is full or hangs still answers heartbeats.
+      const isStuck =
+        lastReport?.fitness === 'unfit' &&
+        lastReport.member?.role === 'follower' &&
+        (peer?.match ?? 0) < status.committed
+      const isActive = peer === undefined || (peer.active === true && peer.connected && !isStuck)
       const isNear = status.lastIndex - (peer?.match ?? 0) <= CAUGHT_UP_ENTRIES
       const isCaughtUp =
         peer === undefined ||
         (isActive && isNear && peer.progress === 'replicate' && version !== '')
       const activeAtMs = isActive ? nowMs : (known?.activeAtMs ?? nowMs - 1)
       const caughtUpAtMs = isCaughtUp ? nowMs : (known?.caughtUpAtMs ?? nowMs - 1)
-      const lastReport = reports.find((report) => report.name === name) ?? known?.lastReport
       this.#histories.set(id, { activeAtMs, caughtUpAtMs, lastReport })
       const times = { silentMs: nowMs - activeAtMs, behindMs: nowMs - caughtUpAtMs }
       return { id, name, isVoter: role === 'voter', ...times, lastReport }

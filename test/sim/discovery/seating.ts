@@ -34,6 +34,22 @@ async function beginHandover(platform: Platform): Promise<[Instance, Instance]> 
   return [old, successor]
 }
 
+async function replaceSickVoter(platform: Platform, fault: 'fill' | 'hang'): Promise<void> {
+  const [leader, sick] = await platform.grow(4)
+  const { memberId } = sick.member!
+  sick.disk[fault]()
+  // This is more than the space that the log has set aside.
+  const ballast = { key: new Uint8Array(1), value: new Uint8Array(40_000) }
+  const written = leader.member!.put(ballast, { timeoutMs: 5000 })
+  await expectNoChange(platform, 14_000)
+  await written
+  const isReplaced = () => leader.member!.stateMachine.removed.has(memberId)
+  await platform.until('it loses its seat', 6000, isReplaced)
+  sick.disk.freeSpace()
+  sick.disk.release()
+  await platform.settle(REPLACED_MS)
+}
+
 export const SEATING = {
   async 'a dead voter is replaced after 15 seconds, and returns as a client'(platform) {
     const [, dead] = await platform.grow(4)
@@ -43,6 +59,10 @@ export const SEATING = {
     dead.start()
     await platform.settle(3000)
   },
+
+  'a voter with a full disk is replaced': (platform) => replaceSickVoter(platform, 'fill'),
+
+  'a voter with a hung disk is replaced': (platform) => replaceSickVoter(platform, 'hang'),
 
   async 'a dead voter keeps its seat while there is no candidate'(platform) {
     const [, dead] = await platform.grow(3)
