@@ -147,7 +147,7 @@ export interface PeerTransportOptions {
   readonly onContact?: (peer: PeerIdentity) => boolean
   /**
    * Called if a peer has the same token and initial cluster but another cluster ID, which means
-   * that one of the two was restored from a snapshot.
+   * that only one of the two was restored, or that they were restored to different states.
    */
   readonly onOtherOrigin?: (peer: PeerIdentity) => void
   /** Returns the membership for joining members, or undefined while it is unknown. */

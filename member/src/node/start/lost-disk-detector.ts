@@ -115,17 +115,22 @@ export class LostDiskDetector {
   }
 
   /**
-   * Called when only one of this member and its peer was restored from a snapshot. If it was the
-   * peer, and this member has no keys yet, this member must not serve an empty store in place of
-   * the restored data.
+   * Called when this member, its peer or both were restored, but not from the same state. If only
+   * the peer was, and this member has no keys yet, this member must not serve an empty store in
+   * place of the restored data.
    */
   onOtherOrigin({ memberId, name }: PeerIdentity): void {
     const { directory, hasKeys, log, onFailure } = this.#options
     const { clusterId, token, initialCluster } = directory.identity
     const isRestored = clusterId !== clusterIdOf(token, initialCluster)
     if (isRestored || hasKeys()) {
-      const fields = { peer: memberId, peerName: name, isRestored }
-      log.warn(fields, 'either this member or its peer was restored from a snapshot, but not both')
+      const cure = 'restore every member from the same snapshot, or to the same point of an archive'
+      log.warn(
+        { peer: memberId, peerName: name, isRestored, cure },
+        isRestored
+          ? 'this member was restored, and its peer was restored to another state or not at all'
+          : 'the peer was restored, and this member was not',
+      )
       return
     }
     const message = `${name} was restored from a snapshot, and this member was not: delete its data directory and restore it from the same file before it starts`

@@ -146,4 +146,6 @@ test('if only one of two members was restored, the one without any data stops', 
     contacts.onOtherOrigin(peer)
     expect([failures, lines.length]).toEqual([[], 1])
   }
+  expect(JSON.stringify(withKeys.lines)).toContain('the peer was restored, and this member was not')
+  expect(JSON.stringify(restored.lines)).toContain('restored to another state or not at all')
 })
