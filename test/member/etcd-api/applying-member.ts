@@ -45,6 +45,8 @@ export class ApplyingMember {
   term = 1
   /** Only the status reports it. */
   quotaBytes: number | undefined
+  /** The quota under which writes are applied. `quotaBytes` is only reported. */
+  entryQuotaBytes = 1e12
   /**
    * Writes that another member has acknowledged. They are applied here before the next write or
    * confirmed read.
@@ -215,7 +217,8 @@ export class ApplyingMember {
   #write(request: RequestBody, caller: Caller | undefined): ApplyResult {
     this.#catchUp()
     const index = this.stateMachine.appliedIndex + 1
-    const whole = { origin: this.memberId, sequence: index, quotaBytes: 1e12, caller, request }
+    const quotaBytes = this.entryQuotaBytes
+    const whole = { origin: this.memberId, sequence: index, quotaBytes, caller, request }
     const result = this.stateMachine.applyNormal(
       index,
       1,

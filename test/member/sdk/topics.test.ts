@@ -206,3 +206,17 @@ test('close ends subscribe, watchInstances and watch without an error, but not l
   await expect(cluster.subscribe('t').next()).rejects.toMatchObject(closed)
   await expect(cluster.watchInstances().next()).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
 })
+
+test('in a nearly full store, only the messages fail that do not fit by themselves', async () => {
+  const { program, cluster, member, seen } = start()
+  member.entryQuotaBytes = 16 * 5000
+  let writeCount = 0
+  program.intercept = (method, send) => ((writeCount += Number(method === WRITE)), send())
+  const small = Array.from({ length: 200 }, (_, i) => String(i).padEnd(100))
+  const large = small.map((message) => message.padEnd(5000))
+  const sent = [...large, ...small].map((message) => outcomeOf(cluster.publish('t', message)))
+  await program.pass(4000)
+  expect(sent.slice(0, 200)).toEqual(large.map(() => ({ error: 'NO_SPACE' })))
+  expect(seen).toEqual(small)
+  expect(writeCount).toBeLessThan(30)
+})

@@ -15,6 +15,7 @@ import { BatchWriter } from './batch-writer.ts'
 /** A larger message is written by itself. */
 const BATCH_BYTES_MAX = 256 * 1024
 const BATCH_MESSAGES_MAX = 4096
+const BATCH_GROWTH = 1.25
 /** This bounds the messages of all topics that have not been written yet. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024
 /** A queued message also holds promises and a timer, which take about this much memory. */
@@ -95,12 +96,19 @@ export class Publisher {
       try {
         const revision = await this.#write(topic, batch)
         for (const pending of batch) pending.settle({ revision })
+        // One oversized message must not keep the batches of a busy topic small.
+        countMax = Math.min(BATCH_MESSAGES_MAX, Math.ceil(countMax * BATCH_GROWTH))
       } catch (error) {
-        if (hasCode(error, 'REQUEST_TOO_LARGE') && batch.length > 1) {
+        if (!isTooLarge(error)) for (const pending of batch) pending.settle({ error })
+        else if (batch.length > 1) {
           // The cluster's limit is below the size of a batch, but each message may still fit.
           countMax = Math.ceil(batch.length / 2)
           this.#requeue(batch)
-        } else for (const pending of batch) pending.settle({ error })
+        } else {
+          // Otherwise a full store would have to refuse each message by itself.
+          const { length } = batch[0]!.bytes
+          for (const pending of queue) if (pending.bytes.length >= length) pending.settle({ error })
+        }
       }
     }
     this.#queues.delete(topic)
@@ -142,6 +150,11 @@ function firstOf(queue: ReadonlySet<Pending>, countMax: number): Pending[] {
     batch.push(pending)
   }
   return batch
+}
+
+/** Returns true if the write was not applied, and a smaller one may be. */
+function isTooLarge(error: unknown): boolean {
+  return hasCode(error, 'REQUEST_TOO_LARGE') || hasCode(error, 'NO_SPACE')
 }
 
 function queueFull(): RaftbaseError {
