@@ -45,10 +45,9 @@ import {
   REVISION,
 } from './options.ts'
 import { quietAtClose } from './own-close.ts'
+import { readPages } from './pages.ts'
 import { type Read, Transaction } from './transaction.ts'
 
-/** A list fetches this many keys per request. */
-const PAGE_KEYS = 1000
 const FIRST_KEY = new Uint8Array(1)
 
 export interface ReadOptions extends CallOptions {
@@ -62,6 +61,11 @@ export interface ListOptions extends ReadOptions {
   /** Lists only keys with this prefix. By default, all keys are listed. */
   readonly prefix?: Key | undefined
   readonly limit?: number | undefined
+  /**
+   * Sets the reaction if the list's revision is compacted and its unread keys have changed. The
+   * default is to throw REVISION_COMPACTED. With 'continue', it yields them as they are by then.
+   */
+  readonly compacted?: 'throw' | 'continue' | undefined
 }
 
 export interface WriteOptions extends CallOptions {
@@ -107,6 +111,10 @@ const LIST_KINDS: Kinds<ListOptions> = {
   limit: {
     accepted: 'a whole number of keys, or Infinity',
     isValid: (value) => value === Infinity || isWhole(0)(value),
+  },
+  compacted: {
+    accepted: "'throw' or 'continue'",
+    isValid: (value) => value === 'throw' || value === 'continue',
   },
   ...READ_KINDS,
 }
@@ -173,7 +181,7 @@ export class Keys {
     for await (const { kvs } of this.pages(options)) for (const kv of kvs) yield new Entry(kv)
   }
 
-  /** @internal Yields the raw responses, which are all read at the same revision. */
+  /** @internal Yields the raw responses, which all show the keys as of the first one. */
   async *pages({
     prefix = '',
     limit = Infinity,
@@ -181,27 +189,12 @@ export class Keys {
   }: ListOptions): AsyncGenerator<RangeResponse> {
     const bytes = prefix.length === 0 ? new Uint8Array(0) : keyBytes(prefix)
     const rangeEnd = prefixEnd(bytes)
-    let key = bytes.length === 0 ? FIRST_KEY : bytes
-    // Revision 0 means the latest, which could differ from page to page.
-    let revision = options.revision === 0 ? undefined : options.revision
-    for (let left = limit; left > 0; ) {
-      const fields = {
-        ...readFields({ ...options, revision }),
-        limit: BigInt(Math.min(left, PAGE_KEYS)),
-      }
-      const page = await this.#caller.call(
-        RANGE,
-        newRangeRequest({ key, rangeEnd, ...fields }),
-        options,
-      )
-      yield page
-      const last = page.kvs.at(-1)
-      if (!page.more || last === undefined) return
-      left -= page.kvs.length
-      revision ??= page.header?.revision
-      key = new Uint8Array(last.key.length + 1)
-      key.set(last.key)
-    }
+    const key = bytes.length === 0 ? FIRST_KEY : bytes
+    yield* readPages(
+      (request) => this.#caller.call(RANGE, request, options),
+      newRangeRequest({ key, rangeEnd, ...readFields(options) }),
+      { limit, allowsChanges: options.compacted === 'continue' },
+    )
   }
 
   /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */

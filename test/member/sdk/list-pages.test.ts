@@ -1,8 +1,9 @@
 // Tests lists of more keys than one response holds.
 
 import { expect, test } from 'vitest'
-import type { Keys } from '../../../member/src/sdk/keys.ts'
+import type { Keys, ListOptions } from '../../../member/src/sdk/keys.ts'
 import { sharedMember } from './embed/support/embedded.ts'
+import { Program } from './program.ts'
 
 const emptied = sharedMember()
 
@@ -33,4 +34,38 @@ test('revision 0 means the latest, and is the same revision for every page', asy
     if (listed.push(key) === 1) await kv.delete(NAMES.at(-1)!)
   }
   expect(listed).toEqual(NAMES)
+})
+
+type Change = (member: Program['member']) => unknown
+
+/** Makes the change during the first page, and compacts during every page. */
+async function listBesideCompactions(change: Change, options?: ListOptions): Promise<string[]> {
+  const { member, cluster } = new Program()
+  for (const name of NAMES) member.put(name)
+  const listed: string[] = []
+  for await (const { key } of cluster.kv.list({ prefix: 'k/', ...options })) {
+    if (listed.push(key) === 1) change(member)
+    if (listed.length % 1000 !== 1) continue
+    member.put('other')
+    member.compact()
+  }
+  return listed
+}
+
+test('a list outlasts compactions while its unread keys stay the same', async () => {
+  expect(await listBesideCompactions((member) => member.delete(NAMES[0]!))).toEqual(NAMES)
+})
+
+test.each<[string, Change, string[]]>([
+  ['rewritten', (member) => member.put(NAMES.at(-1)!), NAMES],
+  ['deleted', (member) => member.delete(NAMES.at(-1)!), NAMES.slice(0, -1)],
+  [
+    'replaced by another',
+    (member) => [member.delete(NAMES[1500]!), member.put('k/z')],
+    [...NAMES.toSpliced(1500, 1), 'k/z'],
+  ],
+])('a compacted list whose unread key was %s continues only if asked', async (_, change, keys) => {
+  const error = { code: 'REVISION_COMPACTED', details: { reason: 'listChanged' } }
+  await expect(listBesideCompactions(change)).rejects.toMatchObject(error)
+  expect(await listBesideCompactions(change, { compacted: 'continue' })).toEqual(keys)
 })

@@ -167,7 +167,7 @@ export class KeyvRaftbase {
     let entries: ReturnType<Cluster['kv']['list']> | undefined
     for (;;) {
       const { done, value: entry } = await this.#breaker.run((call) =>
-        (entries ??= this.#kv.list({ prefix, ...call })).next(),
+        (entries ??= this.#kv.list({ prefix, compacted: 'continue', ...call })).next(),
       )
       if (done === true) return
       const live = this.#stale.has(entry.key) ? undefined : liveEntry(entry.value)

@@ -106,13 +106,13 @@ export class SessionKeys {
 
   async count(): Promise<number> {
     let count = 0
-    for await (const _ of this.#kv.list({ prefix: this.#prefix, ...this.#options })) count++
+    for await (const _ of this.#entries()) count++
     return count
   }
 
   /** Returns every session with its `id`. Each request has the whole timeout. */
   async list(): Promise<StoredSession[]> {
-    const entries = await Array.fromAsync(this.#kv.list({ prefix: this.#prefix, ...this.#options }))
+    const entries = await Array.fromAsync(this.#entries())
     const sessions: StoredSession[] = []
     for (let first = 0; first < entries.length; first += EXPIRIES_AT_ONCE) {
       const batch = entries.slice(first, first + EXPIRIES_AT_ONCE).map(async ({ key, value }) => {
@@ -123,6 +123,10 @@ export class SessionKeys {
       sessions.push(...(await Promise.all(batch)))
     }
     return sessions
+  }
+
+  #entries() {
+    return this.#kv.list({ prefix: this.#prefix, compacted: 'continue', ...this.#options })
   }
 
   #keyOf(id: string): string {

@@ -1,0 +1,66 @@
+// Reads a range page by page, as it was at one revision. If that revision is compacted meanwhile,
+// a later one takes its place, provided that the unread keys are the same in both.
+
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import { newRangeRequest, type RangeRequest, type RangeResponse } from '../wire/kv.gen.ts'
+
+const PAGE_KEYS = 1000
+/** A page is given up if this many revisions in a row are compacted before it can be read. */
+const ATTEMPTS_MAX = 5
+
+type ReadRange = (request: RangeRequest) => Promise<RangeResponse>
+
+/** With `allowsChanges`, the later revision may differ from the compacted one. */
+export async function* readPages(
+  read: ReadRange,
+  range: RangeRequest,
+  { limit, allowsChanges }: { readonly limit: number; readonly allowsChanges: boolean },
+): AsyncGenerator<RangeResponse> {
+  let { key, revision } = range
+  let unreadCount: number | undefined
+  for (let left = limit, attempts = 0; left > 0; ) {
+    const request = { ...range, key, revision, limit: BigInt(Math.min(left, PAGE_KEYS)) }
+    let page: RangeResponse
+    try {
+      page = await read(request)
+    } catch (error) {
+      const mayRetry = hasCode(error, 'REVISION_COMPACTED') && ++attempts < ATTEMPTS_MAX
+      if (!mayRetry || unreadCount === undefined) throw error
+      const later = allowsChanges ? 0n : await equalRevision(read, request, unreadCount)
+      if (later === undefined) throw listChanged(error as RaftbaseError)
+      revision = later
+      continue
+    }
+    yield page
+    const last = page.kvs.at(-1)
+    if (!page.more || last === undefined) return
+    attempts = 0
+    left -= page.kvs.length
+    unreadCount = page.count - page.kvs.length
+    // Revision 0 means the latest, which could differ from page to page.
+    revision ||= BigInt(page.header?.revision ?? 0)
+    key = new Uint8Array(last.key.length + 1)
+    key.set(last.key)
+  }
+}
+
+/** Returns the latest revision if the range still has `keyCount` keys, and none has been written. */
+async function equalRevision(
+  read: ReadRange,
+  { key, rangeEnd, serializable, revision }: RangeRequest,
+  keyCount: number,
+): Promise<bigint | undefined> {
+  const written = { minModRevision: revision + 1n, keysOnly: true, limit: 1n }
+  // The count ignores the filter and the limit.
+  const found = await read(newRangeRequest({ key, rangeEnd, serializable, ...written }))
+  const latest = BigInt(found.header?.revision ?? 0)
+  const isEqual = latest >= revision && found.count === keyCount && found.kvs.length === 0
+  return isEqual ? latest : undefined
+}
+
+function listChanged(cause: RaftbaseError): RaftbaseError {
+  const message =
+    "the list's revision has been compacted, and its unread keys have changed since: collect the entries before slow work, or give kv.list the option compacted: 'continue'"
+  const details = { ...cause.details, reason: 'listChanged' }
+  return new RaftbaseError('REVISION_COMPACTED', message, { details, cause })
+}
