@@ -30,6 +30,7 @@ import { hasInvalidTtl, withDeadlines } from './put-expiries.ts'
 import { footprintBytes, Quota } from './quota.ts'
 import {
   DEADLINE_LEVEL,
+  DEFAULT_QUOTA_BYTES,
   type DecodedRequest,
   FEATURE_LEVEL,
   type FinalizeRequest,
@@ -94,6 +95,7 @@ interface RestoredPosition extends RestoredTime {
   readonly alarms?: readonly RaisedAlarm[]
   readonly auth?: AuthState | undefined
   readonly compactsByDefault?: boolean
+  readonly largestQuotaBytes?: number
 }
 
 /** Members that publish a lower level are of releases that kept all history by default. */
@@ -121,6 +123,7 @@ export class StateMachine {
   #level: number
   #isNew: boolean
   #compactsByDefault: boolean
+  #largestQuotaBytes: number
   /** True until the first member of a cluster whose whole log is applied here has published. */
   #awaitsAttributes: boolean
   readonly #leaseExists = (lease: string): boolean => this.#leases.has(lease)
@@ -132,6 +135,9 @@ export class StateMachine {
     this.#isNew = this.#awaitsAttributes = restored === undefined
     this.#compactsByDefault = restored?.compactsByDefault ?? false
     this.#store = restored?.store ?? new Store()
+    // A new store starts at 1, because 0 in a snapshot stands for the default quota.
+    this.#largestQuotaBytes =
+      restored?.largestQuotaBytes || (this.#store.revision > 1 ? DEFAULT_QUOTA_BYTES : 1)
     this.#leases = new Map(restored?.leases.map(({ id, ttlSeconds }) => [id, ttlSeconds]))
     this.#quota = new Quota(this.#store, this.#leases)
     this.#alarms = new Alarms(restored?.alarms)
@@ -251,6 +257,14 @@ export class StateMachine {
     return this.#compactsByDefault
   }
 
+  /**
+   * The largest quota under which a key was written. Snapshots carry it up to 2 GiB. No outcome of a
+   * request depends on it.
+   */
+  get largestQuotaBytes(): number {
+    return this.#largestQuotaBytes
+  }
+
   /** The highest feature level that every member has reported to support. */
   get commonLevel(): number {
     return lowestLevel(this.#members)
@@ -310,6 +324,7 @@ export class StateMachine {
 
   #resultOf(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): ApplyResult {
     if (this.#store.revision > revisionBefore && MAY_ADD_KEYS.has(outcome.type)) {
+      this.#largestQuotaBytes = Math.max(this.#largestQuotaBytes, decoded.quotaBytes)
       evict(this.#store, { quotaBytes: decoded.quotaBytes, durableBytes: this.durableBytes })
     }
     if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revisionBefore, this.#auth)
@@ -344,8 +359,9 @@ export class StateMachine {
   }
 
   /** Does a bounded part of the physical work of compaction. Returns true if more is left. */
-  maintain(maxRecords: number): boolean {
-    return this.#store.compactStep(maxRecords)
+  maintain(maxRecords: number, targetBytes = Infinity): boolean {
+    const liveBytes = this.footprintBytes - this.#store.historyBytes
+    return this.#store.compactStep(maxRecords, 1 - liveBytes / targetBytes)
   }
 
   /**
@@ -387,7 +403,7 @@ export class StateMachine {
     }
     const position = { ...time, index: this.#appliedIndex, term: this.#appliedTerm }
     const level = Math.max(this.#level, levelOfNames(members))
-    const { leases, auth, compactsByDefault } = this.#header()
+    const { leases, auth, compactsByDefault, largestQuotaBytes } = this.#header()
     const restored = {
       ...position,
       store,
@@ -397,6 +413,7 @@ export class StateMachine {
       leases,
       auth,
       compactsByDefault,
+      largestQuotaBytes,
     }
     return new StateMachine({ members, confState, restored, knownLevel: this.#knownLevel })
   }
@@ -406,6 +423,7 @@ export class StateMachine {
     const members = [...this.#members.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1))
     const removed = [...this.#removed].toSorted()
     const leases = Array.from(this.#leases, ([id, ttlSeconds]) => ({ id, ttlSeconds }))
+    const hasSmallQuota = this.#store.revision > 1 && this.#largestQuotaBytes < DEFAULT_QUOTA_BYTES
     return {
       meta,
       members,
@@ -418,6 +436,7 @@ export class StateMachine {
       timeMs: this.timeMs,
       lineage: this.lineage,
       compactsByDefault: this.#compactsByDefault,
+      largestQuotaBytes: hasSmallQuota ? this.#largestQuotaBytes : 0,
       revisionBlocks: this.revisions.capture(),
     }
   }

@@ -38,6 +38,7 @@ export interface StateHeader {
   readonly timeMs: number
   readonly lineage: string | undefined
   readonly compactsByDefault: boolean
+  readonly largestQuotaBytes: number
   /** The encoded header has only their count. */
   readonly revisionBlocks: readonly Uint8Array[]
 }
@@ -90,8 +91,8 @@ function chunkOf(sections: readonly Uint8Array[]): Uint8Array {
 /** FNV-1a over the header and the revision table, begun with the hash of the key space. */
 export function hashOfHeader(header: StateHeader, storeHash: number): number {
   let hash = storeHash | 0
-  // Older members do not keep this field, so it must not make hashes differ.
-  const hashed = { ...header, compactsByDefault: false }
+  // Older members do not keep these fields, so they must not make hashes differ.
+  const hashed = { ...header, compactsByDefault: false, largestQuotaBytes: 0 }
   for (const section of [encoded(hashed), ...header.revisionBlocks]) {
     for (const byte of section) hash = Math.imul(hash ^ byte, 0x0100_0193)
   }

@@ -22,6 +22,7 @@ export interface DynamicSettings {
   readonly snapshotLogBytes: number
   /** Undefined means no quota. */
   readonly quotaBackendBytes: number | undefined
+  readonly machineQuotaBytes: number
   readonly maxRequestBytes: number
   readonly autoCompaction: AutoCompaction
   readonly compactAtQuota: boolean | undefined
@@ -124,9 +125,9 @@ export class LiveConfig {
     const decoded = decodeText(content.bytes)
     if (!decoded.ok) return decoded.reason
     const readFile = (): string => decoded.text
-    const { memoryLimitBytes } = this.#options.loaded.config
-    const sources = { argv, environment, readFile, workingDirectory, memoryLimitBytes }
-    const loaded = loadMemberConfig(sources)
+    const { memoryLimitBytes, machineBytes } = this.#options.loaded.config
+    const sources = { argv, environment, readFile, workingDirectory }
+    const loaded = loadMemberConfig({ ...sources, memoryLimitBytes, machineBytes })
     if (loaded.kind === 'refused') return loaded.problems.map(describeProblem).join('; ')
     invariant(loaded.kind === 'config', 'a file asks for no more than settings')
     const epoch = loaded.fileEpoch
@@ -159,11 +160,12 @@ export class LiveConfig {
 
 function dynamicOf(config: MemberConfig): DynamicSettings {
   const { logLevel, snapshotLogBytes, quotaBackendBytes, maxRequestBytes } = config
-  const { autoCompaction, compactAtQuota } = config
+  const { autoCompaction, compactAtQuota, machineQuotaBytes } = config
   return {
     logLevel,
     snapshotLogBytes,
     quotaBackendBytes,
+    machineQuotaBytes,
     maxRequestBytes,
     autoCompaction,
     compactAtQuota,

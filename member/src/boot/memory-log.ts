@@ -4,6 +4,7 @@
 
 import { neededMemoryBytes, safeQuotaBytes } from '../../../lib/contracts/default-quota.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
+import type { MemoryConfig } from '../config/memory-config.ts'
 import type { NodeStatus } from '../node/types.ts'
 
 const MIB = 1024 * 1024
@@ -14,12 +15,13 @@ type Usage = Pick<NodeStatus, 'isLogRead' | 'quotaBytes' | 'quotaUsedBytes'>
 
 /** Returns a check to be called periodically. It logs each condition when that begins. */
 export function memoryCheck(
-  memoryLimitBytes: number,
+  { memoryLimitBytes, machineBytes }: Pick<MemoryConfig, 'memoryLimitBytes' | 'machineBytes'>,
   log: Pick<Logger, 'warn'>,
 ): (usage: Usage) => void {
   const safeBytes = safeQuotaBytes(memoryLimitBytes)
   let checkedQuotaBytes = 0
   let wasOver = false
+  let hasOutgrownMachine = false
   return ({ isLogRead, quotaBytes = Infinity, quotaUsedBytes }) => {
     if (!isLogRead) return
     if (quotaBytes !== checkedQuotaBytes && quotaBytes > safeBytes) {
@@ -37,5 +39,11 @@ export function memoryCheck(
       log.warn(fields, 'state is too large for the memory limit')
     }
     wasOver = isOver
+    // Installing a snapshot takes two states. Compactions cross this line often, so it warns once.
+    if (!hasOutgrownMachine && 2 * quotaUsedBytes > machineBytes) {
+      hasOutgrownMachine = true
+      const cure = 'use a machine with more memory, or delete keys and compact the history'
+      log.warn({ machineBytes, quotaUsedBytes, cure }, 'state is too large for the machine')
+    }
   }
 }

@@ -274,7 +274,7 @@ async function followMemory(
   host: MemberHost,
   { memory }: ConnectionLimit,
 ): Promise<void> {
-  const check = memoryCheck(config.memoryLimitBytes, log)
+  const check = memoryCheck(config, log)
   const checkInitialMembers = absentInitialMemberCheck(log)
   const checkStall = stallCheck(systemClock, log)
   const follow = (): void => {
@@ -488,6 +488,9 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     memoryLimitBytes: config.memoryLimitBytes,
     get quotaBytes() {
       return now().quotaBackendBytes ?? Number.POSITIVE_INFINITY
+    },
+    get machineQuotaBytes() {
+      return now().machineQuotaBytes
     },
     get autoCompaction() {
       return now().autoCompaction

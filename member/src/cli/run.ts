@@ -5,7 +5,7 @@ import { EXIT_USAGE } from '../../../lib/process/exit-codes.ts'
 import { printError } from '../../../lib/process/terminal.ts'
 import { watchBufferAccounting } from '../boot/buffer-accounting.ts'
 import { collectUnderPressure, systemMemory } from '../boot/pressure-collection.ts'
-import { systemMemoryLimitBytes } from '../config/memory-config.ts'
+import { usableMemoryBytes } from '../config/memory-config.ts'
 import { COMMAND_TABLE } from './commands.ts'
 import { commandsOf, findCommand } from './find-command.ts'
 
@@ -34,8 +34,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
 /** Commands that hold a whole state, such as a restore, run with a member's Node.js flags. */
 async function withBoundedGarbage(run: () => Promise<number>): Promise<number> {
   const { gc } = globalThis
-  const collector =
-    gc && collectUnderPressure(systemTimers, systemMemory(gc), systemMemoryLimitBytes())
+  const collector = gc && collectUnderPressure(systemTimers, systemMemory(gc), usableMemoryBytes())
   const accounting = watchBufferAccounting(systemTimers)
   try {
     return await run()

@@ -144,6 +144,8 @@ export interface ConfigSources {
   readonly workingDirectory: string
   /** Infinity means no limit. The default is the limit of this process. */
   readonly memoryLimitBytes?: number
+  /** The default is all memory of this machine. */
+  readonly machineBytes?: number
   /**
    * Set for `raftbase etcd`. The REST API is then off by default, metrics URLs work as in etcd, and
    * a name may have several peer URLs.
@@ -254,7 +256,7 @@ function readConfig(reader: SettingsReader, sources: ConfigSources): MemberConfi
     electionMs: reader.read('election-timeout', ELECTION_MS_DEFAULT, parseMilliseconds),
     archiveHoldBytes: reader.value('archive-hold-bytes'),
     snapshotLogBytes: reader.value('snapshot-log-bytes'),
-    ...readMemory(reader, sources.memoryLimitBytes),
+    ...readMemory(reader, sources),
     maxRequestBytes: reader.value('max-request-bytes'),
     autoCompaction: readAutoCompaction(reader),
     compactAtQuota: reader.value('compact-at-quota'),

@@ -1,6 +1,7 @@
 // The settings that bound a member's memory. Their defaults follow the memory limit of the
-// container (docs/memory.md).
+// container and the size of the machine (docs/memory.md).
 
+import { totalmem } from 'node:os'
 import { defaultQuotaBytes } from '../../../lib/contracts/default-quota.ts'
 import { parseBytes } from '../../../lib/config/typed-text.ts'
 import {
@@ -15,6 +16,10 @@ import type { SettingsReader } from './settings-reader.ts'
 export interface MemoryConfig {
   /** The memory that this member may use. Infinity means no limit. */
   readonly memoryLimitBytes: number
+  /** This member's share of the machine's memory. */
+  readonly machineBytes: number
+  /** The quota that suits `machineBytes`, or Infinity if the user has chosen one. */
+  readonly machineQuotaBytes: number
   /** Undefined means no quota. */
   readonly quotaBackendBytes: number | undefined
   /** The budget for all unread responses, queued requests and watchers together. */
@@ -26,18 +31,29 @@ export function systemMemoryLimitBytes(): number {
   return Math.min(asLimit(process.constrainedMemory()), cgroupLimitBytes())
 }
 
+/** The memory of this machine, or Infinity if a sandbox hides it. */
+export function systemMachineBytes(): number {
+  return asLimit(totalmem())
+}
+
+/** The memory that this process can get before it is killed or swapped out. */
+export function usableMemoryBytes(): number {
+  return Math.min(systemMemoryLimitBytes(), systemMachineBytes())
+}
+
 export function readMemory(
   reader: SettingsReader,
-  limitBytes = systemMemoryLimitBytes(),
+  { memoryLimitBytes = systemMemoryLimitBytes(), machineBytes = systemMachineBytes() },
 ): MemoryConfig {
-  const share = Math.max(CLIENT_MEMORY_BYTES_MIN, Math.floor(limitBytes / 16))
+  const share = Math.max(CLIENT_MEMORY_BYTES_MIN, Math.floor(memoryLimitBytes / 16))
   const clientMemoryBytes = reader.read(
     'client-memory-bytes',
     Math.min(CLIENT_MEMORY_BYTES_DEFAULT, share),
     bytesIn(CLIENT_MEMORY_BYTES_MIN, CLIENT_MEMORY_BYTES_MAX),
   )
   // As in etcd, 0 means the default and a negative number means no quota.
-  const quota = reader.read('quota-backend-bytes', 0, parseBytes) || defaultQuotaBytes(limitBytes)
-  const quotaBackendBytes = quota < 0 ? undefined : quota
-  return { memoryLimitBytes: limitBytes, quotaBackendBytes, clientMemoryBytes }
+  const quota = reader.read('quota-backend-bytes', 0, parseBytes)
+  const quotaBackendBytes = quota < 0 ? undefined : quota || defaultQuotaBytes(memoryLimitBytes)
+  const machineQuotaBytes = quota === 0 ? defaultQuotaBytes(machineBytes) : Infinity
+  return { memoryLimitBytes, machineBytes, machineQuotaBytes, quotaBackendBytes, clientMemoryBytes }
 }

@@ -286,7 +286,7 @@ export const MEMBER_SETTINGS = [
     name: 'quota-backend-bytes',
     aliases: [],
     help: 'size of the state in bytes above which writes are rejected; negative for no quota',
-    fallback: `${QUOTA_BACKEND_BYTES_DEFAULT}; less under a memory limit`,
+    fallback: `${QUOTA_BACKEND_BYTES_DEFAULT}; less on a small machine or under a memory limit`,
     accepted: '0 (the default), negative (off), or a number of bytes',
     embedded: 'amount',
     isDynamic: true,

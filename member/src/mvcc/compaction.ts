@@ -4,8 +4,8 @@
 // - They hash the state as it was before. Members remember the hashes of their last compactions.
 //   The oldest slabs are skipped for as long as they are unchanged since the last such hash.
 // - They sweep the slabs. Keys whose newest record is an old deletion leave the index. A slab that
-//   is at least a quarter dead is copied without its dead records, and is joined with the slab
-//   before it if both are small.
+//   has enough dead records is copied without them, and is joined with the slab before it
+//   if both are small.
 //
 // Nothing visible depends on the progress of these steps. Deletions at the compact revision itself
 // are kept, so that a watch from that revision misses nothing.
@@ -28,8 +28,12 @@ const COPIES_PER_RECORD = 8
 const BYTES_PER_WRITTEN_BYTE = 8
 /** Writes extend a step by at most this multiple of its budget. */
 const EXTRA_BUDGETS_MAX = 64
-/** A slab is copied once this part of it is dead: 1/4. */
-const DEAD_PART = 4
+/**
+ * A slab is copied once a part of it between these bounds is dead. The part falls as the store
+ * fills, so that dead records keep at most half of the space that live data leaves.
+ */
+const DEAD_PART_MAX = 1 / 4
+const DEAD_PART_MIN = 1 / 64
 /**
  * In a store that is smaller than one slab, a compaction already copies for this many dead words. A
  * small quota would otherwise regain no space until a quarter of all its data is deleted.
@@ -91,6 +95,7 @@ export class Compactor {
   /** The revisions that are being read in slices. No sweep goes beyond the oldest of them. */
   readonly #pins: Horizon[] = []
   #suspensions = 0
+  #deadPart = DEAD_PART_MAX
   /** Sealed slabs that keep nothing below these prefixes. Trims are frequent, and skip them. */
   readonly #untrimmable = new WeakMap<Slab, TrimmedPrefixes['prefixes']>()
 
@@ -182,7 +187,8 @@ export class Compactor {
    * Does part of the physical work: about `maxRecords` records of ordinary size, and more if that
    * is needed to keep up with writes. Returns whether more is left.
    */
-  step(maxRecords: number): boolean {
+  step(maxRecords: number, freePart: number): boolean {
+    this.#deadPart = Math.min(DEAD_PART_MAX, Math.max(DEAD_PART_MIN, freePart / 2))
     if (this.#suspensions > 0) return !this.isSwept
     const { log } = this.#state
     const writtenWords = Math.max(0, log.usedBytes - this.#bytesAfterStep) / 4
@@ -292,7 +298,7 @@ export class Compactor {
     sweep.deadCount = 0
     const isCheap = log.usedBytes < 4 * SLAB_WORDS_MAX && sweep.revision > this.#sweptRevision
     if (
-      deadWords * DEAD_PART < slab.usedWords &&
+      deadWords < this.#deadPart * slab.usedWords &&
       !(isCheap && deadWords >= SMALL_STORE_DEAD_WORDS)
     ) {
       sweep.position++

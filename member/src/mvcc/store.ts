@@ -480,10 +480,13 @@ export class Store {
     this.#state.revision = raised
   }
 
-  /** Does about `maxRecords` records of compaction work. Returns true if more can be done now. */
-  compactStep(maxRecords: number): boolean {
+  /**
+   * Does about `maxRecords` records of compaction work. Returns true if more can be done now.
+   * `freePart` is the part of the store's space that live data leaves.
+   */
+  compactStep(maxRecords: number, freePart = 1): boolean {
     this.#checkIdle()
-    return !this.isWriting && this.#compactor.step(maxRecords)
+    return !this.isWriting && this.#compactor.step(maxRecords, freePart)
   }
 
   /**

@@ -63,6 +63,7 @@ import {
   memberViews,
   whyNotReady,
 } from './status.ts'
+import { quotaBytesOf, targetBytesOf } from './space.ts'
 import { Ticker } from './loop/ticker.ts'
 import { transferLeader } from './cluster/transfer.ts'
 import { Watching } from './requests/watching.ts'
@@ -386,7 +387,7 @@ export class Member implements MemberView, ServingMember {
       raft: this.#driver.raft,
       stateMachine: this.stateMachine,
       snapshotIndex: this.#snapshotter.index,
-      quotaBytes: settings.quotaBytes,
+      quotaBytes: quotaBytesOf(this.stateMachine, settings),
       compactsAtQuota: compactsAtQuota(this.stateMachine, settings),
       canMakeSpace: () => this.requests.quotaCompactor.canMakeSpace(0),
       isDiskFull: this.#driver.isDiskFull,
@@ -630,6 +631,7 @@ type DriverDependencies =
   | 'log'
   | 'heartbeatMs'
   | 'batchBytesMax'
+  | 'targetBytes'
   | 'unappliedBytesMax'
   | 'fsyncSlowMs'
   | 'fsyncHungMs'
@@ -665,6 +667,7 @@ function createDriver(
     log,
     heartbeatMs: settings.raft.heartbeatTicks * settings.tickMs,
     batchBytesMax,
+    targetBytes: () => targetBytesOf(member.applier.stateMachine, settings),
     unappliedBytesMax: settings.unappliedBytesMax,
     fsyncSlowMs,
     fsyncHungMs,

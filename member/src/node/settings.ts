@@ -51,7 +51,10 @@ export interface NodeSettings {
   readonly unappliedBytesMax: number
   /** Exports of different states may pin this many bytes together. */
   readonly exportedBytesMax: number
+  /** The configured quota. space.ts derives the one in effect. */
   readonly quotaBytes: number
+  /** The quota that suits the machine, or Infinity if the user has chosen one. */
+  readonly machineQuotaBytes: number
   /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms: boolean
   readonly autoCompaction: AutoCompaction
@@ -83,6 +86,7 @@ export interface UserSettings {
   readonly archiveHoldBytes: number
   readonly snapshotLogBytes: number
   readonly quotaBytes: number
+  readonly machineQuotaBytes: number
   /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms: boolean
   readonly memoryLimitBytes: number
@@ -98,6 +102,7 @@ export const BASE_SETTINGS = {
   archiveHoldBytes: ARCHIVE_HOLD_BYTES_DEFAULT,
   hasStickyAlarms: false,
   memoryLimitBytes: Infinity,
+  machineQuotaBytes: Infinity,
   changes: { learnersMax: 1, isStrict: true, isManaged: false },
   stateCheck: { intervalMs: 0, checksAtStart: false },
   autoCompaction: KEEP_EVERYTHING,
@@ -150,6 +155,9 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     exportedBytesMax: memoryLimitBytes / 8,
     get quotaBytes() {
       return user.quotaBytes
+    },
+    get machineQuotaBytes() {
+      return user.machineQuotaBytes
     },
     get autoCompaction() {
       return user.autoCompaction

@@ -45,6 +45,11 @@ export interface StateHeader {
    * not part of any hash.
    */
   readonly compactsByDefault: boolean
+  /**
+   * The largest quota under which a key was written. It is left out from 2 GiB on, at revision 1, and
+   * by releases before 0.5.0. It is not part of any hash.
+   */
+  readonly largestQuotaBytes: number
 }
 
 /** A StateHeader with every field that `fields` does not name at its default. */
@@ -63,6 +68,7 @@ export function newStateHeader(fields: Partial<StateHeader> = {}): StateHeader {
     lineage: fields.lineage ?? '',
     revisionBlockCount: fields.revisionBlockCount ?? 0,
     compactsByDefault: fields.compactsByDefault ?? false,
+    largestQuotaBytes: fields.largestQuotaBytes ?? 0,
   }
 }
 
@@ -131,6 +137,10 @@ export function writeStateHeader(w: Writer, m: StateHeader): void {
     w.byte(120)
     w.bool(m.compactsByDefault)
   }
+  if (m.largestQuotaBytes !== 0) {
+    w.uint32(128)
+    w.safeUint(m.largestQuotaBytes)
+  }
 }
 
 export function readStateHeader(r: Reader): StateHeader {
@@ -147,6 +157,7 @@ export function readStateHeader(r: Reader): StateHeader {
   let lineage = ''
   let revisionBlockCount = 0
   let compactsByDefault = false
+  let largestQuotaBytes = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -209,11 +220,14 @@ export function readStateHeader(r: Reader): StateHeader {
       case 120:
         compactsByDefault = r.bool()
         break
+      case 128:
+        largestQuotaBytes = r.safeUint()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount, compactsByDefault }
+  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount, compactsByDefault, largestQuotaBytes }
 }
 
 export function encodeStateHeader(m: StateHeader): Uint8Array {

@@ -19,6 +19,7 @@ function load(argv: readonly string[], given: Given = {}) {
   return loadMemberConfig({
     argv: given.file === undefined ? argv : ['-config', 'n.json', ...argv],
     environment: given.environment ?? {},
+    machineBytes: 2 ** 34,
     memoryLimitBytes: Number.POSITIVE_INFINITY,
     readFile: () => given.file ?? '',
     workingDirectory: given.workingDirectory ?? '/srv/none',
@@ -73,6 +74,8 @@ test('the defaults are a single member on the addresses of the example (design 4
     snapshotLogBytes: 64 * 1024 * 1024,
     archiveHoldBytes: 256 * 1024 * 1024,
     quotaBackendBytes: 2 * 1024 * 1024 * 1024,
+    machineBytes: 2 ** 34,
+    machineQuotaBytes: 2 ** 31,
     memoryLimitBytes: Number.POSITIVE_INFINITY,
     clientMemoryBytes: 256 * 1024 * 1024,
     maxRequestBytes: 1_572_864,

@@ -1,6 +1,7 @@
 // Tests the defaults that depend on the memory limit.
 
 import { expect, test } from 'vitest'
+import { memoryCheck } from '../../../member/src/boot/memory-log.ts'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
 import { cgroupLimitBytes } from '../../../member/src/config/memory-limit.ts'
 
@@ -22,6 +23,19 @@ test.each([
   expect(accept([], given)).toMatchObject(expected)
   expect(accept(['-quota-backend-bytes=0'], given)).toMatchObject(expected)
   expect(accept(['-quota-backend-bytes=4Gi'], given).quotaBackendBytes).toBe(2 ** 32)
+})
+
+test('a small machine sizes only the default quota, and a state that outgrows it warns once', () => {
+  const given = { memoryLimitBytes: Infinity, machineBytes: 512 * 2 ** 20 }
+  const sizes = { quotaBackendBytes: 2 ** 31, machineQuotaBytes: 88 * 2 ** 20 }
+  expect(accept([], given)).toMatchObject(sizes)
+  expect(accept(['-quota-backend-bytes=2Gi'], given).machineQuotaBytes).toBe(Infinity)
+  const warnings: unknown[] = []
+  const check = memoryCheck(given, { warn: (fields: unknown) => void warnings.push(fields) })
+  for (const quotaUsedBytes of [2e8, 3e8, 2e8, 4e8]) {
+    check({ isLogRead: true, quotaBytes: 2 ** 31, quotaUsedBytes })
+  }
+  expect(warnings).toMatchObject([{ quotaUsedBytes: 3e8 }])
 })
 
 test.each<[string, Record<string, string>, number]>([

@@ -28,7 +28,8 @@ export function serveMember(
     timers: systemTimers,
     start: async (signal) => {
       if (globalThis.gc !== undefined) {
-        collectUnderPressure(systemTimers, systemMemory(globalThis.gc), config.memoryLimitBytes)
+        const limitBytes = Math.min(config.memoryLimitBytes, config.machineBytes)
+        collectUnderPressure(systemTimers, systemMemory(globalThis.gc), limitBytes)
       }
       watchBufferAccounting(systemTimers, log)
       const member = await start(signal)

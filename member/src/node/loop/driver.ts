@@ -73,6 +73,8 @@ export interface DriverOptions {
   readonly heartbeatMs: number
   /** The most bytes of requests that are proposed or forwarded in one batch. */
   readonly batchBytesMax: number
+  /** Returns the size within which compactions keep the store. */
+  readonly targetBytes: () => number
   /** See NodeSettings. */
   readonly unappliedBytesMax: number
   /** An fsync that takes longer causes a leadership transfer. */
@@ -393,7 +395,8 @@ export class Driver implements TransportHandler {
     }
     const unneeded = this.#options.applier.unneeded(this.#raft.heldByAll)
     if (unneeded !== undefined) this.#raft.advance({ compacted: unneeded })
-    const isCompacting = this.#options.applier.stateMachine.maintain(COMPACTION_RECORDS)
+    const { stateMachine } = this.#options.applier
+    const isCompacting = stateMachine.maintain(COMPACTION_RECORDS, this.#options.targetBytes())
     // failpoint: compactionStep if isCompacting
     // A compaction can make a snapshot due without any further entry, by shrinking the state.
     this.#saveSnapshotIfDue()

@@ -7,6 +7,7 @@ import { hasCode } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import type { NodeSettings } from '../settings.ts'
+import { quotaBytesOf, type SpaceSettings, targetBytesOf } from '../space.ts'
 import { compactsAtQuota, isFullOfHistory } from '../status.ts'
 import { historyFull } from './outcomes.ts'
 import type { Proposals } from './proposals.ts'
@@ -25,7 +26,7 @@ const POLL_MS = 5
 const RETRY_MS = 100
 
 interface QuotaCompactorOptions {
-  readonly settings: Pick<NodeSettings, 'quotaBytes' | 'compactAtQuota'>
+  readonly settings: SpaceSettings & Pick<NodeSettings, 'compactAtQuota'>
   readonly proposals: Proposals<ApplyResult>
   readonly stateMachine: () => StateMachine
   readonly isLeader: () => boolean
@@ -55,10 +56,9 @@ export class QuotaCompactor {
 
   /** Returns true if a write of this cost will fit once old revisions have been removed. */
   canMakeSpace(costBytes: number): boolean {
-    const { settings } = this.#options
     const state = this.#options.stateMachine()
-    if (!this.#isAllowed || state.durableBytes + costBytes >= settings.quotaBytes) return false
-    if (state.store.historyBytes < GAIN_PART_MIN * settings.quotaBytes) return false
+    if (!this.#isAllowed || state.durableBytes + costBytes >= this.#quotaBytes) return false
+    if (state.store.historyBytes < GAIN_PART_MIN * this.#quotaBytes) return false
     return this.#isProposing || !state.store.isSwept || this.#hasNewHistory()
   }
 
@@ -76,13 +76,16 @@ export class QuotaCompactor {
     const { store, footprintBytes } = this.#options.stateMachine()
     this.#liveBytesMax = Math.max(this.#liveBytesMax, store.liveBytes)
     this.#checkedBytes ??= footprintBytes
-    if (footprintBytes < EARLY_PART * settings.quotaBytes) return
+    const targetBytes = targetBytesOf(this.#options.stateMachine(), settings)
+    if (footprintBytes < EARLY_PART * targetBytes) return
     if (this.#isProposing || proposals.isHolding || !store.isSwept) return
-    if (Math.abs(footprintBytes - this.#checkedBytes) < CHECK_PART * settings.quotaBytes) return
-    if (!isLeader() || !this.#isAllowed) return
+    if (Math.abs(footprintBytes - this.#checkedBytes) < CHECK_PART * targetBytes) return
+    // A leader on a larger machine would compact too late for this member.
+    const isOverdue = targetBytes < this.#quotaBytes && footprintBytes >= targetBytes
+    if (!(isLeader() || isOverdue) || !this.#isAllowed) return
     this.#checkedBytes = footprintBytes
     const keptBytes = this.#keptBytes()
-    const gainBytes = Math.max(keptBytes / 2, GAIN_PART_MIN * settings.quotaBytes)
+    const gainBytes = Math.max(keptBytes / 2, GAIN_PART_MIN * targetBytes)
     if (store.historyBytes < Math.max(2 * keptBytes, gainBytes)) return
     if (this.#revisionBefore(keptBytes + gainBytes) === undefined) return
     void this.#compact(this.#revisionBefore(keptBytes)!)
@@ -93,20 +96,24 @@ export class QuotaCompactor {
     this.#timer?.cancel()
   }
 
+  get #quotaBytes(): number {
+    return quotaBytesOf(this.#options.stateMachine(), this.#options.settings)
+  }
+
   get #isAllowed(): boolean {
     const state = this.#options.stateMachine()
     return compactsAtQuota(state, this.#options.settings) && !state.alarms.has('CORRUPT')
   }
 
   /**
-   * History may grow until the store reaches EARLY_PART of the quota, or has half of the space that
+   * History may grow until the store reaches EARLY_PART of its target, or has half of the space that
    * live data leaves, if that is more. A compaction keeps the newer half of that history.
    */
   #keptBytes(): number {
-    const { quotaBytes } = this.#options.settings
+    const targetBytes = targetBytesOf(this.#options.stateMachine(), this.#options.settings)
     const { store, footprintBytes } = this.#options.stateMachine()
     const liveBytes = footprintBytes - store.historyBytes
-    return Math.max(0, EARLY_PART * quotaBytes - liveBytes, (quotaBytes - liveBytes) / 2) / 2
+    return Math.max(0, EARLY_PART * targetBytes - liveBytes, (targetBytes - liveBytes) / 2) / 2
   }
 
   /** Returns the revision that leaves `bytes` of changes, unless it is already compacted. */
@@ -119,7 +126,7 @@ export class QuotaCompactor {
   /** Returns true if enough has been written or deleted to make another compaction worthwhile. */
   #hasNewHistory(): boolean {
     const { store } = this.#options.stateMachine()
-    const gainBytes = GAIN_PART_MIN * this.#options.settings.quotaBytes
+    const gainBytes = GAIN_PART_MIN * this.#quotaBytes
     if (store.compactRevision >= store.revision) return false
     const deletedBytes = this.#liveBytesMax - store.liveBytes
     return deletedBytes >= gainBytes || this.#revisionBefore(gainBytes) !== undefined
@@ -134,7 +141,7 @@ export class QuotaCompactor {
     const { proposals, settings } = this.#options
     const state = this.#options.stateMachine()
     if (!proposals.isHolding) return
-    if (!isFullOfHistory(state, settings.quotaBytes)) return this.#release(undefined)
+    if (!isFullOfHistory(state, this.#quotaBytes)) return this.#release(undefined)
     if (!this.canMakeSpace(0)) return this.#release(historyFull(state, settings))
     if (this.#isProposing) return
     if (!state.store.isSwept) return this.#stepAfter(POLL_MS)

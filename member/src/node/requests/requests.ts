@@ -42,6 +42,7 @@ import { whyTooLarge } from './request-size.ts'
 import { StoredShares } from './stored-shares.ts'
 import { whyTxnRefused } from './txn-limits.ts'
 import type { NodeSettings } from '../settings.ts'
+import { quotaBytesOf, targetBytesOf } from '../space.ts'
 import { compactsAtQuota, isFullOfHistory } from '../status.ts'
 import { disposableNumber } from '../../wire/disposable.ts'
 import { LoadSampler } from '../usage/load-sampler.ts'
@@ -199,7 +200,7 @@ export class Requests {
       level >= ALARM_LEVEL &&
       costBytes > 0 &&
       !isDisposable(request) &&
-      usedBytes + costBytes >= this.#options.settings.quotaBytes &&
+      usedBytes + costBytes >= quotaBytesOf(stateMachine, this.#options.settings) &&
       !this.quotaCompactor.canMakeSpace(costBytes) &&
       refusalOfRequest(stateMachine, caller, request) === undefined
     )
@@ -213,8 +214,15 @@ export class Requests {
     const isCache = someClass(request, (disposable) => disposable === CACHE)
     const part = isCache ? RESERVED_PART_FROM_CACHE : RESERVED_PART
     const usedBytes = stateMachine.footprintBytes + proposals.pendingBytes
-    const { quotaBytes } = settings
+    const quotaBytes = quotaBytesOf(stateMachine, settings)
     return quotaBytes - usedBytes < part * (quotaBytes - stateMachine.durableBytes)
+  }
+
+  /** An entry's quota sizes the cache, so a write to the cache alone carries the target size. */
+  #cacheQuotaBytes(request: RequestBody): number {
+    const { stateMachine, settings, proposals } = this.#options
+    if (!isDisposable(request) || someClass(request, (one) => one !== CACHE)) return Infinity
+    return targetBytesOf(stateMachine(), settings) + proposals.pendingBytes
   }
 
   /** Returns the bytes of the request's entry, or the error that rejects the request. */
@@ -232,7 +240,8 @@ export class Requests {
       const alarm = { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' } as const
       return this.#encode(alarm, caller)
     }
-    if (isFullOfHistory(stateMachine, settings.quotaBytes) && requestCost(request) > 0) {
+    const quotaBytes = quotaBytesOf(stateMachine, settings)
+    if (isFullOfHistory(stateMachine, quotaBytes) && requestCost(request) > 0) {
       if (!this.quotaCompactor.canMakeSpace(requestCost(request)))
         return historyFull(stateMachine, settings)
       this.quotaCompactor.holdWrites()
@@ -246,7 +255,7 @@ export class Requests {
     if (overShare !== undefined) return overShare
     const copied = copiedBytes(request, stateMachine.store)
     if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
-      const { quotaBytes, proposalBytesMax } = settings
+      const { proposalBytesMax } = settings
       const isOver = stateMachine.footprintBytes + copied > quotaBytes + proposalBytesMax
       if (isOver && !proposals.isHolding) return historyFull(stateMachine, settings)
       if (!this.#copies.maybeAdd(copied, proposalBytesMax, user)) {
@@ -257,7 +266,7 @@ export class Requests {
       origin,
       sequence: proposals.nextSequence(),
       caller: caller === OWN_WORK ? ownCaller(stateMachine) : caller,
-      quotaBytes: settings.quotaBytes,
+      quotaBytes: Math.min(quotaBytes, this.#cacheQuotaBytes(request)),
       request,
     })
     return whyTooLarge(data.length, settings, stateMachine) ?? data

@@ -22,6 +22,7 @@ import { memberIdOf } from '../identity.ts'
 import { DirectoryIds } from './directory-ids.ts'
 import { ReplayedTail } from './replayed-tail.ts'
 import type { NodeSettings } from '../settings.ts'
+import { targetBytesOf } from '../space.ts'
 
 const SWEEP_RECORDS = 500
 
@@ -92,7 +93,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     prng: options.prng,
     onBatch: (batch) => {
       const rest = (): Promise<void> | undefined =>
-        mustSweep(stateMachine, settings) ? sweep(stateMachine, yielder) : yielder.pause()
+        mustSweep(stateMachine, settings) ? sweep(stateMachine, settings, yielder) : yielder.pause()
       const adding = tail.add(batch)
       return adding.next().done === true ? rest() : yielder.finish(adding).then(rest)
     },
@@ -150,12 +151,12 @@ function spaceReclaimingFileSystem(fs: FileSystem): {
  * A log may hold many times the quota in history that its own compactions removed. Sweeping reads
  * the whole state, so a start puts it off for as long as the history fits.
  */
-function mustSweep({ store, footprintBytes }: StateMachine, { quotaBytes }: NodeSettings): boolean {
-  return footprintBytes > quotaBytes && !store.isSwept
+function mustSweep(state: StateMachine, settings: NodeSettings): boolean {
+  return !state.store.isSwept && state.footprintBytes > targetBytesOf(state, settings)
 }
 
-async function sweep(stateMachine: StateMachine, yielder: Yielder): Promise<void> {
-  while (stateMachine.maintain(SWEEP_RECORDS)) await yielder.pause()
+async function sweep(state: StateMachine, settings: NodeSettings, yielder: Yielder): Promise<void> {
+  while (state.maintain(SWEEP_RECORDS, targetBytesOf(state, settings))) await yielder.pause()
 }
 
 /**

@@ -7,7 +7,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { SpelledNames } from '../../../../lib/config/setting-names.ts'
 import { nearest } from '../options.ts'
 import { loadMemberConfig, type MemberConfig } from '../../config/config.ts'
-import { systemMemoryLimitBytes } from '../../config/memory-config.ts'
+import { systemMachineBytes, systemMemoryLimitBytes } from '../../config/memory-config.ts'
 import { MEMBER_SETTINGS, UNSUPPORTED_ETCD_SETTINGS } from '../../config/settings.ts'
 import { camelCase, fieldOf, withoutFlags } from './setting-names.ts'
 import { acceptedOf, EMBEDDED_SETTINGS, type EmbeddedSetting, isOfType } from './setting-types.ts'
@@ -35,7 +35,7 @@ export function configOf(settings: MemberSettings): MemberConfig {
     environment: {},
     readFile: (path) => readFileSync(path, 'utf8'),
     workingDirectory: process.cwd(),
-    memoryLimitBytes: memberMemoryBytes(),
+    ...memberMemory(),
   })
   if (loaded.kind === 'refused') problems.push(...loaded.problems.map(toOptionProblem))
   if (problems.length === 0 && loaded.kind === 'config') return loaded.config
@@ -51,9 +51,9 @@ function movedUrl(option: 'clientUrl' | 'peerUrl', usual: number, given: unknown
   return given === undefined && port !== usual ? { [option]: `http://127.0.0.1:${port}` } : {}
 }
 
-/** The other half of the memory limit is left to the program. */
-export function memberMemoryBytes(): number {
-  return systemMemoryLimitBytes() / 2
+/** The other half of the memory is left to the program. */
+export function memberMemory(): Pick<MemberConfig, 'memoryLimitBytes' | 'machineBytes'> {
+  return { memoryLimitBytes: systemMemoryLimitBytes() / 2, machineBytes: systemMachineBytes() / 2 }
 }
 
 type FieldAndFlag = readonly [field: string, flag: string]

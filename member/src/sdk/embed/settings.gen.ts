@@ -95,7 +95,7 @@ export interface MemberSettings {
   readonly archiveHoldBytes?: number | string | undefined
   /**
    * Size of the state in bytes above which writes are rejected; negative for no quota. Takes 0 (the default),
-   * negative (off), or a number of bytes. Default: 2147483648; less under a memory limit.
+   * negative (off), or a number of bytes. Default: 2147483648; less on a small machine or under a memory limit.
    */
   readonly quotaBackendBytes?: number | string | undefined
   /**

@@ -5,6 +5,8 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { RequestBody } from '../../../../member/src/apply/request.ts'
 import { StateMachineRestorer } from '../../../../member/src/apply/state-restorer.ts'
 import type { Caller } from '../../../../member/src/auth/auth-store.ts'
+import { atOnce } from '../../../../member/src/mvcc/store.ts'
+import { hashState } from '../../../../member/src/node/state-check/state-hash.ts'
 import type { NodeSettings } from '../../../../member/src/node/settings.ts'
 import { type Host, MemberCluster, watch } from '../../../support/member-cluster.ts'
 
@@ -154,8 +156,7 @@ describe('a store that is full of live data', () => {
     for (const body of distinct.slice(0, 80)) expect(await write(cluster, [body])).toEqual(['done'])
   })
 
-  test('does not compact for each write when a compaction frees nothing', async () => {
-    // Every eighth value is deleted, which is too few for a sweep to copy the blocks.
+  test('regains the space of scattered deletions, and does not compact for each write', async () => {
     const quotaBytes = 4_000_000
     const cluster = await started(1, { quotaBytes })
     const keys = Array.from({ length: 190 }, (_, i) => `k${i}`)
@@ -168,9 +169,13 @@ describe('a store that is full of live data', () => {
       cluster,
       keys.slice(0, 12).map((key) => put(`more-${key}`, 20_000)),
     )
-    expect(await write(cluster, [put('k')])).toEqual(['NO_SPACE'])
+    let added = 0
+    while ((await write(cluster, [put(`last-${added}`, 20_000)]))[0] === 'done') added++
+    expect(cluster.leader.member!.stateMachine.durableBytes).toBeGreaterThan(0.98 * quotaBytes)
+    // These overwrites leave too little history for a compaction.
+    await write(cluster, puts(30))
     const count = compactionCount(cluster)
-    for (const key of ['k1', 'k50', 'k100']) {
+    for (const key of ['k1', 'k50']) {
       await write(cluster, [remove(key)])
       await expect(send(cluster.leader, put('k'))).rejects.toThrow('too little history is left')
     }
@@ -237,4 +242,49 @@ describe('the default', () => {
       expect(restored.compactsByDefault).toBe(compactsByDefault)
     },
   )
+})
+
+describe('on a small machine', () => {
+  const LARGE = { quotaBytes: 2 ** 31, snapshotLogBytes: 1000 }
+  const SMALL = { ...LARGE, machineQuotaBytes: QUOTA }
+  const distinct = puts(300, (i) => `k${i}`)
+
+  test('a new store gets the quota of the machine, and keeps it after a restart', async () => {
+    const cluster = await started(1, SMALL)
+    expect(await write(cluster, distinct)).toEqual(['done', 'NO_SPACE'])
+    await cluster.until('a snapshot', () => cluster.leader.member!.snapshotIndex > 50)
+    await restart(cluster, SMALL)
+    expect(cluster.leader.member!.status().quotaBytes).toBe(QUOTA)
+  })
+
+  test.each([{ knownLevel: 2 }, { snapshotLogBytes: 1e9 }, { machineQuotaBytes: 10 * QUOTA }])(
+    'a store that was written under a larger quota keeps it: %j',
+    async (before) => {
+      const cluster = await started(1, { ...LARGE, ...before })
+      await write(cluster, puts(50))
+      await cluster.pass(500)
+      const { quotaBytes } = cluster.leader.member!.status()
+      await restart(cluster, SMALL)
+      expect(await write(cluster, distinct)).toEqual(['done'])
+      expect(cluster.leader.member!.status()).toMatchObject({ quotaBytes, alarms: [] })
+    },
+  )
+
+  test('a follower of larger members bounds history and cache, and has the same state', async () => {
+    const cluster = await started(3, LARGE)
+    const host = cluster.followers[0]!
+    const cached = distinct.map((body) => ({ ...body, disposable: 1 }))
+    cluster.kill(host)
+    await cluster.start(host, SMALL)
+    for (let i = 0; i < 100; i++) {
+      await write(cluster, puts(4))
+      expect(host.member!.status().quotaUsedBytes).toBeLessThan(1.25 * QUOTA)
+    }
+    await write(cluster, cached)
+    for (const body of cached) expect(await write(cluster, [body], host)).toEqual(['done'])
+    await cluster.pass(200)
+    expect(host.member!.status().quotaUsedBytes).toBeLessThan(1.5 * QUOTA)
+    const hashes = cluster.hosts.map(({ member }) => atOnce(hashState(member!.stateMachine)))
+    expect(new Set(hashes).size).toBe(1)
+  })
 })

@@ -17,7 +17,7 @@ import { CONFIG_BYTES_MAX } from '../../../config/limits.ts'
 import { SETTING_ROWS } from '../../../config/settings.ts'
 import { VERSION } from '../../../version.ts'
 import type { MemberLogger } from '../logger.ts'
-import { checkedFlagsOf, memberMemoryBytes } from '../member-settings.ts'
+import { checkedFlagsOf, memberMemory } from '../member-settings.ts'
 import { camelCase } from '../setting-names.ts'
 import type { MemberSettings } from '../settings.gen.ts'
 import { parseReadinessCheck, type ReadinessCheck } from './readiness-check.ts'
@@ -55,7 +55,7 @@ export function readManagedSettings(own: MemberSettings, log: MemberLogger): Man
     const loaded = loadMemberConfig({
       ...sources,
       readFile: (path) => readTextFile(path, CONFIG_BYTES_MAX),
-      memoryLimitBytes: memberMemoryBytes(),
+      ...memberMemory(),
     })
     if (loaded.kind === 'help' || loaded.kind === 'version') throw malformedFlags()
     terminationLog = (loaded.kind === 'config' ? loaded.config : loaded).terminationLog

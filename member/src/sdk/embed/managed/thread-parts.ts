@@ -9,7 +9,7 @@ import type { LiveConfig } from '../../../boot/live-config.ts'
 import { collectUnderPressure, systemMemory } from '../../../boot/pressure-collection.ts'
 import { adoptConfig } from '../../../boot/process-duties.ts'
 import { collectWhenQuiet, systemHeap } from '../../../boot/quiet-collection.ts'
-import { systemMemoryLimitBytes } from '../../../config/memory-config.ts'
+import { usableMemoryBytes } from '../../../config/memory-config.ts'
 import type { FromMember } from '../port-messages.ts'
 import { ProgramLink } from './program-link.ts'
 import { runReadinessCheck } from './readiness-check.ts'
@@ -40,7 +40,7 @@ export function openThreadParts(
   const check = readinessCheck && (() => runReadinessCheck({ ...readinessCheck, host }, timers))
   const application = new ProgramLink({ send, check, timers })
   // The resident memory includes the program's, so it is compared with the whole limit.
-  const [gc, limitBytes] = [exposeGc(), systemMemoryLimitBytes()]
+  const [gc, limitBytes] = [exposeGc(), usableMemoryBytes()]
   const collectors = [collectWhenQuiet(timers, systemHeap(gc))]
   if (limitBytes < Infinity) {
     collectors.push(collectUnderPressure(timers, systemMemory(gc), limitBytes))
