@@ -9,6 +9,7 @@ import { CODES } from '../grpc/status.ts'
 import type { SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 import type { Method } from './methods.ts'
+import { ReadLimiter } from './read-limiter.ts'
 import type { TimeObserver } from './time-observer.ts'
 import { WatchCalls } from './watch-calls.ts'
 import { type WatchRetries, watchRetries } from './watch-retries.ts'
@@ -53,6 +54,7 @@ export class Caller {
   /** Reports a state that needs a person, once for each key. The library's clients replace it. */
   warn: (key: string, message: string) => void = () => undefined
   readonly watchCalls: WatchCalls
+  readonly watchReads = new ReadLimiter()
   readonly watchRetries: WatchRetries
   readonly #channel: Channel
   readonly #dependencies: ClientDependencies

@@ -8,8 +8,9 @@ import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from '../client/caller.ts'
 import { isTransient } from '../client/failures.ts'
 import { RANGE } from '../client/methods.ts'
+import type { Round } from '../client/watch-retries.ts'
 import type { WriteHold } from '../client/write-gate.ts'
-import { newRangeRequest } from '../wire/kv.gen.ts'
+import { newRangeRequest, type RangeResponse } from '../wire/kv.gen.ts'
 import { EventType, type KeyValue, newKeyValue } from '../wire/mvcc.gen.ts'
 import { Entry, type Key, keyBytes } from './entry.ts'
 import type { Keys } from './keys.ts'
@@ -23,7 +24,7 @@ import {
   type Kinds,
   REVISION,
 } from './options.ts'
-import { isClusterReplaced, type KeyRange, WatchStream } from './watch-stream.ts'
+import { isClusterReplaced, type KeyRange, revisionIn, WatchStream } from './watch-stream.ts'
 
 /** The watch pauses when the buffer reaches either high watermark, and resumes at a tenth of both. */
 const HIGH_WATERMARK_CHANGES = 1000
@@ -258,16 +259,19 @@ export class Watch {
   }
 
   async #readRevision(): Promise<number> {
-    const request = newRangeRequest({ key: this.#range.key, countOnly: true })
-    const { header } = await this.#caller.call(RANGE, request, { signal: this.#closed.signal })
+    const { atOnce } = this.#caller.watchRetries
+    const round = await new Promise<Round>((resolve) => void atOnce.add(resolve))
+    const revision = await revisionIn(round, this.#caller, this.#range)
     this.#markStarted()
-    return header?.revision ?? 0
+    return revision
   }
 
   /** Reads the current values for the first time, and returns their revision. */
   async #load(): Promise<number> {
     try {
-      return await this.#readValues()
+      // Writes wait for the start revision, so it must not wait for a long queue of reads.
+      const { isBacklogged } = this.#caller.watchReads
+      return await this.#readValues(isBacklogged ? await this.#readRevision() : undefined)
     } catch (error) {
       if (this.#known === undefined || !hasCode(error, 'REVISION_COMPACTED')) throw error
       return this.#reload()
@@ -288,17 +292,10 @@ export class Watch {
   }
 
   /** Buffers the difference between the known keys and the store, and returns its revision. */
-  async #readValues(): Promise<number> {
-    const { signal } = this.#closed
-    const { key, prefix } = this.#options
+  async #readValues(at?: number): Promise<number> {
     const vanished = new Set(this.#known?.keys())
-    // A single key is read by itself, because the user may lack permission for its prefix.
-    const pages =
-      key === undefined
-        ? this.#keys.pages({ prefix, signal })
-        : [await this.#caller.call(RANGE, newRangeRequest(this.#range), { signal })]
-    let revision: number | undefined
-    for await (const { header, kvs } of pages) {
+    let revision = at
+    for await (const { header, kvs } of this.#pages(at)) {
       revision ??= header?.revision
       this.#markStarted()
       await this.#waitForRoom()
@@ -314,6 +311,22 @@ export class Watch {
       this.#push(false, newKeyValue({ key: Buffer.from(id, 'latin1'), modRevision }))
     }
     return modRevision
+  }
+
+  async *#pages(revision: number | undefined): AsyncGenerator<RangeResponse> {
+    const { signal } = this.#closed
+    const { key, prefix } = this.#options
+    const { watchReads } = this.#caller
+    if (key !== undefined) {
+      // A single key is read by itself, because the user may lack permission for its prefix.
+      const request = newRangeRequest({ ...this.#range, revision: BigInt(revision ?? 0) })
+      yield await watchReads.run(() => this.#caller.call(RANGE, request, { signal }))
+      return
+    }
+    const pages = this.#keys.pages({ prefix, revision, signal })
+    const first = await watchReads.run(() => pages.next())
+    if (first.done !== true) yield first.value
+    yield* pages
   }
 
   async #waitForRoom(): Promise<void> {

@@ -138,15 +138,12 @@ export class WatchStream {
    * member that lags, and that read also waits until such a member has caught up.
    */
   async #checkRevision(round: Round): Promise<void> {
-    const request = newRangeRequest({ key: this.#range.key, countOnly: true })
-    const isOwnRead = round.revision === undefined
-    round.revision ??= this.#caller.call(RANGE, request).then(({ header }) => header?.revision ?? 0)
     let revision: number
     try {
-      revision = await round.revision
+      revision = await revisionIn(round, this.#caller, this.#range)
     } catch (error) {
       // The next connection reports a closed client.
-      this.#interrupt(error as RaftbaseError, !isOwnRead || isTransient(error))
+      this.#interrupt(error as RaftbaseError, isTransient(error))
       return
     }
     const evidence = `its revision went back from ${this.#storeRevision} to ${revision}`
@@ -177,6 +174,19 @@ export class WatchStream {
     if (code === 'OVERLOADED') return refused
     // Another member has already responded if this one was left for its silence.
     return details['reason'] === 'memberSilent' || !this.#isFlowing ? atOnce : soon
+  }
+}
+
+/** Returns the store's revision, which the watches of one round read together. */
+export async function revisionIn(round: Round, caller: Caller, { key }: KeyRange): Promise<number> {
+  const read = async (): Promise<number> =>
+    (await caller.call(RANGE, newRangeRequest({ key, countOnly: true }))).header?.revision ?? 0
+  try {
+    return await (round.revision ??= read())
+  } catch (error) {
+    if (isTransient(error)) throw error
+    // The refusal may concern only the key of another watch.
+    return caller.watchReads.run(read)
   }
 }
 

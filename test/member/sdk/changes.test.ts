@@ -201,3 +201,25 @@ test('a watch with currentValuesFirst and since yields the values, and then the 
   await program.pass(0)
   expect(seen).toEqual(['+a=1', '-gone', '+a=1'])
 })
+
+test('1,000 watches read their current values in turns, and a write neither waits for all nor is missed', async () => {
+  const program = new Program()
+  const { cluster, caller, member } = program
+  member.put('a', 'old')
+  const reads = { running: 0, peak: 0 }
+  program.intercept = async (method, send) => {
+    if (method !== 'Range') return send()
+    reads.peak = Math.max(reads.peak, ++reads.running)
+    await caller.pause(100)
+    reads.running--
+    return send()
+  }
+  const watches = Array.from({ length: 1000 }, (_, i) =>
+    collect(cluster.watch({ [i % 2 === 0 ? 'key' : 'prefix']: 'a', currentValuesFirst: true })),
+  )
+  const write = outcomeOf(cluster.kv.put('a', 'new'))
+  await program.pass(1100)
+  expect([write, reads]).toEqual([{ value: { revision: 3 } }, { running: 64, peak: 65 }])
+  await program.pass(1000)
+  expect(new Set(watches.map(({ seen }) => seen.join()))).toEqual(new Set(['+a=old,+a=new']))
+})
