@@ -43,6 +43,11 @@ export function parseCron(
     })
   } catch (error) {
     const cause = error instanceof Error ? error.message : ''
+    // The library's advice on the number of fields includes forms that are refused here.
+    if (/exactly .* parts/.test(cause)) {
+      const fields = allowsSeconds ? 'five fields, or six with seconds first' : 'five fields'
+      return unreadable(expression, `use ${fields}, such as "*/5 * * * *" for every five minutes`)
+    }
     return unreadable(expression, cause.replace(/^CronPattern: /, ''))
   }
   return {

@@ -24,3 +24,12 @@ test.each([
   if ('problem' in timetable) throw new Error(timetable.problem)
   expect(timetable.after(FRIDAY_NOON_MS)).toBe(Date.parse(`${next}:00Z`))
 })
+
+test.each([
+  ['@every 5m', true, 'use five fields, or six with seconds first, such as'],
+  ['0 0 0 * * * *', true, 'use five fields, or six with seconds first, such as'],
+  ['@every 5m', false, 'use five fields, such as'],
+])('the error for %s offers only what is accepted', (expression, allowsSeconds, advice) => {
+  const parsed = parseCron(expression, { timeZone: 'UTC', allowsSeconds })
+  expect(parsed).toHaveProperty('problem', expect.stringContaining(advice))
+})
