@@ -1,14 +1,17 @@
 // Runs work at the times of a cron expression, on one of all programs that share the schedule.
 //
-// The programs elect a leader, whose clock decides when a tick is due. Before it starts a tick, the
-// leader records the tick's time in one key, with a fenced compare-and-swap. The recorded time
-// never decreases, so no clock, pause or crash can make a tick start twice unless retries are
+// The programs elect a leader, and the cluster's time decides when a tick is due. Before it starts
+// a tick, the leader records the tick's time in one key, with a fenced compare-and-swap. The recorded
+// time never decreases, so no clock, pause or crash can make a tick start twice unless retries are
 // enabled.
 
 import { parseCron, type Timetable } from '../../../lib/cron.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Caller, closedError } from '../client/caller.ts'
 import { isRetryable } from '../client/failures.ts'
+import { DEADLINES } from '../client/methods.ts'
+import { newDeadlinesRequest } from '../wire/keys.gen.ts'
+import { keyBytes } from './entry.ts'
 import {
   CALL_KINDS,
   checkArgument,
@@ -21,6 +24,7 @@ import {
 import type { Held, HeldLock } from './held-lock.ts'
 import { isLockLost, mayFollowFromLoss } from './lock-loss.ts'
 import { HOLD_KINDS, type LockManager, type TenureOptions } from './locks.ts'
+import { warner } from './warnings.ts'
 
 /** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
 const SLEEP_MS_MAX = 10_000
@@ -28,6 +32,8 @@ const RETRY_MS = 300
 const NO_SPACE_RETRY_MS = 5000
 /** A recorded tick that is further in the future than this is reported. */
 const SKEW_MS_MAX = 60_000
+/** The program's clock counts as right while it is this close to the cluster's time. */
+const TOLERANCE_MS = 1000
 
 export interface ScheduleOptions extends TenureOptions {
   /** The expression is read in this IANA time zone, such as Europe/Berlin. The default is UTC. */
@@ -141,7 +147,7 @@ export class Schedule {
     const { kv, signal } = held
     for (;;) {
       const { value, revision } = await this.#retry(signal, () => kv.get(this.#key, { signal }))
-      const nowMs = this.#caller.clock.wallMs()
+      const nowMs = await this.#retry(signal, () => this.#nowMs(signal))
       if (value === undefined) {
         await this.#write(held, { atMs: Math.floor(nowMs), attempt: 0, isPending: false }, 0)
         continue
@@ -157,6 +163,21 @@ export class Schedule {
       if (token === undefined || lock.checkLoss() !== undefined) continue
       const failure = await this.#runTick(held, next, token)
       if (failure !== undefined) return failure
+    }
+  }
+
+  /** Prefers the program's clock if it is right, so that the work does not find its tick early. */
+  async #nowMs(signal: AbortSignal): Promise<number> {
+    const caller = this.#caller
+    const request = newDeadlinesRequest({ key: keyBytes(this.#key) })
+    try {
+      const { timeMs } = await caller.call(DEADLINES, request, { signal })
+      const ownMs = caller.clock.wallMs()
+      return Math.abs(ownMs - timeMs) < TOLERANCE_MS ? ownMs : timeMs
+    } catch (error) {
+      // etcd and members before 0.4.0 do not tell their time.
+      if (!hasCode(error, 'LEVEL_UNSUPPORTED')) throw error
+      return caller.clock.wallMs()
     }
   }
 
@@ -236,12 +257,11 @@ export class Schedule {
   #maybeReportSkew({ atMs }: TickRecord, nowMs: number): void {
     if (atMs - nowMs <= SKEW_MS_MAX || this.#reportedSkewAtMs === atMs) return
     this.#reportedSkewAtMs = atMs
-    const message = `the schedule waits because its last tick, ${new Date(atMs).toISOString()}, is in the future: correct this clock, or delete the key ${this.#key} if another clock was ahead`
+    const message = `the schedule waits because its last tick, ${new Date(atMs).toISOString()}, is in the future: correct the clocks that are behind, or delete the key ${this.#key} if a clock was ahead`
     const details = { reason: 'clockSkew', aheadMs: atMs - nowMs }
-    this.#definition.options.onError?.(
-      new RaftbaseError('NOT_READY', message, { details }),
-      undefined,
-    )
+    const { onError } = this.#definition.options
+    if (onError === undefined) warner(undefined)(this.#key, message)
+    else onError(new RaftbaseError('NOT_READY', message, { details }), undefined)
   }
 }
 

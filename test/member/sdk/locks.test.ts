@@ -275,9 +275,9 @@ test('a tick does not start if the event loop was blocked for the whole TTL sinc
     program.blockedMs += 3000
     return reply
   })
-  await program.pass(1000)
+  await program.pass(2000)
   expect(terms.map(({ signal }) => signal.aborted)).toEqual([false])
-  expect(terms).toMatchObject([{ scheduledAt: new Date(4000) }])
+  expect(terms).toMatchObject([{ scheduledAt: new Date(2000) }])
 })
 
 test.each<[string, (program: Program) => unknown]>([

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { ScheduleOptions, Tick } from '../../../member/src/sdk/schedule.ts'
 import { refusalStatus } from '../../../member/src/etcd-api/error-map.ts'
+import { status } from '../../../member/src/grpc/status.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const EVERY_SECOND = '* * * * * *'
@@ -21,13 +22,30 @@ async function scheduled(program: Program, { cron = EVERY_SECOND, work, ...optio
   return { ticks, outcome, seconds }
 }
 
+/** Like etcd, the program's server does not tell its time. */
+function onOwnClock(program: Program, skewMs: number): Program {
+  program.intercept = async (method, send) =>
+    method === 'Deadlines' ? { status: status('unimplemented', 'unknown service') } : send()
+  return Object.assign(program, { skewMs })
+}
+
+test.each([3e10, -3e10])('a leader whose clock is off by %i ms moves no tick', async (skewMs) => {
+  const first = new Program()
+  const [a, b] = [await scheduled(first), await scheduled(new Program(first.member))]
+  first.skewMs = skewMs
+  await first.pass(2000)
+  await first.cluster.close()
+  await first.pass(2000)
+  expect([...a.seconds(), ...b.seconds()]).toEqual([1, 2, 3, 4])
+})
+
 test.each([
   [0, [4, 5, 6, 7]],
   [-2000, [4, 5]],
   [2000, [5, 6, 7, 8, 9]],
 ])('no tick starts twice when the next leader has a skew of %i ms', async (skewMs, expected) => {
   const first = new Program()
-  const second = Object.assign(new Program(first.member), { skewMs })
+  const second = onOwnClock(new Program(first.member), skewMs)
   const [a, b] = [await scheduled(first), await scheduled(second)]
   await first.pass(3000)
   await first.cluster.close()
@@ -103,7 +121,7 @@ test('an error of the work goes to onError or ends the call, and the tick is not
 })
 
 test('a full store and a clock that was far ahead are reported, and the schedule recovers', async () => {
-  const program = Object.assign(new Program(), { skewMs: 3_600_000 })
+  const program = onOwnClock(new Program(), 3_600_000)
   const errors: unknown[] = []
   program.once('Txn', async () => ({ status: refusalStatus('noSpace') }))
   const { seconds } = await scheduled(program, { onError: (error) => errors.push(error) })
@@ -120,7 +138,7 @@ test.each([
   ['2026-03-29T00:00Z', '2026-03-29T01:00Z'],
   ['2026-10-25T00:00Z', '2026-10-25T00:30Z'],
 ])('02:30 in Berlin comes once in the night of %s', async (from, expected) => {
-  const program = Object.assign(new Program(), { skewMs: Date.parse(from) })
+  const program = onOwnClock(new Program(), Date.parse(from))
   const { ticks } = await scheduled(program, { cron: '30 2 * * *', timeZone: 'Europe/Berlin' })
   for (let step = 0; step < 5; step++) {
     program.skewMs += 1_800_000
