@@ -16,6 +16,7 @@ import {
   encodeLeaseKeepAliveRequest,
   encodeLeaseRevokeRequest,
 } from '../../member/src/wire/lease.gen.ts'
+import { checkpointedLeaseId } from '../../member/src/wire/lease-id.ts'
 import type { LeaseEvent } from '../../member/src/simulator/checkers/checker.ts'
 import type { UnaryResult, FrontEnd } from '../../member/src/simulator/front-end.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
@@ -64,7 +65,9 @@ export class LeaseHolders {
     for (;;) {
       await world.sleep(1 + prng.next(REST_MS))
       if (this.#isStopped) return
-      const ID = FIRST_ID + BigInt(this.#count++)
+      const plain = FIRST_ID + BigInt(this.#count++)
+      // Every other lease has checkpoints, as those of the library do.
+      const ID = plain % 2n === 0n ? plain : checkpointedLeaseId(toLease(plain))
       const TTL = BigInt(prng.next(TTL_SECONDS_MAX + 1))
       onLease({ type: 'granting', id: toLease(ID) })
       const { response } = await this.#ask(leaseGrant, encodeLeaseGrantRequest({ ID, TTL }))

@@ -6,6 +6,26 @@ const LEASES = 'member/src/node/requests/leases.ts'
 
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {
+    name: 'checkpoint-not-withdrawn',
+    what: 'a renewal is acknowledged while its lease has a checkpoint',
+    file: LEASES,
+    from: 'lessor.checkpointOf(lease) !== undefined',
+    to: 'false',
+    caughtBy: ['lease times'],
+    seedsMax: 60,
+    with: { leases: true },
+  },
+  {
+    name: 'checkpoint-of-any-term',
+    what: 'a checkpoint outlasts the term of a leader of an older version',
+    file: 'member/src/lease/checkpoints.ts',
+    from: 'this.#inherited = this.#current',
+    to: 'this.#inherited = new Map([...this.#inherited, ...this.#current])',
+    caughtBy: ['lease times'],
+    seedsMax: 60,
+    with: { leases: true },
+  },
+  {
     name: 'lease-not-extended',
     what: 'a new leader gives leases no more time than they were granted for',
     file: LEASES,
@@ -41,7 +61,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: LEASES,
-        from: /proposals\.addOnce\([\s\S]*?\n {8}\},\n {6}\)/,
+        from: /proposals\.addOnce\(\n[\s\S]*?\n {8}\},\n {6}\)/,
         to: `{
         answer: proposals.add({
           data: encodeRequest({ origin, sequence: proposals.nextSequence(), request: { type: 'leaseRevoke', id } }),

@@ -9,6 +9,7 @@ import { Deadlines } from './checkers/deadlines.ts'
 import { ElectionSafety } from './checkers/election-safety.ts'
 import { LeasedKeys } from './checkers/leased-keys.ts'
 import { LeaseTimes } from './checkers/lease-times.ts'
+import { olderLeaders } from './older-leaders.ts'
 import { Chronicle } from './checkers/chronicle.ts'
 import { SameResults } from './checkers/same-results.ts'
 import { UsersObeyed } from './checkers/users-obeyed.ts'
@@ -130,7 +131,12 @@ class Run {
     const plan = archives ? archiving(options.plan) : options.plan
     this.#plan = plan
     this.#options = options
-    const checkers: Checker[] = [this.#elections, this.#leaseTimes, ...allCheckers()]
+    const checkers: Checker[] = [
+      this.#elections,
+      this.#leaseTimes,
+      olderLeaders(),
+      ...allCheckers(),
+    ]
     this.#deadlines = new Deadlines(plan)
     if (plan.deadlines === true) checkers.push(this.#deadlines)
     if (plan.isOdd) checkers.push(new SameResults())

@@ -4,6 +4,7 @@
 
 import { prefixEnd } from '../../../lib/bytes.ts'
 import type { AuthChange, KeyRange } from '../auth/auth-store.ts'
+import type { LeaseCheckpoint } from '../lease/checkpoints.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
@@ -50,6 +51,7 @@ export interface FinalizeRequest {
 
 export interface LeaseRevoke {
   readonly id: string
+  readonly checkpoints?: readonly LeaseCheckpoint[]
 }
 
 /** A login that issues a simple token. */

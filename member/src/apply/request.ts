@@ -329,7 +329,7 @@ function toWire(body: RequestBody): wire.Request['op'] {
     case 'leaseGrant':
       return { type: 'leaseGrant', value: body }
     case 'leaseRevoke':
-      return { type: 'leaseRevoke', value: body }
+      return { type: 'leaseRevoke', value: { checkpoints: [], ...body } }
     case 'alarm':
       return { type: 'alarm', value: fromAlarmChange(body) }
     case 'auth':

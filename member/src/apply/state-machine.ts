@@ -7,6 +7,7 @@
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { AuthStore, type AuthState } from '../auth/auth-store.ts'
+import { LeaseCheckpoints } from '../lease/checkpoints.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import {
   type Refusal,
@@ -105,6 +106,8 @@ const COMPACTING_LEVEL = 3
 const MAY_ADD_KEYS: ReadonlySet<ApplyOutcome['type']> = new Set(['put', 'txn', 'increment'])
 
 export class StateMachine {
+  /** No outcome of a request depends on these, and they may differ between members. */
+  readonly leaseCheckpoints = new LeaseCheckpoints()
   readonly #store: Store
   readonly #quota: Quota
   readonly #alarms: Alarms
@@ -328,6 +331,13 @@ export class StateMachine {
       evict(this.#store, { quotaBytes: decoded.quotaBytes, durableBytes: this.durableBytes })
     }
     if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revisionBefore, this.#auth)
+    if (outcome.type === 'leaseRevoke') this.leaseCheckpoints.forget(outcome.id)
+    else if (decoded.request?.type === 'leaseRevoke') {
+      // The reason of the refusal must not matter, or an alarm could suppress a withdrawal.
+      for (const checkpoint of decoded.request.checkpoints ?? []) {
+        if (this.#leases.has(checkpoint.id)) this.leaseCheckpoints.record(checkpoint)
+      }
+    }
     return { origin: decoded.origin, sequence: decoded.sequence, outcome }
   }
 
@@ -447,6 +457,7 @@ export class StateMachine {
       applied: this.#appliedIndex,
     })
     invariant(term >= this.#appliedTerm, 'term fell', { term, applied: this.#appliedTerm })
+    if (term > this.#appliedTerm) this.leaseCheckpoints.beginTerm()
     this.#appliedIndex = index
     this.#appliedTerm = term
   }

@@ -194,6 +194,7 @@ export function lagStatus({ code, message, details }: RaftbaseError): Status {
 /** True if the deadline passed, in which case the outcome of a write may be unknown. */
 export function isTimeout(error: unknown): boolean {
   if (!(error instanceof RaftbaseError) || isLagError(error)) return false
+  if (error.details['reason'] === 'overdue') return false
   return error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN'
 }
 
@@ -215,5 +216,6 @@ export function failureStatus(error: unknown): Status | undefined {
   const known = FAILURES[error.code]
   if (known === undefined) return undefined
   const detailed = withDetails(known, error.details)
+  if (reason === 'overdue') return { ...detailed, message: error.message }
   return CODES_WITH_HINT.has(error.code) ? { ...detailed, hint: error.message } : detailed
 }

@@ -1,6 +1,8 @@
 // The leader's count of the time that each lease has left. It does no I/O, and is polled for
-// expired leases. Between polls, a renewal only moves a deadline, so leases cost nothing until they
-// expire.
+// expired leases. Between polls, a renewal only moves a deadline, so leases without checkpoints cost
+// nothing until they expire.
+
+import type { LeaseCheckpoint } from './checkpoints.ts'
 
 /**
  * At most this much time counts between two clock readings, because no client could renew a lease
@@ -8,6 +10,7 @@
  */
 const CLOCK_STEP_MS_MAX = 2000
 const BUCKET_MS = 1000
+const CHECKPOINT_INTERVAL_MS_MIN = 1000
 
 /** A lease ID is always 16 hex digits in this module. */
 export interface LeaseGrant {
@@ -26,6 +29,22 @@ interface Lease {
   bucket: number | undefined
 }
 
+/** A lease whose remaining time is written to the log while nobody renews it. */
+interface Checkpointed {
+  readonly lease: Lease
+  dueMs: number
+  /** The last checkpoint that was proposed, until its withdrawal is committed. */
+  proposed?: LeaseCheckpoint | undefined
+}
+
+interface LessorOptions {
+  readonly clockMs: number
+  readonly graceMs: number
+  readonly isCheckpointed?: (id: string) => boolean
+  /** Returns the time that a checkpoint of the previous leader leaves a lease. */
+  readonly inheritedMs?: (id: string) => number | undefined
+}
+
 export interface Remaining {
   readonly remainingMs: number
   readonly grantedSeconds: number
@@ -35,20 +54,25 @@ export class Lessor {
   readonly #leases = new Map<string, Lease>()
   /** The leases by the second in which they were due when inserted. They are checked again then. */
   readonly #buckets = new Map<number, Set<Lease>>()
+  readonly #checkpointed = new Map<string, Checkpointed>()
+  readonly #isCheckpointed: LessorOptions['isCheckpointed']
   #firstBucket = 0
   #nowMs = 0
   #lastClockMs: number
 
   /**
-   * Restarts all leases with `graceMs` more than their TTL, because the previous leader may have
-   * renewed any of them until a moment ago.
+   * Restarts the leases that have no checkpoint with `graceMs` more than their TTL, because the
+   * previous leader may have renewed them until a moment ago.
    */
   constructor(
     leases: ReadonlyMap<string, number>,
-    { clockMs, graceMs }: { readonly clockMs: number; readonly graceMs: number },
+    { clockMs, graceMs, isCheckpointed, inheritedMs }: LessorOptions,
   ) {
     this.#lastClockMs = clockMs
-    for (const [id, ttlSeconds] of leases) this.#add({ id, ttlSeconds }, graceMs)
+    this.#isCheckpointed = isCheckpointed
+    for (const [id, ttlSeconds] of leases) {
+      this.#add({ id, ttlSeconds }, inheritedMs?.(id) ?? ttlSeconds * 1000 + graceMs)
+    }
   }
 
   get count(): number {
@@ -59,13 +83,15 @@ export class Lessor {
   granted(lease: LeaseGrant, clockMs: number): void {
     this.#advanceClock(clockMs)
     this.revoked(lease.id)
-    this.#add(lease, 0)
+    this.#add(lease, lease.ttlSeconds * 1000)
+    this.#postponeCheckpoint(lease.id)
   }
 
   revoked(id: string): void {
     const lease = this.#leases.get(id)
     if (lease === undefined) return
     this.#leases.delete(id)
+    this.#checkpointed.delete(id)
     this.#takeOut(lease)
   }
 
@@ -86,6 +112,7 @@ export class Lessor {
     const lease = this.#leases.get(id)
     if (lease?.bucket === undefined || lease.deadlineMs <= this.#nowMs) return false
     lease.deadlineMs = this.#nowMs + lease.ttlMs
+    this.#postponeCheckpoint(id)
     // A renewal drops the grace of an inherited lease, so the deadline can become earlier.
     if (bucketOf(lease) < lease.bucket) {
       this.#takeOut(lease)
@@ -124,10 +151,45 @@ export class Lessor {
     if (this.isEnding(id)) this.#putIn(this.#leases.get(id)!)
   }
 
-  #add({ id, ttlSeconds }: LeaseGrant, graceMs: number): void {
+  /** Returns up to `max` checkpoints that are due. They count as proposed from now on. */
+  takeCheckpoints(clockMs: number, max: number): LeaseCheckpoint[] {
+    this.#advanceClock(clockMs)
+    const checkpoints: LeaseCheckpoint[] = []
+    for (const one of this.#checkpointed.values()) {
+      if (one.dueMs > this.#nowMs) continue
+      const { id, ttlMs, deadlineMs } = one.lease
+      // A member that restarts loses the time since the last checkpoint, so they are repeated, and
+      // more often in a young term.
+      const intervalMs = Math.max(CHECKPOINT_INTERVAL_MS_MIN, Math.min(this.#nowMs / 4, ttlMs / 10))
+      one.dueMs = deadlineMs > this.#nowMs ? this.#nowMs + intervalMs : Infinity
+      one.proposed = { id, remainingMs: Math.max(1, Math.ceil(deadlineMs - this.#nowMs)) }
+      if (checkpoints.push(one.proposed) === max) break
+    }
+    return checkpoints
+  }
+
+  /** No renewal may be acknowledged while this returns a checkpoint, which a successor would obey. */
+  checkpointOf(id: string): LeaseCheckpoint | undefined {
+    return this.#checkpointed.get(id)?.proposed
+  }
+
+  /** The withdrawal of this checkpoint is committed. A later checkpoint stays in force. */
+  withdrawn(checkpoint: LeaseCheckpoint): void {
+    const one = this.#checkpointed.get(checkpoint.id)
+    if (one?.proposed === checkpoint) one.proposed = undefined
+  }
+
+  /** The library renews after a third of the TTL, so a healthy holder causes no checkpoint. */
+  #postponeCheckpoint(id: string): void {
+    const one = this.#checkpointed.get(id)
+    if (one !== undefined) one.dueMs = this.#nowMs + one.lease.ttlMs / 2
+  }
+
+  #add({ id, ttlSeconds }: LeaseGrant, remainingMs: number): void {
     const ttlMs = ttlSeconds * 1000
-    const lease = { id, ttlMs, deadlineMs: this.#nowMs + ttlMs + graceMs, bucket: undefined }
+    const lease = { id, ttlMs, deadlineMs: this.#nowMs + remainingMs, bucket: undefined }
     this.#leases.set(id, lease)
+    if (this.#isCheckpointed?.(id) === true) this.#checkpointed.set(id, { lease, dueMs: 0 })
     this.#putIn(lease)
   }
 

@@ -340,7 +340,7 @@ export class Member implements MemberView, ServingMember {
   ): Promise<GetResult> {
     await this.requests.confirm(request.consistency, options)
     this.access.mustHave(options.caller, { type: 'read', key: request.key })
-    return getResult(this.stateMachine, request)
+    return getResult(this, request)
   }
 
   async exportSnapshot(

@@ -1,17 +1,22 @@
 // The lease that keeps a contender's key in a lock's queue. The program counts the TTL from when it
 // sent a request, so it treats the lease as lost before the cluster can expire it.
 
+import { createHash } from 'node:crypto'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from '../client/caller.ts'
 import { isTransient } from '../client/failures.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../client/methods.ts'
-import { newLeaseGrantRequest } from '../wire/lease.gen.ts'
-import type { Loss } from './lock-loss.ts'
+import { checkpointedLeaseId } from '../wire/lease-id.ts'
+import { isDiskFailure, type Loss } from './lock-loss.ts'
 import { abortWith, longPause, unlessAborted } from './signals.ts'
 
 /** A lease is renewed this many times per TTL. */
 const RENEWALS = 3
-/** The timeout for revoking a lease. If the revocation fails, the lease expires by itself. */
+/** A caller waits this long for a revocation, which is then retried in the background. */
 const RELEASE_MS = 2000
+const RELEASE_RETRY_MS = 500
+/** The retries outlast the TTL by this much, because no lease expires while the cluster is down. */
+const RELEASE_OUTAGE_MS = 60_000
 /** Closing waits this long for the confirmation of work that has already finished. */
 const CONFIRMATION_MS = 500
 const RETRY_MS_MIN = 20
@@ -22,10 +27,12 @@ const ATTEMPT_MS_MAX = 10_000
  * key, so they need not wait for a watch to start as writes do.
  */
 const RENEWAL = { ...LEASE_KEEP_ALIVE, isSentOnce: true, isRead: true } as const
+/** A failed grant may have taken its ID, so the caller retries with a new `Lease`. */
+const GRANT = { ...LEASE_GRANT, isSentOnce: true } as const
 
 export class Lease {
   readonly #caller: Caller
-  readonly #stopRequests = new AbortController()
+  readonly #stopGrant = new AbortController()
   readonly #stopRenewal = new AbortController()
   #id: bigint | undefined
   #ttlMs = 0
@@ -33,6 +40,8 @@ export class Lease {
   #renewedMs = 0
   #nextRenewal = Promise.withResolvers<void>()
   #isRenewing = false
+  /** This is set if the renewal that is due has failed because of a member's disk. */
+  #diskFailure: unknown
   #loss: Loss | undefined
   #revoked: Promise<void> | undefined
   /** Resolves with the ID of the lease. */
@@ -54,7 +63,7 @@ export class Lease {
   /** Reads the clock, because timers do not fire while the event loop is blocked. */
   checkLoss(): Loss | undefined {
     if (this.#id !== undefined && this.#isExpired) {
-      this.lose({ reason: this.#isRenewing ? 'expired' : 'blocked' })
+      this.lose({ reason: this.#isRenewing ? 'expired' : 'blocked', cause: this.#diskFailure })
     }
     return this.#loss
   }
@@ -106,9 +115,18 @@ export class Lease {
 
   async #grant(ttlSeconds: number): Promise<bigint> {
     this.#renewedMs = this.#caller.clock.monotonicMs()
-    const request = newLeaseGrantRequest({ TTL: BigInt(ttlSeconds) })
-    const { signal } = this.#stopRequests
-    const { ID, TTL } = await this.#caller.call(LEASE_GRANT, request, { signal })
+    const random = createHash('sha256').update(this.#caller.newId()).digest('hex')
+    const request = { ID: checkpointedLeaseId(random), TTL: BigInt(ttlSeconds) }
+    const { signal } = this.#stopGrant
+    const { ID, TTL } = await this.#caller
+      .call(GRANT, request, { signal })
+      .catch((error: unknown) => {
+        if (!(error instanceof Error) || error.message !== 'lease already exists') throw error
+        // The lease may be another program's. This code makes the caller start over.
+        throw new RaftbaseError('OUTCOME_UNKNOWN', 'the ID of a new lease is in use', {
+          cause: error,
+        })
+      })
     this.#id = ID
     this.#ttlMs = Number(TTL) * 1000
     void this.#keepAlive(ID)
@@ -117,24 +135,34 @@ export class Lease {
 
   async #revoke(): Promise<void> {
     this.#stopRenewal.abort()
-    const done = new AbortController()
-    void this.#caller.pause(RELEASE_MS, done.signal).then(() => this.#stopRequests.abort())
-    try {
-      // A grant in flight may still succeed, and its lease would stay for a whole TTL.
-      const ID = this.#id ?? (await this.granted)
-      if (this.#caller.isClosed) return
-      const options = { timeoutMs: RELEASE_MS, signal: this.#stopRequests.signal }
-      await this.#caller.call(LEASE_REVOKE, { ID }, options)
-    } catch {
-      // The lease does not exist, or expires by itself.
-    } finally {
-      done.abort()
+    const tried = new AbortController()
+    void this.#revokeUntilGone(tried).finally(() => tried.abort())
+    await this.#caller.pause(RELEASE_MS, tried.signal)
+    this.#stopGrant.abort()
+  }
+
+  /** Aborts `tried` after the first call. The retries end when the client closes. */
+  async #revokeUntilGone(tried: AbortController): Promise<void> {
+    const caller = this.#caller
+    // A grant in flight may still succeed. After one that failed, no key depends on the lease.
+    const ID = this.#id ?? (await this.granted.catch(() => undefined))
+    if (ID === undefined) return
+    const endMs = caller.clock.monotonicMs() + this.#ttlMs + RELEASE_OUTAGE_MS
+    while (!caller.isClosed && caller.clock.monotonicMs() < endMs) {
+      try {
+        await caller.call(LEASE_REVOKE, { ID }, { timeoutMs: RELEASE_MS })
+        return
+      } catch (error) {
+        if (hasCode(error, 'NOT_FOUND') || caller.isClosing) return
+      }
+      tried.abort()
+      await caller.pause(RELEASE_RETRY_MS)
     }
   }
 
   async #keepAlive(id: bigint): Promise<void> {
     const { signal } = this.#stopRenewal
-    // A grant that was retried through an outage may already count as expired.
+    // A grant that waited through an outage may already count as expired.
     this.#isRenewing = this.#isExpired
     while (!signal.aborted) {
       await longPause(this.#caller, this.#ttlMs / RENEWALS - this.#ageMs, signal)
@@ -145,6 +173,7 @@ export class Lease {
         await longPause(this.#caller, Math.min(retryMs, this.#ttlMs - this.#ageMs), signal)
       }
       this.#isRenewing = false
+      this.#diskFailure = undefined
       this.#nextRenewal.resolve()
       this.#nextRenewal = Promise.withResolvers()
     }
@@ -165,6 +194,7 @@ export class Lease {
       else this.lose({ reason: 'deleted' })
       return TTL > 0n
     } catch (cause) {
+      if (isDiskFailure(cause)) this.#diskFailure = cause
       if (!signal.aborted && (this.#caller.isClosed || !isTransient(cause))) {
         this.lose({ reason: 'unconfirmed', cause })
       }

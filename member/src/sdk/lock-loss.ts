@@ -20,8 +20,18 @@ export interface Loss {
 export function lossError(subject: string, { reason, cause }: Loss): RaftbaseError {
   const detail = reason === 'unconfirmed' && cause instanceof Error ? ` (${cause.message})` : ''
   const verb = reason === 'deleted' || reason === 'released' ? 'was lost' : 'may have been lost'
-  const message = `${subject} ${verb}: ${EXPLANATIONS[reason]}${detail}`
+  const explanation =
+    reason === 'expired' && isDiskFailure(cause)
+      ? `it was not renewed within ttlSeconds (${cause.message})`
+      : EXPLANATIONS[reason]
+  const message = `${subject} ${verb}: ${explanation}${detail}`
   return new RaftbaseError('LOCK_LOST', message, { details: { reason }, cause })
+}
+
+/** Returns true if a member refused a call because its own disk is full or hangs. */
+export function isDiskFailure(error: unknown): error is RaftbaseError {
+  const reason = error instanceof RaftbaseError ? error.details['reason'] : undefined
+  return reason === 'diskFull' || reason === 'diskStalled'
 }
 
 export function isLockLost(error: unknown): boolean {

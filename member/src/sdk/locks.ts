@@ -8,7 +8,7 @@ import { isRetryable } from '../client/failures.ts'
 import { valueBytes } from './entry.ts'
 import { type Held, HeldLock } from './held-lock.ts'
 import { Lease } from './lock-lease.ts'
-import { isLockLost, lossError } from './lock-loss.ts'
+import { isDiskFailure, isLockLost, lossError } from './lock-loss.ts'
 import { isNested, type LockIdentity, runHolding, warnIfNested } from './lock-nesting.ts'
 import { LockQueue, type Ticket } from './lock-queue.ts'
 import { CALL_KINDS, isWhole, type Kinds } from './options.ts'
@@ -17,6 +17,7 @@ import { abortWith, longPause, unlessAborted } from './signals.ts'
 export const TTL_SECONDS = 10
 /** Members refuse a longer lease. */
 const TTL_SECONDS_MAX = 9_000_000_000
+const RETRY_MS_MIN = 20
 export const RETRY_MS = 300
 /** A contender waits this long for all initial members of a new cluster to start. */
 export const BOOTSTRAP_WAIT_MS = 60_000
@@ -166,7 +167,7 @@ export class LockManager {
     const begunMs = caller.clock.monotonicMs()
     void this.#abortAtTimeout(wait, waiting)
     try {
-      for (;;) {
+      for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS)) {
         signal.throwIfAborted()
         try {
           if (!this.#isSuspended) return await this.#attempt(wait)
@@ -177,7 +178,7 @@ export class LockManager {
           if (isFinal && !this.#isSuspended) throw error
           wait.lastError = error
         }
-        await caller.pause(RETRY_MS, signal)
+        await caller.pause(retryMs, signal)
       }
     } finally {
       waiting.abort()
@@ -254,6 +255,7 @@ export class LockManager {
     if (lastError instanceof RaftbaseError && lastError.code === 'LEVEL_UNSUPPORTED') {
       return ['unavailable', lastError.message]
     }
+    if (isDiskFailure(lastError)) return ['unavailable', lastError.message]
     const advice = 'a majority of its members must be running and reachable'
     return ['unavailable', `the cluster did not respond in time (${advice})`]
   }

@@ -24,7 +24,6 @@ import {
 import type { Held, HeldLock } from './held-lock.ts'
 import { isLockLost, mayFollowFromLoss } from './lock-loss.ts'
 import { HOLD_KINDS, type LockManager, type TenureOptions } from './locks.ts'
-import { warner } from './warnings.ts'
 
 /** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
 const SLEEP_MS_MAX = 10_000
@@ -260,7 +259,7 @@ export class Schedule {
     const message = `the schedule waits because its last tick, ${new Date(atMs).toISOString()}, is in the future: correct the clocks that are behind, or delete the key ${this.#key} if a clock was ahead`
     const details = { reason: 'clockSkew', aheadMs: atMs - nowMs }
     const { onError } = this.#definition.options
-    if (onError === undefined) warner(undefined)(this.#key, message)
+    if (onError === undefined) this.#caller.warn(`${this.#key} ${atMs}`, message)
     else onError(new RaftbaseError('NOT_READY', message, { details }), undefined)
   }
 }

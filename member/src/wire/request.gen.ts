@@ -540,12 +540,18 @@ export function decodeLeaseGrant(bytes: Uint8Array): LeaseGrant {
 /** Revokes a lease and deletes all of its keys in one revision. */
 export interface LeaseRevoke {
   readonly id: string
+  /**
+   * A leader sends these with the ID 0, which no lease has. Members of 0.4.0 and older skip the
+   * field, and all versions refuse the revocation, so the entry needs no higher feature level.
+   */
+  readonly checkpoints: readonly LeaseCheckpoint[]
 }
 
 /** A LeaseRevoke with every field that `fields` does not name at its default. */
 export function newLeaseRevoke(fields: Partial<LeaseRevoke> = {}): LeaseRevoke {
   return {
     id: fields.id ?? ZERO_ID,
+    checkpoints: fields.checkpoints ?? [],
   }
 }
 
@@ -554,20 +560,33 @@ export function writeLeaseRevoke(w: Writer, m: LeaseRevoke): void {
     w.byte(9)
     w.hexId(m.id)
   }
+  for (const item of m.checkpoints) {
+    w.byte(18)
+    const mark = w.begin()
+    writeLeaseCheckpoint(w, item)
+    w.end(mark)
+  }
 }
 
 export function readLeaseRevoke(r: Reader): LeaseRevoke {
   let id = ZERO_ID
+  const checkpoints: LeaseCheckpoint[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 9:
         id = r.hexId()
         break
+      case 18: {
+        const outerEnd = r.enter()
+        checkpoints.push(readLeaseCheckpoint(r))
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { id }
+  return { id, checkpoints }
 }
 
 export function encodeLeaseRevoke(m: LeaseRevoke): Uint8Array {
@@ -578,6 +597,59 @@ export function encodeLeaseRevoke(m: LeaseRevoke): Uint8Array {
 
 export function decodeLeaseRevoke(bytes: Uint8Array): LeaseRevoke {
   return readLeaseRevoke(new Reader(bytes))
+}
+
+export interface LeaseCheckpoint {
+  readonly id: string
+  /** The value 0 withdraws the lease's checkpoint. */
+  readonly remainingMs: number
+}
+
+/** A LeaseCheckpoint with every field that `fields` does not name at its default. */
+export function newLeaseCheckpoint(fields: Partial<LeaseCheckpoint> = {}): LeaseCheckpoint {
+  return {
+    id: fields.id ?? ZERO_ID,
+    remainingMs: fields.remainingMs ?? 0,
+  }
+}
+
+export function writeLeaseCheckpoint(w: Writer, m: LeaseCheckpoint): void {
+  if (m.id !== ZERO_ID) {
+    w.byte(9)
+    w.hexId(m.id)
+  }
+  if (m.remainingMs !== 0) {
+    w.byte(16)
+    w.safeUint(m.remainingMs)
+  }
+}
+
+export function readLeaseCheckpoint(r: Reader): LeaseCheckpoint {
+  let id = ZERO_ID
+  let remainingMs = 0
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 9:
+        id = r.hexId()
+        break
+      case 16:
+        remainingMs = r.safeUint()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { id, remainingMs }
+}
+
+export function encodeLeaseCheckpoint(m: LeaseCheckpoint): Uint8Array {
+  const w = new Writer()
+  writeLeaseCheckpoint(w, m)
+  return w.finish()
+}
+
+export function decodeLeaseCheckpoint(bytes: Uint8Array): LeaseCheckpoint {
+  return readLeaseCheckpoint(new Reader(bytes))
 }
 
 /** Skips the revisions up to this one. A store that has already reached it is unchanged. */

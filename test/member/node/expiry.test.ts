@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
+import { Keys } from '../../../member/src/node/requests/keys.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
 
 const CALL = { timeoutMs: 5000 }
@@ -123,6 +124,21 @@ test('reads do not wait for a large backlog of overdue keys', async () => {
   await putStuckKeys(cluster, 16_000)
   await cluster.pass(2500)
   expect(await keyCountsWithin(cluster, 50)).toEqual([16_000, 16_000, 16_000])
+})
+
+test('a get or list of a key that cannot be deleted fails, until its deletion is committed', async () => {
+  const cluster = await started()
+  const refusing = await putStuckKeys(cluster, 1)
+  await cluster.pass(4100)
+  const member = cluster.followers[0]!.member!
+  const read = { key: Buffer.from('k0'), consistency: 'serializable' } as const
+  const overdue = { code: 'TIMEOUT', details: { reason: 'overdue' } }
+  await expect(member.get(read, CALL)).rejects.toMatchObject(overdue)
+  const list = { ...read, prefix: Buffer.from('k'), limit: 10 }
+  await expect(new Keys(() => member).list(list, CALL)).rejects.toMatchObject(overdue)
+  refusing.mockRestore()
+  await emptied(cluster, 300)
+  expect((await member.get(read, CALL)).kv).toBeUndefined()
 })
 
 test('below level 3 a TTL is refused before it is proposed', async () => {

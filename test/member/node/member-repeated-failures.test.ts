@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
+import { LeaseCheckpoints } from '../../../member/src/lease/checkpoints.ts'
 import { Alarms } from '../../../member/src/apply/alarms.ts'
 import { decodeRequest } from '../../../member/src/apply/request.ts'
 import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
@@ -304,6 +305,7 @@ function leading(ttls: readonly number[], origin: string = SELF) {
     stateMachine: () => ({
       appliedTerm: 1,
       leases: held,
+      leaseCheckpoints: new LeaseCheckpoints(),
       alarms: world.alarms,
       auth: { isUsed: false },
     }),

@@ -1,7 +1,7 @@
 // Checks how long leases last (F49). A lease lasts at least its TTL from its grant or renewal,
-// whichever member leads, and an election timeout longer after a leader change. Only the leader of
-// the term expires a lease, and only once. Times are in simulated world time: if a member's clock
-// runs fast, a lease may end correspondingly earlier.
+// whichever member leads. A leader change restarts one without checkpoints, with an election
+// timeout more. Only the leader of the term expires a lease, and only once. Times are in simulated
+// world time: if a member's clock runs fast, a lease may end correspondingly earlier.
 
 import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
@@ -12,6 +12,7 @@ import {
   type LeaseEvent,
   type View,
 } from '../../../member/src/simulator/checkers/checker.ts'
+import { isCheckpointedLease } from '../../../member/src/wire/lease-id.ts'
 
 interface Lease {
   readonly ttlMs: number
@@ -126,7 +127,7 @@ export class LeaseTimes implements Checker {
     if (!member.origins.has(by.origin)) {
       this.#fail(`lease ${id} is ended in term ${by.term} by another member than ${member.name}`)
     }
-    if (lease.renewedUntilMs >= sinceMs) return
+    if (lease.renewedUntilMs >= sinceMs || isCheckpointedLease(id)) return
     // The previous leader may have renewed the lease until just before the election.
     this.#mustHaveLasted(id, { ...lease, sinceMs, ttlMs: lease.ttlMs + view.plan.electionMs }, view)
   }

@@ -6,7 +6,6 @@ import type { ClusterRecord } from '../../../member/src/discovery/directory.ts'
 import type { Report } from '../../../member/src/discovery/report.ts'
 import { memberIdOf } from '../../../member/src/node/identity.ts'
 import type { Member } from '../../../member/src/node/member.ts'
-import { getResult } from '../../../member/src/node/requests/outcomes.ts'
 import type { Assignment } from '../../../member/src/node/start/start-plan.ts'
 import type { ConfState, MemberId } from '../../../member/src/raft/types.ts'
 import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
@@ -208,7 +207,7 @@ export class Rules {
 }
 
 function has({ stateMachine }: Member, key: Uint8Array): boolean {
-  return getResult(stateMachine, { key }).kv !== undefined
+  return stateMachine.store.get(key) !== undefined
 }
 
 function durableRecord({ disk }: Instance): ClusterRecord | undefined {

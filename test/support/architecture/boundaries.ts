@@ -99,7 +99,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: [],
   },
   { root: 'member/src/mvcc/', facade: ['store.ts', 'restore.ts', 'importer.ts'], ...PURE_STATE },
-  { root: 'member/src/lease/', facade: ['lessor.ts'], ...PURE_STATE },
+  { root: 'member/src/lease/', facade: ['lessor.ts', 'checkpoints.ts'], ...PURE_STATE },
   {
     root: 'member/src/auth/',
     facade: ['auth-store.ts', 'permission-table.ts', 'user-shares.ts'],
@@ -169,6 +169,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'requests/leases.ts',
       'requests/proposals.ts',
       'requests/reads.ts',
+      'time/overdue.ts',
       'usage/load-sampler.ts',
       'usage/slow-requests.ts',
       'usage/usage.ts',

@@ -5,6 +5,7 @@ import { invariant } from '../../../../lib/assert.ts'
 import { DEADLINE_LEVEL, fromLease, withExpiries } from '../../apply/request.ts'
 import type { RangeQuery, RangeResult, Refusal, Slices } from '../../mvcc/store.ts'
 import type { ServingMember } from '../../node/facade.ts'
+import { checkOverdue } from '../../node/time/overdue.ts'
 import * as wire from '../../wire/keys.gen.ts'
 import { newTxnRequest } from '../../wire/kv.gen.ts'
 import { type UnaryCall, unary } from '../unary.ts'
@@ -118,6 +119,7 @@ function respondWithPage(
     return
   }
   const { kvs } = result
+  checkOverdue(member, call.request, kvs)
   const keys: wire.KeyDeadline[] = []
   for (let row = 0, bytes = 0; row < kvs.length && bytes < PAGE_KEY_BYTES_MAX; row++) {
     keys.push({

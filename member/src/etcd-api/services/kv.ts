@@ -32,6 +32,7 @@ import {
   validateTxn,
 } from '../../mvcc/store.ts'
 import type { ServingMember } from '../../node/facade.ts'
+import { checkOverdue, checkOverdueTxn } from '../../node/time/overdue.ts'
 import {
   type CompactionRequest,
   decodeCompactionRequest,
@@ -88,6 +89,7 @@ export const range = unary<RangeCall>({
       return
     }
     const { revision, kvs } = result
+    checkOverdue(member, query, kvs)
     const bytes = estimatedBytes(kvs)
     if (bytes > PIECE_BYTES) {
       call.respondLong(revision, atOnce(rangeParts(result)))
@@ -163,8 +165,10 @@ export const TXN_STEPS: UnaryMethod<TxnCall> = {
   confirmed(call, member) {
     const { store } = member.stateMachine
     if (!mayReadTxn(call, member)) return
-    if (store.isCostlyTxn(call.request.txn)) call.inSlices(costlyTxn(call, member))
-    else respondToTxn(call, store.readTxn(call.request.txn))
+    if (store.isCostlyTxn(call.request.txn)) return call.inSlices(costlyTxn(call, member))
+    const result = store.readTxn(call.request.txn)
+    if (result.ok) checkOverdueTxn(member, call.request.txn, result)
+    respondToTxn(call, result)
   },
   applied(call, _member, outcome) {
     invariant(outcome.type === 'txn', 'a transaction was answered as something else')
@@ -200,15 +204,19 @@ function mayReadTxn(call: UnaryCall<TxnCall>, { access }: ServingMember): boolea
 function* costlyRange(call: UnaryCall<RangeCall>, member: ServingMember): Slices<void> {
   if (!mayRead(call, member)) return
   const result = yield* member.stateMachine.store.rangeInSlices(call.request.query)
-  if (result.ok) call.respondLong(result.revision, yield* rangeParts(result))
-  else call.reject(result.reason, result)
+  if (result.ok) {
+    checkOverdue(member, call.request.query, result.kvs)
+    call.respondLong(result.revision, yield* rangeParts(result))
+  } else call.reject(result.reason, result)
 }
 
 function* costlyTxn(call: UnaryCall<TxnCall>, member: ServingMember): Slices<void> {
   if (!mayReadTxn(call, member)) return
   const result = yield* member.stateMachine.store.readTxnInSlices(call.request.txn)
-  if (result.ok) call.respondLong(result.revision, yield* txnParts(result))
-  else call.reject(result.reason, result)
+  if (result.ok) {
+    checkOverdueTxn(member, call.request.txn, result)
+    call.respondLong(result.revision, yield* txnParts(result))
+  } else call.reject(result.reason, result)
 }
 
 /** No lease exists in a cluster that has not been raised to the level of leases. */

@@ -3,6 +3,7 @@
 
 import { toRange } from '../../apply/request.ts'
 import { checkRange, type RangeQuery, type RangeResult, type Records } from '../../mvcc/store.ts'
+import { checkOverdue } from '../../node/time/overdue.ts'
 import { decodeRangeRequest, type RangeRequest } from '../../wire/kv.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
 import { refusalStatus } from '../error-map.ts'
@@ -118,6 +119,7 @@ async function read(call: LongRequest<unknown>, query: RangeQuery): Promise<Rang
   // The permissions may have changed while a costly read was queued.
   call.mustHave(need)
   if (!result.ok) throw new Ended(refusalStatus(result.reason))
+  checkOverdue(call.member, query, result.kvs)
   return result
 }
 

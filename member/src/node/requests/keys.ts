@@ -20,6 +20,7 @@ import {
 import type { CallOptions, DeleteResult, PutResult } from '../types.ts'
 import { incrementResult, rangeResult, touchResult, txnResult } from './outcomes.ts'
 import type { ServingMember } from '../facade.ts'
+import { checkOverdue } from '../time/overdue.ts'
 
 /** The most bytes of keys and values in one list. */
 const LIST_BYTES_MAX = 4 * 1024 * 1024
@@ -52,6 +53,7 @@ export class Keys implements KeyNode {
     // The permissions may have changed while the read waited.
     if (isCostly) member.access.mustHave(options.caller, needOf(prefix))
     const result = rangeResult(found)
+    checkOverdue(member, query, result.kvs)
     const kvs: KeyValue[] = []
     let bytes = 0
     for (let row = 0; row < result.kvs.length; row++) {

@@ -2,7 +2,7 @@
 // responds once a majority has confirmed its leadership. Other members forward their lease requests
 // to it. Expired leases are revoked through the log, in the term of the leader that saw them
 // expire, so a deposed leader revokes nothing. Lease requests are idempotent, so one without a
-// response is resent until its deadline.
+// response is resent until its deadline. The library's leases also have checkpoints in the log.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -14,10 +14,12 @@ import {
   refusalOfRequest,
   type StateMachine,
 } from '../../apply/state-machine.ts'
+import type { LeaseCheckpoint } from '../../lease/checkpoints.ts'
 import { Lessor, type Remaining } from '../../lease/lessor.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import type { MemberId, Term } from '../../raft/types.ts'
 import type { LeaseRequest, LeaseResponse, Transport } from '../../transport/transport.ts'
+import { isCheckpointedLease } from '../../wire/lease-id.ts'
 import type { Driver } from '../loop/driver.ts'
 import type { Proposals } from './proposals.ts'
 import type { Reads } from './reads.ts'
@@ -32,6 +34,8 @@ import type { NodeObserver } from '../types.ts'
 const CHECK_MS = 100
 /** At most this many revocations are in flight, so that writes of clients get their turn. */
 const REVOKED_MAX = 500
+const ENTRY_CHECKPOINTS_MAX = 10_000
+const NO_LEASE = '0'.repeat(16)
 const LISTED_PER_SLICE = 1000
 /** The most requests that may wait, and the most in one message. */
 const REQUESTS_MAX = 200_000
@@ -97,6 +101,7 @@ export class Leases {
   #lessorTerm: Term = 0
   #timer: TimerHandle | undefined
   #isRevoking = false
+  #isCheckpointing = false
   #closed: RaftbaseError | undefined
 
   constructor(options: LeasesOptions) {
@@ -281,7 +286,7 @@ export class Leases {
     questions: LeaseRequest['questions'],
     sendResponses: (answers: LeaseResponse['answers']) => void,
   ): void {
-    const { reads, driver, clock, settings } = this.#options
+    const { reads, driver, clock, timers, settings } = this.#options
     // The confirmation waits for entries to be applied, and one that deletes many keys can outlast
     // a lease. Renewing on arrival too keeps the lease alive, and promises the client nothing yet.
     if (driver.raft.status().committed > this.#options.stateMachine().appliedIndex) {
@@ -293,13 +298,19 @@ export class Leases {
       if (lessor === undefined || this.#closed !== undefined) return
       const nowMs = clock.monotonicMs()
       const answers: LeaseResponse['answers'][number][] = []
+      const held: LeaseRequest['questions'][number][] = []
       for (const { number, lease, renews } of questions) {
-        if (renews) lessor.renew(lease, nowMs)
+        if (renews && lessor.renew(lease, nowMs) && lessor.checkpointOf(lease) !== undefined) {
+          held.push({ number, lease, renews })
+          continue
+        }
         const remaining = lessor.remaining(lease, nowMs)
         if (renews && remaining !== undefined) this.#options.metrics?.count('leaseRenewed')
         if (remaining === undefined) answers.push({ number, remainingMs: 0, grantedSeconds: 0 })
         else if (remaining.remainingMs > 0) answers.push({ number, ...remaining })
       }
+      // The driver is processing a Ready, during which nothing may be proposed.
+      if (held.length > 0) timers.endOfTurn(() => void this.#withdraw(lessor, held, sendResponses))
       if (answers.length > 0) sendResponses(answers)
     }
     const failed = (error: unknown): void => {
@@ -312,8 +323,54 @@ export class Leases {
     driver.wake()
   }
 
+  /** Withdraws the checkpoints of renewed leases, and then responds to the renewals. */
+  async #withdraw(
+    lessor: Lessor,
+    questions: LeaseRequest['questions'],
+    sendResponses: (answers: LeaseResponse['answers']) => void,
+  ): Promise<void> {
+    const checkpoints = questions.flatMap(({ lease }) => lessor.checkpointOf(lease) ?? [])
+    if (!(await this.#maybeCommit(checkpoints.map(({ id }) => ({ id, remainingMs: 0 }))))) return
+    for (const checkpoint of checkpoints) lessor.withdrawn(checkpoint)
+    if (this.#closed === undefined) this.#respond(questions, sendResponses)
+  }
+
+  async #checkpoint(): Promise<void> {
+    const { driver, stateMachine, clock } = this.#options
+    let due = this.#currentLessor()?.takeCheckpoints(clock.monotonicMs(), ENTRY_CHECKPOINTS_MAX)
+    if (due === undefined || due.length === 0) return
+    // If the log already grants an ID again, the checkpoint would end that new lease early.
+    const granted = new Set<string>()
+    for (const { data } of driver.raft.entriesAfter(stateMachine().appliedIndex)) {
+      const request = requestIn(data)?.request
+      if (request?.type === 'leaseGrant') granted.add(request.id)
+    }
+    due = due.filter(({ id }) => !granted.has(id))
+    this.#isCheckpointing = true
+    await this.#maybeCommit(due)
+    this.#isCheckpointing = false
+  }
+
+  /** Returns true once the entry is applied. It enters the log now and in this term, or never. */
+  async #maybeCommit(checkpoints: readonly LeaseCheckpoint[]): Promise<boolean> {
+    const { origin, driver, proposals, settings, log } = this.#options
+    const request = { type: 'leaseRevoke', id: NO_LEASE, checkpoints } as const
+    const caller = ownCaller(this.#options.stateMachine())
+    const propose = (sequence: number) =>
+      driver.proposeHere(encodeRequest({ origin, sequence, caller, request }))
+    const wait = { timeoutMs: settings.publishTimeoutMs, read: () => true }
+    try {
+      const proposed = proposals.addOnce(wait, propose)
+      return 'answer' in proposed && (await proposed.answer)
+    } catch (err) {
+      log.debug({ err }, 'lease checkpoints will be retried')
+      return false
+    }
+  }
+
   #check(): void {
     const nowMs = this.#options.clock.monotonicMs()
+    this.#options.stateMachine().leaseCheckpoints.tick(nowMs)
     const unsent: WaitingLease[] = []
     for (const request of this.#waiting.values()) {
       if (request.deadlineMs <= nowMs) {
@@ -332,6 +389,7 @@ export class Leases {
     this.#revoked.clear()
     this.#unsent = unsent
     this.#send()
+    if (!this.#isCheckpointing) void this.#checkpoint()
     if (!this.#isRevoking) void this.#revokeExpired()
   }
 
@@ -342,14 +400,19 @@ export class Leases {
   #currentLessor(): Lessor | undefined {
     const { driver, stateMachine, clock } = this.#options
     const { term, role } = driver.raft.status()
-    const { appliedTerm, leases } = stateMachine()
+    const { appliedTerm, leases, leaseCheckpoints } = stateMachine()
     if (role !== 'leader' || appliedTerm !== term) {
       this.#lessor = undefined
       return undefined
     }
     if (this.#lessor === undefined || this.#lessorTerm !== term) {
       const clockMs = clock.monotonicMs()
-      this.#lessor = new Lessor(leases, { clockMs, graceMs: this.#electionMs })
+      this.#lessor = new Lessor(leases, {
+        clockMs,
+        graceMs: this.#electionMs,
+        isCheckpointed: isCheckpointedLease,
+        inheritedMs: (id) => leaseCheckpoints.inheritedMs(id, clockMs),
+      })
       this.#lessorTerm = term
     }
     return this.#lessor

@@ -20,6 +20,7 @@ import type {
   GetResult,
   PutResult,
 } from '../types.ts'
+import { checkOverdue, type Reader } from '../time/overdue.ts'
 import { COUNTER_REFUSALS } from '../../wire/counter.ts'
 import { DISPOSABLE_REFUSALS } from '../../wire/disposable.ts'
 import type { NodeSettings } from '../settings.ts'
@@ -209,12 +210,13 @@ export function finalizedLevel({ outcome }: Pick<ApplyResult, 'outcome'>): numbe
   return outcome.level
 }
 
-/** Reads one key from the state as it is. Throws INVALID_ARGUMENT, REVISION_COMPACTED or REVISION_FUTURE. */
+/** Reads one key from the state as it is. Throws as `rangeResult` and `checkOverdue` do. */
 export function getResult(
-  stateMachine: StateMachine,
+  member: Reader,
   request: { readonly key: Uint8Array; readonly revision?: number },
 ): GetResult {
-  const { kvs: records, ...result } = rangeResult(stateMachine.store.range(request))
+  const { kvs: records, ...result } = rangeResult(member.stateMachine.store.range(request))
+  checkOverdue(member, request, records)
   return { revision: result.revision, kv: records.length === 0 ? undefined : records.at(0) }
 }
 

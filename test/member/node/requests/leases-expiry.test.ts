@@ -11,6 +11,7 @@ import type {
   ApplyResult,
   StateMachine,
 } from '../../../../member/src/apply/state-machine.ts'
+import { LeaseCheckpoints } from '../../../../member/src/lease/checkpoints.ts'
 import type { Driver } from '../../../../member/src/node/loop/driver.ts'
 import { Leases } from '../../../../member/src/node/requests/leases.ts'
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
@@ -60,6 +61,7 @@ function leaderWith(held: Map<string, number>, propose: (id: string, answer: Ans
     appliedIndex: 1,
     appliedTerm: 1,
     leases: held,
+    leaseCheckpoints: new LeaseCheckpoints(),
     alarms: new Alarms(),
     auth: { isUsed: false },
   }

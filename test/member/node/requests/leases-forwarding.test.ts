@@ -3,6 +3,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { LeaseCheckpoints } from '../../../../member/src/lease/checkpoints.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import type { ApplyResult, StateMachine } from '../../../../member/src/apply/state-machine.ts'
@@ -50,7 +51,12 @@ function scene() {
       limits: { proposalsMax: 1, proposalBytesMax: 1 },
     }),
     reads: new Reads({ clock: timers, readsMax: 1, retryMs: 1, origin: OWN }),
-    stateMachine: () => ({ appliedTerm: 1, leases: new Map() }) as unknown as StateMachine,
+    stateMachine: () =>
+      ({
+        leaseCheckpoints: new LeaseCheckpoints(),
+        appliedTerm: 1,
+        leases: new Map(),
+      }) as unknown as StateMachine,
     clock: timers,
     timers,
     log: createLogger({ level: 'silent' }),

@@ -5,14 +5,19 @@ import type { ApplyResult } from '../../../../member/src/apply/state-machine.ts'
 import { type Host, MemberCluster, put, watch } from '../../../support/member-cluster.ts'
 
 const LEASE = '00000000000000aa'
+const LIBRARY_LEASE = '720000000000aa62'
 const TTL_SECONDS = 2
 /** The allowance on top of the TTL, for an election timeout and the periodic checks. */
 const LATE_MS = 3000
 
-async function grant(cluster: MemberCluster, host: Host): Promise<void> {
+async function grant(
+  cluster: MemberCluster,
+  host: Host,
+  lease = { id: LEASE, ttlSeconds: TTL_SECONDS },
+): Promise<void> {
   const { member } = host
   await cluster.until('the level of leases', () => member!.stateMachine.level > 0)
-  const request = { type: 'leaseGrant', id: LEASE, ttlSeconds: TTL_SECONDS } as const
+  const request = { type: 'leaseGrant', ...lease } as const
   const granted = watch(
     member!.requests.propose(request, { timeoutMs: 5000 }, ({ outcome }: ApplyResult) => outcome),
   )
@@ -65,4 +70,49 @@ test('a lease expires under a leader that got it from a snapshot', async () => {
   const given = watch(leader.member!.transferLeader(behind.id, { timeoutMs: 1000 }))
   await cluster.until('another leader', () => given.outcome === 'done', 1000)
   expect(await ends(cluster, behind)).toBe(true)
+})
+
+test.each([
+  { count: 3, termMs: 7000, withinMs: 11_500 },
+  { count: 3, termMs: 2000, withinMs: 18_000 },
+  { count: 1, termMs: 4000, withinMs: 22_000 },
+])(
+  "the library's lease expires although the leader of $count crashes every $termMs ms, and etcd's does not",
+  async ({ count, termMs, withinMs }) => {
+    const cluster = await MemberCluster.started({ count, settings: { raisesNewCluster: true } })
+    for (const id of [LEASE, LIBRARY_LEASE])
+      await grant(cluster, cluster.leader, { id, ttlSeconds: 10 })
+    const begunMs = cluster.time.monotonicMs()
+    const elapsedMs = () => cluster.time.monotonicMs() - begunMs
+    const leases = () => [...cluster.leader.member!.stateMachine.leases.keys()]
+    for (let ms = 100; leases().length === 2 && elapsedMs() < withinMs; ms += 100) {
+      await cluster.pass(100)
+      if (ms % termMs !== 0) continue
+      const { leader } = cluster
+      cluster.kill(leader)
+      await cluster.start(leader)
+      await cluster.agreedLeader()
+    }
+    expect(leases()).toEqual([LEASE])
+    expect(elapsedMs()).toBeGreaterThanOrEqual(10_000)
+  },
+)
+
+test('a timely renewal writes nothing, and a late one waits until its checkpoint is withdrawn', async () => {
+  const cluster = await MemberCluster.started({ count: 3, settings: { raisesNewCluster: true } })
+  const member = cluster.leader.member!
+  await grant(cluster, cluster.leader, { id: LIBRARY_LEASE, ttlSeconds: 3 })
+  const { appliedIndex } = member.stateMachine
+  const entryCounts: unknown[] = []
+  const renewal = {
+    lease: LIBRARY_LEASE,
+    renews: true,
+    responded: () => entryCounts.push(member.stateMachine.appliedIndex - appliedIndex),
+    failed: (error: unknown) => entryCounts.push(error),
+  }
+  for (const pauseMs of [1000, 2000, 1000, 100]) {
+    member.leases.enter({ ...renewal, number: 0, deadlineMs: 0, sentAtMs: undefined }, 1000)
+    await cluster.pass(pauseMs)
+  }
+  expect(entryCounts).toEqual([0, 0, 2, 2])
 })

@@ -8,6 +8,7 @@ import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { Alarms } from '../../../../member/src/apply/alarms.ts'
 import { decodeRequest } from '../../../../member/src/apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../../../member/src/apply/state-machine.ts'
+import { LeaseCheckpoints } from '../../../../member/src/lease/checkpoints.ts'
 import type { Driver } from '../../../../member/src/node/loop/driver.ts'
 import { Leases, type WaitingLease } from '../../../../member/src/node/requests/leases.ts'
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
@@ -48,7 +49,7 @@ function scene() {
     wake: () => undefined,
     proposeHere(data: Uint8Array) {
       const { origin, sequence, request } = decodeRequest(data)
-      expect(request).toEqual({ type: 'leaseRevoke', id: LEASE })
+      expect(request).toEqual({ type: 'leaseRevoke', id: LEASE, checkpoints: [] })
       held.delete(LEASE)
       const outcome = { type: 'leaseRevoke', id: LEASE, revision: 2 } as const
       queueMicrotask(() => {
@@ -70,6 +71,7 @@ function scene() {
         appliedTerm: leadership.term,
         ...behind,
         leases: held,
+        leaseCheckpoints: new LeaseCheckpoints(),
         alarms: new Alarms(),
         auth: { isUsed: false },
       }) as unknown as StateMachine,
