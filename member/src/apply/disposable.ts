@@ -61,6 +61,17 @@ export function evict(store: Store, space: Space): void {
   }
 }
 
+/** Returns the lowest quota that evicts no counter and no message, even after `addedBytes` more. */
+export function quotaSparingAllButCache(
+  { store, durableBytes }: { readonly store: Store; readonly durableBytes: number },
+  addedBytes: number,
+): number {
+  const needs = DISPOSABLE_CLASSES.map((name, i) =>
+    name === 'cache' ? 0 : (countedBytes(store.disposables[i]!) + addedBytes) / SHARES[name],
+  )
+  return durableBytes + Math.max(...needs)
+}
+
 export function disposableUsage(
   store: Pick<Store, 'disposables' | 'counts'>,
   space: Space,

@@ -53,7 +53,7 @@ import { isMalformed } from '../wire/reader.ts'
 export type { RaisedAlarm } from './alarms.ts'
 export { type BulkRequest, isBulk } from './bulk-writes.ts'
 export { EXPIRY_BATCH } from './deadlines.ts'
-export { disposableUsage, isDisposable, someClass } from './disposable.ts'
+export { disposableUsage, isDisposable, quotaSparingAllButCache, someClass } from './disposable.ts'
 export { whyNameTooLong } from './long-names.ts'
 export {
   type AuthorizationState,

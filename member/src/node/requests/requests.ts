@@ -17,6 +17,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import {
   type ApplyResult,
   isDisposable,
+  quotaSparingAllButCache,
   refusalOfRequest,
   someClass,
   type StateMachine,
@@ -222,7 +223,10 @@ export class Requests {
   #cacheQuotaBytes(request: RequestBody): number {
     const { stateMachine, settings, proposals } = this.#options
     if (!isDisposable(request) || someClass(request, (one) => one !== CACHE)) return Infinity
-    return targetBytesOf(stateMachine(), settings) + proposals.pendingBytes
+    const [state, { pendingBytes }] = [stateMachine(), proposals]
+    const targetBytes = targetBytesOf(state, settings) + pendingBytes
+    // The margin is for counters and messages that any member has proposed before this entry.
+    return Math.max(targetBytes, quotaSparingAllButCache(state, Math.ceil(targetBytes / 32)))
   }
 
   /** Returns the bytes of the request's entry, or the error that rejects the request. */

@@ -270,6 +270,22 @@ describe('on a small machine', () => {
     },
   )
 
+  test('a write to the cache evicts no counters that the quota has room for', async () => {
+    const cluster = await started(1, LARGE)
+    await write(
+      cluster,
+      distinct.slice(0, 20).map((body) => ({ ...body, disposable: 2 })),
+    )
+    await restart(cluster, SMALL)
+    expect(
+      await write(
+        cluster,
+        puts(1).map((body) => ({ ...body, disposable: 1 })),
+      ),
+    ).toEqual(['done'])
+    expect([...cluster.leader.member!.stateMachine.store.counts.evicted]).toEqual([0, 0, 0])
+  })
+
   test('a follower of larger members bounds history and cache, and has the same state', async () => {
     const cluster = await started(3, LARGE)
     const host = cluster.followers[0]!
