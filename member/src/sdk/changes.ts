@@ -145,6 +145,7 @@ export class Watch {
   readonly #known: Map<string, number> | undefined
   readonly #buffer: { readonly change: Change; readonly bytes: number }[] = []
   #bufferBytes = 0
+  #hasReadPage = false
   #stream: WatchStream | undefined
   #failure: { readonly error: unknown } | undefined
   #wakeReader: (() => void) | undefined
@@ -273,8 +274,10 @@ export class Watch {
       const { isBacklogged } = this.#caller.watchReads
       return await this.#readValues(isBacklogged ? await this.#readRevision() : undefined)
     } catch (error) {
-      if (this.#known === undefined || !hasCode(error, 'REVISION_COMPACTED')) throw error
-      return this.#reload()
+      if (!hasCode(error, 'REVISION_COMPACTED')) throw error
+      if (this.#known !== undefined) return this.#reload()
+      if (this.#hasReadPage) throw error
+      return this.#readValues()
     }
   }
 
@@ -297,6 +300,7 @@ export class Watch {
     let revision = at
     for await (const { header, kvs } of this.#pages(at)) {
       revision ??= header?.revision
+      this.#hasReadPage = true
       this.#markStarted()
       await this.#waitForRoom()
       for (const kv of kvs) {

@@ -184,7 +184,7 @@ export async function revisionIn(round: Round, caller: Caller, { key }: KeyRange
   try {
     return await (round.revision ??= read())
   } catch (error) {
-    if (isTransient(error)) throw error
+    if (isTransient(error) && (error as RaftbaseError).details['reason'] !== 'overdue') throw error
     // The refusal may concern only the key of another watch.
     return caller.watchReads.run(read)
   }

@@ -13,7 +13,7 @@ import {
 } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Reply, SendOptions } from '../../../member/src/client/channel.ts'
-import { errorOf } from '../../../member/src/client/failures.ts'
+import { errorOf, isRetryable } from '../../../member/src/client/failures.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import type { Status } from '../../../member/src/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -215,7 +215,12 @@ test.each([
   })
   const { call, whoAnswers } = channelTo([await urlOf(proxy), await member('b')])
   const message = expect.stringContaining(`HTTP ${httpStatus}`)
-  expect(errorOf(await call('/write'))).toMatchObject({ code, message, details: { httpStatus } })
+  const error = errorOf(await call('/write'))
+  expect(error).toMatchObject({ code, message, details: { httpStatus } })
+  expect([isRetryable(error, true), isRetryable(error, false)]).toEqual([
+    true,
+    code !== 'OUTCOME_UNKNOWN',
+  ])
   expect(await whoAnswers()).toBe('b')
 })
 

@@ -223,3 +223,18 @@ test('1,000 watches read their current values in turns, and a write neither wait
   await program.pass(1000)
   expect(new Set(watches.map(({ seen }) => seen.join()))).toEqual(new Set(['+a=old,+a=new']))
 })
+
+test('watches that wait for their turn to read outlast a compaction', async () => {
+  const program = new Program()
+  const { cluster, caller, member } = program
+  member.put('a', 'old')
+  program.intercept = (_method, send) => caller.pause(100).then(send)
+  const watches = Array.from({ length: 1000 }, () =>
+    collect(cluster.watch({ key: 'a', currentValuesFirst: true })),
+  )
+  await program.pass(500)
+  for (let i = 0; i < 3; i++) member.put('busy')
+  member.compact()
+  await program.pass(4000)
+  expect(watches.at(-1)!.seen).toEqual(['+a=old'])
+})
