@@ -38,6 +38,8 @@ async function leanFlags(): Promise<readonly string[]> {
       : []),
   ]
   return [
+    // Without this, the server does not start on a machine that has no default route.
+    '--advertise-address=127.0.0.1',
     '--enable-priority-and-fairness=false',
     '--endpoint-reconciler-type=none',
     '--profiling=false',
