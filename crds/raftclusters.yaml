@@ -242,6 +242,14 @@ spec:
                     a.port != p.containerPort && (!has(p.name) || a.name != p.name))))
                   fieldPath: .pod.sidecars
                   message: a sidecar's port has the number or name of one in spec.application.ports; choose another one
+                # A cluster that an older definition has admitted can still be edited and deleted.
+                - rule: >-
+                    !has(self.application) || !has(self.application.clients) || !self.version.matches('^0[.][0-3][.]')
+                    || (oldSelf.hasValue() && oldSelf.value().version == self.version
+                    && has(oldSelf.value().application) && has(oldSelf.value().application.clients))
+                  optionalOldSelf: true
+                  fieldPath: .application.clients
+                  message: client pods need raftbase 0.4.0 or later; upgrade the image and spec.version first
                 - rule: self.update.backupBefore != 'Required' || has(self.backup)
                   message: spec.update.backupBefore Required needs spec.backup, which says where the backup goes
               properties:
@@ -375,7 +383,7 @@ spec:
                               maxProperties: 8
                               description: The resources that the scheduler reserves.
                               # A pattern costs nothing, unlike the rule for spec.resources.
-                              additionalProperties: &quantity-pattern
+                              additionalProperties: &client-quantity
                                 x-kubernetes-int-or-string: true
                                 maxLength: 32
                                 minimum: 0
@@ -384,7 +392,7 @@ spec:
                               type: object
                               maxProperties: 8
                               description: The maximum resources that the container may use.
-                              additionalProperties: *quantity-pattern
+                              additionalProperties: *client-quantity
                     plainVoters:
                       type: boolean
                       description: >-

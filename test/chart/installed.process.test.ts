@@ -124,7 +124,11 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
   test('an autoscaler of the voters learns where to aim, and a person may scale them', async () => {
     const account = 'kube-system:horizontal-pod-autoscaler'
     const role = ['create', 'clusterrolebinding', 'autoscaler', '--clusterrole=cluster-admin']
-    await server.mustKubectl([...role, `--serviceaccount=${account}`])
+    await server.mustKubectl([
+      ...role,
+      `--serviceaccount=${account}`,
+      '--user=system:vpa-recommender',
+    ])
     await create(SERVED, cluster('scaled', {}))
     const aim = 'Aim the autoscaler at Deployment scaled-clients'
     const scale = (replicas: number, ...flags: string[]) =>
@@ -135,6 +139,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
       return code === 0 || { notYet: code }
     })
     expectRefused(await scale(5, asAutoscaler), aim)
+    expectRefused(await scale(5, '--as=system:vpa-recommender'), aim)
     expectAllowed(await scale(5))
     const scaleTargetRef = {
       apiVersion: 'raftbase.io/v1alpha1',

@@ -53,7 +53,7 @@ test.runIf(CAN_RUN)(
   async () => {
     const { server, client } = await startKubernetes()
     const application = { image: 'app:1', plainVoters: true, clients: { replicas: 2 } }
-    const spec = { version: '0.1.0', application, update: { minHealthySeconds: 0 } }
+    const spec = { version: '0.4.0', application, update: { minHealthySeconds: 0 } }
     const head = { apiVersion: 'raftbase.io/v1alpha1', kind: 'RaftCluster', metadata: KEY }
     await client.create(RAFT_CLUSTERS, { ...head, spec })
     const world = new RealApiFixture({ client, server, key: KEY })

@@ -58,6 +58,11 @@ describe('the definition of RaftCluster', () => {
   const version = (CRD['spec'] as { versions: readonly Json[] }).versions[0]!
   const root = (version['schema'] as { openAPIV3Schema: Json }).openAPIV3Schema
 
+  test('defines no anchor twice, which PyYAML refuses', () => {
+    const anchors = readFileSync(DEFINITION, 'utf8').match(/(?<= &)[\w-]+/g)
+    expect(anchors).toEqual([...new Set(anchors)])
+  })
+
   test('describes every field', () => {
     expect(undescribed(root, '')).toEqual([])
   })

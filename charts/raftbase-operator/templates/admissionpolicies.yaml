@@ -106,10 +106,11 @@ spec:
         operations: [UPDATE]
   matchConditions:
     # KEDA scales to and from zero itself, so it can still hibernate a cluster. It leaves the rest to this controller.
+    # GKE runs the controller as system:vpa-recommender.
     - name: an-autoscaler
       expression: >-
         request.userInfo.username in ['system:serviceaccount:kube-system:horizontal-pod-autoscaler',
-        'system:kube-controller-manager']
+        'system:kube-controller-manager', 'system:vpa-recommender']
   validations:
     - expression: object.spec.?replicas.orValue(0) == oldObject.spec.?replicas.orValue(0)
       reason: Forbidden

@@ -7,8 +7,11 @@ import { type Builder, childMeta, withoutDraining } from './render.ts'
 
 type PortName = keyof typeof PORTS
 
+/** A mesh that detects HTTP retries failed requests, and could thereby apply a write twice. */
+const PROTOCOL = { protocol: 'TCP', appProtocol: 'tcp' } as const
+
 function portsOf(names: readonly PortName[]): readonly Readonly<Record<string, unknown>>[] {
-  return names.map((name) => ({ name, port: PORTS[name], protocol: 'TCP', targetPort: name }))
+  return names.map((name) => ({ name, port: PORTS[name], ...PROTOCOL, targetPort: name }))
 }
 
 /** This Service is headless, and lets members find each other before any of them is ready. */

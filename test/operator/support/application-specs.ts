@@ -5,7 +5,7 @@ type Json = Readonly<Record<string, unknown>>
 const HTTP = { name: 'http', port: 3000 }
 
 function application(fields: Json): Json {
-  return { application: { image: 'example.com:5000/team/app:1.2', ...fields } }
+  return { version: '0.4.0', application: { image: 'example.com:5000/team/app:1.2', ...fields } }
 }
 
 export const APPLICATION_ACCEPTED: readonly (readonly [string, Json])[] = [
@@ -29,6 +29,7 @@ export const APPLICATION_REFUSED: readonly (readonly [string, Json, RegExp])[] =
   ["a member's port name", application({ ports: [{ ...HTTP, name: 'api' }] }), /another name/],
   ['a port twice', application({ ports: [HTTP, { ...HTTP, name: 'web' }] }), /a port twice/],
   ['a relative path', application({ readinessCheck: { port: 1, path: 'up' } }), /with a slash/],
+  ['client pods of 0.3', { ...application({ clients: {} }), version: '0.3.1' }, /0.4.0 or later/],
   ['plain voters alone', application({ plainVoters: true }), /add spec.application.clients/],
   [
     'client memory in megabytes',

@@ -41,7 +41,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 2d739bd1e40c917b
+    raftbase.io/applied: c42dae20b75bdf5e
 spec:
   type: ClusterIP
   clusterIP: None
@@ -53,18 +53,22 @@ spec:
     - name: peer
       port: 2380
       protocol: TCP
+      appProtocol: tcp
       targetPort: peer
     - name: client
       port: 2379
       protocol: TCP
+      appProtocol: tcp
       targetPort: client
     - name: api
       port: 8080
       protocol: TCP
+      appProtocol: tcp
       targetPort: api
     - name: metrics
       port: 2381
       protocol: TCP
+      appProtocol: tcp
       targetPort: metrics
 ---
 apiVersion: v1
@@ -87,7 +91,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: edc8ab176fc215cf
+    raftbase.io/applied: 9fc4c86f1ca4a580
 spec:
   type: ClusterIP
   selector:
@@ -97,10 +101,12 @@ spec:
     - name: client
       port: 2379
       protocol: TCP
+      appProtocol: tcp
       targetPort: client
     - name: api
       port: 8080
       protocol: TCP
+      appProtocol: tcp
       targetPort: api
 ---
 apiVersion: policy/v1

@@ -41,7 +41,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 2d739bd1e40c917b
+    raftbase.io/applied: c42dae20b75bdf5e
 spec:
   type: ClusterIP
   clusterIP: None
@@ -53,18 +53,22 @@ spec:
     - name: peer
       port: 2380
       protocol: TCP
+      appProtocol: tcp
       targetPort: peer
     - name: client
       port: 2379
       protocol: TCP
+      appProtocol: tcp
       targetPort: client
     - name: api
       port: 8080
       protocol: TCP
+      appProtocol: tcp
       targetPort: api
     - name: metrics
       port: 2381
       protocol: TCP
+      appProtocol: tcp
       targetPort: metrics
 ---
 apiVersion: v1
@@ -81,7 +85,7 @@ metadata:
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
     internal: "true"
-    raftbase.io/applied: a91b12b1fea0243c
+    raftbase.io/applied: 0d24a0d2a76bcb2d
   ownerReferences:
     - apiVersion: raftbase.io/v1alpha1
       kind: RaftCluster
@@ -98,10 +102,12 @@ spec:
     - name: client
       port: 2379
       protocol: TCP
+      appProtocol: tcp
       targetPort: client
     - name: api
       port: 8080
       protocol: TCP
+      appProtocol: tcp
       targetPort: api
 ---
 apiVersion: v1
@@ -124,7 +130,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 2da743ccbeaa9d34
+    raftbase.io/applied: e6cb966610fdc076
 spec:
   type: ClusterIP
   selector:
@@ -135,10 +141,12 @@ spec:
     - name: client
       port: 2379
       protocol: TCP
+      appProtocol: tcp
       targetPort: client
     - name: api
       port: 8080
       protocol: TCP
+      appProtocol: tcp
       targetPort: api
 ---
 apiVersion: policy/v1
