@@ -15,6 +15,10 @@ const SELECTOR = '--selector=app.kubernetes.io/name=raftbase-clients'
 /** On a busy machine, requests decide the shares of CPU. Starting clients must not starve voters. */
 const VOTER_RESOURCES = { requests: { cpu: '600m' } }
 const CLIENT_RESOURCES = { requests: { cpu: '100m', memory: '64Mi' }, limits: { memory: '256Mi' } }
+const SECURE = {
+  tls: { client: { source: 'SelfManaged' } },
+  auth: { enabled: true, rootCredentialsSecretRef: { name: 'root' } },
+}
 
 export const STEP_MS_MAX = 420_000
 
@@ -23,19 +27,33 @@ export class JobQueueWithClients {
   readonly #namespace: string
   #writer: ClusterWriter | undefined
 
-  /** Registers the hooks of the scenario, which starts with no client pod and no count in its spec. */
-  constructor(namespace: string) {
+  /**
+   * Registers the hooks of the scenario, which starts with no client pod and no count in its spec.
+   * With `secureClients`, it starts with that many pods, plain voters, TLS and authentication.
+   */
+  constructor(namespace: string, { secureClients: replicas = 0 } = {}) {
     this.#namespace = namespace
     this.cluster = RaftCluster.named(namespace, 'jobs', 3)
     beforeAll(async () => {
+      const isSecure = replicas > 0
+      if (isSecure)
+        await this.kubectl(
+          'create',
+          'secret',
+          'generic',
+          'root',
+          '--from-literal=password=for-a-test',
+        )
+      const clients = { replicas, resources: CLIENT_RESOURCES }
       const spec = {
         resources: VOTER_RESOURCES,
         update: { minHealthySeconds: 3 },
-        application: { clients: { replicas: 0, resources: CLIENT_RESOURCES } },
+        application: { clients },
+        ...(isSecure && { ...SECURE, application: { clients, plainVoters: true } }),
       }
       const patch = ['patch', '--local', '--filename', MANIFEST, '--type=merge', '--output=json']
       await apply(namespace, JSON.parse(await kubectl([...patch, '-p', JSON.stringify({ spec })])))
-      await this.hasClients(0)
+      await this.hasClients(replicas)
       await this.change({ application: { clients: { replicas: null } } })
       this.#writer = await ClusterWriter.start(namespace, 'jobs', { addsJobs: true })
     })
@@ -91,6 +109,10 @@ export class JobQueueWithClients {
 
   clientImages(): Promise<readonly string[]> {
     return this.#ofEachClient('{.spec.containers[0].image}')
+  }
+
+  clientReadiness(): Promise<readonly string[]> {
+    return this.#ofEachClient('{.status.containerStatuses[0].ready}')
   }
 
   /** Lists each client pod's name with its number of restarts. */

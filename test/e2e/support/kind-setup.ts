@@ -133,6 +133,7 @@ function needsJobQueue(): boolean {
     'sidecar.nightly.test.ts',
     'client-scaling.test.ts',
     'client-rollout.nightly.test.ts',
+    'client-status.nightly.test.ts',
     'released.nightly.test.ts',
   ]
   return picked.some((prefix) => files.some((file) => file.startsWith(prefix)))

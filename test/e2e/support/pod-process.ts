@@ -55,6 +55,10 @@ export class PodProcess {
     await onNode(this.#node, ['sh', '-c', `kill -CONT ${this.#pid}`])
   }
 
+  async kill(): Promise<void> {
+    await onNode(this.#node, ['sh', '-c', `kill -KILL ${this.#pid}`])
+  }
+
   /** Silently drops everything that the pod sends to this address. */
   async cutOff(address: string): Promise<void> {
     await this.#filter('--insert', ['OUTPUT', '--destination', address])

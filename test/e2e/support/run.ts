@@ -36,6 +36,7 @@ const SCENARIOS_ALONE = [
   'store',
   'client-scaling',
   'client-rollout',
+  'client-status',
   'chat-deployment',
   'operator-killed',
   'pod-unschedulable',
