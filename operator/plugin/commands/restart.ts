@@ -75,8 +75,7 @@ async function progressOf(api: KubeApi, cluster: RaftCluster): Promise<string | 
   if (isFailure(pods)) return `${pods.message}; trying again`
   const done = pods.filter(({ restartedAt, isReady }) => isReady && restartedAt === wanted).length
   const expected = spec.replicas + (status.application?.clients?.replicas ?? 0)
-  const total = Math.max(pods.length, expected)
-  if (done === total && status.operation === undefined) return undefined
+  if (done === Math.max(pods.length, expected) && status.operation === undefined) return undefined
   const detail = status.operation?.message ?? 'waiting for the operator'
-  return `${done} of ${total} pods have restarted; ${detail}`
+  return `${Math.min(done, expected)} of ${expected} pods have restarted; ${detail}`
 }

@@ -103,7 +103,8 @@ export function assessHealth(seen: Seen): Assessment {
     }
   }
   const isUnderWay =
-    operation !== undefined || phase === 'Hibernated' || phase === 'Deleting' || phase === 'Pending'
+    operation !== undefined ||
+    ['Hibernated', 'Deleting', 'Pending', 'Bootstrapping'].includes(phase!)
   const isSound =
     problem === undefined ||
     problem === 'QuotaTooLarge' ||

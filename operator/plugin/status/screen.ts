@@ -1,7 +1,7 @@
 // Renders the output of `status`: the overall health, what to do, the facts, and the members.
 
 import type { ArchiveStatus } from '../../src/api/archive.ts'
-import { conditionOf } from '../../src/api/conditions.ts'
+import { conditionOf, failingPodOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import { clientsName } from '../../src/api/names.ts'
 import { bytesText } from '../../src/api/quantity.ts'
@@ -104,6 +104,11 @@ function nextSteps(
       steps.push(`kubectl raftbase logs ${name} ${where} --previous --member ${unhealthy.name}`)
     if (unhealthy !== undefined)
       steps.push(`kubectl raftbase logs ${name} ${where} --level warn --since 1h`)
+    const failing = failingPodOf(conditionOf(status.conditions, 'MembersHealthy'))
+    if (failing !== undefined) {
+      steps.push(`kubectl describe pod ${failing} ${where}`)
+      steps.push(`kubectl logs ${failing} ${where} -c member   # add --previous after a crash`)
+    }
     if (conditionOf(status.conditions, 'Degraded')?.message.includes('space quota'))
       steps.push(`kubectl raftbase compact ${name} ${where}   # drops the history`)
     if (status.survivors?.length)

@@ -284,3 +284,9 @@ export function conditionOf(
 ): Condition | undefined {
   return conditions?.find((condition) => condition.type === type)
 }
+
+/** Returns the pod whose program fails. The message of that reason begins with its name. */
+export function failingPodOf(condition: Condition | undefined): string | undefined {
+  if (condition?.reason !== 'ApplicationFailing') return undefined
+  return /^[a-z0-9-]+(?=:)/.exec(condition.message)?.[0]
+}

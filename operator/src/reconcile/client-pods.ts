@@ -23,6 +23,7 @@ const RENEW_AFTER_MS = 1500
 interface Contact {
   askedAtMs: number
   isAsking: boolean
+  wasReady?: boolean
   response?: ClientPodResponse
 }
 
@@ -71,6 +72,9 @@ export class ClientPods {
     const all = pods.map((pod) => {
       const run = `${pod.uid} ${pod.restarts}`
       const contact = before?.get(run) ?? { askedAtMs: -Infinity, isAsking: false }
+      // A pod's silence before it became ready says nothing about the network.
+      if (!contact.wasReady && contact.response?.kind === 'silent') delete contact.response
+      contact.wasReady = pod.isReady
       return { pod, run, contact, url: memberBaseUrl(pod, PORTS.metrics) }
     })
     this.#contacts.set(uid, new Map(all.map(({ run, contact }) => [run, contact])))

@@ -33,6 +33,7 @@ import type { ClientSecretFacts, Observed } from './observed.ts'
 
 const NEXT_PASSWORD_KEY = 'next-password'
 const PREVIOUS_USER_KEY = 'previous-username'
+const REVOKED_IN_ANNOTATION = 'raftbase.io/revoked-in'
 /** A password that could not be tried is tried again after this time. */
 const RETRY_MS = 10_000
 
@@ -96,6 +97,7 @@ export class ClientSecrets {
       user,
       phase: next === undefined ? (isSwitching ? 'switching' : 'settled') : 'preparing',
       rotatedFor: secret.metadata.annotations?.[ROTATE_CLIENTS_ANNOTATION],
+      revokedIn: secret.metadata.annotations?.[REVOKED_IN_ANNOTATION],
       works: await this.#try(passwords, { ...seen, version: head.resourceVersion }, signal),
     } as const)
   }
@@ -113,7 +115,10 @@ export class ClientSecrets {
     const data = dataOf(action, this.#credentials.get(uid))
     const wish = phase === 'new' || phase === 'preparing' ? given : undefined
     const annotations = defined({
-      [SINCE_ANNOTATION]: new Date(clock.wallMs()).toISOString(),
+      // A revocation leaves the age of the current password unchanged.
+      ...(phase === 'settled'
+        ? { [REVOKED_IN_ANNOTATION]: cluster.status.clusterId }
+        : { [SINCE_ANNOTATION]: new Date(clock.wallMs()).toISOString() }),
       [ROTATE_CLIENTS_ANNOTATION]: wish?.[ROTATE_CLIENTS_ANNOTATION],
     })
     if (over !== undefined) {

@@ -130,9 +130,11 @@ export interface PodFacts {
   readonly peerUrl?: string
   /** Only an application's pod has it: the `spec.version` that the pod was created for. */
   readonly applicationVersion?: string
+  readonly applicationImage?: string
   /** How an application's previous container ended. */
   readonly lastExit?: string
   readonly lastExitAt?: string
+  readonly lastStartAt?: string
   readonly isTerminating: boolean
   /** When the pod should have terminated, in RFC 3339. */
   readonly endsBy?: string
@@ -195,6 +197,8 @@ export interface ClientSecretFacts extends SecretFacts {
   readonly phase: RotationPhase
   /** The value of the user's rotation annotation for which the password was last rotated. */
   readonly rotatedFor?: string
+  /** The ID that the cluster had when the other user was last deleted. */
+  readonly revokedIn?: string
   /** Whether each user can log in and has its role. A user is absent if that is unknown. */
   readonly works?: Readonly<Partial<Record<string, boolean>>>
 }

@@ -33,6 +33,7 @@ interface RawState {
   readonly reason?: string
   readonly message?: string
   readonly exitCode?: number
+  readonly startedAt?: string
   readonly finishedAt?: string
 }
 
@@ -66,6 +67,7 @@ interface RawPodStatus {
 interface RawPodSpec {
   readonly nodeName?: string
   readonly containers?: readonly (FlaggedContainer & {
+    readonly image?: string
     readonly resources?: { readonly limits?: Readonly<Record<string, Quantity>> }
   })[]
 }
@@ -117,7 +119,7 @@ function factsOf(pod: KubeObject): Omit<PodFacts, 'ordinal'> {
       peerUrl: memberFlagOf(own, '-advertise-peer-url')?.replace('$(POD_NAME)', name),
     }),
     ...(isSecure ? { isSecure } : {}),
-    ...applicationFacts(annotations?.[VERSION_ANNOTATION], container),
+    ...applicationFacts(annotations?.[VERSION_ANNOTATION], own, container),
     isTerminating: deletionTimestamp !== undefined,
     ...(deletionTimestamp === undefined ? {} : { endsBy: deletionTimestamp }),
     container: state,
@@ -142,11 +144,18 @@ function factsOf(pod: KubeObject): Omit<PodFacts, 'ordinal'> {
 
 function applicationFacts(
   applicationVersion: string | undefined,
+  spec: { readonly image?: string } | undefined,
   container: RawContainerStatus | undefined,
-): Pick<PodFacts, 'applicationVersion' | 'lastExit' | 'lastExitAt'> {
+): Partial<PodFacts> {
   if (applicationVersion === undefined) return {}
   const last = container?.state?.terminated ?? container?.lastState?.terminated
-  return defined({ applicationVersion, lastExit: exitText(last), lastExitAt: last?.finishedAt })
+  return defined({
+    applicationVersion,
+    applicationImage: spec?.image,
+    lastExit: exitText(last),
+    lastExitAt: last?.finishedAt,
+    lastStartAt: last?.startedAt,
+  })
 }
 
 function stateOf(
@@ -257,8 +266,9 @@ export function leanPod({ apiVersion, kind, metadata, ...rest }: KubeObject): Ku
     metadata,
     spec: {
       nodeName,
-      containers: containers.map(({ name, args, env, resources }) => ({
+      containers: containers.map(({ name, image, args, env, resources }) => ({
         name,
+        image,
         args,
         env: env?.filter((variable) => variable.name === MEMBER_ARGS_VARIABLE),
         resources: { limits: resources?.limits },

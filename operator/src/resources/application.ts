@@ -51,7 +51,7 @@ export const PRE_STOP = { preStop: { sleep: { seconds: 2 } } }
 /** A program's callers do not retry as a member's do, and busy nodes need several seconds. */
 export const PROGRAM_PRE_STOP = { preStop: { sleep: { seconds: 10 } } }
 /** The root file system is read-only, and most programs expect to write here. */
-const TMP_MOUNT = { name: 'raftbase-tmp', mountPath: '/tmp' }
+export const TMP_MOUNT = { name: 'raftbase-tmp', mountPath: '/tmp' }
 
 export function withApplication(
   template: Json,

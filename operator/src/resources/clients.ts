@@ -12,7 +12,7 @@ import type { KubeObject } from '../api/kube-object.ts'
 import { RENDERER_ANNOTATION, TEMPLATE_ANNOTATION } from '../api/labels.ts'
 import { clientServiceName, clientsName, DATA_VOLUME, PORTS, serviceUrl } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
-import { PROGRAM_PRE_STOP, type ProgramTemplate } from './application.ts'
+import { PROGRAM_PRE_STOP, type ProgramTemplate, TMP_MOUNT } from './application.ts'
 import { SECRET_MODE } from './backup-location.ts'
 import { buildPodTemplate } from './pod-template.ts'
 import { childMeta, REQUESTS_RENDERER, stamped, type TemplateContext } from './render.ts'
@@ -27,6 +27,7 @@ export interface ClientTemplate {
 
 /** A recovery changes the cluster ID, and no program may keep what it read before that. */
 const CLUSTER_ID_ANNOTATION = 'raftbase.io/cluster-id'
+const EVICTABLE_ANNOTATION = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
 const MEMBER_VOLUMES = new Set([DATA_VOLUME, 'membership', 'config', 'peer-tls', 'server-tls'])
 const MEMBER_PORTS = new Set(['client', 'peer', 'api'])
 /** The CRD reserves this name and path. */
@@ -80,6 +81,18 @@ export function buildClientTemplate(context: TemplateContext, clusterId?: string
   const mark = fingerprint([labels, own, pod])
   const annotations = { ...own, [TEMPLATE_ANNOTATION]: mark }
   return { mark, template: { metadata: { labels, annotations }, spec: pod } }
+}
+
+/**
+ * Lets cluster-autoscaler evict the pods despite their /tmp. `live` has the annotations of the
+ * Deployment's template, which gets this one only with a change that replaces the pods anyway.
+ */
+export function evictable({ mark, template }: ClientTemplate, live: Json = {}): ClientTemplate {
+  if (live[TEMPLATE_ANNOTATION] === mark && !(EVICTABLE_ANNOTATION in live))
+    return { mark, template }
+  const { metadata, spec } = template as ProgramTemplate
+  const annotations = { [EVICTABLE_ANNOTATION]: TMP_MOUNT.name, ...metadata.annotations }
+  return { mark, template: { metadata: { ...metadata, annotations }, spec } }
 }
 
 function asProgram(cluster: RaftCluster): RaftCluster {

@@ -33,11 +33,7 @@ function setContainer(world: ClusterSimulation, name: string, container: object)
 }
 
 function restart(world: ClusterSimulation, tag: string, message: string): void {
-  const now = world.store.now().toISOString()
-  setContainer(world, podsOf(world, tag)[0]!.metadata.name, {
-    state: { running: { startedAt: now } },
-    lastState: { terminated: { exitCode: 1, message, finishedAt: now } },
-  })
+  world.kubernetes.containers.crash(podsOf(world, tag)[0]!, message)
 }
 
 const SCENARIOS: readonly NamedScenario[] = [

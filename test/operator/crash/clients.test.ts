@@ -1,7 +1,7 @@
 // Tests an application's client pods with an operator that crashes, acts twice or has stale caches.
 
 import { expect, test } from 'vitest'
-import { conditionOf } from '../../../operator/src/api/conditions.ts'
+import { conditionOf, type ConditionType } from '../../../operator/src/api/conditions.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import { matchesSelector } from '../../support/fake-api-selector.ts'
 import type { StoredObject } from '../../support/fake-api-store.ts'
@@ -36,7 +36,7 @@ function change(world: ClusterSimulation, application: Record<string, Json>): vo
   world.change(JSON.stringify(application), { application })
 }
 
-function said(world: ClusterSimulation, type: 'UpToDate' | 'MembersHealthy' = 'UpToDate'): string {
+function said(world: ClusterSimulation, type: ConditionType = 'UpToDate'): string {
   const { reason, message } = conditionOf(world.status.conditions, type) ?? {}
   return `${reason}: ${message}`
 }
@@ -302,6 +302,15 @@ test.each<[string, (world: ClusterSimulation) => void | Promise<void>]>([
   ['hibernation', (world: ClusterSimulation) => world.scale(0)],
   ['deletion', (world: ClusterSimulation) => world.deleteCluster()],
   [
+    'deletion whose Deployment is protected',
+    async (world: ClusterSimulation) => {
+      world.refuses = ({ target }) => target.name === CLIENTS.name
+      world.clients.scale(0)
+      world.deleteCluster()
+      await world.until('it says why', () => world.status.problem === 'Rejected')
+    },
+  ],
+  [
     'deletion that the operator sees late',
     (world: ClusterSimulation) => {
       world.deleteCluster()
@@ -333,6 +342,7 @@ test.each<[string, (world: ClusterSimulation) => void | Promise<void>]>([
   await world.runSteps(60)
   expect([world.clients.ready.length, world.members.hasQuorum]).toEqual([0, true])
   await world.until('the members stop', () => world.kubernetes.pods().length === 0)
+  await world.until('it ends', () => world.status.operation === undefined)
 })
 
 test('a recovery replaces every client pod, and keeps their count', async () => {
@@ -410,6 +420,55 @@ async function secured(application: object): Promise<ClusterSimulation> {
   await serving(world, 1)
   return world
 }
+
+async function authenticated(replicas: number): Promise<ClusterSimulation> {
+  const auth = { enabled: true, rootCredentialsSecretRef: { name: 'demo-root' } }
+  const tier = specOf({ plainVoters: true, clients: {} })
+  const world = new ClusterSimulation({ seed: 1, spec: { ...tier, replicas, tls: TLS, auth } })
+  const root = { apiVersion: 'v1', kind: 'Secret', data: { password: btoa('secret') } }
+  world.store.create(targetOf('v1/secrets', 'demo-root'), root)
+  world.members.levels.set('0.1.0', 1)
+  await bootstrap(world)
+  world.skip(200_000)
+  await world.runSteps(20)
+  return world
+}
+
+test('a pod that does not switch is named, and loses its password after ten minutes', async () => {
+  const world = await authenticated(1)
+  const { name } = world.clients.pods()[0]!.metadata
+  world.clients.unsynced.add(name)
+  world.annotate({ 'raftbase.io/rotate-client-password': 'now' })
+  await world.until('it is named', () => said(world, 'AuthReady').includes(`600 s while ${name}`))
+  world.skip(600_000)
+  await world.runSteps(20)
+  expect(world.auth.users.has('raftbase-clients-a')).toBe(false)
+  expect(said(world, 'AuthReady')).not.toContain('client pods')
+})
+
+test('a revoked user that a recovery brings back is deleted again', async () => {
+  const world = await authenticated(3)
+  for (const name of ['demo-1', 'demo-2']) world.kubernetes.lose(name, { withVolume: true })
+  await world.until('the majority is lost', () => world.status.problem === 'MajorityLost')
+  world.auth.byHand({ type: 'addUser', user: 'raftbase-clients-b', password: 'leaked' })
+  world.change('a recovery', { recovery: { requestId: 'one', acceptDataLoss: true } })
+  await serving(world, 1)
+  expect(world.auth.users.has('raftbase-clients-b')).toBe(false)
+})
+
+test('client pods of an older operator become evictable only with their next rollout', async () => {
+  const key = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
+  const world = await started({ clients: { replicas: 0 } })
+  const annotations = () => world.clients.pods()[0]!.metadata['annotations']
+  world.store.patch(CLIENTS, { spec: { template: { metadata: { annotations: { [key]: null } } } } })
+  world.replaceOperators(world.newestRenderer)
+  change(world, { clients: { replicas: 1 } })
+  await world.runSteps(40)
+  expect(annotations()).not.toHaveProperty([key])
+  change(world, { image: 'app:2' })
+  await serving(world, 1, '2')
+  expect(annotations()).toHaveProperty([key], 'raftbase-tmp')
+})
 
 test('with TLS and plain voters, the token of the client pods activates new rules', async () => {
   const world = await secured({ plainVoters: true })

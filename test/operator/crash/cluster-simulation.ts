@@ -66,6 +66,8 @@ export interface SimulationOptions {
   readonly turnPercent?: number
   /** The operator reconciles only when a real one would: after its own delay, or on an event. */
   readonly isPaced?: boolean
+  /** Containers take time to start and to stop. No fault may disturb the cluster's first start. */
+  readonly isSlow?: boolean
 }
 
 interface Operator {
@@ -85,7 +87,7 @@ export class ClusterSimulation implements Gate, Scene {
   readonly certificates = new SimCertificates(this.store, this.kubernetes)
   readonly members = new SimMembers(this.store, this.kubernetes, this.certificates)
   readonly data = new SimData(this.store, this.kubernetes, this.members)
-  readonly clients = new SimClients(this.store, this.members.programs)
+  readonly clients = new SimClients(this.store, this.members.programs, this.kubernetes.containers)
   readonly auth = new SimAuth()
   readonly invariants: Invariants
   readonly events: RecordedEvent[] = []
@@ -114,6 +116,7 @@ export class ClusterSimulation implements Gate, Scene {
 
   constructor(options: SimulationOptions) {
     this.#options = options
+    this.kubernetes.containers.isSlow = options.isSlow === true
     this.newestRenderer = RENDERER_REVISION
     this.#prng = new SeededPrng(options.seed)
     this.store.now = () => new Date(this.nowMs)

@@ -73,7 +73,7 @@ const SCENARIOS: readonly NamedScenario[] = [
       world.kubernetes.unschedulable.add('demo-1')
       world.createCluster()
       await world.until('two of three have formed', () => world.status.clusterId !== undefined)
-      expect(world.status.phase).toBe('Degraded')
+      await world.until('it needs attention', () => world.status.phase === 'Degraded')
       world.kubernetes.unschedulable.clear()
       await world.until('it takes part when it comes', isSettled(world))
     },

@@ -68,6 +68,20 @@ test('an outage of the operator does not count as time to leave the Services', a
   expect(world.invariants.routing.unrouted()).toHaveLength(3)
 })
 
+test.each(['v1/services', 'v1/pods'])(
+  'a hibernation waits while changes of %s are refused',
+  async (collection) => {
+    const world = await serving(3)
+    world.refuses = ({ target }) => target.collection === collection
+    world.scale(0)
+    await world.runSteps(100)
+    expect(world.status.problem).toBe('Rejected')
+    expect(world.status.operation?.message).toContain('up to 600 s')
+    world.skip(600_000)
+    await world.until('it stops waiting', isDraining(world))
+  },
+)
+
 test('a drained voter stays, and serves again, if another member fails meanwhile', async () => {
   const world = await serving(5)
   world.change('three members', { replicas: 3 })

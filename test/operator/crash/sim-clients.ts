@@ -7,6 +7,7 @@ import type { ClientPodResponse } from '../../../operator/src/member-client/memb
 import { equalJson, type Json } from '../../support/fake-api-json.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'
 import { sha256Of } from './sim-certificates.ts'
+import { containerOf, type SimContainers } from './sim-containers.ts'
 import { targetOf } from './sim-data.ts'
 import { controllerOf, isClientPod, isRunning, tagOf } from './sim-kubernetes.ts'
 import type { SimPrograms } from './sim-programs.ts'
@@ -43,10 +44,12 @@ export class SimClients {
   readonly created = new Map<string, number>()
   readonly #store: FakeApiStore
   readonly #programs: SimPrograms
+  readonly #containers: SimContainers
   readonly #files = new Map<string, Files>()
   #count = 0
 
-  constructor(store: FakeApiStore, programs: SimPrograms) {
+  constructor(store: FakeApiStore, programs: SimPrograms, containers: SimContainers) {
+    this.#containers = containers
     this.#store = store
     this.#programs = programs
   }
@@ -77,7 +80,7 @@ export class SimClients {
 
   answer(url: string): ClientPodResponse {
     const pod = this.#at(url)
-    if (pod === undefined || tagOf(pod) === 'silent')
+    if (pod === undefined || tagOf(pod) === 'silent' || !this.#containers.listens(pod))
       return { kind: 'silent', detail: 'ECONNREFUSED' }
     const { name } = pod.metadata
     const files = this.#files.get(name)
@@ -141,14 +144,16 @@ export class SimClients {
       const files = Object.fromEntries(data.map(([key, value]) => [key, atob(value as string)]))
       this.#files.set(name, { ...this.#files.get(name), ...files, readAtMs: now.getTime() })
     }
+    const ready = !['silent', 'unready'].includes(tagOf(pod)) && this.#containers.hasStarted(pod)
     if (!isStaying(pod)) {
-      if (!this.lingering.has(name)) this.#store.patch(target, { metadata: { finalizers: null } })
+      if (!this.lingering.has(name)) this.#containers.stop(pod)
     } else if (!isRunning(pod)) {
-      const ready = !['silent', 'unready'].includes(tagOf(pod))
       const state = { running: { startedAt: now.toISOString() } }
       const containerStatuses = [{ name: 'member', ready, restartCount: 0, state }]
       const status = { phase: 'Running', podIP: addressOf(pod), containerStatuses }
       this.#store.patch(target, { status }, 'status')
+    } else if (this.#containers.isSlow && ready !== isReady(pod)) {
+      this.#containers.update(pod, { ready })
     }
   }
 }
@@ -161,24 +166,16 @@ function tlsOf({ 'ca.crt': bundle, 'tls.crt': own }: Files) {
   return { client: { certificate: { sha256: hashOf(own), notAfter: '' }, trusts } }
 }
 
-interface PodStatus {
-  readonly containerStatuses?: readonly {
-    readonly ready?: boolean
-    readonly state: { readonly running?: { readonly startedAt: string } }
-  }[]
-}
-
 function isStaying({ metadata }: StoredObject): boolean {
   return metadata.deletionTimestamp === undefined
 }
 
 function isReady(pod: StoredObject): boolean {
-  return (pod['status'] as PodStatus).containerStatuses?.[0]?.ready === true
+  return containerOf(pod).ready === true
 }
 
 function startOf(pod: StoredObject): number {
-  const [own] = (pod['status'] as PodStatus).containerStatuses ?? []
-  return Date.parse(own?.state.running?.startedAt ?? '')
+  return Date.parse(containerOf(pod).state?.running?.startedAt ?? '')
 }
 
 function addressOf({ metadata }: StoredObject): string {

@@ -7,6 +7,7 @@ import { fingerprint } from '../../../operator/src/api/canonical.ts'
 import { merge } from '../support/observation.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
 import { cloneJson, equalJson, type Json } from '../../support/fake-api-json.ts'
+import { SimContainers } from './sim-containers.ts'
 
 type Fields = Record<string, Json | undefined>
 
@@ -19,6 +20,7 @@ const NODES = 'v1/nodes'
 const KUBELET = 'sim/kubelet'
 /** The finalizer with which Kubernetes protects a claim that a pod uses. */
 const PROTECTION = 'kubernetes.io/pvc-protection'
+const NO_NODE = { phase: 'Pending', conditions: [{ type: 'PodScheduled', status: 'False' }] }
 
 interface StatefulSetSpec {
   readonly replicas: number
@@ -27,6 +29,7 @@ interface StatefulSetSpec {
 }
 
 export class SimKubernetes {
+  readonly containers: SimContainers
   readonly #store: FakeApiStore
   readonly #network: string
   readonly #revisions = new WeakMap<object, string>()
@@ -49,6 +52,7 @@ export class SimKubernetes {
   constructor(store: FakeApiStore, network = '10.0.0') {
     this.#store = store
     this.#network = network
+    this.containers = new SimContainers(store)
   }
 
   /** From now on volumes are disks of nodes, one for each claim. */
@@ -260,14 +264,20 @@ export class SimKubernetes {
     for (const pod of this.pods()) {
       const target = this.#target(PODS, pod.metadata.name)
       if (pod.metadata.deletionTimestamp !== undefined) {
-        this.#store.patch(target, { metadata: { finalizers: null } })
+        this.containers.stop(pod)
         continue
       }
       const claim = this.#store.find(this.#target(CLAIMS, `data-${pod.metadata.name}`))
       const isBound = (claim?.['status'] as { phase?: string } | undefined)?.phase === 'Bound'
       const isRunning = (pod['status'] as unknown as { phase: string }).phase === 'Running'
-      if (isRunning || !isBound || this.unschedulable.has(pod.metadata.name)) continue
+      if (isRunning || !isBound) continue
+      if (this.unschedulable.has(pod.metadata.name)) {
+        if (!equalJson(pod['status'], NO_NODE))
+          this.#store.patch(target, { status: NO_NODE }, 'status')
+        continue
+      }
       if (this.brokenTags.has(tagOf(pod)) || !this.#hasFiles(pod)) continue
+      if (!this.containers.mayStart(pod)) continue
       const host = this.hostOf(claim)
       if (host !== undefined && !this.#isNode(host)) continue
       if (host !== undefined) this.#store.patch(target, { spec: { nodeName: host } })

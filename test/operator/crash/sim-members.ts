@@ -72,7 +72,12 @@ export class SimMembers implements MemberClient {
   step(): void {
     this.#stepCount += 1
     // A program with the tag `silent` never starts its member.
-    const pods = this.#kubernetes.pods().filter((pod) => isRunning(pod) && tagOf(pod) !== 'silent')
+    const pods = this.#kubernetes
+      .pods()
+      .filter(
+        (pod) =>
+          isRunning(pod) && tagOf(pod) !== 'silent' && this.#kubernetes.containers.listens(pod),
+      )
     for (const [name, process] of this.#processes) {
       if (pods.some(({ metadata }) => metadata.uid === process.podUid)) continue
       this.#processes.delete(name)
@@ -153,6 +158,10 @@ export class SimMembers implements MemberClient {
   hasCurrentConfig(name: string): boolean {
     const text = this.#processes.get(name)?.config?.text
     return text === undefined || text === this.#file(name, 'config', 'member.json')
+  }
+
+  entriesOn(name: string): number {
+    return this.#processes.get(name)?.volume.holds ?? 0
   }
 
   /** Returns the member ID that is stored on the volume of this name. */

@@ -50,10 +50,11 @@ export class SimPrograms {
       isVerified: tag !== 'unverified',
       ...(tag === 'diverged' && { failure: { code: 'MACHINE_DIVERGED', message: 'it differs' } }),
     }
+    const isReady = tag !== 'unready' && this.#kubernetes.containers.hasStarted(pod)
     const application = {
       machines: this.unopened.has(pod.metadata.name) ? [] : [machine],
       openRequests: this.openRequests,
-      ...(tag === 'unready' && { notReady: 'port 3000 refuses connections' }),
+      ...(!isReady && { notReady: 'port 3000 refuses connections' }),
     }
     return { version: tag === 'newer' ? '0.7.0' : expectedVersion, application }
   }

@@ -9,6 +9,8 @@ import type { Fact, Truth } from './truth.ts'
 
 /** The operator reads Secrets this often. */
 const SECRETS_MS = 30_000
+/** The horizon moves on after an operation has begun, so its cause may be this much older. */
+const CAUSE_MS = 10_000
 
 interface Evidence {
   /**
@@ -31,13 +33,16 @@ const unavailable: Definition = ({ is }) => is('outage') || is('promoted')
 const unseen: Definition = ({ is, not }) => is('hidden') || not('domainAsAsked')
 const unformed: Definition = (e, reason) => e.not('serves') || unseen(e, reason)
 const allServe: Definition = ({ is, not }) =>
-  not('outage') && is('allRun') && is('programsReady') && is('hasSpace')
+  not('outage') && is('allRun') && is('programsReady') && is('programsStarted') && is('hasSpace')
 const someoneFails: Definition = (e, reason) =>
   unavailable(e, reason) ||
   unseen(e, reason) ||
   e.not('allRun') ||
   e.not('programsReady') ||
+  e.not('programsStarted') ||
   e.not('clientsReady') ||
+  e.not('clientsServe') ||
+  e.is('crashLoop') ||
   e.not('hasSpace')
 const upToDate: Definition = ({ is }) =>
   is('templateCurrent') && is('podsAsAsked') && is('clientsAsAsked') && is('configured')
@@ -45,7 +50,7 @@ const outdated: Definition = ({ is, not }) =>
   not('templateCurrent') ||
   not('podsAsAsked') ||
   not('clientsAsAsked') ||
-  not('clientsReady') ||
+  not('clientsCurrent') ||
   is('clientsStarting') ||
   not('configured') ||
   not('domainAsAsked') ||
@@ -55,6 +60,7 @@ const outdated: Definition = ({ is, not }) =>
 const ready: Definition = (e, reason) =>
   allServe(e, reason) &&
   (upToDate(e, reason) || e.says('UpToDate', 'Unknown')) &&
+  e.is('served') &&
   e.is('containersReady') &&
   e.is('sized') &&
   e.is('volumesAsAsked') &&
@@ -75,11 +81,18 @@ const needsAttention: Definition = (e, reason) =>
   e.is('certificatesAging') ||
   e.runs('Replace')
 
-const STARTING_PHASES: readonly Phase[] = ['Bootstrapping', 'Restoring', 'Scaling', 'Healing']
+const STARTING_PHASES: readonly Phase[] = [
+  'Bootstrapping',
+  'Restoring',
+  'Scaling',
+  'Healing',
+  'Updating',
+]
 
 const PHASES: Readonly<Record<Phase, Definition>> = {
   Pending: ({ not }) => not('hasStatefulSet'),
-  Bootstrapping: unformed,
+  Bootstrapping: (e, reason) =>
+    unformed(e, reason) || e.is('firstStart') || e.not('authAsAsked', SECRETS_MS),
   Restoring: (e, reason) => e.status.restore !== undefined && unformed(e, reason),
   Healthy: ready,
   Scaling: (e, reason) =>
@@ -123,7 +136,10 @@ const CONDITIONS: Readonly<Record<ConditionType, Definitions>> = {
   },
   MembersHealthy: {
     True: allServe,
-    False: (e, reason) => someoneFails(e, reason) || e.runs('Hibernate', 'Recover'),
+    False: (e, reason) =>
+      reason === 'MemberLagging'
+        ? e.is('lagging')
+        : someoneFails(e, reason) || e.runs('Hibernate', 'Recover'),
   },
   Bootstrapped: { True: ({ is }) => is('formed'), False: unformed },
   UpToDate: {
@@ -171,7 +187,8 @@ const CONDITIONS: Readonly<Record<ConditionType, Definitions>> = {
       reason === 'RedundancyReduced'
         ? available(e, reason) && needsAttention(e, reason)
         : needsAttention(e, reason) || e.says('Progressing', 'False'),
-    False: ({ is, says, runs }) =>
+    False: ({ is, says, runs, status }) =>
+      status.phase === 'Bootstrapping' ||
       (is('hasSpace') && (is('allRun') || (runs('Rollout') && is('hasMajority')))) ||
       says('Bootstrapped', 'False') ||
       is('asleep') ||
@@ -205,7 +222,17 @@ export function findStatusError(
   }
   const untrue = (what: string, name: string) =>
     `${what}, which means "${meaningOf(name)}" The truth is ${truth.toString()}`
-  const isStarting = STARTING_PHASES.includes(phase!) && evidence.not('programsReady')
+  const { is, not, runs } = evidence
+  if (!not('smoothStart') && ![undefined, 'Pending', 'Bootstrapping'].includes(phase))
+    return untrue(`phase ${phase} instead of Bootstrapping`, 'Bootstrapping')
+  if (runs('Rollout') && Date.parse(operation?.startedAt ?? '') > horizonMs) {
+    const isOutdated = not('templateCurrent', CAUSE_MS) || not('clientsCurrent', CAUSE_MS)
+    if (!isOutdated && !is('crashLoop', CAUSE_MS) && !not('imagesWork', CAUSE_MS))
+      return untrue('that a rollout has begun', 'Updating')
+  }
+  const isStarting =
+    STARTING_PHASES.includes(phase!) &&
+    (not('programsReady') || not('programsStarted') || not('clientsServe'))
   if (phase !== undefined && !isStarting && !PHASES[phase](evidence, ''))
     return untrue(`phase ${phase}`, phase)
   for (const { type, status: said, reason } of conditions) {

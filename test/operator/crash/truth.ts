@@ -1,8 +1,10 @@
 // The true state of the simulated cluster, as named facts with a history. It is read from the
 // simulation and the stored objects, and uses none of the operator's code.
 
+import { equalJson } from '../../support/fake-api-json.ts'
 import type { StoredObject } from '../../support/fake-api-store.ts'
-import { KEY, type Scene, STATEFUL_SET } from './scene.ts'
+import { KEY, replicasOf, type Scene, STATEFUL_SET } from './scene.ts'
+import { containerOf } from './sim-containers.ts'
 import { BACKUPS, targetOf } from './sim-data.ts'
 import { domainOf, isClientPod, isRunning, tagOf } from './sim-kubernetes.ts'
 
@@ -19,7 +21,7 @@ interface Spec {
   readonly application?: {
     readonly image: string
     readonly plainVoters?: boolean
-    readonly clients?: object
+    readonly clients?: { readonly replicas?: number }
   }
   readonly storage: { readonly size: string; readonly storageClassName?: string }
   readonly clusterDomain?: string
@@ -47,6 +49,10 @@ type Facts = ReturnType<typeof specFacts> &
     readonly edited: boolean
     /** A member has just been promoted. It may not know yet, and caches may not show its pod. */
     readonly promoted: boolean
+    /** Some pod has not started for the first time yet. */
+    readonly firstStart: boolean
+    /** No fault disturbs that start. */
+    readonly smoothStart: boolean
   }
 
 export type Fact = keyof Facts
@@ -93,7 +99,11 @@ export class Truth {
     const { uid, generation = 0, annotations } = cluster.metadata
     const edit = `${uid} ${generation} ${JSON.stringify(annotations)}`
     const [before, last] = [this.#now, this.#before]
+    const hasStarted = ofMembers.allRun && ofMembers.programsStarted && ofSpec.clientsServe
+    const firstStart = (before?.firstStart !== false || uid !== last.uid) && !hasStarted
     const now = Object.assign({}, ofSpec, ofMembers, this.#ofObjects, {
+      firstStart,
+      smoothStart: firstStart && this.#scene.kubernetes.containers.isSlow,
       outage: !serves && (!hasMajority || isLong || before?.outage === true),
       hidden: [...members.silent].some((name) => !members.stuck.has(name)),
       edited: edit !== last.edit,
@@ -135,7 +145,7 @@ function isUp(pod: StoredObject | undefined): boolean {
 }
 
 function memberFacts(scene: Scene, voters: readonly string[]) {
-  const { members, store, certificates, auth } = scene
+  const { members, kubernetes, store, certificates, auth } = scene
   const podOf = (name: string) => store.find(targetOf('v1/pods', name))
   const isFrozen = (name: string) => members.stuck.has(name) && members.silent.has(name)
   const working = voters.filter(
@@ -157,6 +167,10 @@ function memberFacts(scene: Scene, voters: readonly string[]) {
     allRun: voters.length > 0 && staying.length === voters.length,
     majorityHasData: isMajority(voters.filter((name) => members.hasDataOf(name))),
     allPodsAnswer: voters.every((name) => isUp(podOf(name)) && members.answers(name)),
+    programsStarted: working
+      .map((name) => podOf(name)!)
+      .every((pod) => !hasProgram(pod) || kubernetes.containers.hasStarted(pod)),
+    lagging: voters.some((name) => (members.raft?.committed ?? 0) - members.entriesOn(name) > 1000),
     hasSpace: alarms.length === 0,
     nearlyFull: quotaUsedBytes > 0.8 * quotaBytes || diskFreeBytes < 0.2 * diskBytes,
     configured: voters.every((name) => members.hasCurrentConfig(name)),
@@ -175,6 +189,11 @@ function specFacts(scene: Scene, voters: readonly string[]) {
   const clients = store.list('v1/pods').filter((pod) => isClientPod(pod) && isStaying(pod))
   const deployment = store.find(targetOf('apps/v1/deployments', 'demo-clients'))
   const hasTier = (deployment !== undefined) === (spec.application?.clients !== undefined)
+  const stopped = annotationsOf(deployment)['raftbase.io/stopped-replicas']
+  const tier = spec.application?.clients
+  const count =
+    tier === undefined ? 0 : Number(tier.replicas ?? stopped ?? replicasOf(deployment) ?? 1)
+  const clientsServe = count === 0 || clients.some((pod) => containerOf(pod).ready)
   const { size, storageClassName } = spec.storage
   const domain = spec.clusterDomain ?? 'cluster.local'
   const hasTlsAsAsked = (pod: StoredObject): boolean => {
@@ -199,6 +218,8 @@ function specFacts(scene: Scene, voters: readonly string[]) {
       voters.length === spec.replicas && members.raft?.configuration.members.size === spec.replicas,
     podsAsAsked: kubernetes.pods().every((pod) => tagOf(pod) === tag && hasTlsAsAsked(pod)),
     clientsAsAsked: hasTier && clients.every((pod) => tagOf(pod) === program),
+    clientsServe,
+    served: clientsServe || spec.application?.plainVoters !== true,
     /** A client pod is missing or has just started, so the operator may not have heard from it. */
     clientsStarting:
       deployment !== undefined &&
@@ -208,6 +229,11 @@ function specFacts(scene: Scene, voters: readonly string[]) {
     authAsAsked: spec.auth?.enabled !== true || auth.isEnabled,
   }
 }
+
+const annotationsOf = (object: StoredObject | undefined) =>
+  (object?.metadata['annotations'] ?? {}) as Readonly<Record<string, string>>
+
+const hasProgram = (pod: StoredObject) => 'raftbase.io/version' in annotationsOf(pod)
 
 const isStaying = ({ metadata }: StoredObject) => metadata.deletionTimestamp === undefined
 
@@ -239,6 +265,8 @@ function objectFacts({ cluster, kubernetes, store }: Scene) {
   const set = store.find(STATEFUL_SET)
   const { template } = (set?.['spec'] ?? {}) as { readonly template?: object }
   const revision = template && kubernetes.revisionOf(template)
+  const deployment = store.find(targetOf('apps/v1/deployments', 'demo-clients'))
+  const ofClients = (deployment?.['spec'] as { template: StoredObject } | undefined)?.template
   const isUnrelated = (object: StoredObject) => {
     const owner = ownerOf(object)
     if (owner !== undefined) return owner !== cluster?.metadata.uid
@@ -250,6 +278,14 @@ function objectFacts({ cluster, kubernetes, store }: Scene) {
     hasStatefulSet: set !== undefined,
     hasPods: pods.length > 0,
     templateCurrent: pods.every((pod) => labelsOf(pod)['controller-revision-hash'] === revision),
+    clientsCurrent: clients.every((pod) => equalJson(annotationsOf(pod), annotationsOf(ofClients))),
+    /** A container has crashed twice, or has not come back. */
+    crashLoop: [...pods, ...clients]
+      .filter(isStaying)
+      .map(containerOf)
+      .some(({ restartCount = 0, state }) => restartCount > 1 || state?.terminated !== undefined),
+    /** The tag of an image that works is a number or a version. */
+    imagesWork: [...pods, ...clients].every((pod) => /^\d/.test(tagOf(pod))),
     programsReady: !pods.some((pod) => ['unready', 'diverged', 'newer'].includes(tagOf(pod))),
     clientsReady: clients.every(
       (pod) => isReady(pod) && !['diverged', 'newer'].includes(tagOf(pod)),

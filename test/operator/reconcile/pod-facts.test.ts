@@ -198,7 +198,7 @@ describe('a pod', () => {
     expect(readPod('demo', whole)).toMatchObject({ isSecure: true, memoryLimit: 2 * 1024 ** 3 })
     expect(readPod('demo', lean)).toEqual(readPod('demo', whole))
     expect(lean.metadata).toBe(metadata)
-    expect(JSON.stringify(lean)).not.toMatch(/volume|image|hostIP|requests/)
+    expect(JSON.stringify(lean)).not.toMatch(/volume|imageID|hostIP|requests/)
   })
 
   test('of another name is no member', () => {

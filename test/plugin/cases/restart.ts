@@ -22,7 +22,11 @@ export function restartCases(scene: Scene): void {
       spec,
       status: { application: { clients } },
     })
-    const pods = { 'demo-0': selectorLabels('demo'), 'demo-clients-a-b': CLIENT_LABELS }
+    const pods = {
+      'demo-0': selectorLabels('demo'),
+      'demo-clients-a-b': CLIENT_LABELS,
+      'demo-clients-a-surge': CLIENT_LABELS,
+    }
     for (const [name, labels] of Object.entries(pods)) {
       await scene.create(namespace, 'pods', name, {
         metadata: { labels },

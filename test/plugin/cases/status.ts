@@ -64,9 +64,22 @@ export function statusCases(scene: Scene): void {
   test('and logs show the client pods, a failing one first, and only so many', async () => {
     await scene.namespace('tiers')
     const clients = { ready: '31/32', replicas: 32, readyReplicas: 31, updatedReplicas: 1 }
+    const now = new Date().toISOString()
+    const failing = {
+      type: 'MembersHealthy',
+      status: 'False',
+      reason: 'ApplicationFailing',
+      message: 'demo-clients-5d8f-x41: a crash',
+      lastTransitionTime: now,
+    }
     await scene.create('tiers', 'raftclusters', 'demo', {
       spec: { version: VERSION, application: { image: 'app:2', clients: {} } },
-      status: { application: { clients } },
+      status: {
+        application: { clients },
+        phase: 'Degraded',
+        checkedAt: now,
+        conditions: [failing],
+      },
     })
     for (let i = 10; i < 42; i++) {
       const name = `demo-clients-5d8f-x${i}`
@@ -80,6 +93,7 @@ export function statusCases(scene: Scene): void {
     const { stdout } = await scene.plugin.run('status -n tiers')
     expect(stdout).toMatch(/^Client pods: +31\/32 ready, 1 up to date, Deployment demo-clients$/m)
     expect(stdout).toMatch(/^CLIENT .*\n\S+-x41 +NotReady +app:2 .*\n(.*\n){4}and 27 more/m)
+    expect(stdout).toMatch(/^Next:\n +kubectl describe pod demo-clients-5d8f-x41 /m)
     const logs = await scene.plugin.run('logs -n tiers')
     expect([logs.stdout.match(/hello/g)?.length, logs.stdout, logs.stderr]).toEqual([
       30,

@@ -2,11 +2,16 @@
 // member still votes while its program is not ready.
 
 import type { MachineStatus } from '../../api/application.ts'
-import type { MemberReport, PodFacts } from '../observed.ts'
+import type { MemberReport, Observed, PodFacts } from '../observed.ts'
 import type { MemberView } from './members.ts'
 import type { MemberProblem } from './member-problem.ts'
+import { secondsSince } from './time.ts'
 
 const MACHINES_MAX = 100
+/** A start may take this long before that is reported as a problem. */
+export const START_SECONDS = 60
+/** A kubelet, too, forgets earlier crashes after a run of this length. */
+const STABLE_SECONDS = 600
 
 /** A program in a voter or in a client pod. */
 export interface Instance {
@@ -40,6 +45,15 @@ export function applicationFailure({ pod, report }: Instance): MemberProblem | u
     reason: 'MachineFailed',
     message: `its machine ${stopped.name} has stopped: ${message} (${code})`,
   }
+}
+
+/** A crash loop lasts until the program has clearly outlived its previous run. */
+export function crashLoopOf(observed: Observed, { pod }: Instance): string | undefined {
+  if (pod?.lastExit === undefined || pod.restarts < 2) return undefined
+  const lastRun = (Date.parse(pod.lastExitAt ?? '') - Date.parse(pod.lastStartAt ?? '')) / 1000
+  const isRecent = secondsSince(observed, pod.runningSince) < lastRun + START_SECONDS
+  if (!isRecent || lastRun >= STABLE_SECONDS) return undefined
+  return `its program keeps restarting, last after ${pod.lastExit}`
 }
 
 function minorOf(version: string): string {

@@ -2,9 +2,10 @@
 // StatefulSet records, so one decision about a release, or about its rollback, covers both tiers.
 
 import type { Release } from '../../api/application.ts'
+import { STOPPED_REPLICAS_ANNOTATION } from '../../api/clients.ts'
 import type { KubeObject, ObjectMeta } from '../../api/kube-object.ts'
 import { belongsTo, TEMPLATE_ANNOTATION } from '../../api/labels.ts'
-import { buildClientTemplate, type ClientTemplate } from '../../resources/clients.ts'
+import { buildClientTemplate, type ClientTemplate, evictable } from '../../resources/clients.ts'
 import type { ClientObservation, Observed } from '../observed.ts'
 
 export interface ClientTier {
@@ -18,6 +19,8 @@ export interface ClientTier {
   readonly isBehind: boolean
   /** The Deployment's desired number of pods. */
   readonly replicas: number
+  /** The number to which the Deployment returns, while the operator keeps it at zero. */
+  readonly stoppedReplicas: number | undefined
   /** Every pod that runs or may still run, including those that are terminating. */
   readonly instances: readonly ClientObservation[]
   /** These two lists leave out terminating pods, and compare with the Deployment's template. */
@@ -52,10 +55,12 @@ export function clientTierOf(
   const deployment = found && belongsTo(found, cluster.metadata) ? found : undefined
   const { spec, status } = (deployment ?? {}) as RawDeployment
   const context = { cluster: { ...cluster, spec: { ...cluster.spec, ...release } }, options }
+  const annotations = spec?.template?.metadata?.annotations
   const wanted =
     release?.application?.clients &&
-    buildClientTemplate({ ...context, renderer }, cluster.status.clusterId)
-  const mark = spec?.template?.metadata?.annotations?.[TEMPLATE_ANNOTATION]
+    evictable(buildClientTemplate({ ...context, renderer }, cluster.status.clusterId), annotations)
+  const mark = annotations?.[TEMPLATE_ANNOTATION]
+  const stopped = deployment?.metadata.annotations?.[STOPPED_REPLICAS_ANNOTATION] ?? ''
   const staying = instances.filter(({ pod }) => !pod.isTerminating)
   // A newer operator may have rendered the template differently, and it is left unchanged.
   const isForeign = renderer > options.newestRenderer && deployment !== undefined
@@ -65,6 +70,8 @@ export function clientTierOf(
     wanted,
     isBehind: wanted !== undefined && wanted.mark !== mark && !isForeign,
     replicas: deployment === undefined ? 0 : (spec?.replicas ?? 1),
+    stoppedReplicas:
+      spec?.replicas === 0 && /^\d{1,9}$/.test(stopped) ? Number(stopped) : undefined,
     instances,
     updated: staying.filter(({ pod }) => pod.revision === mark),
     outdated: staying.filter(({ pod }) => pod.revision !== mark),

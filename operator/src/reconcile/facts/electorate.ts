@@ -49,10 +49,15 @@ export function electorateOf(
     responding: reporting.length,
     healthy: reporting.filter(({ healthy }) => healthy).length,
     leader,
-    serves: leader !== undefined && reporting.some(({ healthy }) => healthy),
+    serves: leader !== undefined && reporting.some(isServing),
     hasFormed:
       formed.length >= quorum && leader !== undefined && (leader.member.report?.committed ?? 0) > 0,
   }
+}
+
+/** A deleted pod serves until it receives SIGTERM. */
+function isServing({ healthy, reason, report }: MemberView): boolean {
+  return healthy || (reason === 'Terminating' && report?.ready === true)
 }
 
 function isOf(voters: ReadonlySet<string>, id: string | undefined): boolean {

@@ -10,6 +10,7 @@ import type {
   PodFacts,
 } from '../observed.ts'
 import type { Roster } from './roster.ts'
+import { secondsSince } from './time.ts'
 
 export interface MemberProblem {
   readonly reason: string
@@ -33,6 +34,8 @@ interface MemberEvidence {
 const KILLED_RECENTLY_SECONDS = 600
 /** A pod disappears moments after its grace period, unless no kubelet is there to terminate it. */
 const ENDED_SECONDS = 30
+/** A new container normally responds within this time. */
+const LISTENS_SECONDS = 20
 
 /** Returns undefined if the member is serving. */
 export function diagnoseMember(
@@ -57,7 +60,7 @@ function nodeProblem(observed: Observed, found: MemberEvidence): MemberProblem |
   if (node === undefined) return undefined
   if (node.state === 'Gone') return { reason, message: `its node ${node.name} is gone` }
   const { unreachableSeconds } = observed.cluster.spec.selfHeal
-  if (secondsSince(node.since ?? observed.now, observed) < unreachableSeconds) return undefined
+  if (secondsSince(observed, node.since) < unreachableSeconds) return undefined
   const message =
     `its node ${node.name} has not been ready since ${node.since}: bring it back or, if it is certain ` +
     `to stay powered off, delete it (\`kubectl delete node ${node.name}\`)`
@@ -103,7 +106,7 @@ function terminatingText(observed: Observed, pod: PodFacts): string {
 
 /** True if the pod still exists well after its grace period. */
 function isPastGracePeriod(observed: Observed, { endsBy }: PodFacts): boolean {
-  return endsBy !== undefined && secondsSince(endsBy, observed) >= ENDED_SECONDS
+  return endsBy !== undefined && secondsSince(observed, endsBy) >= ENDED_SECONDS
 }
 
 /** True if the pod's node cannot terminate or start it. */
@@ -144,14 +147,15 @@ function processProblem(observed: Observed, found: MemberEvidence): MemberProble
 export function wasKilledRecently(observed: Observed, { killedForMemoryAt }: PodFacts): boolean {
   return (
     killedForMemoryAt !== undefined &&
-    secondsSince(killedForMemoryAt, observed) < KILLED_RECENTLY_SECONDS
+    secondsSince(observed, killedForMemoryAt) < KILLED_RECENTLY_SECONDS
   )
 }
 
 function reportedProblem(observed: Observed, found: MemberEvidence): MemberProblem | undefined {
   const { pod, observation, report, clusterId, roster } = found
   if (report === undefined) {
-    const hint = pod?.applicationVersion === undefined ? '' : `; ${START_MEMBER_HINT}`
+    const isMissing = observation?.report === undefined && !hasJustStarted(observed, pod)
+    const hint = pod?.applicationVersion !== undefined && isMissing ? `; ${START_MEMBER_HINT}` : ''
     const message = `it does not answer the operator: ${observation?.silence ?? 'it was not asked yet'}${hint}`
     return {
       reason: 'Unreachable',
@@ -178,8 +182,12 @@ function reportedProblem(observed: Observed, found: MemberEvidence): MemberProbl
   return { reason: 'NotReady', message: unreached === '' ? message : `${message}; ${unreached}` }
 }
 
-const START_MEMBER_HINT =
-  'if that lasts, check that its program calls startMember() of raftbase 0.3.0 or later'
+const START_MEMBER_HINT = 'check that its program calls startMember() or openCluster() early'
+
+export function hasJustStarted(observed: Observed, pod: PodFacts | undefined): boolean {
+  const since = pod?.runningSince
+  return since !== undefined && secondsSince(observed, since) < LISTENS_SECONDS
+}
 
 const STATE_TEXTS: Readonly<Record<string, string>> = {
   starting: 'it is starting',
@@ -208,8 +216,4 @@ function unreachedBy({ pods }: Observed, { peers }: MemberReport, { entries }: R
       return problem === undefined || !isUp ? [] : [`it does not reach ${name}: ${problem}`]
     })
     .join('; ')
-}
-
-function secondsSince(time: string, { now }: Observed): number {
-  return (Date.parse(now) - Date.parse(time)) / 1000
 }

@@ -51,7 +51,7 @@ export interface MemberView {
 export function reportsOf(observed: Observed): ReadonlyMap<string, MemberReport> {
   return new Map(
     observed.pods.flatMap((pod) => {
-      const report = reportOf(pod, observationOf(observed, pod.name))
+      const report = reportOf(observed, pod)
       return report === undefined ? [] : [[pod.name, report] as const]
     }),
   )
@@ -68,7 +68,7 @@ export function viewMembers(
     const name = memberName(metadata.name, ordinal)
     const pod = observed.pods.find((candidate) => candidate.name === name)
     const observation = observationOf(observed, name)
-    const report = reportOf(pod, observation)
+    const report = reportOf(observed, pod)
     const claim = observed.claims.find((candidate) => candidate.ordinal === ordinal)
     const own = known.roster.entries.filter((entry) => entry.name === name)
     const { clusterId, roster } = known
@@ -103,15 +103,19 @@ function observationOf({ statusCache }: Observed, name: string): MemberObservati
 }
 
 /** The report of a process that has exited is ignored, however recent it is. */
-function reportOf(
-  pod: PodFacts | undefined,
-  observation: MemberObservation | undefined,
-): MemberReport | undefined {
+function reportOf(observed: Observed, pod: PodFacts | undefined): MemberReport | undefined {
   if (pod === undefined || pod.container !== 'running') return undefined
+  const observation = observationOf(observed, pod.name)
   if (observation?.report === undefined || observation.ageSeconds >= REPORT_FRESH_SECONDS) {
     return undefined
   }
-  return (observation.silentSeconds ?? 0) < SILENCE_SECONDS ? observation.report : undefined
+  const { report, silentSeconds } = observation
+  if (silentSeconds === undefined) return report
+  // The others have already given up on a silent leader if they are in a later term.
+  const isDeposed =
+    report.role === 'leader' &&
+    observed.statusCache.some((other) => (other.report?.term ?? 0) > (report.term ?? 0))
+  return silentSeconds < SILENCE_SECONDS && !isDeposed ? report : undefined
 }
 
 function roleOf(report: MemberReport | undefined, hasStartedBefore: boolean): MemberRole {

@@ -7,10 +7,11 @@ import { clientsName, PORTS } from '../../api/names.ts'
 import { applicationFailure } from '../facts/application.ts'
 import { areClientsServing, type ClientTier, runningClients } from '../facts/clients.ts'
 import type { Facts } from '../facts/facts.ts'
+import { secondsSince } from '../facts/time.ts'
 import type { ClientObservation } from '../observed.ts'
 import { type Advance, waiting } from './advance.ts'
 import { outdatedPods } from './revision.ts'
-import { crashOf, divergenceOf, isOnTrial, whyUnproven } from './trial.ts'
+import { crashOf, divergenceOf, isOnTrial, keepsFailing, whyUnproven } from './trial.ts'
 
 /** A pod with one of these reasons has not failed, and may yet start. */
 const PENDING_REASONS = new Set(['ContainerCreating', 'PodInitializing', 'Unschedulable'])
@@ -25,7 +26,7 @@ export function clientFailure(facts: Facts, client: ClientObservation): string |
     return isPending ? undefined : whyNotReady(client)
   }
   const limit = pod.restarts > 0 ? 0 : facts.cluster.spec.update.progressDeadlineSeconds / 2
-  const isLate = facts.electorate.serves && secondsSince(facts, pod.runningSince) >= limit
+  const isLate = facts.electorate.serves && secondsSince(facts.observed, pod.runningSince) >= limit
   return isLate ? whyNotReady(client) : undefined
 }
 
@@ -57,7 +58,7 @@ function whyUnsound(facts: Facts, client: ClientObservation): string | undefined
   if (fault !== undefined) return fault
   if (!pod.isReady) return whyNotReady(client)
   if (report === undefined) {
-    const remedy = `network policies must let the operator reach its port ${PORTS.metrics}`
+    const remedy = `network policies and any service mesh must let the operator reach its port ${PORTS.metrics}`
     if (silence === undefined) return 'it has not reported yet'
     return `it does not answer (${silence}), and ${remedy}`
   }
@@ -67,7 +68,7 @@ function whyUnsound(facts: Facts, client: ClientObservation): string | undefined
 }
 
 function hasPassed(facts: Facts, client: ClientObservation): boolean {
-  const seconds = secondsSince(facts, client.pod.runningSince)
+  const seconds = secondsSince(facts.observed, client.pod.runningSince)
   const isOld = seconds >= facts.cluster.spec.update.minHealthySeconds
   return isOld && whyUnsound(facts, client) === undefined
 }
@@ -92,16 +93,20 @@ function firstFault(facts: Facts): string | undefined {
 export function whyHeld(facts: Facts, { updated, refusal }: ClientTier): string | undefined {
   const fault = firstFault(facts)
   if (fault !== undefined || updated.some((client) => hasPassed(facts, client))) return fault
-  const cause = firstOf(updated, (client) => whyUnsound(facts, client) ?? 'it has just started')
+  const { minHealthySeconds } = facts.cluster.spec.update
+  const young = `it has run for less than ${minHealthySeconds} s (spec.update.minHealthySeconds)`
+  const cause = firstOf(updated, (client) => whyUnsound(facts, client) ?? young)
   if (cause !== undefined) return cause
   return refusal === undefined ? 'no new pod exists yet' : `Kubernetes refused a pod: ${refusal}`
 }
 
 /** Scaling starts no rollout, because it adds only pods of the current template. */
 export function isClientRolloutNeeded(facts: Facts): boolean {
-  const { wanted, deployment, outdated = [] } = facts.clients ?? {}
+  const { wanted, deployment, outdated = [], updated = [] } = facts.clients ?? {}
   if (wanted === undefined || deployment === undefined) return false
-  return outdated.length > 0 || firstFault(facts) !== undefined
+  if (outdated.length > 0) return true
+  if (firstFault(facts) === undefined) return false
+  return updated.some((client) => keepsFailing(facts, client, clientFailure(facts, client)))
 }
 
 /** Returns what a rollout waits for among the client pods, or undefined if they are done. */
@@ -176,9 +181,7 @@ export function haveClientsPassedTrial(facts: Facts): boolean {
   if (facts.clients?.wanted === undefined || !isOnTrial(facts)) return true
   const trial = clientTrialOf(facts)
   if (trial === undefined) return facts.clients.replicas === 0
-  return secondsSince(facts, trial.since) >= facts.cluster.spec.update.progressDeadlineSeconds
-}
-
-function secondsSince({ observed: { now } }: Facts, time = now): number {
-  return (Date.parse(now) - Date.parse(time)) / 1000
+  return (
+    secondsSince(facts.observed, trial.since) >= facts.cluster.spec.update.progressDeadlineSeconds
+  )
 }

@@ -2,12 +2,16 @@
 // draining member keeps voting, so a drain never affects the quorum and can be undone at any time.
 // The pod's label is the only record of it: the Services and the membership file follow the label.
 
+import { includes } from '../../api/differences.ts'
+import { SERVING_LABELS } from '../../api/labels.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
-import { MEMBERSHIP } from '../../resources/children.ts'
-import { isHeld, POD_METADATA } from '../actions.ts'
+import { SERVICES } from '../../api/resource-types.ts'
+import { CHILDREN, MEMBERSHIP, PEER_SERVICE } from '../../resources/children.ts'
+import { isHeld } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 import { type Advance, waiting } from './advance.ts'
+import { isOverdue } from './deadline.ts'
 
 const LEAVE_SERVICES = 'LeaveServices'
 const DRAIN = 'Drain'
@@ -27,7 +31,7 @@ export function afterDrain(
 ): Advance {
   const drains = members.map(({ name }) => name)
   const serving = members.filter(({ healthy, pod }) => healthy && pod?.isTerminating === false)
-  if (serving.length === 0 || isHeld(facts.observed, POD_METADATA)) return { ...final, drains }
+  if (serving.length === 0) return { ...final, drains }
   const step = operation.member === final.member ? operation.step : undefined
   const since = operation.stepStartedAt ?? facts.observed.now
   const seconds = (Date.parse(facts.observed.now) - Date.parse(since)) / 1000
@@ -36,7 +40,14 @@ export function afterDrain(
     return { ...waiting(next, message, final.member), drains }
   }
   const leaving = wait(LEAVE_SERVICES, 'leaving the Services')
-  const finishing = wait(DRAIN, 'waiting for open requests to finish')
+  const finishing = wait(DRAIN, `waiting up to ${STEP_SECONDS_MAX} s for open requests to finish`)
+  if (step === LEAVE_SERVICES && isRouted(facts, serving)) {
+    const isRefused = facts.observed.rejection !== undefined
+    const limit = facts.cluster.spec.update.progressDeadlineSeconds
+    const held = `a refused change delays the drain by up to ${limit} s (spec.update.progressDeadlineSeconds)`
+    if (!isOverdue(facts, operation)) return isRefused ? wait(LEAVE_SERVICES, held) : leaving
+    if (isRefused) return finishing
+  }
   if (step === LEAVE_SERVICES) {
     return serving.every((member) => hasLeft(facts, member, isLate)) ? finishing : leaving
   }
@@ -47,10 +58,15 @@ export function afterDrain(
   return step === final.step ? { ...final, drains } : leaving
 }
 
-/**
- * The Services are written before the membership file, so the file proves that they have changed.
- * A late step still needs that proof, because the operator itself may have been down.
- */
+/** True if a Service for clients still selects one of these members. */
+function isRouted({ ours }: Facts, members: readonly MemberView[]): boolean {
+  if (members.some(({ pod }) => pod?.isDraining !== true)) return true
+  return CHILDREN.filter((kind) => kind.type === SERVICES && kind !== PEER_SERVICE)
+    .flatMap(({ title }) => ours.get(title) ?? [])
+    .some((service) => !includes(service['spec'], { selector: SERVING_LABELS }))
+}
+
+/** A late step still needs the membership file, because the operator itself may have been down. */
 function hasLeft({ recorded, observed }: Facts, member: MemberView, isLate: boolean): boolean {
   if (recorded?.draining?.includes(member.name) !== true) {
     return isLate && isHeld(observed, MEMBERSHIP.title)

@@ -18,6 +18,7 @@ const STRAGGLER_SECONDS = 120
 const CLIENTS_SECONDS = 60
 
 export const STOP_CLIENTS = 'StopClients'
+export const AWAITING_CLIENTS = `waiting up to ${CLIENTS_SECONDS} s for the client pods to terminate`
 
 /**
  * Returns the operation to start, provided that none is running or the running one goes the other
@@ -51,7 +52,7 @@ export const advanceHibernate: Advancing = (facts, operation) => {
   // The operation itself may be much older than the wait, because the operator was down.
   const since = operation.step === STOP_CLIENTS ? operation.stepStartedAt : facts.observed.now
   if (isEarly && isAwaitingClients(facts, since)) {
-    return waiting(STOP_CLIENTS, 'waiting for the client pods to terminate')
+    return waiting(STOP_CLIENTS, AWAITING_CLIENTS)
   }
   const final = waiting('StopMembers', 'waiting for every member to stop; the volumes are kept')
   const { members, statefulSet } = facts

@@ -3,9 +3,15 @@
 import type { Divergence } from '../../api/application.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import { conditionOf } from '../../api/conditions.ts'
-import { applicationFailure, applicationProblem, type Instance } from '../facts/application.ts'
+import {
+  applicationFailure,
+  applicationProblem,
+  type Instance,
+  START_SECONDS,
+} from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
+import { secondsSince } from '../facts/time.ts'
 import { isUpdated } from './release.ts'
 import { updateRevision } from './revision.ts'
 import { releaseIn } from '../facts/written-for.ts'
@@ -39,16 +45,33 @@ export function isOnTrial({ cluster, statefulSet }: Facts): boolean {
   return proven !== undefined && !isSameJson(proven, releaseIn(statefulSet))
 }
 
-/** True if a release that every pod already runs fails before it is proven. */
+/** True if a release that every pod already runs keeps failing before it is proven. */
 export function isFailingOnTrial(facts: Facts): boolean {
   if (!isOnTrial(facts)) return false
+  if (divergenceOf(facts) !== undefined) return true
   const health = conditionOf(facts.cluster.status.conditions, 'MembersHealthy')
   const isFailing = health?.reason === 'ApplicationFailing'
-  return facts.members.some(
-    (member) =>
-      faultOf(facts, member) !== undefined ||
-      (isFailing && applicationProblem(member) !== undefined),
-  )
+  return facts.members.some((member) => {
+    const ofProgram = isFailing ? applicationProblem(member)?.message : undefined
+    return keepsFailing(facts, member, member.healthy ? ofProgram : crashOf(facts, member))
+  })
+}
+
+/**
+ * True after a second crash, or once `failure` has outlasted a start. Only that reopens a finished
+ * rollout, whose deadline then decides on a rollback.
+ */
+export function keepsFailing(facts: Facts, instance: Instance, failure?: string): boolean {
+  const { cluster, observed } = facts
+  const { pod } = instance
+  if (pod === undefined || pod.isTerminating) return false
+  if (applicationFailure(instance) !== undefined) return true
+  if (pod.restarts > 1 && crashOf(facts, instance) !== undefined) return true
+  const health = conditionOf(cluster.status.conditions, 'MembersHealthy')
+  if (failure === undefined || health?.status !== 'False') return false
+  const limit = Math.min(START_SECONDS, cluster.spec.update.progressDeadlineSeconds / 4)
+  const times = [health.lastTransitionTime, pod.lastExitAt ?? pod.createdAt]
+  return times.every((time) => secondsSince(observed, time) >= limit)
 }
 
 /** A member's own health leaves out its program, but the condition includes it. */
@@ -70,10 +93,13 @@ function faultOf(facts: Facts, member: MemberView): string | undefined {
 
 /** A crash counts for half the deadline, so that a single one causes no rollback. */
 export function crashOf({ cluster, observed }: Facts, { pod }: Instance): string | undefined {
-  if (pod?.lastExit === undefined) return undefined
-  const seconds = (Date.parse(observed.now) - Date.parse(pod.runningSince ?? observed.now)) / 1000
-  if (seconds > cluster.spec.update.progressDeadlineSeconds / 2) return undefined
-  return `its program was restarted after ${pod.lastExit}`
+  if (pod?.lastExit === undefined || pod.isTerminating) return undefined
+  const seconds = cluster.spec.update.progressDeadlineSeconds / 2
+  if (secondsSince(observed, pod.runningSince) > seconds) return undefined
+  return (
+    `its program was restarted after ${pod.lastExit}; that counts against the image until it has ` +
+    `run for ${seconds} s (half of spec.update.progressDeadlineSeconds, which you can lower)`
+  )
 }
 
 /**

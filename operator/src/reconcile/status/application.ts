@@ -5,16 +5,19 @@ import type { ApplicationStatus } from '../../api/application.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import type { FindingOf } from '../../api/conditions.ts'
 import type { PlannedEvent } from '../actions.ts'
-import { applicationFailure, applicationProblem, commonMachines } from '../facts/application.ts'
+import {
+  applicationFailure,
+  applicationProblem,
+  commonMachines,
+  crashLoopOf,
+  START_SECONDS,
+} from '../facts/application.ts'
 import { runningClients } from '../facts/clients.ts'
 import { describeMembers, type MemberView } from '../facts/members.ts'
-import { describeRelease } from '../operations/release.ts'
+import { describeRelease, isUpdated } from '../operations/release.ts'
 import { divergenceOf } from '../operations/trial.ts'
 import type { Model } from '../steps/model.ts'
 import { clientsHealth, clientsStatus } from './clients.ts'
-
-/** A program may take this long after its member before that is reported as a problem. */
-const START_SECONDS = 60
 
 export function applicationStatus(model: Model): ApplicationStatus | undefined {
   const { versions, members } = model
@@ -45,7 +48,12 @@ export function unreadyPrograms({ members }: Model): readonly MemberView[] {
 }
 
 export function applicationHealth(model: Model): FindingOf<'MembersHealthy'> | undefined {
-  const unready = unreadyPrograms(model)
+  const looping = model.members.flatMap((member) => {
+    const message = crashLoopOf(model.observed, member)
+    const isReady = member.healthy && applicationProblem(member) === undefined
+    return message !== undefined && isReady ? [{ ...member, reason: 'CrashLoop', message }] : []
+  })
+  const unready = [...unreadyPrograms(model), ...looping]
   const isPlanned = unready.every((member) => isStarting(model, member))
   const ofClients = isPlanned ? clientsHealth(model) : undefined
   if (unready.length === 0 || ofClients !== undefined) return ofClients
@@ -71,7 +79,8 @@ export function rolledBackText({ versions }: Model): string | undefined {
 }
 
 /** Names the target of a rollback while one is still possible. */
-export function rollbackText({ versions, cluster }: Model): string | undefined {
+export function rollbackText(model: Model): string | undefined {
+  const { versions, cluster, members, clients } = model
   const { releases, rollback } = versions
   if (releases === undefined) {
     const isOpen = rollback !== undefined && rollback !== cluster.spec.version
@@ -80,7 +89,13 @@ export function rollbackText({ versions, cluster }: Model): string | undefined {
   const { proven, wanted } = releases
   if (proven === undefined || isSameJson(proven, wanted)) return undefined
   const version = rollback === undefined ? '' : ` with spec.version ${rollback}`
-  return `spec.application may go back to ${describeRelease(proven)}${version}`
+  const known = [undefined, wanted.application?.image, proven.application?.image]
+  const outdated = members.filter((member) => !isUpdated(model, member))
+  const running = [...outdated, ...(clients?.outdated ?? [])]
+    .map(({ pod, report }) => report && pod?.applicationImage)
+    .find((image) => !known.includes(image))
+  const nearer = running === undefined ? '' : `image ${running}, which other pods run, or to `
+  return `spec.application may go back to ${nearer}${describeRelease(proven)}${version}`
 }
 
 export function releaseEvents(model: Model): readonly PlannedEvent[] {

@@ -5,11 +5,16 @@ import { defined } from '../../../../lib/defined.ts'
 import type { ClientsStatus } from '../../api/application.ts'
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { clientsName } from '../../api/names.ts'
+import { crashLoopOf } from '../facts/application.ts'
+import type { ClientTier } from '../facts/clients.ts'
+import { secondsSince } from '../facts/time.ts'
+import type { ClientObservation } from '../observed.ts'
 import {
   awaitingClients,
   clientFailure,
   clientTrialOf,
   firstOf,
+  whyHeld,
 } from '../operations/client-rollout.ts'
 import { isOverdue } from '../operations/deadline.ts'
 import { areClientsStopped, whyClientsWait } from '../steps/clients.ts'
@@ -23,7 +28,7 @@ export function clientsStatus(model: Model): ClientsStatus | undefined {
   const given = cluster.spec.application?.clients
   const hasSecret = observed.clients?.secret?.user !== undefined
   if ((given ?? wanted ?? deployment ?? instances[0]) === undefined && !hasSecret) return undefined
-  const replicas = areClientsStopped(model) ? 0 : (given?.replicas ?? tier.replicas)
+  const replicas = desiredCount(model, tier)
   const readyReplicas = [...updated, ...outdated].filter(({ pod }) => pod.isReady).length
   return defined({
     ready: `${readyReplicas}/${replicas}`,
@@ -34,12 +39,44 @@ export function clientsStatus(model: Model): ClientsStatus | undefined {
   })
 }
 
+function desiredCount(model: Model, { stoppedReplicas, replicas }: ClientTier): number {
+  const given = model.cluster.spec.application?.clients?.replicas
+  return areClientsStopped(model) ? 0 : (given ?? stoppedReplicas ?? replicas)
+}
+
+/**
+ * Says why no client pod serves yet. If the voters run the program too, that only delays a cluster
+ * that is not ready anyway, such as a new or woken one.
+ */
+export function whyUnserved(model: Model): string | undefined {
+  const { clients: tier, cluster } = model
+  if (tier?.wanted === undefined || tier.isBehind || desiredCount(model, tier) === 0)
+    return undefined
+  const pods = tier.replicas === 0 ? [] : [...tier.updated, ...tier.outdated]
+  if (pods.some(({ pod }) => pod.isReady)) return undefined
+  const wasReady = conditionOf(cluster.status.conditions, 'Ready')?.status === 'True'
+  if (wasReady && tier.release?.application?.plainVoters !== true) return undefined
+  return `${whyHeld(model, tier) ?? 'the client pods are restarting'}; no client pod is ready`
+}
+
+/** Pods that are refused or stay pending are a failure only if no other one serves. */
+function whyStuck(model: Model): string | undefined {
+  const { updated = [], refusal } = model.clients ?? {}
+  const limit = model.cluster.spec.update.progressDeadlineSeconds / 2
+  const isLate = updated.some(
+    ({ pod }) => !pod.hasStarted && secondsSince(model.observed, pod.createdAt) >= limit,
+  )
+  return isLate || (updated.length === 0 && refusal !== undefined) ? whyUnserved(model) : undefined
+}
+
 export function clientsHealth(model: Model): FindingOf<'MembersHealthy'> | undefined {
   const { updated = [], outdated = [] } = model.clients ?? {}
-  const failing = [...updated, ...outdated].filter((one) => clientFailure(model, one) !== undefined)
-  const first = firstOf(failing, (one) => clientFailure(model, one))
+  const failureOf = (one: ClientObservation) =>
+    clientFailure(model, one) ?? crashLoopOf(model.observed, one)
+  const failing = [...updated, ...outdated].filter((one) => failureOf(one) !== undefined)
+  const first = firstOf(failing, failureOf) ?? whyStuck(model)
   if (first === undefined) return undefined
-  const message = failing.length === 1 ? first : `${first}; ${failing.length} client pods fail`
+  const message = failing.length <= 1 ? first : `${first}; ${failing.length} client pods fail`
   return { type: 'MembersHealthy', status: 'False', reason: 'ApplicationFailing', message }
 }
 
@@ -55,7 +92,7 @@ export function clientsPending(model: Model): FindingOf<'UpToDate'> | undefined 
 }
 
 function whyPending(model: Model): string | undefined {
-  const { clients: tier, cluster, work } = model
+  const { clients: tier } = model
   if (tier === undefined) return undefined
   if (areClientsStopped(model)) {
     return tier.outdated.length === 0 ? undefined : 'is stopping pods of an older template'
@@ -66,11 +103,6 @@ function whyPending(model: Model): string | undefined {
     const wait = whyClientsWait(model, tier)
     return wait === undefined ? `is about to be ${change}` : `is not ${change} yet: ${wait}`
   }
-  const awaited = awaitingClients(model)?.message
-  if (awaited === undefined) return undefined
-  if (tier.outdated.length > 0) return `has pods of an older template; ${awaited}`
-  // A new or woken cluster is not ready before its first client pod is.
-  const wasDone = conditionOf(cluster.status.conditions, 'UpToDate')?.status === 'True'
-  const isStarting = !wasDone && !tier.updated.some(({ pod }) => pod.isReady)
-  return isStarting || work.operation?.type === 'Rollout' ? `waits; ${awaited}` : undefined
+  const awaited = tier.outdated.length === 0 ? undefined : awaitingClients(model)
+  return awaited && `has pods of an older template; ${awaited.message}`
 }

@@ -2,7 +2,12 @@
 // status.
 
 import { defined } from '../../../../lib/defined.ts'
-import { type Condition, conditionOf, type ConditionType } from '../../api/conditions.ts'
+import {
+  type Condition,
+  conditionOf,
+  type ConditionType,
+  failingPodOf,
+} from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
 import { withoutManualLink } from '../../api/manual-links.ts'
 import type { OperationStatus, RaftClusterStatus } from '../../api/raft-cluster.ts'
@@ -330,11 +335,13 @@ function problemEvents(before: RaftClusterStatus, after: RaftClusterStatus): Pla
     const was = conditionOf(before.conditions, type)
     const is = conditionOf(after.conditions, type)
     const name = reasons[is?.reason ?? '']
-    if (is === undefined || name === undefined || was?.reason === is.reason) return []
+    const member = failingPodOf(is)
+    if (is === undefined || name === undefined) return []
+    if (was?.reason === is.reason && failingPodOf(was) === member) return []
     return [
       is.reason === 'WaitingForUser' || is.reason === 'BackupPending'
         ? normal(name, 'Update', is.message)
-        : warning(name, 'Observe', is.message),
+        : { ...warning(name, 'Observe', is.message), ...defined({ member }) },
     ]
   })
 }

@@ -2,24 +2,27 @@
 // type and reason.
 
 import { type Health, healthOf } from '../../../../lib/health.ts'
-import type { Finding, FindingOf } from '../../api/conditions.ts'
+import { conditionOf, type Finding, type FindingOf } from '../../api/conditions.ts'
 import type { OperationStatus } from '../../api/raft-cluster.ts'
 import { authReady } from '../steps/auth.ts'
 import { BOOTSTRAP_DEADLINE_SECONDS } from '../steps/bootstrap.ts'
+import { withRotation } from '../steps/client-user.ts'
 import { deletionStep, isDeletionHeld } from '../steps/deletion.ts'
 import { isOverdue } from '../operations/deadline.ts'
 import { laggards, membersHealthy } from './health.ts'
+import { hasJustStarted } from '../facts/member-problem.ts'
 import { describeMembers } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { monitoringReady } from '../steps/monitoring.ts'
 import { deferredChangeOf } from '../operations/operation.ts'
 import { withAbsence } from './absence.ts'
+import { rollbackText } from './application.ts'
 import { archiveOf } from './archive.ts'
 import { backupHealthy } from './backups.ts'
 import { bootstrapped } from './bootstrapped.ts'
 import { recoveryRequired } from './recovery.ts'
 import { storageReady } from './storage.ts'
-import { isBeingRestarted } from './restarts.ts'
+import { isBeingRestarted, isStartingFirst } from './restarts.ts'
 import { nearlyFull, outOfSpace } from './space.ts'
 import { tlsReady } from '../tls/tls-ready.ts'
 import { upToDate } from './up-to-date.ts'
@@ -43,7 +46,7 @@ export function findingsOf(model: Model): readonly Finding[] {
     progressing(model),
     storageReady(model),
     ...(tls === undefined ? [] : [tls]),
-    ...(auth === undefined ? [] : [auth]),
+    ...(auth === undefined ? [] : [withRotation(model, auth)]),
     ...(monitoring === undefined ? [] : [monitoring]),
     ...(backup === undefined ? [] : [backup]),
     ...(archive === undefined ? [] : [archive]),
@@ -57,7 +60,10 @@ function clusterHealth(model: Model, tls: ReturnType<typeof tlsReady>): ClusterH
   const { electorate, members, isElecting, work } = model
   const { voters, responding, healthy, serves } = electorate
   const isViewPartial = isUnobserved(model)
-  const restarted = members.filter((member) => member.isVoter && isBeingRestarted(model, member))
+  const restarted = members.filter(
+    (member) =>
+      member.isVoter && (isBeingRestarted(model, member) || isStartingFirst(model, member)),
+  )
   const down = healthy + restarted.length < voters && `${healthy} of ${voters} voters are healthy`
   const replaced =
     work.operation?.type === 'Replace' && `${work.operation.member} is being replaced`
@@ -97,10 +103,16 @@ function isUnobserved(model: Model): boolean {
   )
 }
 
-function silentCount({ members }: Model): number {
+/** A known outage goes on while the containers that have just started are still silent. */
+function silentCount({ members, observed, cluster }: Model): number {
+  const wasOut = conditionOf(cluster.status.conditions, 'QuorumAvailable')?.status === 'False'
   return members.filter(
     ({ isVoter, pod, report }) =>
-      isVoter && report === undefined && pod?.container === 'running' && !pod.isTerminating,
+      isVoter &&
+      report === undefined &&
+      pod?.container === 'running' &&
+      !pod.isTerminating &&
+      !(wasOut && hasJustStarted(observed, pod)),
   ).length
 }
 
@@ -139,7 +151,7 @@ function progressing(model: Model): FindingOf<'Progressing'> {
   const type = 'Progressing'
   const { observed, cluster, hasFormed } = model
   const deletion = deletionStep(model)
-  if (deletion !== undefined) {
+  if (deletion !== undefined && (observed.rejection === undefined || isDeletionHeld(model))) {
     const { step, message } = deletion
     if (isDeletionHeld(model)) return { type, status: 'False', reason: 'Held', message }
     return { type, status: 'True', reason: 'Deleting', message: `${step}: ${message}` }
@@ -189,13 +201,22 @@ function progressOf(operation: OperationStatus, model: Model): FindingOf<'Progre
   const size = fromReplicas === undefined ? '' : ` from ${fromReplicas} to ${toReplicas}`
   const later = deferredChangeOf(model)
   const then = later === undefined ? '' : `; ${later} comes after it`
-  const message = `${operation.type}${size}, ${step}: ${operation.message ?? ''}${then}`
+  const message = `${operation.type}${size}, ${step}: ${operation.message ?? ''}${then}${wayOut(operation, model)}`
   if (isOverdue(model, operation)) {
     const deadline = model.cluster.spec.update.progressDeadlineSeconds
     const stalled = `for more than ${deadline} s in one step; ${message}`
     return { type, status: 'False', reason: 'Stalled', message: stalled }
   }
   return { type, status: 'True', reason: PROGRESS[operation.type] ?? 'Scaling', message }
+}
+
+/** Says how the wait for a pod of a new image ends if that pod does not recover. */
+function wayOut({ type, step }: OperationStatus, model: Model): string {
+  const { application, update } = model.cluster.spec
+  const rollback = application && type === 'Rollout' && step === 'WaitReady' && rollbackText(model)
+  if (!rollback) return ''
+  const end = update.onFailure === 'Rollback' ? 'is rolled back' : 'counts as stalled'
+  return `; a failing image ${end} after ${update.progressDeadlineSeconds} s, and ${rollback}`
 }
 
 const PROGRESS: Readonly<

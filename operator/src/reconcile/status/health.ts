@@ -6,7 +6,7 @@ import { corruptAlarmOf } from '../facts/freeze.ts'
 import { STARTING_REASONS, describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { applicationHealth, rollbackText } from './application.ts'
-import { isBeingRestarted } from './restarts.ts'
+import { isBeingRestarted, isStartingFirst } from './restarts.ts'
 import { outOfSpace } from './space.ts'
 
 /** The lag, in entries, at which a voter is reported and at which the report clears. */
@@ -32,7 +32,7 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
     }
     return { type, status: 'True', reason: 'AllHealthy', message: 'every member serves' }
   }
-  if (!hasFormed) {
+  if (!hasFormed || (full === undefined && unhealthy.every((one) => isStartingFirst(model, one)))) {
     return { type, status: 'False', reason: 'NotBootstrapped', message: describeMembers(unhealthy) }
   }
   if (unhealthy.length === 0 && full !== undefined) {
@@ -91,7 +91,9 @@ export function laggards({ cluster, electorate, members }: Model): string | unde
   const limit = known === 'MemberLagging' ? LAG_ENTRIES.ends : LAG_ENTRIES.begins
   const behind = members.flatMap(({ name, isVoter, healthy, report }) => {
     const peer = leader.report?.peers.find(({ id }) => id === report?.memberId)
-    const lag = committed - (peer?.match ?? committed)
+    // A new leader reports 0 until the peer has responded to it.
+    const position = peer?.match === 0 ? report?.applied : peer?.match
+    const lag = committed - (position ?? committed)
     if (!isVoter || !healthy || lag <= limit) return []
     return [`${name} is about ${10 ** Math.floor(Math.log10(lag))} entries behind its leader`]
   })

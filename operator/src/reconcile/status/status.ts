@@ -21,13 +21,15 @@ import { deletionStep, isRecreating } from '../steps/deletion.ts'
 import { absenceOf } from './absence.ts'
 import { archiveOf } from './archive.ts'
 import { lastBackupOf } from './backups.ts'
+import { whyUnserved } from './clients.ts'
 import { RESIZE_REASONS } from './storage.ts'
 import { volumeSizeOf } from '../facts/volumes.ts'
 import { survivorsOf } from '../operations/recover.ts'
 import { findingsOf } from './findings.ts'
 import { describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
-import { applicationProblem } from '../facts/application.ts'
+import { applicationProblem, START_SECONDS } from '../facts/application.ts'
+import { secondsSince } from '../facts/time.ts'
 import { applicationStatus, unreadyPrograms } from './application.ts'
 import { recoveryRequired } from './recovery.ts'
 import { problemOf } from './problem.ts'
@@ -143,7 +145,8 @@ function readyOf(model: Model, findings: readonly Finding[]): Finding {
   const health = find('MembersHealthy')
   if (health.type === 'MembersHealthy' && health.status !== 'True') {
     const reason = health.reason
-    if (reason !== 'AllHealthy' && reason !== 'NotBootstrapped') return blocked(reason, health)
+    if (reason === 'NotBootstrapped') return blocked('Bootstrapping', health)
+    if (reason !== 'AllHealthy') return blocked(reason, health)
   }
   return readyWithQuorum(model, find)
 }
@@ -176,6 +179,9 @@ function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding)
     return { type, status, reason: 'MemberNotReady', message }
   }
   if (isOpenAgainstSpec(model)) return blocked('AuthPending', find('AuthReady'))
+  const unserved = whyUnserved(model)
+  if (unserved !== undefined)
+    return { type, status, reason: 'ApplicationStarting', message: unserved }
   const leader = model.electorate.leader?.member.name
   const message = `every member serves, ${leader === undefined ? 'and they are electing a leader' : `${leader} leads`}`
   return { type, status: 'True', reason: 'Healthy', message }
@@ -226,7 +232,7 @@ function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
   if (cluster.spec.paused) return 'Paused'
   if (!hasFormed && model.restore.record !== undefined) return 'Restoring'
   if (!hasFormed) return history === 'none' ? 'Pending' : 'Bootstrapping'
-  return underWay ?? idlePhaseOf(reasonOf('Ready'), cluster.status.phase)
+  return underWay ?? idlePhaseOf(model, reasonOf)
 }
 
 /**
@@ -235,6 +241,7 @@ function phaseOf(model: Model, conditions: readonly Condition[]): Phase {
  */
 const IDLE_PHASES: Readonly<Record<string, Phase>> = {
   Healthy: 'Healthy',
+  Bootstrapping: 'Bootstrapping',
   Scaling: 'Scaling',
   RolloutPending: 'Updating',
   Resizing: 'Updating',
@@ -242,11 +249,30 @@ const IDLE_PHASES: Readonly<Record<string, Phase>> = {
 }
 
 /** These start pods, and last until the programs in them have started too. */
-const STARTING_PHASES: readonly Phase[] = ['Bootstrapping', 'Restoring', 'Scaling', 'Healing']
+const STARTING_PHASES: readonly Phase[] = [
+  'Bootstrapping',
+  'Restoring',
+  'Scaling',
+  'Healing',
+  'Updating',
+]
 
-function idlePhaseOf(reason = '', before: Phase | undefined): Phase {
-  const starting = STARTING_PHASES.find((phase) => phase === before)
-  if (reason === 'ApplicationStarting' && starting !== undefined) return starting
+function idlePhaseOf(model: Model, reasonOf: (type: string) => string | undefined): Phase {
+  const { cluster, clients, observed } = model
+  const { phase: before, application, bootstrap } = cluster.status
+  const reason = reasonOf('Ready') ?? ''
+  if (reason === 'ApplicationStarting') {
+    if (before !== undefined && STARTING_PHASES.includes(before)) return before
+    const isFromZero = application?.clients?.replicas === 0 && whyUnserved(model) !== undefined
+    if (isFromZero) return 'Scaling'
+  }
+  // A first start includes the sidecars, the client Deployment and authentication.
+  const isFirstStep =
+    (reason === 'MemberNotReady' &&
+      secondsSince(observed, bootstrap?.completedAt) < START_SECONDS) ||
+    (reason === 'RolloutPending' && clients?.isBehind && !observed.clients?.deployment) ||
+    (reason === 'AuthPending' && reasonOf('AuthReady') === 'Enabling')
+  if (before === 'Bootstrapping' && isFirstStep) return before
   return IDLE_PHASES[reason] ?? 'Degraded'
 }
 

@@ -9,6 +9,7 @@ import {
   otherClientUser,
   ROTATE_CLIENTS_ANNOTATION,
 } from '../../api/clients.ts'
+import type { FindingOf } from '../../api/conditions.ts'
 import {
   type Action,
   type AuthChange,
@@ -20,6 +21,7 @@ import {
   stop,
 } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
+import { secondsSince } from '../facts/time.ts'
 import type { ClientSecretFacts } from '../observed.ts'
 import { overOf } from '../tls/tls-views.ts'
 import { changeActions } from './auth.ts'
@@ -28,6 +30,8 @@ const SOON_SECONDS = 0.25
 const ROTATE_AFTER_SECONDS = 30 * 24 * 3600
 /** A pod that the operator has not seen yet may have started with the previous user. */
 const SWITCH_SECONDS_MIN = 180
+/** No pod keeps the previous password valid for longer, whatever it reports. */
+const SWITCH_SECONDS_MAX = 600
 
 export function planClientUser(facts: Facts): StepResult {
   const { cluster, observed } = facts
@@ -57,22 +61,50 @@ function actionsOf(facts: Facts, secret: ClientSecretFacts | undefined): readonl
   const other = otherClientUser(user)
   if (works[user] === false) return changes(facts, [{ type: 'putClientUser', user }])
   if (works[user] === undefined) return []
-  if (secret.phase === 'settled') return isDue(facts, secret) ? [write('preparing', user)] : []
+  const deletion = changes(facts, [{ type: 'deleteClientUser', user: other }])
+  const revocation = deletion.length === 0 ? [] : [...deletion, write('settled', user)]
+  if (secret.phase === 'settled') {
+    if (isDue(facts, secret)) return [write('preparing', user)]
+    // A restore or recovery changes the cluster ID, and its older data may have the other user.
+    const { clusterId = secret.revokedIn } = cluster.status
+    return secret.revokedIn === clusterId ? [] : revocation
+  }
   if (secret.phase === 'preparing') {
     if (works[other] === true) return [write('switching', other)]
     return works[other] === false ? changes(facts, [{ type: 'putClientUser', user: other }]) : []
   }
-  const isSwitched =
-    secondsSince(facts, secret) >= SWITCH_SECONDS_MIN &&
-    tier.instances.every(({ pod, report }) => pod.container !== 'running' || report?.user === user)
-  const deletion = isSwitched ? changes(facts, [{ type: 'deleteClientUser', user: other }]) : []
-  return deletion.length === 0 ? [] : [...deletion, write('settled', user)]
+  const limit = holdoutOf(facts, user) === undefined ? SWITCH_SECONDS_MIN : SWITCH_SECONDS_MAX
+  return secondsSince(facts.observed, secret.since) >= limit ? revocation : []
+}
+
+/** Returns a pod that may still log in as the previous user. A program may have a user of its own. */
+function holdoutOf({ clients }: Facts, user: ClientUser): string | undefined {
+  const previous = otherClientUser(user)
+  return clients?.instances.find(
+    ({ pod, report }) => pod.container === 'running' && (report?.user ?? previous) === previous,
+  )?.name
+}
+
+/** Adds what a rotation waits for. Any other reason of the condition already explains that. */
+export function withRotation(facts: Facts, ready: FindingOf<'AuthReady'>): FindingOf<'AuthReady'> {
+  const { clients, auth } = facts.observed
+  const secret = clients?.secret
+  if (ready.status !== 'True' || secret?.user === undefined) return ready
+  if (secret.phase === 'settled' && !isDue(facts, secret)) return ready
+  const holdout = holdoutOf(facts, secret.user)
+  const wait = holdout && `, or up to ${SWITCH_SECONDS_MAX} s while ${holdout} has not switched`
+  const step =
+    secret.phase === 'switching'
+      ? `client pods switch to user ${secret.user}, and any earlier password stays valid for ${SWITCH_SECONDS_MIN} s from ${secret.since ?? 'now'}${wait ?? ''}`
+      : 'the next password of the client pods is being set'
+  const failure = auth?.refusal && `; ${auth.refusal.what} failed: ${auth.refusal.message}`
+  return { ...ready, message: `${ready.message}; ${step}${failure ?? ''}` }
 }
 
 function isDue(facts: Facts, secret: ClientSecretFacts): boolean {
   const wish = facts.cluster.metadata.annotations?.[ROTATE_CLIENTS_ANNOTATION]
   const isRequested = wish !== undefined && wish !== secret.rotatedFor
-  return isRequested || secondsSince(facts, secret) >= ROTATE_AFTER_SECONDS
+  return isRequested || secondsSince(facts.observed, secret.since) >= ROTATE_AFTER_SECONDS
 }
 
 /** The users go first, because the Secret is the only sign that they may exist. */
@@ -88,8 +120,4 @@ function changes(facts: Facts, list: readonly AuthChange[]): readonly Action[] {
   const { auth } = facts.observed
   if (auth?.report?.operator !== 'accepted') return []
   return changeActions({ facts, auth, report: auth.report }, list, 'operator')
-}
-
-function secondsSince({ observed: { now } }: Facts, { since = now }: ClientSecretFacts): number {
-  return (Date.parse(now) - Date.parse(since)) / 1000
 }

@@ -134,7 +134,8 @@ function wasHeld(live: KubeObject): boolean {
  * Without a count in the spec, the operator writes one only to stop the pods and to restore them.
  * It stops them once, so that it never fights an autoscaler that starts them again.
  */
-function scaleOf(model: Model, { replicas }: ClientTier, live: KubeObject): readonly Action[] {
+function scaleOf(model: Model, tier: ClientTier, live: KubeObject): readonly Action[] {
+  const { replicas, stoppedReplicas: restored } = tier
   const { name, uid = '', annotations = {} } = live.metadata
   const scale = { type: 'scaleClients', name, uid } as const
   const stopped = annotations[STOPPED_REPLICAS_ANNOTATION]
@@ -147,7 +148,6 @@ function scaleOf(model: Model, { replicas }: ClientTier, live: KubeObject): read
   const noted = annotations[REPLICAS_ANNOTATION]
   if (stopped === undefined && noted === given?.toString() && replicas === (given ?? replicas))
     return []
-  const restored = replicas === 0 && /^\d{1,9}$/.test(stopped ?? '') ? Number(stopped) : undefined
   const isDrift = stopped === undefined && noted === given?.toString()
   return [
     {

@@ -6,7 +6,7 @@ import { FOREGROUND_FINALIZER, isOwnerless, ORPHAN_FINALIZER } from '../../api/l
 import { desired, MEMBERSHIP, SERVICE_ACCOUNT, STATEFUL_SET } from '../../resources/children.ts'
 import type { Action, StepResult } from '../actions.ts'
 import { NOTHING, stop } from '../actions.ts'
-import { isAwaitingClients, STOP_CLIENTS } from '../operations/hibernate.ts'
+import { AWAITING_CLIENTS, isAwaitingClients, STOP_CLIENTS } from '../operations/hibernate.ts'
 import { clientsDeletion } from './clients.ts'
 import { actionsFor } from './foundations.ts'
 import type { Model } from './model.ts'
@@ -100,7 +100,7 @@ export function deletionStep(
   }
   const since = clientsAwaitedSince(model)
   if (since !== undefined) {
-    return { step: STOP_CLIENTS, message: 'waiting for the client pods to terminate', since }
+    return { step: STOP_CLIENTS, message: AWAITING_CLIENTS, since }
   }
   if (observed.pods.length > 0) {
     const names = observed.pods.map(({ name }) => name).join(', ')
@@ -130,7 +130,9 @@ export function planDeletion(model: Model): StepResult {
   const jobs = jobDeletions(model)
   if (jobs.length > 0) return stop(1, 'StopMembers', jobs)
   const clients = clientsDeletion(model)
-  if (clients.length > 0 || clientsAwaitedSince(model) !== undefined) {
+  // After the wait, a Deployment whose deletion is refused is left to the garbage collector.
+  const mayDelete = clients.length > 0 && observed.rejection === undefined
+  if (mayDelete || clientsAwaitedSince(model) !== undefined) {
     return stop(1, STOP_CLIENTS, clients)
   }
   const stopping = stopMembers(model)
