@@ -33,7 +33,12 @@ const unavailable: Definition = ({ is }) => is('outage') || is('promoted')
 const unseen: Definition = ({ is, not }) => is('hidden') || not('domainAsAsked')
 const unformed: Definition = (e, reason) => e.not('serves') || unseen(e, reason)
 const allServe: Definition = ({ is, not }) =>
-  not('outage') && is('allRun') && is('programsReady') && is('programsStarted') && is('hasSpace')
+  not('outage') &&
+  is('allUp') &&
+  not('frozen') &&
+  is('programsReady') &&
+  is('programsStarted') &&
+  is('hasSpace')
 const someoneFails: Definition = (e, reason) =>
   unavailable(e, reason) ||
   unseen(e, reason) ||
@@ -187,9 +192,10 @@ const CONDITIONS: Readonly<Record<ConditionType, Definitions>> = {
       reason === 'RedundancyReduced'
         ? available(e, reason) && needsAttention(e, reason)
         : needsAttention(e, reason) || e.says('Progressing', 'False'),
-    False: ({ is, says, runs, status }) =>
+    False: ({ is, not, says, runs, status }) =>
       status.phase === 'Bootstrapping' ||
-      (is('hasSpace') && (is('allRun') || (runs('Rollout') && is('hasMajority')))) ||
+      (is('hasSpace') &&
+        ((is('allUp') && not('frozen')) || (runs('Rollout') && is('hasMajority')))) ||
       says('Bootstrapped', 'False') ||
       is('asleep') ||
       is('deleting') ||

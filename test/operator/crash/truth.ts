@@ -148,9 +148,8 @@ function memberFacts(scene: Scene, voters: readonly string[]) {
   const { members, kubernetes, store, certificates, auth } = scene
   const podOf = (name: string) => store.find(targetOf('v1/pods', name))
   const isFrozen = (name: string) => members.stuck.has(name) && members.silent.has(name)
-  const working = voters.filter(
-    (name) => isUp(podOf(name)) && members.isVoting(name) && !isFrozen(name),
-  )
+  const isRunningVoter = (name: string) => isUp(podOf(name)) && members.isVoting(name)
+  const working = voters.filter((name) => isRunningVoter(name) && !isFrozen(name))
   const staying = working.filter((name) => podOf(name)!.metadata.deletionTimestamp === undefined)
   const isMajority = ({ length }: readonly string[]) => 2 * length > voters.length
   const hasLeader = working.includes(members.leader?.name ?? '')
@@ -165,6 +164,10 @@ function memberFacts(scene: Scene, voters: readonly string[]) {
     /** A terminating pod is out of its Services, even while its process runs. */
     hasMajority: isMajority(staying),
     allRun: voters.length > 0 && staying.length === voters.length,
+    /** These two are the parts of `allRun`. A freeze shows later than another member's return. */
+    allUp:
+      voters.length > 0 && voters.every((name) => isRunningVoter(name) && isStaying(podOf(name)!)),
+    frozen: voters.some(isFrozen),
     majorityHasData: isMajority(voters.filter((name) => members.hasDataOf(name))),
     allPodsAnswer: voters.every((name) => isUp(podOf(name)) && members.answers(name)),
     programsStarted: working
@@ -217,7 +220,12 @@ function specFacts(scene: Scene, voters: readonly string[]) {
     sized:
       voters.length === spec.replicas && members.raft?.configuration.members.size === spec.replicas,
     podsAsAsked: kubernetes.pods().every((pod) => tagOf(pod) === tag && hasTlsAsAsked(pod)),
-    clientsAsAsked: hasTier && clients.every((pod) => tagOf(pod) === program),
+    clientsAsAsked:
+      hasTier &&
+      clients.every(
+        (pod) =>
+          tagOf(pod) === program && annotationsOf(pod)['raftbase.io/version'] === spec.version,
+      ),
     clientsServe,
     served: clientsServe || spec.application?.plainVoters !== true,
     /** A client pod is missing or has just started, so the operator may not have heard from it. */
