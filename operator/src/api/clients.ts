@@ -11,6 +11,8 @@ export const REPLICAS_ANNOTATION = 'raftbase.io/replicas'
 export const STOPPED_REPLICAS_ANNOTATION = 'raftbase.io/stopped-replicas'
 /** On a RaftCluster: any text, and changing it rotates the password of the client pods. */
 export const ROTATE_CLIENTS_ANNOTATION = 'raftbase.io/rotate-client-password'
+/** On a pod: the local volumes that do not keep cluster-autoscaler from evicting it. */
+export const EVICTABLE_ANNOTATION = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
 
 const APP_NAME = 'raftbase-clients'
 /** This part of a label selector leaves out the client pods. */

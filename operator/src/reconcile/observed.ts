@@ -135,6 +135,8 @@ export interface PodFacts {
   readonly lastExit?: string
   readonly lastExitAt?: string
   readonly lastStartAt?: string
+  /** The pod has cluster-autoscaler's annotation for local volumes. */
+  readonly isEvictable?: boolean
   readonly isTerminating: boolean
   /** When the pod should have terminated, in RFC 3339. */
   readonly endsBy?: string

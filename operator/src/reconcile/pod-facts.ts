@@ -4,6 +4,7 @@
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { TerminationMessage } from '../../../lib/process/termination-message.ts'
+import { EVICTABLE_ANNOTATION } from '../api/clients.ts'
 import { causeIn } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
@@ -118,6 +119,7 @@ function factsOf(pod: KubeObject): Omit<PodFacts, 'ordinal'> {
       ip: status.podIP,
       peerUrl: memberFlagOf(own, '-advertise-peer-url')?.replace('$(POD_NAME)', name),
     }),
+    ...(annotations?.[EVICTABLE_ANNOTATION] === undefined ? {} : { isEvictable: true }),
     ...(isSecure ? { isSecure } : {}),
     ...applicationFacts(annotations?.[VERSION_ANNOTATION], own, container),
     isTerminating: deletionTimestamp !== undefined,

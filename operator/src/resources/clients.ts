@@ -7,7 +7,12 @@ import { defined } from '../../../lib/defined.ts'
 import type { ApplicationSpec } from '../api/application.ts'
 import { fingerprint } from '../api/canonical.ts'
 import { leafName } from '../api/certificates.ts'
-import { CLIENT_KEYS, clientSecretName, clientSelectorLabels } from '../api/clients.ts'
+import {
+  CLIENT_KEYS,
+  clientSecretName,
+  clientSelectorLabels,
+  EVICTABLE_ANNOTATION,
+} from '../api/clients.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { RENDERER_ANNOTATION, TEMPLATE_ANNOTATION } from '../api/labels.ts'
 import { clientServiceName, clientsName, DATA_VOLUME, PORTS, serviceUrl } from '../api/names.ts'
@@ -27,7 +32,6 @@ export interface ClientTemplate {
 
 /** A recovery changes the cluster ID, and no program may keep what it read before that. */
 const CLUSTER_ID_ANNOTATION = 'raftbase.io/cluster-id'
-const EVICTABLE_ANNOTATION = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
 const MEMBER_VOLUMES = new Set([DATA_VOLUME, 'membership', 'config', 'peer-tls', 'server-tls'])
 const MEMBER_PORTS = new Set(['client', 'peer', 'api'])
 /** The CRD reserves this name and path. */
@@ -83,13 +87,8 @@ export function buildClientTemplate(context: TemplateContext, clusterId?: string
   return { mark, template: { metadata: { labels, annotations }, spec: pod } }
 }
 
-/**
- * Lets cluster-autoscaler evict the pods despite their /tmp. `live` has the annotations of the
- * Deployment's template, which gets this one only with a change that replaces the pods anyway.
- */
-export function evictable({ mark, template }: ClientTemplate, live: Json = {}): ClientTemplate {
-  if (live[TEMPLATE_ANNOTATION] === mark && !(EVICTABLE_ANNOTATION in live))
-    return { mark, template }
+/** Lets cluster-autoscaler evict the pods despite their /tmp. The fingerprint stays the same. */
+export function evictable({ mark, template }: ClientTemplate): ClientTemplate {
   const { metadata, spec } = template as ProgramTemplate
   const annotations = { [EVICTABLE_ANNOTATION]: TMP_MOUNT.name, ...metadata.annotations }
   return { mark, template: { metadata: { ...metadata, annotations }, spec } }

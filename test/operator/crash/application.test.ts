@@ -143,6 +143,24 @@ test.each([
   expect(world.members.programs.activeVersion).toBe(Number(tag))
 })
 
+test('an image that begins to crash while members join is rolled back, and they then join', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: SPEC })
+  await bootstrap(world)
+  deploy(world, '2')
+  await world.until('every pod has it', isAt(world, '2'))
+  await world.runSteps(40)
+  world.kubernetes.containers.isSlow = true
+  world.scale(5)
+  await world.until('a learner runs', () => podsOf(world, '2').filter(isRunning).length > 3)
+  const lastState = { terminated: { exitCode: 1 } }
+  const state = { waiting: { reason: 'CrashLoopBackOff' } }
+  for (const name of ['demo-1', 'demo-3'])
+    setContainer(world, name, { restartCount: 2, state, lastState })
+  await world.until('it is rolled back', () => upToDate(world).startsWith('RolledBack'))
+  await world.until('all five serve', () => world.status.ready === '5/5')
+  expect(tagsOf(world.kubernetes.pods())).toEqual(['1'])
+})
+
 test('new rules are not activated while one program has not opened the machine', async () => {
   const world = new ClusterSimulation({ seed: 1, spec: SPEC })
   await bootstrap(world)

@@ -458,12 +458,20 @@ test('a revoked user that a recovery brings back is deleted again', async () => 
 
 test('client pods of an older operator become evictable only with their next rollout', async () => {
   const key = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
-  const world = await started({ clients: { replicas: 0 } })
+  const world = new ClusterSimulation({
+    seed: 1,
+    spec: specOf({ plainVoters: true, clients: { replicas: 0 } }),
+  })
+  await bootstrap(world)
   const annotations = () => world.clients.pods()[0]!.metadata['annotations']
   world.store.patch(CLIENTS, { spec: { template: { metadata: { annotations: { [key]: null } } } } })
   world.replaceOperators(world.newestRenderer)
   change(world, { clients: { replicas: 1 } })
   await world.runSteps(40)
+  change(world, { image: 'app:unready' })
+  await world.until('it is rolled back', () => said(world).startsWith('RolledBack'))
+  await world.runSteps(40)
+  expect(world.clients.created.get('1')).toBe(1)
   expect(annotations()).not.toHaveProperty([key])
   change(world, { image: 'app:2' })
   await serving(world, 1, '2')

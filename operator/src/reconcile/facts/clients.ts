@@ -2,7 +2,7 @@
 // StatefulSet records, so one decision about a release, or about its rollback, covers both tiers.
 
 import type { Release } from '../../api/application.ts'
-import { STOPPED_REPLICAS_ANNOTATION } from '../../api/clients.ts'
+import { EVICTABLE_ANNOTATION, STOPPED_REPLICAS_ANNOTATION } from '../../api/clients.ts'
 import type { KubeObject, ObjectMeta } from '../../api/kube-object.ts'
 import { belongsTo, TEMPLATE_ANNOTATION } from '../../api/labels.ts'
 import { buildClientTemplate, type ClientTemplate, evictable } from '../../resources/clients.ts'
@@ -56,12 +56,18 @@ export function clientTierOf(
   const { spec, status } = (deployment ?? {}) as RawDeployment
   const context = { cluster: { ...cluster, spec: { ...cluster.spec, ...release } }, options }
   const annotations = spec?.template?.metadata?.annotations
-  const wanted =
+  const built =
     release?.application?.clients &&
-    evictable(buildClientTemplate({ ...context, renderer }, cluster.status.clusterId), annotations)
+    buildClientTemplate({ ...context, renderer }, cluster.status.clusterId)
   const mark = annotations?.[TEMPLATE_ANNOTATION]
   const stopped = deployment?.metadata.annotations?.[STOPPED_REPLICAS_ANNOTATION] ?? ''
   const staying = instances.filter(({ pod }) => !pod.isTerminating)
+  // The annotation alone must not replace pods, after an operator upgrade or in a rollback.
+  const lacksAnnotation =
+    built?.mark === mark
+      ? annotations?.[EVICTABLE_ANNOTATION] === undefined
+      : staying.some(({ pod }) => pod.revision === built?.mark && pod.isEvictable !== true)
+  const wanted = built === undefined || lacksAnnotation ? built : evictable(built)
   // A newer operator may have rendered the template differently, and it is left unchanged.
   const isForeign = renderer > options.newestRenderer && deployment !== undefined
   return {

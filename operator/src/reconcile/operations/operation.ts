@@ -1,7 +1,8 @@
 // Decides which operation is running and how it continues. Operations run one at a time. Each is
 // recorded in the status before its first action, and runs to its end even if the spec changes.
 // Only scaling can be reversed, and only a recovery aborts another operation. A rollout that waits
-// for client pods makes way, and starts again later. Nothing in this directory does I/O.
+// for client pods makes way, as does scaling for a broken program's rollout, and starts again later.
+// Nothing in this directory does I/O.
 
 import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
@@ -25,7 +26,7 @@ import { advanceRecover } from './recover.ts'
 import { advanceResize, isRecreationNeeded, nextToDisrupt } from './resize.ts'
 import { advanceHibernate, advanceWake, hibernationNeeded } from './hibernate.ts'
 import { learnersOf, ordinalsBelow, votersOf } from '../facts/roster.ts'
-import { advanceRollout, isRolloutNeeded, mayMakeWay } from './rollout.ts'
+import { advanceRollout, isRolloutNeeded, mayMakeWay, mustInterrupt } from './rollout.ts'
 import { isOverdue } from './deadline.ts'
 import { withoutDrain } from './drain.ts'
 import { applicationVersions } from './release.ts'
@@ -165,8 +166,9 @@ function continueOperation(facts: Facts, latched: OperationStatus): Work {
   }
 }
 
-/** Returns the change to the voters that need not wait for a rollout of the client pods. */
+/** Returns the operation that goes first. The recorded one starts again afterwards. */
 function passingOperationOf(facts: Facts, latched: OperationStatus): Requested | undefined {
+  if (mustInterrupt(facts, latched)) return { type: 'Rollout' }
   if (latched.type !== 'Rollout' || !mayMakeWay(facts, latched)) return undefined
   return facts.cluster.spec.replicas === 0 ? { type: 'Hibernate' } : voterChangeOf(facts)
 }

@@ -11,6 +11,7 @@ import { acting, type Advance, type Advancing, denied, DONE, waiting } from './a
 import { awaitingClients, doClientsGoFirst, isClientRolloutNeeded } from './client-rollout.ts'
 import { applicationProblem } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
+import { isOverdue } from './deadline.ts'
 import { mayDisrupt } from './gate.ts'
 import type { MemberView } from '../facts/members.ts'
 import { isUpdated } from './release.ts'
@@ -38,6 +39,17 @@ export function mayMakeWay(facts: Facts, rollout: OperationStatus): boolean {
   if (outdatedPods(facts)?.length !== 0) return false
   if (spec.replicas > 0 && spec.update.onFailure !== 'Rollback') return true
   return conditionOf(status.conditions, 'Progressing')?.reason === 'Stalled'
+}
+
+/** True if scaling may be waiting for a broken program, which only a rollout can replace. */
+export function mustInterrupt(facts: Facts, scaling: OperationStatus): boolean {
+  const { type, step } = scaling
+  const isResumable =
+    type === 'ScaleUp' ? step !== 'DropLearner' : type === 'ScaleDown' && step === 'AwaitGate'
+  if (!isResumable || !isRolloutNeeded(facts)) return false
+  if (isFailingOnTrial(facts) && facts.members.some((one) => isSuspect(facts, one))) return true
+  const hasOldProgram = outdatedPods(facts)?.some((pod) => pod.applicationVersion !== undefined)
+  return hasOldProgram === true && isOverdue(facts, scaling)
 }
 
 export const advanceRollout: Advancing = (facts) => {

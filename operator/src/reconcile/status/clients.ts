@@ -49,13 +49,17 @@ function desiredCount(model: Model, { stoppedReplicas, replicas }: ClientTier): 
  * that is not ready anyway, such as a new or woken one.
  */
 export function whyUnserved(model: Model): string | undefined {
-  const { clients: tier, cluster } = model
+  const wasReady = conditionOf(model.cluster.status.conditions, 'Ready')?.status === 'True'
+  const isPlain = model.clients?.release?.application?.plainVoters === true
+  return wasReady && !isPlain ? undefined : whyNoneReady(model)
+}
+
+function whyNoneReady(model: Model): string | undefined {
+  const { clients: tier } = model
   if (tier?.wanted === undefined || tier.isBehind || desiredCount(model, tier) === 0)
     return undefined
   const pods = tier.replicas === 0 ? [] : [...tier.updated, ...tier.outdated]
   if (pods.some(({ pod }) => pod.isReady)) return undefined
-  const wasReady = conditionOf(cluster.status.conditions, 'Ready')?.status === 'True'
-  if (wasReady && tier.release?.application?.plainVoters !== true) return undefined
   return `${whyHeld(model, tier) ?? 'the client pods are restarting'}; no client pod is ready`
 }
 
@@ -66,7 +70,7 @@ function whyStuck(model: Model): string | undefined {
   const isLate = updated.some(
     ({ pod }) => !pod.hasStarted && secondsSince(model.observed, pod.createdAt) >= limit,
   )
-  return isLate || (updated.length === 0 && refusal !== undefined) ? whyUnserved(model) : undefined
+  return isLate || (updated.length === 0 && refusal !== undefined) ? whyNoneReady(model) : undefined
 }
 
 export function clientsHealth(model: Model): FindingOf<'MembersHealthy'> | undefined {

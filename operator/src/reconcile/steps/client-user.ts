@@ -23,6 +23,7 @@ import {
 import type { Facts } from '../facts/facts.ts'
 import { secondsSince } from '../facts/time.ts'
 import type { ClientSecretFacts } from '../observed.ts'
+import { isOnHold } from '../operations/operation.ts'
 import { overOf } from '../tls/tls-views.ts'
 import { changeActions } from './auth.ts'
 
@@ -91,6 +92,11 @@ export function withRotation(facts: Facts, ready: FindingOf<'AuthReady'>): Findi
   const secret = clients?.secret
   if (ready.status !== 'True' || secret?.user === undefined) return ready
   if (secret.phase === 'settled' && !isDue(facts, secret)) return ready
+  if (isOnHold(facts) || secret.works?.[secret.user] === undefined) {
+    const until = isOnHold(facts) ? 'continues (see Progressing)' : 'can log in as their user'
+    const message = `${ready.message}; any earlier password of the client pods stays valid until the operator ${until}`
+    return { ...ready, message }
+  }
   const holdout = holdoutOf(facts, secret.user)
   const wait = holdout && `, or up to ${SWITCH_SECONDS_MAX} s while ${holdout} has not switched`
   const step =
