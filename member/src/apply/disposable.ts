@@ -63,7 +63,7 @@ export function evict(store: Store, space: Space): void {
 
 /** Returns the lowest quota that evicts no counter and no message, even after `addedBytes` more. */
 export function quotaSparingAllButCache(
-  { store, durableBytes }: { readonly store: Store; readonly durableBytes: number },
+  { store, durableBytes }: { store: Pick<Store, 'disposables'>; durableBytes: number },
   addedBytes: number,
 ): number {
   const needs = DISPOSABLE_CLASSES.map((name, i) =>
