@@ -5,7 +5,7 @@ import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { MemberView } from '../node/facade.ts'
 
 const NO_SPACE_REMEDY =
-  'compact the history (raftbase compaction, or -compact-at-quota), delete keys that are not needed, raise -quota-backend-bytes, or free disk space if the disk is full'
+  "if this member's disk is full, free space on it; otherwise compact the history (raftbase compaction, or -compact-at-quota), delete keys that are not needed, or raise -quota-backend-bytes"
 
 /** The subscription lasts as long as the member. */
 export function logAlarms(

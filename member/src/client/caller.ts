@@ -6,6 +6,7 @@ import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
 import { CODES } from '../grpc/status.ts'
+import { AbortListeners } from './abort-listeners.ts'
 import type { SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 import type { Method } from './methods.ts'
@@ -53,6 +54,7 @@ export class Caller {
   isClosing = false
   /** Reports a state that needs a person, once for each key. The library's clients replace it. */
   warn: (key: string, message: string) => void = () => undefined
+  readonly abortListeners = new AbortListeners()
   readonly watchCalls: WatchCalls
   readonly watchReads = new ReadLimiter()
   readonly watchRetries: WatchRetries

@@ -154,7 +154,7 @@ const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set([
 export function isRetryable({ code, details }: RaftbaseError, isIdempotent: boolean): boolean {
   if (details['isLasting'] === true) return false
   // A proxy also refuses requests while its authorization service is down.
-  if (details['httpStatus'] !== undefined && code !== 'OUTCOME_UNKNOWN') return true
+  if (details['httpStatus'] === 401 || details['httpStatus'] === 403) return true
   return TRANSIENT_CODES.has(code) || (isIdempotent && code === 'OUTCOME_UNKNOWN')
 }
 

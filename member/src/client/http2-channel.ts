@@ -43,6 +43,13 @@ const SILENT: Status = {
 }
 const LATE = status('unavailable', 'no answer came in time')
 const UNREADABLE = status('unavailable', 'the answer is too large, or compressed')
+const TOO_LARGE_FOR_PROXY: Status = {
+  ...status(
+    'resourceExhausted',
+    'a proxy answered with HTTP 413: send less, or raise its size limit',
+  ),
+  details: { httpStatus: 413 },
+}
 const HTTP_REFUSALS: Readonly<Record<number, keyof typeof CODES>> = {
   401: 'unauthenticated',
   403: 'permissionDenied',
@@ -602,6 +609,7 @@ function httpStatusOf(fields: readonly Field[]): Status | undefined {
   const httpStatus = Number(fieldOf(fields, ':status') ?? 200)
   const isGrpc = fieldOf(fields, 'content-type')?.startsWith('application/grpc') ?? true
   if (httpStatus < 200 || (httpStatus === 200 && isGrpc)) return undefined
+  if (httpStatus === 413) return TOO_LARGE_FOR_PROXY
   const message = `the endpoint answered with HTTP ${httpStatus} instead of gRPC: check that it is a member's client URL, or a proxy that admits this client and reaches a member`
   return { ...status(HTTP_REFUSALS[httpStatus] ?? 'unavailable', message), details: { httpStatus } }
 }

@@ -164,7 +164,7 @@ export class Watch {
       this.#onAbort()
       return
     }
-    options.signal?.addEventListener('abort', this.#onAbort)
+    caller.abortListeners.add(options.signal, this.#onAbort)
     const { since } = options
     this.#hold = since === undefined ? caller.holdWrites() : undefined
     if (startsWithValues(options)) this.#followAfter(this.#load().then((read) => since ?? read))
@@ -199,7 +199,7 @@ export class Watch {
     // The stack trace of the abort refers to the reader, so the registry would keep both for ever.
     ABANDONED.unregister(this)
     this.#closed.abort()
-    this.#options.signal?.removeEventListener('abort', this.#onAbort)
+    this.#caller.abortListeners.delete(this.#options.signal, this.#onAbort)
     this.#stream?.close()
     this.#markStarted()
     this.#wakeReader?.()

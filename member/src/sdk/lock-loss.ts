@@ -5,7 +5,7 @@ import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 const EXPLANATIONS = {
   blocked: "this program's event loop was blocked or paused until ttlSeconds had run out",
   expired:
-    "it was not renewed within ttlSeconds, because no majority of the members responded or this program's event loop was blocked",
+    "it was not renewed within ttlSeconds, because no majority of the members responded, the connection was congested, or this program's event loop was blocked",
   deleted: 'its key was deleted, or its lease was revoked or has expired',
   released: 'this program released it by calling close() or leave()',
   unconfirmed: 'the cluster did not confirm that it is still held',

@@ -208,6 +208,7 @@ test.each([
   [200, 'OUTCOME_UNKNOWN'],
   [401, 'UNAUTHENTICATED'],
   [403, 'PERMISSION_DENIED'],
+  [413, 'REQUEST_TOO_LARGE'],
   [502, 'OUTCOME_UNKNOWN'],
 ])("a proxy's page with status %i is %s, and the client fails over", async (httpStatus, code) => {
   const proxy = createServer((_, response) => {
@@ -218,8 +219,8 @@ test.each([
   const error = errorOf(await call('/write'))
   expect(error).toMatchObject({ code, message, details: { httpStatus } })
   expect([isRetryable(error, true), isRetryable(error, false)]).toEqual([
-    true,
-    code !== 'OUTCOME_UNKNOWN',
+    httpStatus !== 413,
+    [401, 403].includes(httpStatus),
   ])
   expect(await whoAnswers()).toBe('b')
 })

@@ -1,5 +1,6 @@
 // Tests where a program's watch starts, and where it resumes after its connection is lost.
 
+import { getEventListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import { type Change, changesOf } from '../../../member/src/sdk/changes.ts'
@@ -237,4 +238,16 @@ test('watches that wait for their turn to read outlast a compaction', async () =
   member.compact()
   await program.pass(4000)
   expect(watches.at(-1)!.seen).toEqual(['+a=old'])
+})
+
+test('watches share one listener on their signal, which ends them all', async () => {
+  const program = new Program()
+  const stop = new AbortController()
+  const { signal } = stop
+  const watches = ['a', 'b'].map((key) => collect(program.cluster.watch({ key, signal })))
+  expect(getEventListeners(signal, 'abort')).toHaveLength(1)
+  stop.abort('enough')
+  await program.pass(0)
+  for (const { outcome } of watches) expect(outcome).toEqual({ error: 'enough' })
+  expect(getEventListeners(signal, 'abort')).toEqual([])
 })
