@@ -532,3 +532,14 @@ test('a restart replaces the voters and then the client pods', async () => {
   await world.until('all have restarted', () => world.clients.pods().every(isNew))
   await serving(world, 2)
 })
+
+test('the status names a quota or a pause that holds the Deployment back', async () => {
+  const world = await started({ clients: { replicas: 2 } })
+  const conditions = [{ type: 'ReplicaFailure', message: 'exceeded quota' }]
+  world.store.patch(CLIENTS, { status: { conditions } }, 'status')
+  await world.runSteps(10)
+  expect(said(world)).toMatch(/^AllUpdated: .*exceeded quota$/)
+  world.store.patch(CLIENTS, { spec: { paused: true } })
+  change(world, { image: 'app:2' })
+  await world.until('the pause is named', () => said(world).includes('kubectl rollout resume'))
+})

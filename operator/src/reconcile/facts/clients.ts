@@ -28,6 +28,7 @@ export interface ClientTier {
   readonly outdated: readonly ClientObservation[]
   /** True if the Deployment's controller confirms that it creates no pod of an older template. */
   readonly isConfirmed: boolean
+  readonly isPaused: boolean
   /** Why Kubernetes refuses to create a pod. */
   readonly refusal: string | undefined
 }
@@ -35,6 +36,7 @@ export interface ClientTier {
 interface RawDeployment {
   readonly spec?: {
     readonly replicas?: number
+    readonly paused?: boolean
     readonly template?: { readonly metadata?: ObjectMeta }
   }
   readonly status?: {
@@ -84,6 +86,7 @@ export function clientTierOf(
     isConfirmed:
       status?.observedGeneration === deployment?.metadata.generation &&
       (status?.replicas ?? 0) === (status?.updatedReplicas ?? 0),
+    isPaused: spec?.paused === true,
     refusal: status?.conditions?.find(({ type }) => type === 'ReplicaFailure')?.['message'],
   }
 }

@@ -15,6 +15,7 @@ import { crashOf, divergenceOf, isOnTrial, keepsFailing, whyUnproven } from './t
 
 /** A pod with one of these reasons has not failed, and may yet start. */
 const PENDING_REASONS = new Set(['ContainerCreating', 'PodInitializing', 'Unschedulable'])
+const PAUSED = 'the Deployment is paused until you run `kubectl rollout resume` on it'
 
 /** Returns a problem that is more than a slow start or a lack of nodes. */
 export function clientFailure(facts: Facts, client: ClientObservation): string | undefined {
@@ -90,13 +91,16 @@ function firstFault(facts: Facts): string | undefined {
 }
 
 /** Says why no further pod may get the Deployment's template. */
-export function whyHeld(facts: Facts, { updated, refusal }: ClientTier): string | undefined {
+export function whyHeld(facts: Facts, tier: ClientTier): string | undefined {
+  const { updated, outdated, refusal, isPaused } = tier
   const fault = firstFault(facts)
   if (fault !== undefined || updated.some((client) => hasPassed(facts, client))) return fault
   const { minHealthySeconds } = facts.cluster.spec.update
   const young = `it has run for less than ${minHealthySeconds} s (spec.update.minHealthySeconds)`
   const cause = firstOf(updated, (client) => whyUnsound(facts, client) ?? young)
   if (cause !== undefined) return cause
+  // The operator itself pauses only a Deployment that has no pods yet.
+  if (isPaused && outdated.length > 0) return PAUSED
   return refusal === undefined ? 'no new pod exists yet' : `Kubernetes refused a pod: ${refusal}`
 }
 
@@ -120,7 +124,8 @@ export function awaitingClients(facts: Facts): Advance | undefined {
   if (held !== undefined) return waiting('WaitReady', held, name)
   if (tier.outdated.length === 0) return undefined
   const unready = firstOf(tier.updated, (one) => (one.pod.isReady ? undefined : whyNotReady(one)))
-  return waiting('RollClients', unready ?? tier.refusal ?? 'its pods are being replaced', name)
+  const obstacle = tier.isPaused ? PAUSED : tier.refusal
+  return waiting('RollClients', unready ?? obstacle ?? 'its pods are being replaced', name)
 }
 
 /**

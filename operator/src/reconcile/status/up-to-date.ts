@@ -55,6 +55,9 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
     return { type, status: 'False', reason: 'RolloutInProgress', message: changing }
   }
   if (old.length === 0) {
+    const { refusal } = model.clients ?? {}
+    const refused =
+      refusal === undefined ? '' : `; Kubernetes refuses further client pods: ${refusal}`
     return (
       clientsPending(model) ??
       restampPending(model) ??
@@ -63,7 +66,7 @@ export function upToDate(model: Model): FindingOf<'UpToDate'> {
         type,
         status: 'True',
         reason: 'AllUpdated',
-        message: updatedMessage(model),
+        message: updatedMessage(model) + refused,
       }
     )
   }

@@ -39,8 +39,7 @@ export function planClients(model: Model): readonly Action[] {
   if (live.metadata.deletionTimestamp !== undefined) return []
   if (isObsolete(model, tier)) return clientsDeletion(model)
   const [update, scale] = [updateOf(model, tier, live), scaleOf(model, tier, live)]
-  const isPaused = (live['spec'] as { readonly paused?: boolean }).paused === true
-  return isPaused || areClientsStopped(model) ? [...scale, ...update] : [...update, ...scale]
+  return tier.isPaused || areClientsStopped(model) ? [...scale, ...update] : [...update, ...scale]
 }
 
 export function clientsDeletion({ clients }: Model): readonly Action[] {
