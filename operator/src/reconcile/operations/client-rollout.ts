@@ -15,7 +15,6 @@ import { crashOf, divergenceOf, isOnTrial, keepsFailing, whyUnproven } from './t
 
 /** A pod with one of these reasons has not failed, and may yet start. */
 const PENDING_REASONS = new Set(['ContainerCreating', 'PodInitializing', 'Unschedulable'])
-const PAUSED = 'the Deployment is paused until you run `kubectl rollout resume` on it'
 
 /** Returns a problem that is more than a slow start or a lack of nodes. */
 export function clientFailure(facts: Facts, client: ClientObservation): string | undefined {
@@ -100,7 +99,7 @@ export function whyHeld(facts: Facts, tier: ClientTier): string | undefined {
   const cause = firstOf(updated, (client) => whyUnsound(facts, client) ?? young)
   if (cause !== undefined) return cause
   // The operator itself pauses only a Deployment that has no pods yet.
-  if (isPaused && outdated.length > 0) return PAUSED
+  if (isPaused && outdated.length > 0) return pausedText(facts)
   return refusal === undefined ? 'no new pod exists yet' : `Kubernetes refused a pod: ${refusal}`
 }
 
@@ -124,7 +123,7 @@ export function awaitingClients(facts: Facts): Advance | undefined {
   if (held !== undefined) return waiting('WaitReady', held, name)
   if (tier.outdated.length === 0) return undefined
   const unready = firstOf(tier.updated, (one) => (one.pod.isReady ? undefined : whyNotReady(one)))
-  const obstacle = tier.isPaused ? PAUSED : tier.refusal
+  const obstacle = tier.isPaused ? pausedText(facts) : tier.refusal
   return waiting('RollClients', unready ?? obstacle ?? 'its pods are being replaced', name)
 }
 
@@ -189,4 +188,9 @@ export function haveClientsPassedTrial(facts: Facts): boolean {
   return (
     secondsSince(facts.observed, trial.since) >= facts.cluster.spec.update.progressDeadlineSeconds
   )
+}
+
+function pausedText({ cluster: { metadata } }: Facts): string {
+  const command = `kubectl rollout resume deployment ${clientsName(metadata.name)} -n ${metadata.namespace}`
+  return `the Deployment is paused until you run \`${command}\``
 }
