@@ -98,7 +98,7 @@ async function mustProgress(scenario: Scenario, programs: readonly Program[], wh
 
 class Program {
   readonly name: string
-  /** What this program has achieved in the current period. */
+  /** The kinds of progress that this program has made in the current period. */
   readonly done = new Set<string>()
   readonly #world: Scenario['cluster']['world']
 

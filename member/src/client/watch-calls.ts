@@ -76,7 +76,7 @@ interface Slot {
   /** The number of progress requests that preceded the watcher. */
   earlierRequests: number
   created?: { readonly id: bigint; readonly revision: number }
-  /** What has arrived since the watcher was paused, or undefined while it is not. */
+  /** The bytes that have arrived since the watcher was paused, or undefined while it is not. */
   pausedBytes?: number | undefined
 }
 

@@ -9,7 +9,7 @@ const REFUSED_PER_ROUND = 100
 /** Without shared calls, each retry reaches the member. */
 const UNSHARED_PER_ROUND = 500
 
-/** What the retries of one round have in common. */
+/** The state that the retries of one round share. */
 export interface Round {
   /** The result of a linearizable read that one of them has begun. */
   revision?: Promise<number>

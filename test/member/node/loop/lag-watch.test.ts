@@ -1,4 +1,4 @@
-// What a member that cannot follow its cluster tells its clients and its program.
+// Tests the errors and warnings of a member that cannot follow its cluster.
 // test/sim/progress.ts checks the effect on everybody else.
 
 import { expect, test } from 'vitest'
