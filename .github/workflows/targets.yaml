@@ -72,7 +72,7 @@ jobs:
         with:
           version: ${{ matrix.helm || 'v4.3.1' }}
       - if: contains(matrix.needs, 'servers')
-        name: Install etcd, etcdctl, kube-apiserver, kube-controller-manager, fish, promtool, s3-server
+        name: Install etcd, etcdctl, kube-apiserver, kube-controller-manager, fish, promtool, redis-server, s3-server
         run: |
           tools=$RUNNER_TEMP/tools
           mkdir "$tools"
@@ -85,7 +85,7 @@ jobs:
             chmod +x "$tools/$program"
           done
           sudo apt-get update -qq
-          sudo apt-get install -y -qq --no-install-recommends fish prometheus
+          sudo apt-get install -y -qq --no-install-recommends fish prometheus redis-server
           command -v promtool || sudo apt-get install -y -qq promtool
           make s3-server
       - if: contains(matrix.needs, 'actionlint')
