@@ -1,7 +1,7 @@
 // The options that all adapters share. An adapter adds its own to ADAPTER_KINDS.
 
 import type { Cluster } from '../cluster.ts'
-import { checkArgument, checkOptions, type Kind, type Kinds, NAME } from '../options.ts'
+import { checkArgument, checkOptions, FLAG, type Kind, type Kinds, NAME } from '../options.ts'
 
 /** This is long enough for an election after the leader has failed. */
 export const ADAPTER_TIMEOUT_MS = 2000
@@ -13,6 +13,9 @@ export interface AdapterLogger {
   warn(fields: object, message: string): void
 }
 
+/** A member or a client, or the promise of one that `openCluster` returns. */
+export type ClusterSource = Cluster | PromiseLike<Cluster>
+
 export interface AdapterOptions {
   /** Every key of the adapter begins with this text. */
   readonly prefix?: string | undefined
@@ -20,6 +23,8 @@ export interface AdapterOptions {
   readonly timeoutMs?: number | undefined
   /** Is told of outages and failures. Without a logger, they become process warnings. */
   readonly logger?: AdapterLogger | undefined
+  /** With false, the adapter accepts a version of its library that it was not tested with. */
+  readonly checkVersion?: boolean | undefined
 }
 
 export const ADAPTER_KINDS: Kinds<AdapterOptions> = {
@@ -32,22 +37,23 @@ export const ADAPTER_KINDS: Kinds<AdapterOptions> = {
     accepted: 'a logger with the methods info and warn, such as pino or console',
     isValid: (value) => hasMethod(value, 'info') && hasMethod(value, 'warn'),
   },
+  checkVersion: FLAG,
 }
 
 /** This tests the shape, because a program may have two copies of the package. */
 export const CLUSTER: Kind = {
-  accepted: 'a member or a client as its first argument: await the result of startMember',
+  accepted: 'a member or a client as its first argument: pass the result of openCluster()',
   isValid: (value) => hasMethod(value, 'watch') && hasMethod((value as Cluster).kv, 'get'),
 }
 
-/** Throws INVALID_ARGUMENT unless an adapter was given a cluster and only these options. */
+/** Throws INVALID_ARGUMENT unless an adapter was given a cluster or a promise, and only these options. */
 export function checkAdapterArguments(
   adapter: string,
-  cluster: Cluster,
+  cluster: ClusterSource,
   options: unknown,
   kinds: Readonly<Record<string, Kind>>,
 ): void {
-  checkArgument(adapter, 'cluster', cluster, CLUSTER)
+  if (!hasMethod(cluster, 'then')) checkArgument(adapter, 'cluster', cluster, CLUSTER)
   checkOptions(adapter, options, kinds)
 }
 

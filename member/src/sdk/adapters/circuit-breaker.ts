@@ -6,8 +6,13 @@ import { type Clock, systemClock } from '../../../../lib/clock.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
-import type { Cluster } from '../cluster.ts'
-import { ADAPTER_TIMEOUT_MS, type AdapterLogger, type AdapterOptions } from './adapter-options.ts'
+import {
+  ADAPTER_TIMEOUT_MS,
+  type AdapterLogger,
+  type AdapterOptions,
+  type ClusterSource,
+} from './adapter-options.ts'
+import { ClusterHandle } from './cluster-handle.ts'
 
 /** One slow call is no outage, so new calls wait at least this long for the first probe. */
 const CONFIRM_MS = 250
@@ -31,7 +36,7 @@ export interface BreakerOptions extends AdapterOptions {
 }
 
 export class CircuitBreaker {
-  readonly #cluster: Cluster
+  readonly handle: ClusterHandle
   readonly #options: BreakerOptions
   readonly #clock: Clock
   readonly #reportedAtMs = new Map<ErrorCode, number>()
@@ -42,10 +47,11 @@ export class CircuitBreaker {
   #isOutageReported = false
   #lastCallMs = 0
 
-  constructor(cluster: Cluster, options: BreakerOptions, clock: Clock = systemClock) {
-    this.#cluster = cluster
+  constructor(cluster: ClusterSource, options: BreakerOptions, clock: Clock = systemClock) {
+    this.handle = new ClusterHandle(options.adapter, cluster, clock)
     this.#options = options
     this.#clock = clock
+    this.handle.onSettled((failure) => failure && this.#reportFailure(failure))
   }
 
   /**
@@ -62,7 +68,7 @@ export class CircuitBreaker {
     }
     if (this.#outage !== undefined) throw refusal(this.#outage)
     try {
-      const result = await call({ timeoutMs })
+      const result = await this.handle.whenOpen(timeoutMs, (_, options) => call(options))
       if (this.#outage === undefined) this.#reportRecovery()
       return result
     } catch (error) {
@@ -118,7 +124,7 @@ export class CircuitBreaker {
   /** Returns the failure if the cluster is unavailable. The next call will meet any other error. */
   async #probe(timeoutMs: number): Promise<RaftbaseError | undefined> {
     try {
-      await this.#cluster.kv.get(this.#options.prefix, { timeoutMs })
+      await this.handle.whenOpen(timeoutMs, ({ kv }, call) => kv.get(this.#options.prefix, call))
       return undefined
     } catch (error) {
       return error instanceof RaftbaseError && isOutage(error) ? error : undefined
@@ -146,7 +152,7 @@ export class CircuitBreaker {
 
   #log(level: keyof AdapterLogger, message: string, err?: RaftbaseError): void {
     const { adapter, logger, isQuietOnClose = false } = this.#options
-    if (isQuietOnClose && this.#cluster.isClosing && isOutage(err)) return
+    if (isQuietOnClose && this.handle.isClosing && isOutage(err)) return
     try {
       if (logger !== undefined) return logger[level]({ adapter, ...(err && { err }) }, message)
     } catch {

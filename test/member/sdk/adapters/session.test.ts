@@ -212,6 +212,6 @@ test('bad input is refused with the name of its field, and without its value', a
   const reasons = await Promise.all(failures.map((call) => call.catch((error: unknown) => error)))
   expect(reasons).toMatchObject(fields.map((field) => ({ details: { field } })))
   expect(String(reasons[3])).not.toContain('secret')
-  expect(() => new SessionStore(Promise.resolve(program.cluster) as never)).toThrow('await')
+  expect(() => new SessionStore({} as never)).toThrow('openCluster()')
   expect(() => new SessionStore(program.cluster, { ttl: 5 } as never)).toThrow('mean ttlSeconds')
 })

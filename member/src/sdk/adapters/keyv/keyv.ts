@@ -8,9 +8,15 @@ import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import { checkArgument, type Kind } from '../../options.ts'
-import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
+import {
+  ADAPTER_KINDS,
+  type AdapterOptions,
+  checkAdapterArguments,
+  type ClusterSource,
+} from '../adapter-options.ts'
 import { boundedKey, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
+import { checkVersion } from '../versions.ts'
 import { StaleKeys } from './stale-keys.ts'
 
 interface Header {
@@ -34,25 +40,27 @@ const SERIALIZED: Kind = {
 export class KeyvRaftbase {
   /** Keyv sets this. */
   namespace: string | undefined = undefined
-  /** Keyv 5 offers `iterator` only for the dialects that it knows. */
-  readonly opts: { dialect: string } = { dialect: 'etcd' }
-  readonly #kv: Cluster['kv']
+  /** Keyv 5 offers `iterator` only for the dialects that it knows. Up to 5.1, it searches `url`. */
+  readonly opts: { dialect: string; url: string } = {
+    dialect: 'etcd',
+    url: 'raftbase, in place of redis',
+  }
   readonly #root: string
   readonly #breaker: CircuitBreaker
   readonly #stale: StaleKeys
   #isKeyv6 = false
   #ownerCount = 0
 
-  constructor(cluster: Cluster, options: AdapterOptions = {}) {
+  constructor(cluster: ClusterSource, options: AdapterOptions = {}) {
     checkAdapterArguments('KeyvRaftbase', cluster, options, ADAPTER_KINDS)
+    checkVersion('KeyvRaftbase', ['keyv'], options)
     const { prefix = 'cache/' } = options
-    this.#kv = cluster.kv
     this.#root = prefix
     const report = { adapter: ADAPTER, consequence: 'the cache misses' }
     this.#breaker = new CircuitBreaker(cluster, { ...options, ...report, prefix })
     this.#stale = new StaleKeys(
       (target) => this.#remove(target),
-      () => cluster.isClosing,
+      () => this.#breaker.handle.isClosing,
     )
     // Only Keyv 6 reads this property. If it is undefined, Keyv 6 passes relative TTLs as Keyv 5
     // does, and the two differ only in the result that they expect of `deleteMany`.
@@ -178,6 +186,11 @@ export class KeyvRaftbase {
   /** Makes a last attempt to delete stale entries. The cluster stays open. */
   async disconnect(): Promise<void> {
     await this.#stale.close().catch(ifUnavailable)
+  }
+
+  /** Only a call that the circuit breaker runs may read this. */
+  get #kv(): Cluster['kv'] {
+    return this.#breaker.handle.cluster.kv
   }
 
   get #prefix(): string {

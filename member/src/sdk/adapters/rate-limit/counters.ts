@@ -7,7 +7,7 @@ import type { CallOptions } from '../../../client/channel.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import type { Kinds } from '../../options.ts'
-import { ADAPTER_KINDS, type AdapterOptions } from '../adapter-options.ts'
+import { ADAPTER_KINDS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
 
@@ -36,14 +36,12 @@ export interface Count {
 const ADAPTER = 'raftbase/rate-limit'
 
 export class Counters {
-  readonly #kv: Cluster['kv']
   readonly #prefix: string
   readonly #breaker: CircuitBreaker
   #hasWarned = false
 
-  constructor(cluster: Cluster, given: RateLimitOptions) {
+  constructor(cluster: ClusterSource, given: RateLimitOptions) {
     const { prefix = 'rate-limit/', timeoutMs, logger, whenUnavailable } = given
-    this.#kv = cluster.kv
     this.#prefix = prefix
     const consequence =
       whenUnavailable === 'allow'
@@ -106,6 +104,11 @@ export class Counters {
   /** Resolves with true if a counter existed. */
   async delete(key: string | { readonly prefix: string }): Promise<boolean> {
     return (await this.#run((call) => this.#kv.delete(key, call()))).count > 0
+  }
+
+  /** Only a call that the circuit breaker runs may read this. */
+  get #kv(): Cluster['kv'] {
+    return this.#breaker.handle.cluster.kv
   }
 
   async #add(key: string, by: number, windowMs: number, call: () => CallOptions): Promise<Count> {

@@ -2,9 +2,9 @@
 
 import { systemClock } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import type { Cluster } from '../../cluster.ts'
 import { type Kinds, NAME } from '../../options.ts'
-import { checkAdapterArguments } from '../adapter-options.ts'
+import { checkAdapterArguments, type ClusterSource } from '../adapter-options.ts'
+import { checkVersion } from '../versions.ts'
 import {
   type Count,
   Counters,
@@ -46,8 +46,9 @@ export class ExpressRateLimitStore {
   #settings: ExpressLimiterSettings | undefined
   #isReused = false
 
-  constructor(cluster: Cluster, options: ExpressRateLimitOptions = {}) {
+  constructor(cluster: ClusterSource, options: ExpressRateLimitOptions = {}) {
     checkAdapterArguments('ExpressRateLimitStore', cluster, options, KINDS)
+    checkVersion('ExpressRateLimitStore', ['express-rate-limit'], options)
     this.#counters = new Counters(cluster, options)
     this.#options = options
   }

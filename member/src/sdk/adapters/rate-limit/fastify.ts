@@ -2,8 +2,8 @@
 // for a child for each route that has settings of its own.
 
 import { callbackify } from 'node:util'
-import type { Cluster } from '../../cluster.ts'
-import { checkAdapterArguments } from '../adapter-options.ts'
+import { checkAdapterArguments, type ClusterSource } from '../adapter-options.ts'
+import { checkVersion } from '../versions.ts'
 import {
   type Count,
   Counters,
@@ -38,12 +38,13 @@ interface Settings {
 
 /** Returns the class to pass as the `store` of @fastify/rate-limit. */
 export function fastifyRateLimitStore(
-  cluster: Cluster,
+  cluster: ClusterSource,
   options: RateLimitOptions = {},
 ): new (
   settings: object,
 ) => FastifyLimiterStore {
   checkAdapterArguments('fastifyRateLimitStore', cluster, options, RATE_LIMIT_KINDS)
+  checkVersion('fastifyRateLimitStore', ['@fastify/rate-limit'], options)
   const counters = new Counters(cluster, options)
   return class extends RouteStore {
     constructor(settings: Settings) {

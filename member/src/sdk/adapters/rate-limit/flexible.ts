@@ -2,14 +2,13 @@
 // implements blocking and insurance. The library is loaded by the first call, because the users of
 // the other two rate limiters do not have it.
 
-import { createRequire } from 'node:module'
 /** @ts-ignore The published declarations must also compile where this optional peer is missing. */
 import type * as Flexible from 'rate-limiter-flexible'
-import { RaftbaseError } from '../../../../../lib/errors.ts'
-import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import { checkArgument, type Kind } from '../../options.ts'
-import { checkAdapterArguments } from '../adapter-options.ts'
+import { checkAdapterArguments, type ClusterSource } from '../adapter-options.ts'
+import { loadFlexible } from '../optional-peers.ts'
+import { checkVersion } from '../versions.ts'
 import {
   type Count,
   Counters,
@@ -68,11 +67,12 @@ const KINDS = {
 
 /** Returns a limiter of rate-limiter-flexible, which must be installed. */
 export function flexibleRateLimiter(
-  cluster: Cluster,
+  cluster: ClusterSource,
   options: FlexibleRateLimitOptions,
 ): Flexible.RateLimiterStoreAbstract {
   checkAdapterArguments(CALL, cluster, options, KINDS)
-  const { Base, Result } = loadLibrary()
+  checkVersion(CALL, ['rate-limiter-flexible'], options)
+  const { Base, Result } = loadFlexible() as Library
   const { points, duration, blockDuration = 0, keyPrefix, whenUnavailable } = options
   const counters = new Counters(cluster, options)
   // The library puts `keyPrefix` into each key.
@@ -113,18 +113,4 @@ export function flexibleRateLimiter(
     }
   }
   return new RateLimiterRaftbase(options)
-}
-
-function loadLibrary(): Library {
-  const load = createRequire(import.meta.url)
-  try {
-    return {
-      Base: load('rate-limiter-flexible/lib/RateLimiterStoreAbstract.js') as Library['Base'],
-      Result: load('rate-limiter-flexible/lib/RateLimiterRes.js') as Library['Result'],
-    }
-  } catch (cause) {
-    if ((cause as { readonly code?: unknown }).code !== 'MODULE_NOT_FOUND') throw cause
-    const message = `${CALL} needs a package that is missing: run npm install rate-limiter-flexible`
-    throw new RaftbaseError('CONFIG_INVALID', message, { cause })
-  }
 }

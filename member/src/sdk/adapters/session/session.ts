@@ -2,13 +2,18 @@
 // emits `disconnect`, because express-session would then serve requests without their sessions.
 
 import { EventEmitter } from 'node:events'
-import { createRequire } from 'node:module'
 import { systemClock } from '../../../../../lib/clock.ts'
-import type { Cluster } from '../../cluster.ts'
 import { TTL } from '../../expiry.ts'
 import type { Kinds } from '../../options.ts'
-import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
+import {
+  ADAPTER_KINDS,
+  type AdapterOptions,
+  checkAdapterArguments,
+  type ClusterSource,
+} from '../adapter-options.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
+import { loadExpressSession } from '../optional-peers.ts'
+import { checkVersion } from '../versions.ts'
 import { SessionKeys, type SessionWrite } from './session-keys.ts'
 import {
   generationOf,
@@ -40,7 +45,6 @@ const TTL_SECONDS = 24 * 60 * 60
 
 /** Keeps sessions in the cluster, under the prefix `session/` by default. */
 export class SessionStore extends EventEmitter {
-  readonly #cluster: Cluster
   readonly #prefix: string
   readonly #ttlSeconds: number
   readonly #breaker: CircuitBreaker
@@ -48,11 +52,11 @@ export class SessionStore extends EventEmitter {
   readonly #storedIds = new WeakMap<object, unknown>()
   #expressStore: ExpressStore | undefined
 
-  constructor(cluster: Cluster, options: SessionStoreOptions = {}) {
+  constructor(cluster: ClusterSource, options: SessionStoreOptions = {}) {
     super()
     checkAdapterArguments('SessionStore', cluster, options, KINDS)
+    checkVersion('SessionStore', ['express-session', '@fastify/session'], options)
     const { prefix = 'session/', ttlSeconds = TTL_SECONDS, timeoutMs, logger } = options
-    this.#cluster = cluster
     this.#prefix = prefix
     this.#ttlSeconds = ttlSeconds
     const report = { adapter: 'raftbase/session', consequence: 'requests with a session fail' }
@@ -132,7 +136,7 @@ export class SessionStore extends EventEmitter {
   /** The package is loaded on first use, because a Fastify application does not have it. */
   get #express(): ExpressStore {
     this.#expressStore ??= (
-      createRequire(import.meta.url)('express-session') as { Store: { prototype: ExpressStore } }
+      loadExpressSession() as { Store: { prototype: ExpressStore } }
     ).Store.prototype
     return this.#expressStore
   }
@@ -162,7 +166,7 @@ export class SessionStore extends EventEmitter {
       let result: Result
       try {
         result = await this.#breaker.run((options) =>
-          operation(new SessionKeys(this.#cluster.kv, this.#prefix, options)),
+          operation(new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, options)),
         )
       } catch (error) {
         return callback?.(withStatus(error as Error))

@@ -6,8 +6,7 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 import { TIMEOUT_MS } from '../../../client/caller.ts'
 import type { CallOptions } from '../../../client/channel.ts'
-import type { Cluster } from '../../cluster.ts'
-import { ADAPTER_TIMEOUT_MS, type AdapterOptions } from '../adapter-options.ts'
+import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { CircuitBreaker } from '../circuit-breaker.ts'
 import { decodeEnvelope, encodeEnvelope, type Envelope, type Header } from './envelope.ts'
 import { type Answer, Peers } from './peers.ts'
@@ -38,7 +37,6 @@ export interface Question {
 
 export class Link {
   readonly #id = randomId()
-  readonly #cluster: Cluster
   readonly #topic: string
   readonly #timeoutMs: number
   readonly #listener: LinkListener
@@ -49,8 +47,7 @@ export class Link {
   /** The time at which the first hello was written. */
   #greetedAtMs: number | undefined
 
-  constructor(cluster: Cluster, options: LinkOptions, listener: LinkListener) {
-    this.#cluster = cluster
+  constructor(cluster: ClusterSource, options: LinkOptions, listener: LinkListener) {
     this.#topic = options.topic
     this.#timeoutMs = options.timeoutMs ?? ADAPTER_TIMEOUT_MS
     this.#listener = listener
@@ -61,7 +58,11 @@ export class Link {
       consequence: "events reach only this server's clients",
       isQuietOnClose: true,
     })
-    void this.#listen()
+    // The subscription has to precede the first hello, or it could miss the answers.
+    this.#breaker.handle.onSettled((failure) => {
+      if (failure === undefined) void this.#listen()
+      else this.#closed.abort()
+    })
     void this.#keepBeating()
   }
 
@@ -156,7 +157,9 @@ export class Link {
   /** Nobody waits for an event, so by default it may outlast a longer outage than a request. */
   async #post(bytes: Uint8Array, options?: CallOptions): Promise<void> {
     const timeoutMs = options?.timeoutMs ?? Math.max(TIMEOUT_MS, this.#timeoutMs)
-    await this.#cluster.publish(this.#topic, bytes, { timeoutMs })
+    await this.#breaker.handle.whenOpen(timeoutMs, (cluster, call) =>
+      cluster.publish(this.#topic, bytes, call),
+    )
   }
 
   /** Returns the time of the first hello. */
@@ -180,7 +183,7 @@ export class Link {
     const { signal } = this.#closed
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       try {
-        const subscription = this.#cluster.subscribe(this.#topic, { signal })
+        const subscription = this.#breaker.handle.cluster.subscribe(this.#topic, { signal })
         await subscription.started
         if (!isFirst) this.#listener.missed()
         for await (const { bytes } of subscription) this.#receive(bytes)

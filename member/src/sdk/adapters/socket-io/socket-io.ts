@@ -2,10 +2,15 @@
 
 import type { Adapter, ClusterMessage } from 'socket.io-adapter'
 import { systemTimers } from '../../../../../lib/clock.ts'
-import type { Cluster } from '../../cluster.ts'
 import type { Kinds } from '../../options.ts'
 import { TOPIC } from '../../topics/layout.ts'
-import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments } from '../adapter-options.ts'
+import {
+  ADAPTER_KINDS,
+  type AdapterOptions,
+  checkAdapterArguments,
+  type ClusterSource,
+} from '../adapter-options.ts'
+import { checkVersion } from '../versions.ts'
 import { Link, type LinkOptions } from './link.ts'
 import { answerWithoutNamespace, type Namespace, NamespaceAdapter } from './namespace-adapter.ts'
 
@@ -14,15 +19,16 @@ export interface SocketIoOptions extends Omit<AdapterOptions, 'prefix'> {
   readonly topic?: string | undefined
 }
 
-const { timeoutMs, logger } = ADAPTER_KINDS
-const KINDS: Kinds<SocketIoOptions> = { topic: TOPIC, timeoutMs, logger }
+const { prefix: _, ...SHARED_KINDS } = ADAPTER_KINDS
+const KINDS: Kinds<SocketIoOptions> = { topic: TOPIC, ...SHARED_KINDS }
 
 /** Returns the argument for `io.adapter`. Closing the Socket.IO server leaves the cluster open. */
 export function createAdapter(
-  cluster: Cluster,
+  cluster: ClusterSource,
   options: SocketIoOptions = {},
 ): (namespace: object) => Adapter {
   checkAdapterArguments('createAdapter', cluster, options, KINDS)
+  checkVersion('createAdapter', ['socket.io'], options)
   const linkOptions = { ...options, topic: options.topic ?? 'socket.io' }
   const servers = new WeakMap<object, ServerAdapters>()
   // Socket.IO calls this with `new`, which an arrow function does not allow.
@@ -43,7 +49,7 @@ class ServerAdapters {
   readonly #link: Link
   #closing: Promise<void> | undefined
 
-  constructor(cluster: Cluster, options: LinkOptions, server: Namespace['server']) {
+  constructor(cluster: ClusterSource, options: LinkOptions, server: Namespace['server']) {
     this.#link = new Link(cluster, options, {
       received: (nsp, uid, body) => this.#receive({ ...(body as ClusterMessage), nsp, uid }),
       missed: () => this.#adapters.forEach((adapter) => adapter.dropConnections()),
