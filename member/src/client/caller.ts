@@ -1,14 +1,14 @@
-// Sends requests and retries them, so that an election or a failed member causes a delay and not an
-// error. A request that may have been applied is retried only if it is idempotent.
+// The state that all features of one client share, and their way to the cluster. Calls on a program's
+// keys go through `queue`. The library's own requests, such as lease renewals, never wait there.
 
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
-import { defined } from '../../../lib/defined.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
+import type { RaftbaseError } from '../../../lib/errors.ts'
 import { randomId } from '../../../lib/prng.ts'
-import { CODES } from '../grpc/status.ts'
 import { AbortListeners } from './abort-listeners.ts'
-import type { SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
-import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import type { CallOptions, SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
+import { CallQueue } from './call-queue.ts'
+import type { KeyRange } from './key-order.ts'
+import { Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { Method } from './methods.ts'
 import { ReadLimiter } from './read-limiter.ts'
 import type { TimeObserver } from './time-observer.ts'
@@ -16,12 +16,7 @@ import { WatchCalls } from './watch-calls.ts'
 import { type WatchRetries, watchRetries } from './watch-retries.ts'
 import { WriteGate, type WriteHold } from './write-gate.ts'
 
-/** The default timeout of a request. */
-export const TIMEOUT_MS = 10_000
-/** A longer timeout would overflow timers. The member limits each attempt itself. */
-const ATTEMPT_MS_MAX = 24 * 60 * 60 * 1000
-const PAUSE_MS_MIN = 20
-const PAUSE_MS_MAX = 500
+export { closedError, TIMEOUT_MS } from './sender.ts'
 
 /** The clock, timers and ID source of a client. A simulation supplies its own. */
 export interface ClientDependencies {
@@ -54,6 +49,15 @@ export class Caller {
   isClosing = false
   /** Reports a state that needs a person, once for each key. The library's clients replace it. */
   warn: (key: string, message: string) => void = () => undefined
+  /** A write of keys settles only after this, which gets the time that is left and never rejects. */
+  afterWrite:
+    | ((
+        ranges: readonly KeyRange[],
+        revision: number,
+        options: CallOptions,
+      ) => Promise<void> | undefined)
+    | undefined
+  readonly queue: CallQueue
   readonly abortListeners = new AbortListeners()
   readonly watchCalls: WatchCalls
   readonly watchReads = new ReadLimiter()
@@ -61,6 +65,7 @@ export class Caller {
   readonly #channel: Channel
   readonly #dependencies: ClientDependencies
   readonly #gate: WriteGate
+  readonly #sender: Sender
 
   constructor(channel: Channel, dependencies: ClientDependencies) {
     this.#channel = channel
@@ -68,6 +73,8 @@ export class Caller {
     this.watchCalls = new WatchCalls(channel, dependencies.timers)
     this.watchRetries = watchRetries(channel, dependencies.timers)
     this.#gate = new WriteGate(dependencies.timers)
+    this.#sender = new Sender(channel, dependencies)
+    this.queue = new CallQueue(this.#sender, this.#gate, this.abortListeners)
   }
 
   get clock(): Clock {
@@ -103,45 +110,15 @@ export class Caller {
     const deadlineMs = this.clock.monotonicMs() + timeoutMs
     const bytes = method.encode(request)
     if (method.isRead !== true && !this.#gate.isOpen) {
-      await this.#gate.pass(timeoutMs <= ATTEMPT_MS_MAX ? timeoutMs : Infinity, signal)
+      await this.#gate.pass(timerMsOf(timeoutMs) ?? Infinity, signal)
     }
-    let isInDoubt = false
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      signal?.throwIfAborted()
-      const leftMs = Math.max(1, deadlineMs - this.clock.monotonicMs())
-      const limit = leftMs <= ATTEMPT_MS_MAX ? { timeoutMs: leftMs } : {}
-      const options = { ...limit, signal, isLocal, isRepeatable: method.isRead }
-      const reply = await this.#channel.call(method.path, bytes, options)
-      if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
-      signal?.throwIfAborted()
-      const error = errorOf(reply)
-      const isLastAttempt =
-        method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= deadlineMs
-      isInDoubt ||=
-        method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
-      if (isLastAttempt || this.isClosed || !isRetryable(error, method.isIdempotent)) {
-        // Even if the last attempt was certainly not applied, an earlier one may have been.
-        throw isInDoubt ? withCode('OUTCOME_UNKNOWN', error) : this.#notAppliedError(error)
-      }
-      await this.pause(pauseMs, signal)
-    }
-  }
-
-  /** Returns the error for a read, or for a write that was certainly not applied. */
-  #notAppliedError(error: RaftbaseError): RaftbaseError {
-    if (this.failure !== undefined && error.code === 'SHUTTING_DOWN')
-      return closedError(this.failure)
-    const isUnanswered = error.code === 'OUTCOME_UNKNOWN'
-    if (this.isClosed && (isUnanswered || error.code === 'PEER_UNREACHABLE')) {
-      return closedError(this.failure)
-    }
-    return isUnanswered ? withCode('TIMEOUT', error) : error
+    const call = { method, bytes, deadlineMs, signal, isLocal, isInDoubt: false }
+    return await this.#sender.send(call)
   }
 
   /** Returns the error for a wait that timed out here. It names a missing majority as the cause. */
-  timeoutError(message: string, code: 'TIMEOUT' | 'OUTCOME_UNKNOWN' = 'TIMEOUT'): RaftbaseError {
-    if (this.#channel.isLeaderless !== true) return new RaftbaseError(code, message)
-    return new RaftbaseError(code, becauseLeaderless(message), { details: { reason: 'noLeader' } })
+  timeoutError(message: string, code?: 'TIMEOUT' | 'OUTCOME_UNKNOWN'): RaftbaseError {
+    return this.#sender.timeoutError(message, code)
   }
 
   /** Delays every write that begins from now on, until the hold is released. */
@@ -155,35 +132,11 @@ export class Caller {
 
   /** Resolves after `delayMs`, or as soon as `signal` aborts. */
   pause(delayMs: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const onEnd = (): void => {
-        timer.cancel()
-        signal?.removeEventListener('abort', onEnd)
-        resolve()
-      }
-      const timer = this.#dependencies.timers.after(delayMs, onEnd)
-      if (signal?.aborted === true) onEnd()
-      else signal?.addEventListener('abort', onEnd)
-    })
+    return this.#sender.pause(delayMs, signal)
   }
 
   /** Every call after this one fails. */
   close(): void {
     this.#channel.close()
   }
-}
-
-/** Keeps the message and the reason of `cause`. */
-function withCode(code: 'OUTCOME_UNKNOWN' | 'TIMEOUT', cause: RaftbaseError): RaftbaseError {
-  const details = defined({ reason: cause.details['reason'] })
-  return new RaftbaseError(code, cause.message, { cause, details })
-}
-
-/** Returns the error for a call on something that has been closed. */
-export function closedError(
-  cause?: Error,
-  subject = "this program's member or client",
-): RaftbaseError {
-  const ending = cause === undefined ? 'has been closed' : `has stopped: ${cause.message}`
-  return new RaftbaseError('SHUTTING_DOWN', `${subject} ${ending}`, { cause })
 }

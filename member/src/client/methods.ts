@@ -108,6 +108,9 @@ export const TXN: Method<TxnRequest, TxnResponse> = {
   isIdempotent: false,
 }
 
+/** A transaction that only compares and reads. */
+export const READ_TXN: typeof TXN = { ...TXN, isIdempotent: true, isRead: true }
+
 export const EXPIRING_TXN: Method<keys.ExpiringTxnRequest, TxnResponse> = {
   path: '/raftbase.Keys/Txn',
   encode: keys.encodeExpiringTxnRequest,

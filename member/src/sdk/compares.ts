@@ -1,6 +1,17 @@
-// Builds the compares of conditional writes.
+// Builds the compares of conditional writes, and fences the writes of a lock holder.
 
-import { type Compare, CompareResult, CompareTarget, newCompare } from '../wire/kv.gen.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { FENCE_LOST } from '../client/failures.ts'
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  newCompare,
+  newRangeRequest,
+  type RequestOp,
+  type TxnRequest,
+  type TxnResponse,
+} from '../wire/kv.gen.ts'
 
 /** A program holds a lock or leadership as long as `key` has the create revision `token`. */
 export interface LockOwnership {
@@ -35,4 +46,28 @@ export function exists(key: Uint8Array): Compare {
 export function heldBy({ key, token }: LockOwnership): Compare {
   const targetUnion = { type: 'createRevision', value: BigInt(token) } as const
   return newCompare({ key, result: CompareResult.EQUAL, target: CompareTarget.CREATE, targetUnion })
+}
+
+/** Makes a transaction conditional on the lock, if there is one. */
+export function fenced(txn: TxnRequest, ownership: LockOwnership | undefined): TxnRequest {
+  if (ownership === undefined) return txn
+  const failure = [...txn.failure, readOf(ownership.key)]
+  return { compare: [heldBy(ownership), ...txn.compare], success: txn.success, failure }
+}
+
+/** Throws LOCK_LOST if a transaction from `fenced` failed because of its lock. */
+export function mustHaveHeld(response: TxnResponse, ownership: LockOwnership | undefined): void {
+  if (response.succeeded || ownership === undefined) return
+  if (foundAt(response, response.responses.length - 1)?.createRevision === ownership.token) return
+  throw new RaftbaseError('LOCK_LOST', FENCE_LOST)
+}
+
+/** Returns the key that the read at this position of a branch found. */
+export function foundAt({ responses }: TxnResponse, position: number) {
+  const response = responses[position]?.response
+  return response?.type === 'responseRange' ? response.value.kvs[0] : undefined
+}
+
+export function readOf(key: Uint8Array): RequestOp {
+  return { request: { type: 'requestRange', value: newRangeRequest({ key }) } }
 }

@@ -2,16 +2,16 @@
 // member, or a cluster below feature level 3) refuses them without any effect, and lease-fallback.ts
 // then takes over. Nothing is remembered, so the first call after a finalize uses deadlines.
 
-import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
+import type { KeyRange } from '../client/key-order.ts'
 import { DEADLINES, EXPIRING_TXN, INCREMENT, TOUCH, TXN } from '../client/methods.ts'
 import { type DisposableName, disposableNumber } from '../wire/disposable.ts'
 import { type Fence, newDeadlinesRequest } from '../wire/keys.gen.ts'
 import type { PutRequest, TxnRequest, TxnResponse } from '../wire/kv.gen.ts'
 import type { LockOwnership } from './compares.ts'
 import { type Expiry, expiryOf, type Incremented } from './expiry.ts'
-import { type Increment, LeaseFallback, type WriteIf } from './lease-fallback.ts'
+import { type Increment, LeaseFallback } from './lease-fallback.ts'
 import { Deadline } from './membership.ts'
 import { SpaceGuard } from './space-guard.ts'
 
@@ -26,100 +26,97 @@ export type Lifetimes = ReadonlyMap<PutRequest, Lifetime>
 export class ExpiringKeys {
   readonly #caller: Caller
   readonly #fence: Fence | undefined
+  /** Writes under a lock read its key, so the end of the lock can wait for them. */
+  readonly #reads: readonly KeyRange[] | undefined
   readonly #fallback: LeaseFallback
   readonly #guard: SpaceGuard
 
-  constructor(caller: Caller, ownership: LockOwnership | undefined, writeIf: WriteIf) {
+  constructor(caller: Caller, ownership: LockOwnership | undefined) {
     this.#caller = caller
     this.#fence = ownership && { key: ownership.key, createRevision: ownership.token }
-    this.#fallback = new LeaseFallback(caller, writeIf)
+    this.#reads = ownership && [ownership]
+    this.#fallback = new LeaseFallback(caller, ownership)
     this.#guard = new SpaceGuard(caller)
   }
 
   /** Commits a transaction whose puts are all directly in its success branch. */
   commit(
     txn: TxnRequest,
-    lifetimes: Lifetimes | undefined,
+    {
+      lifetimes,
+      writes,
+    }: { readonly lifetimes: Lifetimes | undefined; readonly writes: readonly KeyRange[] },
     options: CallOptions,
   ): Promise<TxnResponse> {
-    if (lifetimes === undefined) return this.#caller.call(TXN, txn, options)
-    const puts = txn.success.flatMap(({ request }) =>
-      request?.type === 'requestPut' ? [request.value] : [],
-    )
-    if (!puts.some((put) => lifetimes.has(put))) return this.#caller.call(TXN, txn, options)
+    const { queue } = this.#caller
+    const reads = txn.compare
+    const puts: PutRequest[] = []
+    for (const { request } of txn.success)
+      if (request?.type === 'requestPut') puts.push(request.value)
+    if (lifetimes === undefined || !puts.some((put) => lifetimes.has(put))) {
+      return queue.call({ method: TXN, request: txn, reads, writes }, options)
+    }
     const expiries = puts.map((put) => {
       const { ttlSeconds = 0, disposable } = lifetimes.get(put) ?? {}
       return { ttlMs: 1000 * ttlSeconds, deadlineMs: 0, disposable: disposableNumber(disposable) }
     })
-    return this.#orFallback(
-      options,
-      () => this.#caller.call(EXPIRING_TXN, { txn, expiries }, options),
-      async (deadline) => {
-        for (const [{ key, value }, { disposable }] of lifetimes) {
-          if (disposable !== undefined) await this.#guard.admit(key.length + value.length, deadline)
-        }
-        return this.#fallback.commit(txn, lifetimes, deadline)
-      },
-    )
+    const deadline = new Deadline(this.#caller, options)
+    const fallback = async (): Promise<TxnResponse> => {
+      for (const [{ key, value }, { disposable }] of lifetimes) {
+        if (disposable !== undefined) await this.#guard.admit(key.length + value.length, deadline)
+      }
+      return this.#fallback.commit(txn, lifetimes, deadline)
+    }
+    const request = { txn, expiries }
+    return queue.call({ method: EXPIRING_TXN, request, reads, writes, fallback }, options)
   }
 
-  touch(key: Uint8Array, ttlSeconds: number, options: CallOptions): Promise<Expiry | undefined> {
+  async touch(
+    key: Uint8Array,
+    ttlSeconds: number,
+    options: CallOptions,
+  ): Promise<Expiry | undefined> {
     const request = { key, ttlMs: 1000 * ttlSeconds, fence: this.#fence }
-    return this.#orFallback(
-      options,
-      async () => {
-        const { deadlineMs, timeMs } = await this.#caller.call(TOUCH, request, options)
-        return expiryOf(deadlineMs, timeMs)
-      },
-      (deadline) => this.#fallback.touch(key, ttlSeconds, deadline),
-    )
+    const deadline = new Deadline(this.#caller, options)
+    const fallback = () => this.#fallback.touch(key, ttlSeconds, deadline)
+    const call = { method: TOUCH, request, reads: this.#reads, writes: [request], fallback }
+    const done = await this.#caller.queue.call(call, options)
+    if (done === undefined) return undefined
+    if ('timeMs' in done) return expiryOf(done.deadlineMs, done.timeMs)
+    await this.#caller.afterWrite?.(call.writes, done.revision, deadline.call)
+    return done.expiry
   }
 
-  increment(increment: Increment & Lifetime, options: CallOptions): Promise<Incremented> {
+  async increment(increment: Increment & Lifetime, options: CallOptions): Promise<Incremented> {
     const { key, by, ttlSeconds = 0 } = increment
     const disposable = disposableNumber(increment.disposable)
     const request = { key, by, ttlMs: 1000 * ttlSeconds, fence: this.#fence, disposable }
-    return this.#orFallback(
-      options,
-      async (deadline) => {
-        const response = await this.#caller.call(INCREMENT, request, options)
-        const { value, header, deadlineMs, timeMs, lease } = response
-        const expiry =
-          expiryOf(deadlineMs, timeMs) ?? (await this.#fallback.expiryAfterWrite(lease, deadline))
-        return { value, revision: header?.revision ?? 0, expiry }
-      },
-      async (deadline) => {
-        if (disposable !== 0) await this.#guard.admit(key.length, deadline)
-        return this.#fallback.increment(increment, deadline)
-      },
-    )
-  }
-
-  expiry(key: Uint8Array, options: CallOptions): Promise<Expiry | undefined> {
-    return this.#orFallback(
-      options,
-      async (deadline) => {
-        const request = newDeadlinesRequest({ key })
-        const { keys, timeMs } = await this.#caller.call(DEADLINES, request, options)
-        const { deadlineMs = 0, lease = 0n } = keys[0] ?? {}
-        return expiryOf(deadlineMs, timeMs) ?? this.#fallback.expiryOfLease(lease, deadline)
-      },
-      (deadline) => this.#fallback.expiry(key, deadline),
-    )
-  }
-
-  /** Both attempts together keep to the timeout of `options`. */
-  async #orFallback<T>(
-    options: CallOptions,
-    attempt: (deadline: Deadline) => Promise<T>,
-    fallback: (deadline: Deadline) => Promise<T>,
-  ): Promise<T> {
     const deadline = new Deadline(this.#caller, options)
-    try {
-      return await attempt(deadline)
-    } catch (error) {
-      if (!(error instanceof RaftbaseError) || error.code !== 'LEVEL_UNSUPPORTED') throw error
-      return fallback(deadline)
+    const fallback = async (): Promise<Incremented> => {
+      if (disposable !== 0) await this.#guard.admit(key.length, deadline)
+      return this.#fallback.increment(increment, deadline)
     }
+    const call = { method: INCREMENT, request, reads: this.#reads, writes: [request], fallback }
+    let done = await this.#caller.queue.call(call, options)
+    if ('timeMs' in done) {
+      const { value, header, deadlineMs, timeMs, lease } = done
+      let expiry = expiryOf(deadlineMs, timeMs)
+      if (lease !== 0n) expiry ??= await this.#fallback.expiryAfterWrite(lease, deadline)
+      done = { value, revision: header?.revision ?? 0, expiry }
+    }
+    const { afterWrite } = this.#caller
+    if (afterWrite !== undefined) await afterWrite(call.writes, done.revision, deadline.call)
+    return done
+  }
+
+  async expiry(key: Uint8Array, options: CallOptions): Promise<Expiry | undefined> {
+    const request = newDeadlinesRequest({ key })
+    const deadline = new Deadline(this.#caller, options)
+    const fallback = () => this.#fallback.expiry(key, deadline)
+    const call = { method: DEADLINES, request, reads: [request], fallback }
+    const found = await this.#caller.queue.call(call, options)
+    if (found === undefined || !('timeMs' in found)) return found
+    const { deadlineMs = 0, lease = 0n } = found.keys[0] ?? {}
+    return expiryOf(deadlineMs, found.timeMs) ?? this.#fallback.expiryOfLease(lease, deadline)
   }
 }

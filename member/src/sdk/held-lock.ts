@@ -95,7 +95,9 @@ export class HeldLock {
   /** Returns the current revision, or undefined after it has reported that the key is gone. */
   async #checkKey(options: CallOptions): Promise<number | undefined> {
     const { key, token } = this.#ownership
-    const { kvs, header } = await this.#caller.call(RANGE, newRangeRequest({ key }), options)
+    // As a writer of the key, it waits for the writes under this lock that were not awaited.
+    const call = { method: RANGE, request: newRangeRequest({ key }), writes: [{ key }] }
+    const { kvs, header } = await this.#caller.queue.call(call, options)
     if (kvs[0]?.createRevision === token && header !== undefined) return header.revision
     this.#lease.lose({ reason: 'deleted' })
     return undefined

@@ -1,6 +1,7 @@
 // Reads and writes keys. A write may be conditional on the key's revision. The writes of a lock
 // holder or an elected leader are also conditional on its lock ownership.
 
+import { invariant } from '../../../lib/assert.ts'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import {
@@ -8,7 +9,8 @@ import {
   newDeleteRangeRequest,
   newPutRequest,
   newRangeRequest,
-  newTxnRequest,
+  type RangeRequest,
+  type TxnRequest,
   type RangeResponse,
   type RequestOp,
   type TxnResponse,
@@ -16,8 +18,17 @@ import {
 import { DISPOSABLE_CLASSES } from '../wire/disposable.ts'
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
-import { FENCE_LOST } from '../client/failures.ts'
-import { hasChanged, heldBy, type LockOwnership, unchanged } from './compares.ts'
+import type { KeyRange } from '../client/key-order.ts'
+import { Deadline } from './membership.ts'
+import {
+  fenced,
+  foundAt,
+  hasChanged,
+  type LockOwnership,
+  mustHaveHeld,
+  readOf,
+  unchanged,
+} from './compares.ts'
 import { type ConflictQueues, Retries } from './conflicts.ts'
 import {
   Entry,
@@ -30,7 +41,7 @@ import {
 } from './entry.ts'
 import { ExpiringKeys, type Lifetimes } from './expiring-keys.ts'
 import { type Expiry, type Incremented, TTL } from './expiry.ts'
-import { DELETE_RANGE, PUT, RANGE } from '../client/methods.ts'
+import { DELETE_RANGE, type Method, PUT, RANGE, READ_TXN } from '../client/methods.ts'
 import {
   absentBeside,
   CALL_KINDS,
@@ -160,14 +171,14 @@ export class Keys {
   constructor(caller: Caller, ownership?: LockOwnership) {
     this.#caller = caller
     this.#ownership = ownership
-    this.#expiring = new ExpiringKeys(caller, ownership, (...write) => this.#writeIf(...write))
+    this.#expiring = new ExpiringKeys(caller, ownership)
   }
 
   /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
   async get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
     checkOptions('kv.get', options, READ_KINDS)
     const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
-    const { kvs } = await this.#caller.call(RANGE, request, options)
+    const { kvs } = await this.#range(request, request, options)
     return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
   }
 
@@ -178,20 +189,26 @@ export class Keys {
   }
 
   async *#list(options: ListOptions): AsyncGenerator<Entry, void, void> {
-    for await (const { kvs } of this.pages(options)) for (const kv of kvs) yield new Entry(kv)
+    for await (const { kvs } of this.pages(options, { isOrdered: true }))
+      for (const kv of kvs) yield new Entry(kv)
   }
 
-  /** @internal Yields the raw responses, which all show the keys as of the first one. */
-  async *pages({
-    prefix = '',
-    limit = Infinity,
-    ...options
-  }: ListOptions): AsyncGenerator<RangeResponse> {
+  /**
+   * @internal Yields the raw responses, which all show the keys as of the first one. The reads of a
+   * watch are not ordered, because they would wait for writes that wait for the watch.
+   */
+  async *pages(
+    { prefix = '', limit = Infinity, ...options }: ListOptions,
+    { isOrdered = false } = {},
+  ): AsyncGenerator<RangeResponse> {
     const bytes = prefix.length === 0 ? new Uint8Array(0) : keyBytes(prefix)
     const rangeEnd = prefixEnd(bytes)
     const key = bytes.length === 0 ? FIRST_KEY : bytes
     yield* readPages(
-      (request) => this.#caller.call(RANGE, request, options),
+      (request) =>
+        isOrdered
+          ? this.#range(request, { key: bytes, rangeEnd }, options)
+          : this.#caller.call(RANGE, request, options),
       newRangeRequest({ key, rangeEnd, ...readFields(options) }),
       { limit, allowsChanges: options.compacted === 'continue' },
     )
@@ -207,7 +224,7 @@ export class Keys {
       const isLasting = ttlSeconds === undefined && disposable === undefined
       const isPlain = isLasting && ifRevision === undefined && !ignoreLease
       if (isPlain && this.#ownership === undefined) {
-        return writtenAt(await this.#caller.call(PUT, put, options))
+        return writtenAt(await this.#write(PUT, put, options))
       }
       const op = { request: { type: 'requestPut', value: put } } as const
       const lifetimes = isLasting ? undefined : new Map([[put, { ttlSeconds, disposable }]])
@@ -262,7 +279,7 @@ export class Keys {
       })
       const { ifRevision } = options
       if (ifRevision === undefined && this.#ownership === undefined) {
-        const response = await this.#caller.call(DELETE_RANGE, request, options)
+        const response = await this.#write(DELETE_RANGE, request, options)
         return { ...writtenAt(response), count: response.deleted }
       }
       const op = { request: { type: 'requestDeleteRange', value: request } } as const
@@ -290,6 +307,8 @@ export class Keys {
     checkArgument('kv.transaction', 'work', work, FUNCTION)
     checkOptions('kv.transaction', options, CALL_KINDS)
     using retries = new Retries(this.#caller, this.#conflictQueues, options)
+    // The first read fixes the revision, which may precede this program's writes of other keys.
+    let mayMissWrites = this.#caller.queue.hasWrites
     const read: Read = (key, revision) => this.#read(key, revision, options)
     for (let nextRead = read; ; ) {
       const transaction = new Transaction(nextRead)
@@ -303,13 +322,16 @@ export class Keys {
         continue
       }
       const { compares, writes, lifetimes } = transaction.finish()
-      if (writes.length === 0) return result
-      const reads = compares.map(({ key }) => readOf(key))
-      const response = await this.#commit(
-        compares,
-        { success: writes, failure: reads, lifetimes },
-        options,
-      )
+      if (writes.length === 0 && !(mayMissWrites && compares.length > 1)) return result
+      mayMissWrites = false
+      const txn = {
+        compare: compares,
+        success: writes,
+        failure: compares.map(({ key }) => readOf(key)),
+      }
+      const response = await (writes.length === 0
+        ? this.#caller.queue.call({ method: READ_TXN, request: txn, reads: compares }, options)
+        : this.#commit(txn, lifetimes, options))
       if (response.succeeded) return result
       const changed = compares.find((compare, i) => hasChanged(compare, foundAt(response, i)))
       const retry = await retries.afterConflict(changed?.key)
@@ -319,11 +341,44 @@ export class Keys {
 
   async #read(key: Uint8Array, revision: number | undefined, options: CallOptions) {
     const request = newRangeRequest({ key, ...readFields({ revision }) })
-    const { kvs, header } = await this.#caller.call(RANGE, request, options)
+    const { kvs, header } = await this.#range(request, request, options)
     return {
       entry: kvs[0] === undefined ? MISSING : new Entry(kvs[0]),
       revision: header?.revision ?? 0,
     }
+  }
+
+  /** Local reads and reads of a past revision have no place in the order of calls. */
+  #range(request: RangeRequest, range: KeyRange, options: ReadOptions): Promise<RangeResponse> {
+    if (request.serializable || request.revision > 0n)
+      return this.#caller.call(RANGE, request, options)
+    return this.#caller.queue.call({ method: RANGE, request, reads: [range] }, options)
+  }
+
+  #write<Request extends KeyRange, Response extends Headed>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: CallOptions,
+  ): Promise<Response> {
+    const writes = [request]
+    return this.#announced(
+      this.#caller.queue.call({ method, request, writes }, options),
+      writes,
+      options,
+    )
+  }
+
+  /** Resolves as `write` does, once the caller's `afterWrite` has seen it. */
+  #announced<Response extends Headed>(
+    write: Promise<Response>,
+    ranges: readonly KeyRange[],
+    options: CallOptions,
+  ): Promise<Response> {
+    const deadline = new Deadline(this.#caller, options)
+    return write.then((response) => {
+      const seen = this.#caller.afterWrite?.(ranges, writtenAt(response).revision, deadline.call)
+      return seen?.then(() => response) ?? response
+    }, explainMissingKey)
   }
 
   async #writeIf(
@@ -332,7 +387,11 @@ export class Keys {
     options: CallOptions,
     lifetimes?: Lifetimes,
   ): Promise<Written & { readonly deleted: number }> {
-    const response = await this.#commit(conditions, { success, failure: [], lifetimes }, options)
+    const response = await this.#commit(
+      { compare: conditions, success, failure: [] },
+      lifetimes,
+      options,
+    )
     const first = response.responses[0]?.response
     if (response.succeeded) {
       const deleted = first?.type === 'responseDeleteRange' ? first.value.deleted : 0
@@ -345,31 +404,16 @@ export class Keys {
 
   /** Sends a conditional write. Under a lock, it rejects with LOCK_LOST if the lock is lost. */
   async #commit(
-    conditions: readonly Compare[],
-    branches: {
-      readonly success: readonly RequestOp[]
-      readonly failure: readonly RequestOp[]
-      readonly lifetimes: Lifetimes | undefined
-    },
+    txn: TxnRequest,
+    lifetimes: Lifetimes | undefined,
     options: CallOptions,
   ): Promise<TxnResponse> {
-    const ownership = this.#ownership
-    const compare = ownership === undefined ? conditions : [heldBy(ownership), ...conditions]
-    const failure = [...branches.failure, ...(ownership ? [readOf(ownership.key)] : [])]
-    const request = newTxnRequest({ compare, success: branches.success, failure })
-    const response = await this.#expiring
-      .commit(request, branches.lifetimes, options)
-      .catch(explainMissingKey)
-    if (response.succeeded || ownership === undefined) return response
-    if (foundAt(response, failure.length - 1)?.createRevision !== ownership.token) throw lockLost()
+    const writes = txn.success.map(rangeOf)
+    const sent = this.#expiring.commit(fenced(txn, this.#ownership), { lifetimes, writes }, options)
+    const response = await this.#announced(sent, writes, options)
+    mustHaveHeld(response, this.#ownership)
     return response
   }
-}
-
-/** Returns the key that the read at this position of a branch found. */
-function foundAt({ responses }: TxnResponse, position: number) {
-  const response = responses[position]?.response
-  return response?.type === 'responseRange' ? response.value.kvs[0] : undefined
 }
 
 /** Reads at the revision of a failed commit, which has returned the keys that it compared. */
@@ -395,10 +439,6 @@ function explainMissingKey(cause: unknown): never {
   throw new RaftbaseError('NOT_FOUND', message, { details: { field: 'keepTtl' }, cause })
 }
 
-function lockLost(): RaftbaseError {
-  return new RaftbaseError('LOCK_LOST', FENCE_LOST)
-}
-
 function readFields({ revision, isLocal }: ReadOptions) {
   return {
     serializable: isLocal === true,
@@ -406,11 +446,11 @@ function readFields({ revision, isLocal }: ReadOptions) {
   }
 }
 
-function writtenAt({
-  header,
-}: {
+interface Headed {
   readonly header: { readonly revision: number } | undefined
-}): Written {
+}
+
+function writtenAt({ header }: Headed): Written {
   return { revision: header?.revision ?? 0 }
 }
 
@@ -418,6 +458,7 @@ function conditionsOf(key: Uint8Array, ifRevision: number | undefined): readonly
   return ifRevision === undefined ? [] : [unchanged(key, ifRevision)]
 }
 
-function readOf(key: Uint8Array): RequestOp {
-  return { request: { type: 'requestRange', value: newRangeRequest({ key }) } }
+function rangeOf({ request }: RequestOp): KeyRange {
+  invariant(request !== undefined && request.type !== 'requestTxn', 'an operation names its keys')
+  return request.value
 }

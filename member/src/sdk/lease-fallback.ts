@@ -6,7 +6,6 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Caller, SharedLease } from '../client/caller.ts'
-import type { CallOptions } from '../client/channel.ts'
 import { LEASE_GRANT, RANGE, TIME_TO_LIVE, TXN } from '../client/methods.ts'
 import {
   type Compare,
@@ -19,7 +18,7 @@ import {
 } from '../wire/kv.gen.ts'
 import { newLeaseTimeToLiveRequest } from '../wire/lease.gen.ts'
 import { addToCounter, COUNTER_REFUSALS } from '../wire/counter.ts'
-import { exists, unchanged } from './compares.ts'
+import { exists, fenced, type LockOwnership, mustHaveHeld, unchanged } from './compares.ts'
 import { type Expiry, type Incremented, TTL_SECONDS_MAX } from './expiry.ts'
 import type { Deadline } from './membership.ts'
 
@@ -33,20 +32,13 @@ export interface Increment {
   readonly ttlSeconds: number | undefined
 }
 
-/** Commits a conditional write under the caller's lock. Rejects with CONDITION_FAILED or LOCK_LOST. */
-export type WriteIf = (
-  conditions: readonly Compare[],
-  writes: readonly RequestOp[],
-  options: CallOptions,
-) => Promise<{ readonly revision: number }>
-
 export class LeaseFallback {
   readonly #caller: Caller
-  readonly #writeIf: WriteIf
+  readonly #ownership: LockOwnership | undefined
 
-  constructor(caller: Caller, writeIf: WriteIf) {
+  constructor(caller: Caller, ownership: LockOwnership | undefined) {
     this.#caller = caller
-    this.#writeIf = writeIf
+    this.#ownership = ownership
   }
 
   async commit(
@@ -68,11 +60,11 @@ export class LeaseFallback {
     key: Uint8Array,
     ttlSeconds: number,
     deadline: Deadline,
-  ): Promise<Expiry | undefined> {
+  ): Promise<{ readonly revision: number; readonly expiry: Expiry } | undefined> {
     const lease = await this.#leaseFor(ttlSeconds, deadline)
     const put = putOp({ key, lease, ignoreValue: true })
     const revision = await this.#maybeWrite(exists(key), put, deadline)
-    return revision === undefined ? undefined : this.#expiryIn(ttlSeconds)
+    return revision === undefined ? undefined : { revision, expiry: this.#expiryIn(ttlSeconds) }
   }
 
   /** Only a failed comparison is retried, which proves that the increment was not applied. */
@@ -142,12 +134,10 @@ export class LeaseFallback {
     write: RequestOp,
     deadline: Deadline,
   ): Promise<number | undefined> {
-    try {
-      return (await this.#writeIf([condition], [write], deadline.call)).revision
-    } catch (error) {
-      if (error instanceof RaftbaseError && error.code === 'CONDITION_FAILED') return undefined
-      throw error
-    }
+    const txn = fenced({ compare: [condition], success: [write], failure: [] }, this.#ownership)
+    const response = await this.#caller.call(TXN, txn, deadline.call)
+    mustHaveHeld(response, this.#ownership)
+    return response.succeeded ? (response.header?.revision ?? 0) : undefined
   }
 
   /** Concurrent calls all grant the same ID, so that none depends on the timeout of another. */

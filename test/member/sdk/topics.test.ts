@@ -71,7 +71,7 @@ test.each([0, 1])(
     await program.pass(500)
     program.once(WRITE, async (send) => {
       await send()
-      await cluster.kv.delete({ prefix: 'topic/' })
+      await new Program(program.member).cluster.kv.delete({ prefix: 'topic/' })
       return LOST
     })
     const doubtful = outcomeOf(cluster.publish('t', 'b'))

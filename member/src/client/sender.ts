@@ -1,0 +1,117 @@
+// Sends requests and retries them, so that an election or a failed member causes a delay and not an
+// error. A request that may have been applied is retried only if it is idempotent.
+
+import type { Clock, Timers } from '../../../lib/clock.ts'
+import { defined } from '../../../lib/defined.ts'
+import { RaftbaseError } from '../../../lib/errors.ts'
+import { CODES } from '../grpc/status.ts'
+import type { Channel } from './channel.ts'
+import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import type { Method } from './methods.ts'
+
+/** The default timeout of a request. */
+export const TIMEOUT_MS = 10_000
+/** A longer timeout would overflow timers. The member limits each attempt itself. */
+const ATTEMPT_MS_MAX = 24 * 60 * 60 * 1000
+const PAUSE_MS_MIN = 20
+const PAUSE_MS_MAX = 500
+
+/** An encoded call. */
+export interface Outgoing<Response = unknown> {
+  readonly method: Method<never, Response>
+  readonly bytes: Uint8Array
+  /** The end of its timeout, on the monotonic clock. */
+  readonly deadlineMs: number
+  readonly signal: AbortSignal | undefined
+  readonly isLocal?: boolean | undefined
+  /** True if an attempt may have applied the write. */
+  isInDoubt: boolean
+}
+
+export class Sender {
+  readonly channel: Channel
+  readonly clock: Clock
+  readonly timers: Timers
+
+  constructor(channel: Channel, { clock, timers }: Pick<Sender, 'clock' | 'timers'>) {
+    this.channel = channel
+    this.clock = clock
+    this.timers = timers
+  }
+
+  /** Sends the call as a request of its own. */
+  async send<Response>(call: Outgoing<Response>): Promise<Response> {
+    const { method, bytes, deadlineMs, signal, isLocal } = call
+    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+      signal?.throwIfAborted()
+      const timeoutMs = timerMsOf(deadlineMs - this.clock.monotonicMs())
+      const options = { timeoutMs, signal, isLocal, isRepeatable: method.isRead }
+      const reply = await this.channel.call(method.path, bytes, options)
+      if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
+      signal?.throwIfAborted()
+      const error = errorOf(reply)
+      const isLastAttempt =
+        method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= deadlineMs
+      call.isInDoubt ||=
+        method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
+      if (isLastAttempt || this.channel.isClosed || !isRetryable(error, method.isIdempotent)) {
+        throw this.finalError(call, error)
+      }
+      await this.pause(pauseMs, signal)
+    }
+  }
+
+  /** Even if the last attempt was certainly not applied, an earlier one may have been. */
+  finalError({ isInDoubt }: Outgoing, last: RaftbaseError): RaftbaseError {
+    return isInDoubt ? withCode('OUTCOME_UNKNOWN', last) : this.#notAppliedError(last)
+  }
+
+  timeoutError(message: string, code: 'TIMEOUT' | 'OUTCOME_UNKNOWN' = 'TIMEOUT'): RaftbaseError {
+    if (this.channel.isLeaderless !== true) return new RaftbaseError(code, message)
+    return new RaftbaseError(code, becauseLeaderless(message), { details: { reason: 'noLeader' } })
+  }
+
+  pause(delayMs: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const onEnd = (): void => {
+        timer.cancel()
+        signal?.removeEventListener('abort', onEnd)
+        resolve()
+      }
+      const timer = this.timers.after(delayMs, onEnd)
+      if (signal?.aborted === true) onEnd()
+      else signal?.addEventListener('abort', onEnd)
+    })
+  }
+
+  /** Returns the error for a read, or for a write that was certainly not applied. */
+  #notAppliedError(error: RaftbaseError): RaftbaseError {
+    const { failure, isClosed } = this.channel
+    if (failure !== undefined && error.code === 'SHUTTING_DOWN') return closedError(failure)
+    const isUnanswered = error.code === 'OUTCOME_UNKNOWN'
+    if (isClosed && (isUnanswered || error.code === 'PEER_UNREACHABLE')) {
+      return closedError(failure)
+    }
+    return isUnanswered ? withCode('TIMEOUT', error) : error
+  }
+}
+
+/** Returns the time that is left as a delay for a timer, or undefined if it is too long for one. */
+export function timerMsOf(leftMs: number): number | undefined {
+  return leftMs <= ATTEMPT_MS_MAX ? Math.max(1, leftMs) : undefined
+}
+
+/** Keeps the message and the reason of `cause`. */
+function withCode(code: 'OUTCOME_UNKNOWN' | 'TIMEOUT', cause: RaftbaseError): RaftbaseError {
+  const details = defined({ reason: cause.details['reason'] })
+  return new RaftbaseError(code, cause.message, { cause, details })
+}
+
+/** Returns the error for a call on something that has been closed. */
+export function closedError(
+  cause?: Error,
+  subject = "this program's member or client",
+): RaftbaseError {
+  const ending = cause === undefined ? 'has been closed' : `has stopped: ${cause.message}`
+  return new RaftbaseError('SHUTTING_DOWN', `${subject} ${ending}`, { cause })
+}
