@@ -248,6 +248,7 @@ export class Participant implements LeaseUser {
     const { table, ended } = term
     const { signal } = ended
     let revision = table.revision + 1
+    const problem = this.#problem
     term.isWriting = true
     term.hasWritten = true
     try {
@@ -255,7 +256,8 @@ export class Participant implements LeaseUser {
       for (const { succeeded, header } of await Promise.all(sent)) {
         if (succeeded) revision = Math.max(revision, header?.revision ?? 0)
       }
-      this.#problem = undefined
+      // The watch may have shown the write, and a new problem, before the response came.
+      if (this.#problem === problem) this.#problem = undefined
       await this.#changed.until(() => table.revision >= revision, signal, TABLE_WAIT_MS)
     } catch (error) {
       if (!signal.aborted) await this.#caller.pause(this.#delayAfter(error, term), signal)
