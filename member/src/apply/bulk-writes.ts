@@ -3,12 +3,14 @@
 // the one that the state machine gives in one go.
 
 import { intervalKind, type Refusal, type Slices, type Store } from '../mvcc/store.ts'
-import { DEADLINE_LEVEL, LEASE_LEVEL, type RequestBody } from './operations.ts'
+import { type BatchBody, DEADLINE_LEVEL, LEASE_LEVEL, type RequestBody } from './operations.ts'
 import type { ApplyOutcome } from './outcome.ts'
 import { withDeadlines } from './put-expiries.ts'
 import type { DecodedRequest } from './request.ts'
 
-export interface BulkRequest extends DecodedRequest {
+export type BulkRequest = BulkWrite | (DecodedRequest & { readonly request: BatchBody })
+
+export interface BulkWrite extends DecodedRequest {
   readonly request: Extract<RequestBody, { type: 'deleteRange' | 'txn' | 'leaseRevoke' }>
 }
 
@@ -17,7 +19,9 @@ export function isBulk(
   decoded: DecodedRequest | undefined,
   store: Pick<Store, 'isCostlyTxn'>,
 ): decoded is BulkRequest {
-  const request = decoded?.request
+  const whole = decoded?.request
+  const request =
+    whole?.type === 'batch' && whole.writes.length === 1 ? whole.writes[0]!.request : whole
   if (request?.type === 'txn') return store.isCostlyTxn(request)
   if (request?.type === 'deleteRange') return intervalKind(request) !== 'point'
   return request?.type === 'leaseRevoke'
@@ -25,7 +29,7 @@ export function isBulk(
 
 export function* executeInSlices(
   { store, leases }: { readonly store: Store; readonly leases: Map<string, number> },
-  { request, level }: BulkRequest,
+  { request, level }: BulkWrite,
   { timeMs, ...options }: { readonly skipsRanges: boolean; readonly timeMs: number },
 ): Slices<ApplyOutcome | Refusal> {
   if (request.type === 'deleteRange') {

@@ -17,6 +17,7 @@ import type {
 } from '../mvcc/store.ts'
 import type * as wire from '../wire/kv.gen.ts'
 import { malformed } from '../wire/reader.ts'
+import type { PutBody, TxnBody } from './operations.ts'
 
 const SORT_ORDERS: readonly SortOrder[] = ['none', 'ascend', 'descend']
 const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value']
@@ -35,6 +36,18 @@ export function toPut(m: wire.PutRequest): PutRequest {
     ignoreValue: m.ignoreValue,
     ignoreLease: m.ignoreLease,
   }
+}
+
+/** The fields are listed, because a spread would cost more than the rest of decoding a put. */
+export function toPutBody(m: wire.PutRequest): PutBody {
+  const { key, value, lease, prevKv, ignoreValue, ignoreLease } = m
+  return { type: 'put', key, value, lease: toLease(lease), prevKv, ignoreValue, ignoreLease }
+}
+
+/** Throws WIRE_MALFORMED for a guard that this version does not know. */
+export function toTxnBody(m: wire.TxnRequest): TxnBody {
+  const { compares, success, failure } = toTxn(m)
+  return { type: 'txn', compares, success, failure }
 }
 
 export function fromPut(put: PutRequest): wire.PutRequest {

@@ -8,6 +8,7 @@ import type { LeaseCheckpoint } from '../lease/checkpoints.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
+import type { BatchCall } from '../wire/batch.gen.ts'
 import { COUNTER_BYTES_MAX } from '../wire/counter.ts'
 import type { AlarmChange } from './alarms.ts'
 
@@ -19,6 +20,8 @@ export const RAISE_LEVEL = 1
 export const TRIM_LEVEL = 2
 /** Deadlines, counters and disposable keys need this level. */
 export const DEADLINE_LEVEL = 3
+/** Batches and client sessions need this level. */
+export const BATCH_LEVEL = 4
 
 /** A lease counts as this many bytes against the quota. */
 export const LEASE_COST_BYTES = 64
@@ -86,7 +89,29 @@ export interface IncrementRequest {
 export type PutBody = { readonly type: 'put' } & PutRequest
 export type TxnBody = { readonly type: 'txn' } & TxnRequest
 
+/** A write has either a request or a refusal. */
+export interface BatchWrite {
+  readonly request?: RequestBody
+  /** The request as its client encoded it. An alarm that takes the place of a write has none. */
+  readonly call?: BatchCall
+  /** Unless it is 0, this replaces the quota of the entry. */
+  readonly quotaBytes?: number
+  /** The encoded status with which the proposer has refused the write. */
+  readonly refusal?: Uint8Array
+}
+
+/** member/proto/batch.proto describes the fields. A batch without writes opens its session. */
+export interface BatchBody {
+  readonly type: 'batch'
+  readonly client: string
+  readonly session: number
+  readonly sequence: number
+  readonly oldestAwaited: number
+  readonly writes: readonly BatchWrite[]
+}
+
 export type RequestBody =
+  | BatchBody
   | PutBody
   | ({ readonly type: 'deleteRange' } & DeleteRequest)
   | TxnBody
@@ -117,6 +142,8 @@ export type Need =
 
 const USER: Need = { type: 'user' }
 const ROOT: Need = { type: 'root' }
+/** A login that is too old for any key fails a whole batch, so that its client logs in again. */
+export const BATCH_NEED: Need = { type: 'txn', txn: { compares: [], success: [], failure: [] } }
 
 interface Operation<Body> {
   /** The feature level that the cluster must have reached. */
@@ -169,6 +196,13 @@ const OPERATIONS: {
     costBytes: () => 0,
     // Only leaders propose these entries, and they delete only keys that are due.
     need: () => 'nothing',
+  },
+  // Each write of a batch also follows its own row.
+  batch: {
+    level: () => BATCH_LEVEL,
+    whenCorrupt: 'applied',
+    costBytes: () => 0,
+    need: () => BATCH_NEED,
   },
   compaction: { level: () => 0, whenCorrupt: 'refused', costBytes: () => 0, need: () => ROOT },
   trimHistory: {

@@ -64,7 +64,19 @@ export interface IncrementResult {
   readonly timeMs: number
 }
 
+export interface BatchOutcome {
+  readonly type: 'batch'
+  /** These are encoded as `KeptBatch.results`, or undefined if they are not kept for this caller. */
+  readonly results: Uint8Array | undefined
+  /** Only the first copy of a batch has these. A write that its proposer refused has none. */
+  readonly outcomes: readonly (ApplyOutcome | undefined)[] | undefined
+}
+
 export type ApplyOutcome =
+  | BatchOutcome
+  | { readonly type: 'sessionOpened'; readonly session: number }
+  /** No batch of the session was applied within `idleMs`. */
+  | { readonly type: 'sessionForgotten'; readonly idleMs: number }
   | { readonly type: 'put'; readonly put: PutResult }
   | { readonly type: 'deleteRange'; readonly delete: DeleteResult }
   | { readonly type: 'txn'; readonly txn: TxnResult }

@@ -33,10 +33,31 @@ export function withExpiries<Body extends RequestBody>(
 
 /** Returns the request with the deadlines that its TTLs give at `timeMs`. */
 export function withDeadlines<Body extends RequestBody>(body: Body, timeMs: number): Body {
+  if (body.type === 'put') return putWithDeadline(body, timeMs) as Body
   return mapPuts(body, (put) => {
     const { ttlMs = 0, disposable = 0 } = put
     return ttlMs === 0 ? put : withExpiry(put, { ttlMs, deadlineMs: timeMs + ttlMs, disposable })
   })
+}
+
+/** This is the most frequent write, so it avoids the spreads of `mapPuts`. */
+function putWithDeadline(put: PutBody, timeMs: number): PutBody {
+  const { type, key, value, ttlMs = 0, disposable = 0 } = put
+  if (ttlMs === 0) return put
+  const { lease = '', prevKv = false, ignoreValue = false, ignoreLease = false } = put
+  const deadlineMs = timeMs + ttlMs
+  return {
+    type,
+    key,
+    value,
+    lease,
+    prevKv,
+    ignoreValue,
+    ignoreLease,
+    ttlMs,
+    deadlineMs,
+    disposable,
+  }
 }
 
 /** The fields are listed, because a spread would cost more than decoding the put. */

@@ -7,29 +7,47 @@ import { unreachable } from '../../../lib/assert.ts'
 import type { Caller } from '../auth/auth-store.ts'
 import type { Interval, PutRequest, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../raft/types.ts'
-import type * as kv from '../wire/kv.gen.ts'
 import * as wire from '../wire/request.gen.ts'
 import { isMalformed, Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
 import { fromAlarmChange, toAlarmChange } from './alarms.ts'
 import { fromAuthChange, fromCaller, toAuthChange } from './auth-convert.ts'
-import { fromDelete, fromPut, fromTxn, toDelete, toLease, toSafe, toTxn } from './kv-convert.ts'
+import { fromBatch, toBatch } from './batch.ts'
 import {
+  fromDelete,
+  fromPut,
+  fromTxn,
+  toDelete,
+  toPutBody,
+  toSafe,
+  toTxnBody,
+} from './kv-convert.ts'
+import {
+  type BatchWrite,
   DEADLINE_LEVEL,
   levelOf,
   type MemberRecord,
-  type PutBody,
   type RequestBody,
-  type TxnBody,
 } from './operations.ts'
 import { expiriesOf, withExpiries } from './put-expiries.ts'
 
+export { decodeWrite, isWide } from './batch.ts'
 export { withExpiries } from './put-expiries.ts'
 export { fromPermission, toPermission } from './auth-convert.ts'
-export { fromLease, toDelete, toLease, toRange, toSafe } from './kv-convert.ts'
+export {
+  fromLease,
+  toDelete,
+  toLease,
+  toPutBody,
+  toRange,
+  toSafe,
+  toTxnBody,
+} from './kv-convert.ts'
 export {
   ALARM_LEVEL,
   AUTH_LEVEL,
+  BATCH_LEVEL,
+  BATCH_NEED,
   DEADLINE_LEVEL,
   LEASE_LEVEL,
   levelOf,
@@ -38,6 +56,8 @@ export {
   TRIM_LEVEL,
 } from './operations.ts'
 export type {
+  BatchBody,
+  BatchWrite,
   FinalizeRequest,
   IncrementRequest,
   Login,
@@ -55,7 +75,7 @@ export type {
  * the record of a member is below it. Likewise, a file format that an older version cannot read is
  * written only from such a level on.
  */
-export const FEATURE_LEVEL = 3
+export const FEATURE_LEVEL = 4
 
 /** From this level on, the state has a time, a lineage and a revision table. */
 export const TIME_LEVEL = 2
@@ -97,6 +117,8 @@ export interface DecodedRequest {
   readonly timeMs: number
   /** This is undefined if this version does not know the request. */
   readonly request: RequestBody | undefined
+  /** A restore sets this to stop within a batch, whose writes each have a revision. */
+  readonly lastRevision?: number
 }
 
 /** The new peer URLs of a member. */
@@ -183,9 +205,15 @@ function capacityFor({ request, caller }: ReplicatedRequest): number | undefined
   const callerBytes = caller === undefined ? 0 : CALLER_OVERHEAD_BYTES + 3 * caller.user.length
   if (request.type === 'put') return callerBytes + putBytes(request)
   if (request.type === 'txn') return callerBytes + txnBytes(request)
+  if (request.type === 'batch')
+    return request.writes.reduce(addWriteBytes, callerBytes + 2 * OVERHEAD_BYTES)
   if (request.type !== 'touch' && request.type !== 'increment') return undefined
   const { fence } = request
   return callerBytes + intervalBytes(request) + (fence === undefined ? 0 : intervalBytes(fence))
+}
+
+function addWriteBytes(bytes: number, { call, refusal }: BatchWrite): number {
+  return bytes + OVERHEAD_BYTES / 2 + ((call?.request ?? refusal)?.length ?? 0)
 }
 
 function putBytes({ key, value }: PutRequest): number {
@@ -310,6 +338,8 @@ function toWire(body: RequestBody): wire.Request['op'] {
       }
     case 'expire':
       return { type: 'expire', value: {} }
+    case 'batch':
+      return { type: 'batch', value: fromBatch(body) }
     case 'compaction':
       return {
         type: 'compaction',
@@ -343,18 +373,6 @@ function toWire(body: RequestBody): wire.Request['op'] {
   }
 }
 
-/** The fields are listed, because a spread would cost more than the rest of decoding a put. */
-export function toPutBody(m: kv.PutRequest): PutBody {
-  const { key, value, lease, prevKv, ignoreValue, ignoreLease } = m
-  return { type: 'put', key, value, lease: toLease(lease), prevKv, ignoreValue, ignoreLease }
-}
-
-/** Throws WIRE_MALFORMED for a guard that this version does not know. */
-export function toTxnBody(m: kv.TxnRequest): TxnBody {
-  const { compares, success, failure } = toTxn(m)
-  return { type: 'txn', compares, success, failure }
-}
-
 function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined {
   switch (op.type) {
     case 'put':
@@ -369,6 +387,8 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined 
       return { type: 'increment', ...op.value }
     case 'expire':
       return { type: 'expire' }
+    case 'batch':
+      return toBatch(op.value)
     case 'compaction':
       return { type: 'compaction', revision: toSafe(op.value.revision) }
     case 'raiseRevision':

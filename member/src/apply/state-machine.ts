@@ -20,13 +20,14 @@ import {
 } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../raft/types.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
-import { type BulkRequest, executeInSlices } from './bulk-writes.ts'
+import { type BulkRequest, type BulkWrite, executeInSlices } from './bulk-writes.ts'
+import { ClientSessions } from './client-sessions.ts'
 import { expire, increment, touch } from './deadlines.ts'
 import { evict, exceedsClass, hasUnknownClass } from './disposable.ts'
 import { levelOfNames } from './long-names.ts'
 import { type AuthorizationState, refusalOfRequest } from './authorization.ts'
-import { operationOf } from './operations.ts'
-import type { ApplyOutcome, ApplyRefusal, ApplyResult } from './outcome.ts'
+import { type BatchBody, type BatchWrite, operationOf } from './operations.ts'
+import type { ApplyOutcome, ApplyRefusal, ApplyResult, BatchOutcome } from './outcome.ts'
 import { hasInvalidTtl, withDeadlines } from './put-expiries.ts'
 import { footprintBytes, Quota } from './quota.ts'
 import {
@@ -65,6 +66,7 @@ export type {
   ApplyOutcome,
   ApplyRefusal,
   ApplyResult,
+  BatchOutcome,
   IncrementResult,
   LogPosition,
   TouchResult,
@@ -97,6 +99,7 @@ interface RestoredPosition extends RestoredTime {
   readonly auth?: AuthState | undefined
   readonly compactsByDefault?: boolean
   readonly largestQuotaBytes?: number
+  readonly clientSessions?: StateHeader['clientSessions']
 }
 
 /** Members that publish a lower level are of releases that kept all history by default. */
@@ -104,6 +107,9 @@ const COMPACTING_LEVEL = 3
 
 /** Only these entries evict. Those that members propose for themselves may carry no quota. */
 const MAY_ADD_KEYS: ReadonlySet<ApplyOutcome['type']> = new Set(['put', 'txn', 'increment'])
+
+/** A batch stops evicting after this many bytes, and later writes evict the rest. */
+const BATCH_EVICTION_BYTES = 8 * 1024 * 1024
 
 export class StateMachine {
   /** No outcome of a request depends on these, and they may differ between members. */
@@ -113,6 +119,7 @@ export class StateMachine {
   readonly #alarms: Alarms
   readonly #auth: AuthStore
   readonly #time: TimeState
+  readonly #sessions: ClientSessions
   readonly #members = new Map<MemberId, MemberRecord>()
   /** The granted TTL in seconds, by lease ID. The map is in grant order on all members. */
   readonly #leases: Map<string, number>
@@ -146,6 +153,7 @@ export class StateMachine {
     this.#alarms = new Alarms(restored?.alarms)
     this.#auth = new AuthStore(restored?.auth)
     this.#time = new TimeState(this.#store, restored)
+    this.#sessions = new ClientSessions(restored?.clientSessions)
     this.#appliedIndex = restored?.index ?? 0
     this.#appliedTerm = restored?.term ?? 0
     this.#membershipEpoch = restored?.membershipEpoch ?? 0
@@ -212,6 +220,10 @@ export class StateMachine {
 
   get revisions(): Pick<RevisionTable, 'describe' | 'at' | 'capture'> {
     return this.#time.revisions
+  }
+
+  get clientSessions(): Pick<ClientSessions, 'capture'> {
+    return this.#sessions
   }
 
   /** The bytes that count against the quota. */
@@ -309,11 +321,56 @@ export class StateMachine {
     options: { readonly skipsRanges: boolean },
   ): Slices<ApplyResult> {
     const { revision } = this.#store
-    const state = { store: this.#store, leases: this.#leases }
-    const timed = { ...options, timeMs: this.#time.timeOf(decoded) }
-    const outcome = this.#refusalOf(decoded) ?? (yield* executeInSlices(state, decoded, timed))
+    const { request } = decoded
+    let outcome = this.#refusalOf(decoded)
+    if (request.type !== 'batch') outcome ??= yield* this.#executeInSlices(decoded, options)
+    else if (outcome === undefined && this.#sessions.isNew(request)) {
+      const write = writeOf(decoded, request.writes[0]!)
+      // Every member keeps the result, so none may skip its ranges.
+      const first =
+        this.#refusalOf(write) ?? (yield* this.#executeInSlices(write, { skipsRanges: false }))
+      this.#evictAfter(write, first, revision)
+      outcome = this.#settle(decoded, request, [first])
+    }
     this.#advance(index, term)
-    return this.#resultOf(decoded, 'ok' in outcome ? this.#refusedBy(outcome) : outcome, revision)
+    return this.#resultOf(decoded, outcome ?? this.#execute(decoded), revision)
+  }
+
+  *#executeInSlices(
+    write: DecodedRequest,
+    options: { readonly skipsRanges: boolean },
+  ): Slices<ApplyOutcome> {
+    const state = { store: this.#store, leases: this.#leases }
+    const timed = { ...options, timeMs: this.#time.timeOf(write) }
+    const outcome = yield* executeInSlices(state, write as BulkWrite, timed)
+    return 'ok' in outcome ? this.#refusedBy(outcome) : outcome
+  }
+
+  #executeBatch(decoded: DecodedRequest, batch: BatchBody): ApplyOutcome {
+    if (!this.#sessions.isNew(batch)) return this.#settle(decoded, batch, undefined)
+    const { lastRevision = Infinity } = decoded
+    let evictedBytes = 0
+    const outcomes = batch.writes.map((one) => {
+      const { revision } = this.#store
+      if (one.request === undefined || revision >= lastRevision) return undefined
+      const write = writeOf(decoded, one)
+      const outcome = this.#refusalOf(write) ?? this.#execute(write)
+      const usedBytes = this.quotaUsedBytes
+      if (evictedBytes < BATCH_EVICTION_BYTES) this.#evictAfter(write, outcome, revision)
+      evictedBytes += usedBytes - this.quotaUsedBytes
+      return outcome
+    })
+    return this.#settle(decoded, batch, outcomes)
+  }
+
+  #settle(
+    decoded: DecodedRequest,
+    batch: BatchBody,
+    outcomes: BatchOutcome['outcomes'],
+  ): ApplyOutcome {
+    const user = this.#auth.isEnabled ? decoded.caller?.user : undefined
+    const entry = { index: this.#appliedIndex, timeMs: this.#time.timeOf(decoded), user }
+    return this.#sessions.settle(batch, entry, outcomes)
   }
 
   #refusalOf({ level, caller, request, quotaBytes }: DecodedRequest): ApplyOutcome | undefined {
@@ -325,11 +382,16 @@ export class StateMachine {
     return refusal === undefined ? undefined : this.#refused(refusal)
   }
 
-  #resultOf(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): ApplyResult {
+  #evictAfter(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): void {
     if (this.#store.revision > revisionBefore && MAY_ADD_KEYS.has(outcome.type)) {
       this.#largestQuotaBytes = Math.max(this.#largestQuotaBytes, decoded.quotaBytes)
       evict(this.#store, { quotaBytes: decoded.quotaBytes, durableBytes: this.durableBytes })
     }
+  }
+
+  #resultOf(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): ApplyResult {
+    this.#evictAfter(decoded, outcome, revisionBefore)
+    if (decoded.timeMs !== 0) this.#sessions.expire(decoded.timeMs)
     if (this.#level >= TIME_LEVEL) this.#time.applied(decoded, revisionBefore, this.#auth)
     if (outcome.type === 'leaseRevoke') this.leaseCheckpoints.forget(outcome.id)
     else if (decoded.request?.type === 'leaseRevoke') {
@@ -413,7 +475,7 @@ export class StateMachine {
     }
     const position = { ...time, index: this.#appliedIndex, term: this.#appliedTerm }
     const level = Math.max(this.#level, levelOfNames(members))
-    const { leases, auth, compactsByDefault, largestQuotaBytes } = this.#header()
+    const { leases, auth, compactsByDefault, largestQuotaBytes, clientSessions } = this.#header()
     const restored = {
       ...position,
       store,
@@ -424,6 +486,7 @@ export class StateMachine {
       auth,
       compactsByDefault,
       largestQuotaBytes,
+      clientSessions,
     }
     return new StateMachine({ members, confState, restored, knownLevel: this.#knownLevel })
   }
@@ -447,6 +510,7 @@ export class StateMachine {
       lineage: this.lineage,
       compactsByDefault: this.#compactsByDefault,
       largestQuotaBytes: hasSmallQuota ? this.#largestQuotaBytes : 0,
+      clientSessions: this.#sessions.capture(),
       revisionBlocks: this.revisions.capture(),
     }
   }
@@ -509,6 +573,8 @@ export class StateMachine {
         return this.#outcomeOf(touch(store, request, timeMs))
       case 'increment':
         return this.#outcomeOf(increment(store, request, timeMs))
+      case 'batch':
+        return this.#executeBatch(decoded, request)
       case 'expire':
         return expire(store, timeMs)
       case 'compaction': {
@@ -632,6 +698,12 @@ export class StateMachine {
       if (!this.#members.has(id)) this.#members.set(id, blankRecord(id))
     }
   }
+}
+
+/** Returns a write of a batch as if it had an entry of its own. */
+function writeOf(entry: DecodedRequest, { request, quotaBytes: own }: BatchWrite): DecodedRequest {
+  const { origin, sequence, quotaBytes, level, caller, timeMs } = entry
+  return { origin, sequence, quotaBytes: own || quotaBytes, level, caller, timeMs, request }
 }
 
 const KEY_BYTES_MAX = 2 ** 24 - 1

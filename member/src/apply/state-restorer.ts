@@ -21,7 +21,7 @@ import {
 
 export type { RestorerOptions }
 
-/** No membership, leases and users need more. A longer header is corrupt, and is not buffered. */
+/** No membership, leases, users and sessions need more, so a longer header is corrupt. */
 const HEADER_BYTES_MAX = 64 * 1024 * 1024
 
 interface ReadHeader extends Omit<StateHeader, 'revisionBlocks'> {
@@ -143,6 +143,7 @@ function readHeader(bytes: Uint8Array): ReadHeader {
     revisionBlockCount: header.revisionBlockCount,
     compactsByDefault: header.compactsByDefault,
     largestQuotaBytes: header.largestQuotaBytes,
+    clientSessions: header.clientSessions,
   }
 }
 

@@ -9,7 +9,7 @@ import type { AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { ChunkOptions, StoreSnapshot } from '../mvcc/store.ts'
 import type { MemberId, SnapshotMeta } from '../raft/types.ts'
-import { encodeStateHeader } from '../wire/state.gen.ts'
+import { type ClientSessionsState, encodeStateHeader } from '../wire/state.gen.ts'
 import { fromAlarm, type RaisedAlarm } from './alarms.ts'
 import { fromAuthState } from './auth-convert.ts'
 import type { MemberRecord } from './request.ts'
@@ -39,6 +39,7 @@ export interface StateHeader {
   readonly lineage: string | undefined
   readonly compactsByDefault: boolean
   readonly largestQuotaBytes: number
+  readonly clientSessions: ClientSessionsState | undefined
   /** The encoded header has only their count. */
   readonly revisionBlocks: readonly Uint8Array[]
 }

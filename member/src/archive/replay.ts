@@ -86,7 +86,7 @@ export class Replay {
     globalThis.gc?.()
   }
 
-  /** Continues from the point reached before, which must not be a later one. */
+  /** Continues from the point reached before, which must be an index or a time, and not later. */
   async reach(point: ExactPoint): Promise<StateMachine> {
     let obstacle: BackupFailure | undefined
     for (let detours = 0; ; detours++) {
@@ -143,7 +143,7 @@ export class Replay {
     const last = logsBetween(window, rest)
     this.#options.progress.begin('replaying', sizeOf([...logs, ...last]))
     for await (const batch of this.#batches(logs)) {
-      this.#apply(state, batch, isDone)
+      this.#apply(state, batch, isDone, revision)
       if (isDone()) break
     }
     invariant(isDone(), 'the planned files end early', { index, reached: state.appliedIndex })
@@ -185,12 +185,19 @@ export class Replay {
     }
   }
 
-  #apply(state: StateMachine, { entries, end }: Batch, stopsAt: (entry: Entry) => boolean): void {
+  #apply(
+    state: StateMachine,
+    { entries, end }: Batch,
+    stopsAt: (entry: Entry) => boolean,
+    lastRevision = Infinity,
+  ): void {
     try {
       for (const entry of entries) {
         if (entry.index <= state.appliedIndex) continue
         if (stopsAt(entry)) break
-        applyEntry(state, entry, QUIET)
+        const decoded = requestIn(entry.data)
+        const isBatch = decoded?.request?.type === 'batch'
+        applyEntry(state, entry, QUIET, isBatch ? { ...decoded, lastRevision } : decoded)
       }
     } catch (error) {
       if (!hasCode(error, 'PROTOCOL_MISMATCH')) throw error
@@ -200,6 +207,8 @@ export class Replay {
     }
     while (state.maintain(COMPACTION_RECORDS));
     const { revision } = state.store
+    // The wanted revision may lie within the last entry.
+    if (revision === lastRevision && revision < end.revision) return
     if (!end.isHead || state.appliedIndex !== end.index || revision === end.revision) return
     throw differs(`${this.#currentName} leads to revision ${revision}, not ${end.revision}`)
   }

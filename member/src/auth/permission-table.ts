@@ -57,7 +57,7 @@ const TABLE = [
   {
     needs: 'writeKey',
     rest: ['touchKey', 'incrementKey'],
-    methods: service('raftbase.Keys')('Txn', 'Touch', 'Increment'),
+    methods: service('raftbase.Keys')('Txn', 'Touch', 'Increment', 'Batch'),
   },
   { needs: 'writeKey', methods: service('raftbase.Machines')('TrimHistory') },
   { needs: 'writeKey', methods: lease('LeaseRevoke', 'LeaseKeepAlive') },

@@ -1,6 +1,5 @@
 // Encodes the header of every response: the cluster ID, member ID, revision and term.
 
-import { invariant } from '../../../lib/assert.ts'
 import type { ServingMember } from '../node/facade.ts'
 import { Writer } from '../wire/writer.ts'
 
@@ -38,15 +37,6 @@ export class Header {
     }
     w.end(mark)
   }
-}
-
-/** Writes the header of a nested response, which has only the revision. */
-export function writeInnerHeader(w: Writer, revision: number): void {
-  invariant(revision > 0, 'an answer has no revision', { revision })
-  w.byte(HEADER_TAG)
-  const mark = w.begin()
-  writeRevision(w, revision)
-  w.end(mark)
 }
 
 function writeRevision(w: Writer, revision: number): void {

@@ -4,7 +4,7 @@
 
 import type { Records, Slices } from '../mvcc/store.ts'
 import { Writer } from '../wire/writer.ts'
-import { rowsBytes, writeTaggedRow } from './records.ts'
+import { rowsBytes, writeTaggedRow } from '../apply/records.ts'
 
 /** Shorter responses are sent whole. */
 export const PIECE_BYTES = 256 * 1024

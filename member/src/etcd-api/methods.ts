@@ -3,6 +3,7 @@
 
 import { alarm } from './services/alarm.ts'
 import { AUTH_METHODS } from './services/auth.ts'
+import { batch } from './services/batch.ts'
 import {
   memberAdd,
   memberList,
@@ -68,6 +69,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/raftbase.Keys/Touch', touch],
   ['/raftbase.Keys/Increment', increment],
   ['/raftbase.Keys/Deadlines', deadlines],
+  ['/raftbase.Keys/Batch', batch],
   ['/raftbase.Machines/TrimHistory', trimHistory],
   ['/raftbase.Migration/RaiseRevision', raiseRevision],
   ['/grpc.health.v1.Health/Check', check],

@@ -7,13 +7,7 @@ import type { TimerHandle } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { PingTimes } from '../config/grpc-config.ts'
 import type { ServingMember } from '../node/facade.ts'
-import type {
-  ServePlain,
-  Call,
-  CallHandler,
-  CallMeter,
-  ConnectionLimits,
-} from '../grpc/connection.ts'
+import type { ServePlain, Call, CallHandler, ConnectionLimits } from '../grpc/connection.ts'
 import { acceptCounted } from '../grpc/counted-call.ts'
 import { GzipScheduler } from '../grpc/gzip-reader.ts'
 import { interceptAuth } from './auth-interceptor.ts'
@@ -55,7 +49,6 @@ const LIMITS = {
 
 interface GrpcServerOptions extends Omit<ServicesOptions, 'messageBytesMax'> {
   readonly log: Pick<Logger, 'error' | 'debug'>
-  readonly meters?: ReadonlyMap<string, CallMeter>
   readonly requestBytesMax: () => number
   readonly electionMs: number
   /** True to serve clients with ../http2/ instead of the HTTP/2 of Node.js. */

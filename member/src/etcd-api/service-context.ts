@@ -6,7 +6,7 @@ import { UserShares } from '../auth/user-shares.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import type { MemberNode, ServingMember } from '../node/facade.ts'
-import type { Call, CallHandler } from '../grpc/connection.ts'
+import type { Call, CallHandler, CallMeter } from '../grpc/connection.ts'
 import { CostlyReads } from '../node/requests/costly-reads.ts'
 import { Header } from './header.ts'
 import { LastEvents } from './last-events.ts'
@@ -25,6 +25,7 @@ export interface ServicesOptions {
   /** The size limit of a message from a client, and of a fragment of a watch response. */
   readonly messageBytesMax: () => number
   readonly txnOpsMax: number
+  readonly meters?: ReadonlyMap<string, CallMeter>
 }
 
 /** A call that stays open until the client or the member ends it. */
@@ -50,6 +51,7 @@ export class Services {
   readonly log: Pick<Logger, 'error'>
   readonly requestTimeoutMs: number
   readonly txnOpsMax: number
+  readonly meters: ServicesOptions['meters']
   readonly costlyReads: CostlyReads
   readonly lastEvents = new LastEvents()
   readonly longLived = new Set<LongLivedCall>()
@@ -72,6 +74,7 @@ export class Services {
     this.txnOpsMax = options.txnOpsMax
     this.#messageBytesMax = options.messageBytesMax
     this.costlyReads = new CostlyReads(options)
+    this.meters = options.meters
     this.#node = options.node
   }
 

@@ -35,7 +35,7 @@ import { PREFIX_BYTES } from '../grpc/message-reader.ts'
 import { prefixed } from '../grpc/on-the-wire.ts'
 import { PinnedRows } from './pinned-rows.ts'
 import type { Method, Services } from './service-context.ts'
-import { FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
+import { type Code, FAILURE, OK, status, type Status, TOO_MANY_REQUESTS } from '../grpc/status.ts'
 import { timeoutOf } from '../grpc/timeout.ts'
 
 /**
@@ -53,6 +53,8 @@ export interface UnaryMethod<Request> {
   applied?(call: UnaryCall<Request>, member: ServingMember, outcome: ApplyOutcome): void
   /** Runs after `read`, once the local state has every write acknowledged before the call. */
   confirmed?(call: UnaryCall<Request>, member: ServingMember): void
+  /** Runs once, when a call whose request was decoded has its status. */
+  ended?(call: UnaryCall<Request>, code: Code): void
 }
 
 /** This is etcd's limit. No client accepts a longer message. */
@@ -184,6 +186,24 @@ export class UnaryCall<Request>
     return this.#passes(this.#ownPermissions.refusalOf(need))
   }
 
+  /** Goes on with `next` once a new cluster has raised its feature level, or will not soon. */
+  afterFirstLevel(next: () => void): void {
+    this.#member!.firstLevel.wait(() => {
+      try {
+        next()
+      } catch (error) {
+        this.failed(error)
+      }
+    })
+  }
+
+  /** Counts a call of the method at `path` that this call has carried. */
+  countInner(path: string, code: Code, startedMs: number): void {
+    const meter = this.#services.meters?.get(path)
+    meter?.started(this.#call)
+    meter?.ended(code, startedMs, this.#call.user)
+  }
+
   /** Proposes the request. The method's `applied` runs next. */
   write(request: RequestBody): void {
     if (this.#member!.isLearner) this.end(NOT_FOR_LEARNERS)
@@ -226,7 +246,7 @@ export class UnaryCall<Request>
       this.finishInSlices(this.#respondWhole(revision, parts, length))
     } else {
       const bytes = sendingBytes(parts)
-      if (this.#maybePostpone(bytes, listBytes(parts)) || !this.#leave()) return
+      if (this.#maybePostpone(bytes, listBytes(parts)) || !this.#leave(OK)) return
       this.#reservedBytes = bytes
       const { account } = this.#call
       account?.reserve(bytes)
@@ -452,13 +472,14 @@ export class UnaryCall<Request>
   }
 
   #finish(ending: Status, message?: Uint8Array): void {
-    if (this.#leave()) this.#call.end(ending, message)
+    if (this.#leave(ending)) this.#call.end(ending, message)
   }
 
   /** Releases the call's resources. Returns true if the client still waits for a response. */
-  #leave(): boolean {
+  #leave({ code }: Status): boolean {
     if (this.#isOver) return false
     this.#isOver = true
+    if (this.#request !== undefined) this.#method.ended?.(this, code)
     this.#outcome = undefined
     this.#hold(0)
     this.#releaseSlot()

@@ -8,7 +8,7 @@ import { atOnce, SLICE_KEYS, SliceBudget, type Slices, type WatchBatch } from '.
 import type { ServingMember } from '../node/facade.ts'
 import type { Writer } from '../wire/writer.ts'
 import type { EncodedEvents, EventFormat } from './last-events.ts'
-import { RECORD_OVERHEAD_BYTES, writeEvent } from './records.ts'
+import { RECORD_OVERHEAD_BYTES, writeEvent } from '../apply/records.ts'
 import type { Services } from './service-context.ts'
 import { newMessage } from './unary.ts'
 

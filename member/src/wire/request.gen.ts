@@ -3,6 +3,7 @@
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { readPermission, type Permission, writePermission } from './auth.gen.ts'
+import { readBatchCall, type BatchCall, writeBatchCall } from './batch.gen.ts'
 import {
   readIncrementRequest,
   readPutExpiry,
@@ -60,6 +61,7 @@ export interface Request {
     | { readonly type: 'touch'; readonly value: TouchRequest }
     | { readonly type: 'increment'; readonly value: IncrementRequest }
     | { readonly type: 'expire'; readonly value: Expire }
+    | { readonly type: 'batch'; readonly value: Batch }
     | undefined
   /** Left out until the cluster has had a user or a role. */
   readonly caller: Caller | undefined
@@ -216,6 +218,13 @@ export function writeRequest(w: Writer, m: Request): void {
       w.end(mark)
       break
     }
+    case 'batch': {
+      w.uint32(194)
+      const mark = w.begin()
+      writeBatch(w, m.op.value)
+      w.end(mark)
+      break
+    }
     default:
   }
   if (m.caller !== undefined) {
@@ -355,6 +364,12 @@ export function readRequest(r: Reader): Request {
         r.leave(outerEnd)
         break
       }
+      case 194: {
+        const outerEnd = r.enter()
+        op = { type: 'batch', value: readBatch(r) }
+        r.leave(outerEnd)
+        break
+      }
       case 138: {
         const outerEnd = r.enter()
         caller = readCaller(r)
@@ -385,6 +400,175 @@ export function encodeRequest(m: Request): Uint8Array {
 
 export function decodeRequest(bytes: Uint8Array): Request {
   return readRequest(new Reader(bytes))
+}
+
+/** The writes of a BatchRequest, whose other fields are the same. Without writes, it opens a session. */
+export interface Batch {
+  readonly client: string
+  readonly session: number
+  readonly sequence: number
+  readonly oldestAwaited: number
+  readonly writes: readonly BatchWrite[]
+}
+
+/** A Batch with every field that `fields` does not name at its default. */
+export function newBatch(fields: Partial<Batch> = {}): Batch {
+  return {
+    client: fields.client ?? ZERO_ID,
+    session: fields.session ?? 0,
+    sequence: fields.sequence ?? 0,
+    oldestAwaited: fields.oldestAwaited ?? 0,
+    writes: fields.writes ?? [],
+  }
+}
+
+export function writeBatch(w: Writer, m: Batch): void {
+  if (m.client !== ZERO_ID) {
+    w.byte(9)
+    w.hexId(m.client)
+  }
+  if (m.session !== 0) {
+    w.byte(16)
+    w.safeUint(m.session)
+  }
+  if (m.sequence !== 0) {
+    w.byte(24)
+    w.safeUint(m.sequence)
+  }
+  if (m.oldestAwaited !== 0) {
+    w.byte(32)
+    w.safeUint(m.oldestAwaited)
+  }
+  for (const item of m.writes) {
+    w.byte(42)
+    const mark = w.begin()
+    writeBatchWrite(w, item)
+    w.end(mark)
+  }
+}
+
+export function readBatch(r: Reader): Batch {
+  let client = ZERO_ID
+  let session = 0
+  let sequence = 0
+  let oldestAwaited = 0
+  const writes: BatchWrite[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 9:
+        client = r.hexId()
+        break
+      case 16:
+        session = r.safeUint()
+        break
+      case 24:
+        sequence = r.safeUint()
+        break
+      case 32:
+        oldestAwaited = r.safeUint()
+        break
+      case 42: {
+        const outerEnd = r.enter()
+        writes.push(readBatchWrite(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { client, session, sequence, oldestAwaited, writes }
+}
+
+export function encodeBatch(m: Batch): Uint8Array {
+  const w = new Writer()
+  writeBatch(w, m)
+  return w.finish()
+}
+
+export function decodeBatch(bytes: Uint8Array): Batch {
+  return readBatch(new Reader(bytes))
+}
+
+/** A write has a call, a refusal or an alarm. */
+export interface BatchWrite {
+  readonly call: BatchCall | undefined
+  /** The quota for this call, or 0 for that of the entry. */
+  readonly quotaBytes: number
+  /** The encoded CallStatus with which the proposer has refused the call. */
+  readonly refusal: Uint8Array
+  /** The call exceeds the quota of this member, and raises its NOSPACE alarm. */
+  readonly alarmOf: string
+}
+
+/** A BatchWrite with every field that `fields` does not name at its default. */
+export function newBatchWrite(fields: Partial<BatchWrite> = {}): BatchWrite {
+  return {
+    call: fields.call,
+    quotaBytes: fields.quotaBytes ?? 0,
+    refusal: fields.refusal ?? EMPTY_BYTES,
+    alarmOf: fields.alarmOf ?? ZERO_ID,
+  }
+}
+
+export function writeBatchWrite(w: Writer, m: BatchWrite): void {
+  if (m.call !== undefined) {
+    w.byte(10)
+    const mark = w.begin()
+    writeBatchCall(w, m.call)
+    w.end(mark)
+  }
+  if (m.quotaBytes !== 0) {
+    w.byte(16)
+    w.safeUint(m.quotaBytes)
+  }
+  if (m.refusal.length > 0) {
+    w.byte(26)
+    w.bytes(m.refusal)
+  }
+  if (m.alarmOf !== ZERO_ID) {
+    w.byte(33)
+    w.hexId(m.alarmOf)
+  }
+}
+
+export function readBatchWrite(r: Reader): BatchWrite {
+  let call: BatchCall | undefined
+  let quotaBytes = 0
+  let refusal: Uint8Array = EMPTY_BYTES
+  let alarmOf = ZERO_ID
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = r.enter()
+        call = readBatchCall(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 16:
+        quotaBytes = r.safeUint()
+        break
+      case 26:
+        refusal = r.bytes()
+        break
+      case 33:
+        alarmOf = r.hexId()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { call, quotaBytes, refusal, alarmOf }
+}
+
+export function encodeBatchWrite(m: BatchWrite): Uint8Array {
+  const w = new Writer()
+  writeBatchWrite(w, m)
+  return w.finish()
+}
+
+export function decodeBatchWrite(bytes: Uint8Array): BatchWrite {
+  return readBatchWrite(new Reader(bytes))
 }
 
 /** Deletes a batch of the keys whose deadline the entry's time has reached. Only leaders propose it. */

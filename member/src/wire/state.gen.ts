@@ -5,7 +5,7 @@ import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type { SnapshotMeta } from '../raft/types.ts'
 import { readPermission, type Permission, writePermission } from './auth.gen.ts'
 import { readSnapshotMeta, writeSnapshotMeta } from './raft-codec.ts'
-import { Reader } from './reader.ts'
+import { Reader, ZERO_ID } from './reader.ts'
 import {
   readLeaseGrant,
   readMemberRecord,
@@ -50,6 +50,8 @@ export interface StateHeader {
    * by releases before 0.5.0. It is not part of any hash.
    */
   readonly largestQuotaBytes: number
+  /** Left out until the cluster has had a session, which needs level 4. */
+  readonly clientSessions: ClientSessionsState | undefined
 }
 
 /** A StateHeader with every field that `fields` does not name at its default. */
@@ -69,6 +71,7 @@ export function newStateHeader(fields: Partial<StateHeader> = {}): StateHeader {
     revisionBlockCount: fields.revisionBlockCount ?? 0,
     compactsByDefault: fields.compactsByDefault ?? false,
     largestQuotaBytes: fields.largestQuotaBytes ?? 0,
+    clientSessions: fields.clientSessions,
   }
 }
 
@@ -141,6 +144,12 @@ export function writeStateHeader(w: Writer, m: StateHeader): void {
     w.uint32(128)
     w.safeUint(m.largestQuotaBytes)
   }
+  if (m.clientSessions !== undefined) {
+    w.uint32(138)
+    const mark = w.begin()
+    writeClientSessionsState(w, m.clientSessions)
+    w.end(mark)
+  }
 }
 
 export function readStateHeader(r: Reader): StateHeader {
@@ -158,6 +167,7 @@ export function readStateHeader(r: Reader): StateHeader {
   let revisionBlockCount = 0
   let compactsByDefault = false
   let largestQuotaBytes = 0
+  let clientSessions: ClientSessionsState | undefined
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -223,11 +233,17 @@ export function readStateHeader(r: Reader): StateHeader {
       case 128:
         largestQuotaBytes = r.safeUint()
         break
+      case 138: {
+        const outerEnd = r.enter()
+        clientSessions = readClientSessionsState(r)
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount, compactsByDefault, largestQuotaBytes }
+  return { format, meta, members, membershipEpoch, removed, level, leases, alarms, auth, timeMs, lineage, revisionBlockCount, compactsByDefault, largestQuotaBytes, clientSessions }
 }
 
 export function encodeStateHeader(m: StateHeader): Uint8Array {
@@ -238,6 +254,321 @@ export function encodeStateHeader(m: StateHeader): Uint8Array {
 
 export function decodeStateHeader(bytes: Uint8Array): StateHeader {
   return readStateHeader(new Reader(bytes))
+}
+
+/** apply/client-sessions.ts describes these fields. */
+export interface ClientSessionsState {
+  readonly clockMs: number
+  readonly timeMs: number
+  readonly forgottenMs: number
+  /** The least recently used comes first. */
+  readonly sessions: readonly ClientSession[]
+}
+
+/** A ClientSessionsState with every field that `fields` does not name at its default. */
+export function newClientSessionsState(fields: Partial<ClientSessionsState> = {}): ClientSessionsState {
+  return {
+    clockMs: fields.clockMs ?? 0,
+    timeMs: fields.timeMs ?? 0,
+    forgottenMs: fields.forgottenMs ?? 0,
+    sessions: fields.sessions ?? [],
+  }
+}
+
+export function writeClientSessionsState(w: Writer, m: ClientSessionsState): void {
+  if (m.clockMs !== 0) {
+    w.byte(8)
+    w.safeUint(m.clockMs)
+  }
+  if (m.timeMs !== 0) {
+    w.byte(16)
+    w.safeUint(m.timeMs)
+  }
+  if (m.forgottenMs !== 0) {
+    w.byte(24)
+    w.safeUint(m.forgottenMs)
+  }
+  for (const item of m.sessions) {
+    w.byte(34)
+    const mark = w.begin()
+    writeClientSession(w, item)
+    w.end(mark)
+  }
+}
+
+export function readClientSessionsState(r: Reader): ClientSessionsState {
+  let clockMs = 0
+  let timeMs = 0
+  let forgottenMs = 0
+  const sessions: ClientSession[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        clockMs = r.safeUint()
+        break
+      case 16:
+        timeMs = r.safeUint()
+        break
+      case 24:
+        forgottenMs = r.safeUint()
+        break
+      case 34: {
+        const outerEnd = r.enter()
+        sessions.push(readClientSession(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { clockMs, timeMs, forgottenMs, sessions }
+}
+
+export function encodeClientSessionsState(m: ClientSessionsState): Uint8Array {
+  const w = new Writer()
+  writeClientSessionsState(w, m)
+  return w.finish()
+}
+
+export function decodeClientSessionsState(bytes: Uint8Array): ClientSessionsState {
+  return readClientSessionsState(new Reader(bytes))
+}
+
+export interface ClientSession {
+  readonly client: string
+  readonly session: number
+  readonly floor: number
+  readonly usedMs: number
+  readonly batches: readonly KeptBatch[]
+}
+
+/** A ClientSession with every field that `fields` does not name at its default. */
+export function newClientSession(fields: Partial<ClientSession> = {}): ClientSession {
+  return {
+    client: fields.client ?? ZERO_ID,
+    session: fields.session ?? 0,
+    floor: fields.floor ?? 0,
+    usedMs: fields.usedMs ?? 0,
+    batches: fields.batches ?? [],
+  }
+}
+
+export function writeClientSession(w: Writer, m: ClientSession): void {
+  if (m.client !== ZERO_ID) {
+    w.byte(9)
+    w.hexId(m.client)
+  }
+  if (m.session !== 0) {
+    w.byte(16)
+    w.safeUint(m.session)
+  }
+  if (m.floor !== 0) {
+    w.byte(24)
+    w.safeUint(m.floor)
+  }
+  if (m.usedMs !== 0) {
+    w.byte(32)
+    w.safeUint(m.usedMs)
+  }
+  for (const item of m.batches) {
+    w.byte(42)
+    const mark = w.begin()
+    writeKeptBatch(w, item)
+    w.end(mark)
+  }
+}
+
+export function readClientSession(r: Reader): ClientSession {
+  let client = ZERO_ID
+  let session = 0
+  let floor = 0
+  let usedMs = 0
+  const batches: KeptBatch[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 9:
+        client = r.hexId()
+        break
+      case 16:
+        session = r.safeUint()
+        break
+      case 24:
+        floor = r.safeUint()
+        break
+      case 32:
+        usedMs = r.safeUint()
+        break
+      case 42: {
+        const outerEnd = r.enter()
+        batches.push(readKeptBatch(r))
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { client, session, floor, usedMs, batches }
+}
+
+export function encodeClientSession(m: ClientSession): Uint8Array {
+  const w = new Writer()
+  writeClientSession(w, m)
+  return w.finish()
+}
+
+export function decodeClientSession(bytes: Uint8Array): ClientSession {
+  return readClientSession(new Reader(bytes))
+}
+
+export interface KeptBatch {
+  readonly sequence: number
+  /** Only this user gets the results while authentication is on. */
+  readonly user: string
+  /** A KeptResult for each write, encoded as a repeated field with the number 2. */
+  readonly results: Uint8Array
+}
+
+/** A KeptBatch with every field that `fields` does not name at its default. */
+export function newKeptBatch(fields: Partial<KeptBatch> = {}): KeptBatch {
+  return {
+    sequence: fields.sequence ?? 0,
+    user: fields.user ?? '',
+    results: fields.results ?? EMPTY_BYTES,
+  }
+}
+
+export function writeKeptBatch(w: Writer, m: KeptBatch): void {
+  if (m.sequence !== 0) {
+    w.byte(8)
+    w.safeUint(m.sequence)
+  }
+  if (m.user !== '') {
+    w.byte(18)
+    w.string(m.user)
+  }
+  if (m.results.length > 0) {
+    w.byte(26)
+    w.bytes(m.results)
+  }
+}
+
+export function readKeptBatch(r: Reader): KeptBatch {
+  let sequence = 0
+  let user = ''
+  let results: Uint8Array = EMPTY_BYTES
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        sequence = r.safeUint()
+        break
+      case 18:
+        user = r.string()
+        break
+      case 26:
+        results = r.bytes()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { sequence, user, results }
+}
+
+export function encodeKeptBatch(m: KeptBatch): Uint8Array {
+  const w = new Writer()
+  writeKeptBatch(w, m)
+  return w.finish()
+}
+
+export function decodeKeptBatch(bytes: Uint8Array): KeptBatch {
+  return readKeptBatch(new Reader(bytes))
+}
+
+/** A result that was too large to keep has no field. */
+export interface KeptResult {
+  readonly response: Uint8Array
+  /** This is as in BatchWrite. */
+  readonly refusal: Uint8Array
+  /** The state machine has refused the write with this ApplyRefusal, at these revisions. */
+  readonly reason: string
+  readonly revision: number
+  readonly compactRevision: number
+}
+
+/** A KeptResult with every field that `fields` does not name at its default. */
+export function newKeptResult(fields: Partial<KeptResult> = {}): KeptResult {
+  return {
+    response: fields.response ?? EMPTY_BYTES,
+    refusal: fields.refusal ?? EMPTY_BYTES,
+    reason: fields.reason ?? '',
+    revision: fields.revision ?? 0,
+    compactRevision: fields.compactRevision ?? 0,
+  }
+}
+
+export function writeKeptResult(w: Writer, m: KeptResult): void {
+  if (m.response.length > 0) {
+    w.byte(10)
+    w.bytes(m.response)
+  }
+  if (m.refusal.length > 0) {
+    w.byte(18)
+    w.bytes(m.refusal)
+  }
+  if (m.reason !== '') {
+    w.byte(26)
+    w.string(m.reason)
+  }
+  if (m.revision !== 0) {
+    w.byte(32)
+    w.safeUint(m.revision)
+  }
+  if (m.compactRevision !== 0) {
+    w.byte(40)
+    w.safeInt(m.compactRevision)
+  }
+}
+
+export function readKeptResult(r: Reader): KeptResult {
+  let response: Uint8Array = EMPTY_BYTES
+  let refusal: Uint8Array = EMPTY_BYTES
+  let reason = ''
+  let revision = 0
+  let compactRevision = 0
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10:
+        response = r.bytes()
+        break
+      case 18:
+        refusal = r.bytes()
+        break
+      case 26:
+        reason = r.string()
+        break
+      case 32:
+        revision = r.safeUint()
+        break
+      case 40:
+        compactRevision = r.safeInt()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { response, refusal, reason, revision, compactRevision }
+}
+
+export function encodeKeptResult(m: KeptResult): Uint8Array {
+  const w = new Writer()
+  writeKeptResult(w, m)
+  return w.finish()
+}
+
+export function decodeKeptResult(bytes: Uint8Array): KeptResult {
+  return readKeptResult(new Reader(bytes))
 }
 
 export interface AuthState {

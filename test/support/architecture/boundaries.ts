@@ -107,7 +107,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/apply/',
-    facade: ['state-machine.ts', 'state-restorer.ts', 'request.ts'],
+    facade: ['state-machine.ts', 'state-restorer.ts', 'request.ts', 'responses.ts', 'records.ts'],
     imports: [
       ASSERT,
       BYTES,

@@ -17,7 +17,7 @@ import {
 import type { Writer } from '../../wire/writer.ts'
 import { LockQueue, type QueueEntry } from '../lock-queue.ts'
 import { Ended, long, type LongRequest } from '../long-call.ts'
-import { writeRecord } from '../records.ts'
+import { writeRecord } from '../../apply/records.ts'
 import { status } from '../../grpc/status.ts'
 
 const LEADER = (2 << 3) | 2

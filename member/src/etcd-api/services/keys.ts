@@ -79,17 +79,8 @@ function afterFirstLevel<Request>(
   member: ServingMember,
   begin: () => void,
 ): void {
-  if (member.stateMachine.level >= DEADLINE_LEVEL) {
-    begin()
-    return
-  }
-  member.firstLevel.wait(() => {
-    try {
-      begin()
-    } catch (error) {
-      call.failed(error)
-    }
-  })
+  if (member.stateMachine.level >= DEADLINE_LEVEL) begin()
+  else call.afterFirstLevel(begin)
 }
 
 function queryOf({ key, rangeEnd, revision, limit: wanted }: wire.DeadlinesRequest): RangeQuery {

@@ -13,6 +13,21 @@ import {
   toSafe,
   toTxnBody,
 } from '../../apply/request.ts'
+import {
+  estimatedBytes,
+  estimatedTxnBytes,
+  field,
+  RESPONSE_FIELDS,
+  writeCount,
+  writeDelete,
+  writeDeleted,
+  writeInnerHeader,
+  writeOutcome,
+  writePut,
+  writeRange,
+  writeResponse,
+  writeTxn,
+} from '../../apply/responses.ts'
 import type { ApplyOutcome } from '../../apply/state-machine.ts'
 import {
   atOnce,
@@ -21,10 +36,8 @@ import {
   checkRange,
   type DeleteResult,
   isReadOnlyTxn,
-  type PutResult,
   type RangeQuery,
   type RangeResult,
-  type Records,
   type Refusal,
   type Slices,
   type TxnOpResult,
@@ -44,18 +57,9 @@ import {
   type TxnRequest as TxnMessage,
 } from '../../wire/kv.gen.ts'
 import { tooManyOps } from '../error-map.ts'
-import type { Writer } from '../../wire/writer.ts'
-import { writeInnerHeader } from '../header.ts'
 import { nested, type Part, PIECE_BYTES, rowsPart, written } from '../long-response.ts'
-import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from '../records.ts'
 import { onceSwept } from '../swept.ts'
 import { type UnaryCall, type UnaryMethod, unary } from '../unary.ts'
-
-const LENGTH_DELIMITED = 2
-
-function field(number: number): number {
-  return (number << 3) | LENGTH_DELIMITED
-}
 
 interface RangeCall {
   readonly query: RangeQuery
@@ -260,26 +264,6 @@ function* respondLong<Request>(
   call.respondLong(revision, yield* parts)
 }
 
-/**
- * Estimates the size of a response. The rows are not measured if their number alone makes it a long
- * response.
- */
-function estimatedBytes(kvs: Records): number {
-  const overheadBytes = RECORD_OVERHEAD_BYTES * (kvs.length + 1)
-  return overheadBytes > PIECE_BYTES ? overheadBytes : overheadBytes + kvs.bytes
-}
-
-function estimatedTxnBytes({ responses }: TxnResult): number {
-  let bytes = 0
-  for (const response of responses) {
-    if (response.type === 'range') bytes += estimatedBytes(response.range.kvs)
-    else if (response.type === 'delete') bytes += estimatedBytes(response.delete.prevKvs)
-    else if (response.type === 'put') bytes += response.put.prevKv?.value.length ?? 0
-    else bytes += estimatedTxnBytes(response.txn)
-  }
-  return bytes
-}
-
 function* rangeParts(result: RangeResult): Slices<Part[]> {
   return [yield* rowsPart(field(2), result.kvs), written((w) => writeCount(w, result))]
 }
@@ -315,80 +299,9 @@ function headerPart({ revision }: { readonly revision: number }): Part {
   return written((w) => writeInnerHeader(w, revision))
 }
 
-export function writeRange(w: Writer, result: Pick<RangeResult, 'kvs' | 'more' | 'count'>): void {
-  writeRows(w, field(2), result.kvs)
-  writeCount(w, result)
+/** Returns the response to a put, a delete or a transaction, with only the revision in its header. */
+export function* outcomeParts(outcome: ApplyOutcome): Slices<Part[]> {
+  if (outcome.type === 'txn') return [headerPart(outcome.txn), ...(yield* txnParts(outcome.txn))]
+  if (outcome.type !== 'deleteRange') return [written((w) => writeOutcome(w, outcome))]
+  return [headerPart(outcome.delete), ...(yield* deleteParts(outcome.delete))]
 }
-
-function writeCount(w: Writer, { more, count }: Pick<RangeResult, 'more' | 'count'>): void {
-  if (more) {
-    w.byte(3 << 3)
-    w.bool(true)
-  }
-  if (count > 0) {
-    w.byte(4 << 3)
-    w.safeInt(count)
-  }
-}
-
-function writePut(w: Writer, { prevKv }: PutResult): void {
-  if (prevKv !== undefined) writeRecord(w, field(2), prevKv)
-}
-
-function writeDelete(w: Writer, { deleted, prevKvs }: DeleteResult): void {
-  writeDeleted(w, deleted)
-  writeRows(w, field(3), prevKvs)
-}
-
-function writeDeleted(w: Writer, deleted: number): void {
-  if (deleted === 0) return
-  w.byte(2 << 3)
-  w.safeInt(deleted)
-}
-
-function writeTxn(w: Writer, { succeeded, responses }: TxnResult): void {
-  if (succeeded) {
-    w.byte(2 << 3)
-    w.bool(true)
-  }
-  for (const response of responses) {
-    w.byte(field(3))
-    const mark = w.begin()
-    writeResponse(w, response)
-    w.end(mark)
-  }
-}
-
-/**
- * Writes the result of one operation of a transaction as its field of the oneof, with a header that
- * has only the revision.
- */
-function writeResponse(w: Writer, response: TxnOpResult): void {
-  w.byte(field(RESPONSE_FIELDS[response.type]))
-  const mark = w.begin()
-  switch (response.type) {
-    case 'range':
-      writeInnerHeader(w, response.range.revision)
-      writeRange(w, response.range)
-      break
-    case 'put':
-      writeInnerHeader(w, response.put.revision)
-      writePut(w, response.put)
-      break
-    case 'delete':
-      writeInnerHeader(w, response.delete.revision)
-      writeDelete(w, response.delete)
-      break
-    case 'txn':
-      // etcd sends an empty header here too.
-      w.byte(field(1))
-      w.byte(0)
-      writeTxn(w, response.txn)
-      break
-    default:
-      unreachable(response)
-  }
-  w.end(mark)
-}
-
-const RESPONSE_FIELDS = { range: 1, put: 2, delete: 3, txn: 4 } as const

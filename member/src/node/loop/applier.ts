@@ -55,7 +55,7 @@ interface ApplierOptions {
   readonly tailBytesMax: (stateBytes: number) => number
   /** Reports the number and the data bytes of the applied entries, for the metrics. */
   readonly onApplied?: (entries: number, bytes: number) => void
-  /** Reports the outcome of a request that is not a put, a delete or a transaction. */
+  /** Reports the outcome of a request that is not a put, a delete, a transaction or a batch. */
   readonly onOutcome?: (outcome: ApplyOutcome) => void
   /** A snapshot is about to replace the state. */
   readonly onPaused?: () => void
@@ -305,5 +305,5 @@ export class Applier {
 }
 
 function isOfKeys({ type }: ApplyOutcome): boolean {
-  return type === 'put' || type === 'txn' || type === 'deleteRange'
+  return type === 'put' || type === 'txn' || type === 'deleteRange' || type === 'batch'
 }

@@ -12,6 +12,12 @@ type Values = Pick<Store, 'get'>
 export function copiedBytes(request: RequestBody, store: Values): number {
   if (request.type === 'put') return ofPut(request, store)
   if (request.type === 'touch') return ofTouch(request.key, store)
+  if (request.type === 'batch') {
+    return request.writes.reduce(
+      (sum, write) => sum + (write.request === undefined ? 0 : copiedBytes(write.request, store)),
+      0,
+    )
+  }
   return request.type === 'txn' ? ofTxn(request, store) : 0
 }
 

@@ -7,6 +7,7 @@ import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import {
   ALARM_LEVEL,
+  type BatchWrite,
   DEADLINE_LEVEL,
   levelOf,
   requestCost,
@@ -45,6 +46,7 @@ import { whyTxnRefused } from './txn-limits.ts'
 import type { NodeSettings } from '../settings.ts'
 import { quotaBytesOf, targetBytesOf } from '../space.ts'
 import { compactsAtQuota, isFullOfHistory } from '../status.ts'
+import type { BatchCall } from '../../wire/batch.gen.ts'
 import { disposableNumber } from '../../wire/disposable.ts'
 import { LoadSampler } from '../usage/load-sampler.ts'
 
@@ -147,6 +149,23 @@ export class Requests {
     wake()
   }
 
+  /** Counts and checks one write of a batch, which the caller then passes to `enterWrite`. */
+  checkBatchWrite(
+    call: BatchCall,
+    write: RequestBody,
+    caller: Caller | undefined,
+  ): BatchWrite | RaftbaseError {
+    const { settings, stateMachine } = this.#options
+    this.load.countRequest(write, caller)
+    const request =
+      whyTooLarge(call.request.length, settings, stateMachine()) ?? this.#check(write, caller)
+    if (request instanceof RaftbaseError) return request
+    if (request !== write) return { request }
+    const cacheQuotaBytes = this.#cacheQuotaBytes(request)
+    const isLower = cacheQuotaBytes < quotaBytesOf(stateMachine(), settings)
+    return { call, request, quotaBytes: isLower ? cacheQuotaBytes : 0 }
+  }
+
   /** Resolves once the local state has everything that a read of this consistency must see. */
   async confirm(consistency: Consistency, { timeoutMs }: CallOptions): Promise<void> {
     if (consistency === 'serializable') return
@@ -229,20 +248,14 @@ export class Requests {
     return Math.max(targetBytes, quotaSparingAllButCache(state, Math.ceil(targetBytes / 32)))
   }
 
-  /** Returns the bytes of the request's entry, or the error that rejects the request. */
-  #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
-    const { proposals, origin, settings } = this.#options
+  /** Returns the request, the alarm that takes its place, or the error that rejects it. */
+  #check(request: RequestBody, caller: Caller | undefined): RequestBody | RaftbaseError {
+    const { settings, proposals } = this.#options
     const stateMachine = this.#options.stateMachine()
-    const { leaseRefusal } = this.#options.driver
-    if (leaseRefusal !== undefined && request.type === 'leaseGrant') return leaseRefusal
-    if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {
-      return deadlinesUnsupported()
-    }
     if (this.#takesReservedSpace(request)) return disposableHistoryFull(stateMachine)
     if (settings.hasStickyAlarms && this.#raisesAlarm(request, caller)) {
       const memberId = this.#options.id
-      const alarm = { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' } as const
-      return this.#encode(alarm, caller)
+      return { type: 'alarm', action: 'refuseWrite', memberId, alarm: 'NOSPACE' }
     }
     const quotaBytes = quotaBytesOf(stateMachine, settings)
     if (isFullOfHistory(stateMachine, quotaBytes) && requestCost(request) > 0) {
@@ -254,14 +267,33 @@ export class Requests {
       const refusal = whyTxnRefused(request, stateMachine, { caller, keysMax: settings.txnKeysMax })
       if (refusal !== undefined) return refusal
     }
+    const copied = copiedBytes(request, stateMachine.store)
+    if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
+      const isOver = stateMachine.footprintBytes + copied > quotaBytes + settings.proposalBytesMax
+      if (isOver && !proposals.isHolding) return historyFull(stateMachine, settings)
+    }
+    return request
+  }
+
+  /** Returns the bytes of the request's entry, or the error that rejects the request. */
+  #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
+    const { proposals, origin, settings } = this.#options
+    const stateMachine = this.#options.stateMachine()
+    const { leaseRefusal } = this.#options.driver
+    if (leaseRefusal !== undefined && request.type === 'leaseGrant') return leaseRefusal
+    if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {
+      return deadlinesUnsupported()
+    }
+    const checked = this.#check(request, caller)
+    if (checked instanceof RaftbaseError) return checked
+    if (checked !== request) return this.#encode(checked, caller)
+    const quotaBytes = quotaBytesOf(stateMachine, settings)
     const user = this.#confinedUser(caller)
     const overShare = user === undefined ? undefined : this.storedShares.refusalOf(request, user)
     if (overShare !== undefined) return overShare
     const copied = copiedBytes(request, stateMachine.store)
     if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
       const { proposalBytesMax } = settings
-      const isOver = stateMachine.footprintBytes + copied > quotaBytes + proposalBytesMax
-      if (isOver && !proposals.isHolding) return historyFull(stateMachine, settings)
       if (!this.#copies.maybeAdd(copied, proposalBytesMax, user)) {
         return new RaftbaseError('OVERLOADED', 'too many requests are waiting')
       }
@@ -273,6 +305,8 @@ export class Requests {
       quotaBytes: Math.min(quotaBytes, this.#cacheQuotaBytes(request)),
       request,
     })
+    // A batch has its own limit, and each of its writes has been measured.
+    if (request.type === 'batch') return data
     return whyTooLarge(data.length, settings, stateMachine) ?? data
   }
 }

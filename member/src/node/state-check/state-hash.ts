@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { AuthState } from '../../auth/auth-store.ts'
 import type { Slices } from '../../mvcc/store.ts'
+import type { ClientSessionsState } from '../../wire/state.gen.ts'
 
 /** Raise this whenever the hash of an unchanged state changes. */
 export const STATE_HASH_VERSION = 1
@@ -20,6 +21,7 @@ export function* hashState(state: StateMachine, sliceRecords = SLICE_RECORDS): S
   const hash = createHash('sha256').update(JSON.stringify(describeCluster(state)))
   const leases = leaseRecords([...state.leases.keys()], [...state.leases.values()])
   const auth = authRecords(state.auth.state)
+  const sessions = sessionRecords(state.clientSessions.capture())
   const blocks = state.revisions.capture()
   if (state.lineage !== undefined) hash.update(`${state.lineage} ${state.timeMs}`)
   hash.update(yield* state.store.fingerprint(sliceRecords))
@@ -28,7 +30,7 @@ export function* hashState(state: StateMachine, sliceRecords = SLICE_RECORDS): S
     yield
   }
   let count = 0
-  for (const records of [leases, auth]) {
+  for (const records of [leases, auth, sessions]) {
     for (const record of records) {
       hash.update(typeof record === 'string' ? `\n${record}` : record)
       if (++count % sliceRecords === 0) yield
@@ -50,6 +52,17 @@ function describeCluster(state: StateMachine): unknown {
 
 function* leaseRecords(ids: readonly string[], seconds: readonly number[]): Generator<string> {
   for (const [i, id] of ids.entries()) yield `${id} ${seconds[i]}`
+}
+
+function* sessionRecords(state: ClientSessionsState | undefined): Generator<string | Uint8Array> {
+  if (state === undefined) return
+  yield `${state.clockMs} ${state.timeMs} ${state.forgottenMs}`
+  for (const { client, session, floor, usedMs, batches } of state.sessions) {
+    yield `${client} ${session} ${floor} ${usedMs}`
+    for (const { sequence, user, results } of batches) {
+      yield* [JSON.stringify([sequence, user, results.length]), results]
+    }
+  }
 }
 
 function* authRecords(auth: AuthState | undefined): Generator<string | Uint8Array> {

@@ -10,6 +10,7 @@ import { type ApplyResult, EXPIRY_BATCH, type StateMachine } from '../../apply/s
 import type { Driver } from '../loop/driver.ts'
 import type { Proposals } from '../requests/proposals.ts'
 import type { NodeSettings } from '../settings.ts'
+import { OVERDUE_MS } from './overdue.ts'
 
 /**
  * The time between two checks. It bounds the rate of entries, and unlike a timer for the next
@@ -19,8 +20,6 @@ const INTERVAL_MS = 100
 /** This many entries are proposed together, so that a backlog does not wait for an fsync each. */
 const ENTRIES_MAX = 16
 const ROUND_KEYS_MAX = ENTRIES_MAX * EXPIRY_BATCH.keys
-/** A key is overdue this long after its deadline, which normally takes an outage. */
-const OVERDUE_MS = 1000
 /** Reads are delayed for at most this long, and not again until no key is overdue. */
 const READ_DELAY_MS_MAX = 500
 const EXPIRE = { type: 'expire' } as const

@@ -5,6 +5,8 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { Interval, RangeQuery, Records, TxnRequest, TxnResult } from '../../mvcc/store.ts'
 
+/** A key is overdue this long after its deadline, which normally takes an outage. */
+export const OVERDUE_MS = 1000
 /** This is longer than a failover, which therefore fails no read. */
 const OVERDUE_MS_MAX = 3000
 /** A count or a comparison has no rows, so this many keys of its interval are examined. */
