@@ -49,6 +49,8 @@ const RELEASED: {
   touch: [[{ key, ttlMs: 5 }, 3, CORRUPT, 'writer']],
   // An increment returns the value, which `writer` may not read.
   increment: [[{ key: Buffer.from('k2'), by: 1, ttlMs: 0 }, 3, BOTH, 'root']],
+  // Its writes follow their own rows.
+  batch: [[{ client: ID, session: 0, sequence: 0, oldestAwaited: 0, writes: [] }, 4, [], 'user']],
   expire: [[{}, 3, CORRUPT, 'anonymous']],
   deleteRange: [[{ key }, 0, CORRUPT, 'writer']],
   txn: [

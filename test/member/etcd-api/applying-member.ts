@@ -64,6 +64,7 @@ export class ApplyingMember {
     enterRead: (read: { confirmed(): void }): void => {
       void this.requests.confirm().then(() => read.confirmed())
     },
+    checkBatchWrite: (call: unknown, request: RequestBody) => ({ call, request }),
     enterWrite: (
       request: RequestBody,
       write: { applied(result: ApplyResult): void },
