@@ -3,6 +3,7 @@
 // each mutant (mutate.ts).
 
 import { runSeed } from '../transport-sim/run.ts'
+import { RULES } from './batches/rules.ts'
 import { Platform } from './discovery/platform.ts'
 import { SCENARIOS } from './discovery/scenarios.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
@@ -98,6 +99,11 @@ async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined
   }
   if (mutant.discovery !== undefined) {
     return SCENARIOS[mutant.discovery](new Platform(seed)).then(() => undefined, describeFailure)
+  }
+  if (mutant.batchRule !== undefined) {
+    return Promise.resolve()
+      .then(RULES[mutant.batchRule])
+      .then(() => undefined, describeFailure)
   }
   if (story !== undefined) return runStory(seed, story)
   const { archives = false } = conditions

@@ -1,6 +1,7 @@
 // A deliberately broken build, as mutants.ts lists them.
 
 import type { Strain } from '../../member/src/simulator/plan.ts'
+import type { BatchRule } from './batches/rules.ts'
 import type { ScenarioName } from './discovery/scenarios.ts'
 import type { Patch } from './patches.ts'
 import type { FaultName } from './progress.ts'
@@ -40,6 +41,8 @@ export interface Mutant {
   readonly progress?: FaultName
   /** The mutant runs this scenario of discovery. */
   readonly discovery?: ScenarioName
+  /** The mutant runs the scenario of this rule. */
+  readonly batchRule?: BatchRule
   /** The conditions that every run of this mutant has, in addition to those of its seed. */
   readonly with?: MutantConditions
 }

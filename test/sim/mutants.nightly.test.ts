@@ -70,6 +70,7 @@ const CONTROLS = [
   MUTANTS.find(({ isPartitions }) => isPartitions === true)!,
   MUTANTS.find(({ progress }) => progress !== undefined)!,
   MUTANTS.find(({ discovery }) => discovery !== undefined)!,
+  MUTANTS.find(({ batchRule }) => batchRule !== undefined)!,
   MUTANTS.find(({ story }) => story !== undefined)!,
   MUTANTS.find((mutant) => mutant.with?.archives === true)!,
 ]

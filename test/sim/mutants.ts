@@ -4,6 +4,7 @@
 
 import { ALARM_MUTANTS } from './alarm-mutants.ts'
 import { ARCHIVE_MUTANTS } from './archive-mutants.ts'
+import { BATCH_RULE_MUTANTS } from './batches/mutants.ts'
 import { DEADLINE_MUTANTS } from './deadline-mutants.ts'
 import { DISCOVERY_MUTANTS } from './discovery/mutants.ts'
 import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
@@ -437,6 +438,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   ...KEY_SPACE_MUTANTS,
   ...LEASE_MUTANTS,
+  ...BATCH_RULE_MUTANTS,
   ...DEADLINE_MUTANTS,
   ...ALARM_MUTANTS,
   ...ARCHIVE_MUTANTS,

@@ -86,7 +86,16 @@ export interface ServingMember {
   readonly isLearner: boolean
   readonly stateMachine: Pick<
     StateMachine,
-    'store' | 'leases' | 'level' | 'isNew' | 'commonLevel' | 'alarms' | 'auth' | 'timeMs' | 'lineage' | 'revisions'
+    | 'store'
+    | 'leases'
+    | 'level'
+    | 'isNew'
+    | 'commonLevel'
+    | 'alarms'
+    | 'auth'
+    | 'timeMs'
+    | 'lineage'
+    | 'revisions'
   >
   /** The median of the members' clocks, in whole ms since 1970. Key deadlines are in this time. */
   clusterTimeMs(): number
@@ -98,7 +107,14 @@ export interface ServingMember {
   readonly feed: Pick<LogFeed, 'readEncoded' | 'heldBytes'>
   readonly requests: Pick<
     Requests,
-    'enterWrite' | 'checkBatchWrite' | 'enterRead' | 'abandon' | 'propose' | 'confirm' | 'inSlices' | 'load'
+    | 'enterWrite'
+    | 'checkBatchWrite'
+    | 'enterRead'
+    | 'abandon'
+    | 'propose'
+    | 'confirm'
+    | 'inSlices'
+    | 'load'
   >
   readonly leases: Pick<
     Leases,

@@ -3,9 +3,10 @@
 
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
+import { decodeWrite, FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
 import { seal } from '../../../member/src/archive/sealed-file.ts'
 import { connectionFailure } from '../../../member/src/backup/failure.ts'
+import { increment } from '../../sim/batches/rig.ts'
 import { joined } from '../../support/memory-archive.ts'
 import { fileOf } from '../../support/snapshot-files.ts'
 import { ArchiveRig, atRevision, atTime, LATEST } from './archive-rig.ts'
@@ -191,4 +192,31 @@ test('the read of a log file is tried three times', async () => {
   }
   await expect(rig.load(LATEST)).rejects.toMatchObject({ code: 'STORAGE_UNREACHABLE' })
   expect(await rig.hashAt(LATEST)).toBe(rig.hashes.get(3))
+})
+
+test('each revision of a batch can be restored, and its copy is not replayed', async () => {
+  const rig = await ArchiveRig.started()
+  const empty = {
+    type: 'batch',
+    client: 'c'.repeat(16),
+    session: 0,
+    sequence: 0,
+    oldestAwaited: 0,
+    writes: [],
+  } as const
+  rig.cluster.commit(empty)
+  const writes = ['n', '', 'n', 'n']
+    .map(increment)
+    .map((call) => ({ call, request: decodeWrite(call) }))
+  const batch = { ...empty, session: rig.cluster.state.appliedIndex, writes }
+  for (const copy of [batch, batch]) {
+    rig.cluster.commit(copy)
+    await rig.pass(1000)
+  }
+  const values = []
+  for (const point of [atRevision(2), atRevision(3), atRevision(4), LATEST]) {
+    values.push(Buffer.from((await rig.load(point)).store.get(Buffer.from('n'))!.value).toString())
+  }
+  expect(values).toEqual(['1', '2', '3', '3'])
+  await rig.verify()
 })
