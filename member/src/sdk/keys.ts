@@ -10,6 +10,7 @@ import {
   newPutRequest,
   newRangeRequest,
   type RangeRequest,
+  RangeRequestSortOrder,
   type TxnRequest,
   type RangeResponse,
   type RequestOp,
@@ -53,11 +54,14 @@ import {
   KEY,
   type Kind,
   type Kinds,
+  NAME,
   REVISION,
 } from './options.ts'
 import { quietAtClose } from './own-close.ts'
-import { readPages } from './pages.ts'
+import { readPages, restOf } from './pages.ts'
 import { type Read, Transaction } from './transaction.ts'
+import { TRIM_HISTORY } from './trim-history.ts'
+import { type KeyWrite, operationsOf } from './write-list.ts'
 
 const FIRST_KEY = new Uint8Array(1)
 
@@ -72,6 +76,10 @@ export interface ListOptions extends ReadOptions {
   /** Lists only keys with this prefix. By default, all keys are listed. */
   readonly prefix?: Key | undefined
   readonly limit?: number | undefined
+  /** Continues a list after this key, which need not exist. */
+  readonly after?: Key | undefined
+  /** Lists from the last key to the first. The member sorts the whole range for each 1,000 keys. */
+  readonly reverse?: boolean | undefined
   /**
    * Sets the reaction if the list's revision is compacted and its unread keys have changed. The
    * default is to throw REVISION_COMPACTED. With 'continue', it yields them as they are by then.
@@ -119,6 +127,8 @@ export interface IncrementOptions extends CallOptions {
 const READ_KINDS: Kinds<ReadOptions> = { revision: REVISION, isLocal: FLAG, ...CALL_KINDS }
 const LIST_KINDS: Kinds<ListOptions> = {
   prefix: KEY,
+  after: KEY,
+  reverse: FLAG,
   limit: {
     accepted: 'a whole number of keys, or Infinity',
     isValid: (value) => value === Infinity || isWhole(0)(value),
@@ -198,18 +208,20 @@ export class Keys {
    * watch are not ordered, because they would wait for writes that wait for the watch.
    */
   async *pages(
-    { prefix = '', limit = Infinity, ...options }: ListOptions,
+    { prefix = '', limit = Infinity, after, reverse = false, ...options }: ListOptions,
     { isOrdered = false } = {},
   ): AsyncGenerator<RangeResponse> {
     const bytes = prefix.length === 0 ? new Uint8Array(0) : keyBytes(prefix)
     const rangeEnd = prefixEnd(bytes)
     const key = bytes.length === 0 ? FIRST_KEY : bytes
+    const sortOrder = reverse ? RangeRequestSortOrder.DESCEND : RangeRequestSortOrder.NONE
+    const range = newRangeRequest({ key, rangeEnd, sortOrder, ...readFields(options) })
     yield* readPages(
       (request) =>
         isOrdered
           ? this.#range(request, { key: bytes, rangeEnd }, options)
           : this.#caller.call(RANGE, request, options),
-      newRangeRequest({ key, rangeEnd, ...readFields(options) }),
+      after === undefined ? range : restOf(range, keyBytes(after, 'after')),
       { limit, allowsChanges: options.compacted === 'continue' },
     )
   }
@@ -286,6 +298,29 @@ export class Keys {
       const done = await this.#writeIf(conditionsOf(bytes, ifRevision), [op], options)
       return { revision: done.revision, count: done.deleted }
     })
+  }
+
+  /**
+   * Applies all of the writes or none, in one request. Rejects with CONDITION_FAILED if a key is not
+   * at its `ifRevision`. Unlike `transaction`, it reads nothing and does not run again.
+   */
+  write(writes: readonly KeyWrite[], options: CallOptions = {}): Promise<Written> {
+    return quietAtClose(this.#caller, async () => {
+      checkOptions('kv.write', options, CALL_KINDS)
+      const { compares, operations, lifetimes } = operationsOf(writes)
+      const { revision } = await this.#writeIf(compares, operations, options, lifetimes)
+      return { revision }
+    })
+  }
+
+  /**
+   * Lets the cluster drop old revisions of the keys below `machine/NAME/`, and keep those of other
+   * keys. Rejects with LEVEL_UNSUPPORTED on etcd and below feature level 2.
+   */
+  async trimHistory(name: string, options: CallOptions = {}): Promise<void> {
+    checkArgument('kv.trimHistory', 'name', name, NAME)
+    checkOptions('kv.trimHistory', options, CALL_KINDS)
+    await this.#caller.call(TRIM_HISTORY, { name }, options)
   }
 
   /**

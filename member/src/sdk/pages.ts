@@ -1,8 +1,9 @@
 // Reads a range page by page, as it was at one revision. If that revision is compacted meanwhile,
 // a later one takes its place, provided that the unread keys are the same in both.
 
+import { compareBytes } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { newRangeRequest, type RangeRequest, type RangeResponse } from '../wire/kv.gen.ts'
+import { newRangeRequest, type RangeRequest, RangeRequestSortOrder, type RangeResponse } from '../wire/kv.gen.ts'
 
 const PAGE_KEYS = 1000
 /** A page is given up if this many revisions in a row are compacted before it can be read. */
@@ -16,10 +17,11 @@ export async function* readPages(
   range: RangeRequest,
   { limit, allowsChanges }: { readonly limit: number; readonly allowsChanges: boolean },
 ): AsyncGenerator<RangeResponse> {
-  let { key, revision } = range
+  let { revision } = range
+  let unread = range
   let unreadCount: number | undefined
   for (let left = limit, attempts = 0; left > 0; ) {
-    const request = { ...range, key, revision, limit: BigInt(Math.min(left, PAGE_KEYS)) }
+    const request = { ...unread, revision, limit: BigInt(Math.min(left, PAGE_KEYS)) }
     let page: RangeResponse
     try {
       page = await read(request)
@@ -39,9 +41,25 @@ export async function* readPages(
     unreadCount = page.count - page.kvs.length
     // Revision 0 means the latest, which could differ from page to page.
     revision ||= BigInt(page.header?.revision ?? 0)
-    key = new Uint8Array(last.key.length + 1)
-    key.set(last.key)
+    unread = restOf(unread, last.key)
   }
+}
+
+/** Returns the part of the range that follows the key `after`, in the order of the request. */
+export function restOf(range: RangeRequest, after: Uint8Array): RangeRequest {
+  if (range.sortOrder !== RangeRequestSortOrder.DESCEND) {
+    const key = new Uint8Array(after.length + 1)
+    key.set(after)
+    return compareBytes(key, range.key) > 0 ? { ...range, key } : range
+  }
+  // No key precedes a single zero byte, but as the end of a range it would mean all keys.
+  if (isOpenEnd(after)) return { ...range, key: Uint8Array.of(1), rangeEnd: Uint8Array.of(1) }
+  const isInside = isOpenEnd(range.rangeEnd) || compareBytes(after, range.rangeEnd) < 0
+  return isInside ? { ...range, rangeEnd: after } : range
+}
+
+function isOpenEnd(key: Uint8Array): boolean {
+  return key.length === 1 && key[0] === 0
 }
 
 /** Returns the latest revision if the range still has `keyCount` keys, and none has been written. */

@@ -18,12 +18,12 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '../../wire/kv.gen.ts'
-import { encodeTrimHistoryRequest, type TrimHistoryRequest } from '../../wire/machines.gen.ts'
+import { TRIM_HISTORY } from '../trim-history.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import type { Caller } from '../../client/caller.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { heldBy, unchanged } from '../compares.ts'
-import { RANGE, TXN, type Method } from '../../client/methods.ts'
+import { RANGE, TXN } from '../../client/methods.ts'
 import {
   counterValue,
   type Head,
@@ -44,12 +44,6 @@ const PIECE_BYTES_MIN = 256
 
 const IDEMPOTENT_TXN: typeof TXN = { ...TXN, isIdempotent: true }
 const READ_TXN: typeof TXN = { ...IDEMPOTENT_TXN, isRead: true }
-const TRIM_HISTORY: Method<TrimHistoryRequest, undefined> = {
-  path: '/raftbase.Machines/TrimHistory',
-  encode: encodeTrimHistoryRequest,
-  decode: () => undefined,
-  isIdempotent: true,
-}
 
 export interface Append {
   readonly key: string
