@@ -1,0 +1,84 @@
+// Gives the next job to a worker, within the queue's rate limit and concurrency.
+
+import { numberOf } from '../store/table.ts'
+import { emit } from './events.ts'
+import type { Queue } from './queue.ts'
+import type { WholeJob } from './records.ts'
+import { promoteDue } from './waiting.ts'
+
+/** A fetch that has to load its job also loads this many of the following ones. */
+const READ_AHEAD_JOBS = 128
+
+export interface Fetch {
+  readonly token: string
+  readonly lockMs: number
+  readonly workerName?: string | undefined
+  readonly limiter?: { readonly max: number; readonly duration: number } | undefined
+}
+
+export interface Fetched {
+  readonly job?: WholeJob | undefined
+  /** The time that is left of the rate limit. */
+  readonly limitedMs?: number
+  /** The time at which the next delayed job is due. */
+  readonly dueMs?: number | undefined
+}
+
+export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: Fetch): Fetched {
+  promoteDue(queue)
+  const { nowMs, record: { meta } } = queue
+  const max = Number(meta['max'] ?? limiter?.max ?? Infinity)
+  const limitedMs = limitedMsOf(queue, max)
+  if (limitedMs > 0) return { limitedMs }
+  if (queue.isPaused || queue.isMaxed) return {}
+  if (queue.readyCount === 0) return { dueMs: nextDueMs(queue) }
+  const state = queue.count('wait') > 0 ? 'wait' : 'prioritized'
+  const missCount = queue.draft.misses.size
+  const [job] = queue.jobsAt(queue.index(state, 1))
+  if (job === undefined) {
+    if (queue.draft.misses.size > missCount) queue.jobsAt(queue.index(state, READ_AHEAD_JOBS))
+    return {}
+  }
+  if (max !== Infinity) countAgainstLimit(queue, Number(limiter?.duration ?? meta['duration']))
+  const { attemptsStarted = 0, processedBy } = job.record
+  job.move('active', {}, {
+    lock: { token, sinceMs: nowMs, untilMs: nowMs + lockMs },
+    processedOn: nowMs,
+    processedBy: workerName ?? processedBy,
+    attemptsStarted: attemptsStarted + 1,
+  })
+  emit(queue, 'active', 'jobId', job.id, 'prev', 'waiting')
+  return { job: job.whole() }
+}
+
+/** Returns the time until a fetch may find a job, if no command changes the queue. */
+export function idleMsOf(queue: Queue): number {
+  if (queue.isPaused || queue.isMaxed) return Infinity
+  return queue.readyCount > 0 ? 0 : (nextDueMs(queue) ?? Infinity) - queue.nowMs
+}
+
+/** Returns the time that is left of the limiter's window, if it has counted `max` jobs. */
+export function limitedMsOf({ record: { limiter }, nowMs }: Queue, max: number): number {
+  return limiter !== undefined && limiter.count >= max ? Math.max(0, limiter.untilMs - nowMs) : 0
+}
+
+export function setRateLimit(queue: Queue, { durationMs }: { durationMs: number }): void {
+  queue.edit().limiter = { count: Number.MAX_SAFE_INTEGER, untilMs: queue.nowMs + durationMs }
+}
+
+export function removeRateLimit(queue: Queue): number {
+  if (limitedMsOf(queue, 0) === 0) return 0
+  queue.edit().limiter = undefined
+  return 1
+}
+
+function countAgainstLimit(queue: Queue, durationMs: number): void {
+  const open = limitedMsOf(queue, 0) > 0 ? queue.record.limiter : undefined
+  const { count = 0, untilMs = queue.nowMs + Math.floor(Math.abs(durationMs)) } = open ?? {}
+  queue.edit().limiter = { count: count + 1, untilMs }
+}
+
+function nextDueMs(queue: Queue): number | undefined {
+  const [next] = queue.index('delayed', 1)
+  return next && numberOf(next[0])
+}

@@ -1,0 +1,141 @@
+// Ends the attempt at an active job, for good or until a later attempt, and retries finished jobs.
+
+import { createJob } from './adding.ts'
+import { deduplicate, finishClaim } from './deduplication.ts'
+import { emit } from './events.ts'
+import { type Fetch, type Fetched, fetchJob, limitedMsOf } from './fetching.ts'
+import { childCompleted, childFailed, childRetried, maybeDetach } from './flows.ts'
+import { type Held, mustHold } from './locks.ts'
+import { countFinished } from './metrics.ts'
+import { Job, type Queue } from './queue.ts'
+import type { Finished, NewJob, Texts } from './records.ts'
+import { REFUSE } from './refusals.ts'
+import { goesFirst, makeDelayed, makeReady, promoteDue, stepOf } from './waiting.ts'
+
+export interface Retention {
+  /** With -1, any number of jobs is kept. */
+  readonly count?: number | undefined
+  /** This is in seconds. */
+  readonly age?: number | undefined
+  readonly limit?: number | undefined
+}
+
+interface Finish extends Held {
+  readonly state: Finished
+  readonly texts: Texts
+  readonly retention: Retention
+  readonly attempts: number
+  readonly pointsMax: number | undefined
+  readonly next: Fetch | undefined
+}
+
+export function finishJob(queue: Queue, args: Finish): Fetched & { finishedOn: number } {
+  const { id, state, texts, retention, pointsMax = 0, next } = args
+  const job = queue.mustJob(id, 'moveToFinished')
+  if (state === 'completed') {
+    if (job.childCount('unprocessed') > 0) throw REFUSE.pendingChildren(id, 'moveToFinished')
+    if (job.childCount('failed') > 0) throw REFUSE.failedChildren(id, 'moveToFinished')
+  }
+  mustHold(queue, args, 'moveToFinished')
+  const finishedOn = queue.nowMs
+  const attemptsMade = (job.record.attemptsMade ?? 0) + 1
+  const successor = finishClaim(job)
+  if (state === 'completed') childCompleted(job, texts.returnvalue)
+  else childFailed(job, texts.failedReason)
+  if (retention.count === 0) discard(job)
+  else {
+    job.setTexts(texts)
+    job.move(state, { rank: finishedOn }, { finishedOn, attemptsMade, deferredFailure: undefined })
+    applyRetention(queue, state, retention)
+  }
+  const field = state === 'completed' ? 'returnvalue' : 'failedReason'
+  emit(queue, state, 'jobId', id, field, texts[field] ?? '', 'prev', 'active')
+  if (state === 'failed' && attemptsMade >= args.attempts) {
+    emit(queue, 'retries-exhausted', 'jobId', id, 'attemptsMade', String(attemptsMade))
+  }
+  if (successor !== undefined) addSuccessor(queue, successor)
+  if (pointsMax > 0) countFinished(queue, state, pointsMax)
+  const fetched = next && fetchJob(queue, next)
+  const isHeldBack = fetched !== undefined && (queue.isPaused || (fetched.limitedMs ?? fetched.dueMs) !== undefined)
+  if (!isHeldBack && queue.readyCount + queue.count('active') === 0) emit(queue, 'drained')
+  return { finishedOn, ...fetched }
+}
+
+export function delayJob(queue: Queue, args: Held & { fromMs: number; delay: number; isAttempt: boolean; texts: Texts; next: Fetch | undefined }): Fetched {
+  const job = mustHold(queue, args, 'moveToDelayed')
+  job.setTexts(args.texts)
+  if (args.isAttempt) countAttempt(job)
+  makeDelayed(job, args)
+  return args.next === undefined ? {} : fetchJob(queue, args.next)
+}
+
+export function retryJob(queue: Queue, args: Held & { lifo: boolean; texts: Texts }): void {
+  promoteDue(queue)
+  const job = mustHold(queue, args, 'retryJob')
+  job.setTexts(args.texts)
+  countAttempt(job)
+  makeReady(job, { prev: 'active', isFirst: goesFirst(job, args.lifo) })
+}
+
+/** Gives a job back without counting an attempt. Returns the time that is left of the rate limit. */
+export function returnJob(queue: Queue, held: Held): number {
+  makeReady(mustHold(queue, held, 'moveJobFromActiveToWait'), { prev: 'active', isFirst: true })
+  return limitedMsOf(queue, 0)
+}
+
+/** Returns false, and leaves the job active, if it has nothing to wait for. */
+export function awaitChildren(queue: Queue, args: Held & { child: { id: string; queue: string } | undefined }): boolean {
+  const { id, child } = args
+  const job = queue.mustJob(id, 'moveToWaitingChildren')
+  if (job.childCount('failed') > 0) throw REFUSE.failedChildren(id, 'moveToWaitingChildren')
+  if (job.childCount('unprocessed') === 0) return false
+  if (child && !job.hasChild('unprocessed', new Job(queue.sibling(child.queue), child.id))) return false
+  mustHold(queue, args, 'moveToWaitingChildren').move('waiting-children', { rank: queue.nowMs })
+  emit(queue, 'waiting-children', 'jobId', id, 'prev', 'active')
+  return true
+}
+
+export function retryFinished(queue: Queue, args: { id: string; state: Finished; lifo: boolean; resetAttemptsMade?: boolean; resetAttemptsStarted?: boolean }): void {
+  const job = queue.mustJob(args.id, 'reprocessJob', args.state)
+  if (args.resetAttemptsMade === true) job.update({ attemptsMade: undefined })
+  if (args.resetAttemptsStarted === true) job.update({ attemptsStarted: undefined })
+  reopen(job, args.state, args.lifo)
+}
+
+/** Returns 1 if more jobs may have finished by `untilMs`. */
+export function retryAllFinished(queue: Queue, { state, count, untilMs }: { state: Finished; count: number; untilMs: number }): number {
+  const jobs = queue.jobsAt(queue.indexUntil(state, untilMs, stepOf(count)))
+  for (const job of jobs) reopen(job, state, false)
+  return Number(jobs.length === stepOf(count))
+}
+
+function reopen(job: Job, state: Finished, lifo: boolean): void {
+  childRetried(job)
+  job.setTexts(state === 'failed' ? { failedReason: undefined } : { returnvalue: undefined })
+  job.update({ finishedOn: undefined, processedOn: undefined })
+  makeReady(job, { prev: state, isFirst: goesFirst(job, lifo) })
+}
+
+function countAttempt(job: Job): void {
+  job.update({ attemptsMade: (job.record.attemptsMade ?? 0) + 1 })
+}
+
+function addSuccessor(queue: Queue, successor: NewJob): void {
+  const added = { ...successor, job: { ...successor.job, timestamp: queue.nowMs } }
+  const { id } = added.job
+  if (queue.job(id) === undefined && deduplicate(queue, added, id) === undefined) createJob(queue, added, id)
+}
+
+function applyRetention(queue: Queue, state: Finished, { age, count = -1, limit = 0 }: Retention): void {
+  if (age !== undefined) {
+    const old = queue.indexUntil(state, queue.nowMs - age * 1000, stepOf(limit))
+    for (const job of queue.jobsAt(old)) discard(job)
+  }
+  const excess = count > 0 ? queue.count(state) - count : 0
+  if (excess > 0) for (const job of queue.jobsAt(queue.index(state, stepOf(excess)))) discard(job)
+}
+
+function discard(job: Job): void {
+  maybeDetach(job)
+  job.erase()
+}

@@ -1,0 +1,122 @@
+// Job schedulers. Each has one pending job, and the worker that starts it asks for the next. BullMQ
+// computes the times of a cron pattern, and these rules those of a fixed interval.
+
+import { textKey } from '../store/table.ts'
+import { createJob } from './adding.ts'
+import { emit } from './events.ts'
+import type { Job, Queue } from './queue.ts'
+import type { NewJob } from './records.ts'
+import { REFUSE } from './refusals.ts'
+
+/** These fields have the names under which BullMQ reads them. */
+export interface Template {
+  readonly name: string
+  readonly data?: string | undefined
+  readonly opts?: string | undefined
+  readonly every?: number | undefined
+  readonly offset?: number | undefined
+  readonly startDate?: number | undefined
+}
+
+export interface Scheduler {
+  readonly id: string
+  readonly template: Template
+  readonly nextMs: number
+  readonly iterationCount: number
+}
+
+interface Iteration {
+  readonly id: string
+  readonly nextMs: number
+  /** The time of the call, from which BullMQ has computed `nextMs`, is the job's timestamp. */
+  readonly added: NewJob
+}
+
+export function schedulerOf(queue: Queue, id: string | undefined): Scheduler | undefined {
+  if (id === undefined) return undefined
+  return queue.draft.get(queue.table('scheduler'), textKey(id)) as Scheduler | undefined
+}
+
+/** Returns all schedulers in the order of their next jobs. */
+export function schedulersOf(queue: Queue): Scheduler[] {
+  const rows = queue.draft.scan<Scheduler>(queue.table('scheduler'), { limit: Infinity })
+  return rows.map(([, scheduler]) => scheduler).toSorted((a, b) => a.nextMs - b.nextMs)
+}
+
+/** Returns true if removing the job would stop its scheduler. */
+export function isPendingIteration(job: Job): boolean {
+  const scheduler = schedulerOf(job.queue, job.record.repeatJobKey)
+  return scheduler !== undefined && jobIdOf(scheduler) === job.id
+}
+
+/** Returns the ID and the delay of the next job. */
+export function upsertScheduler(queue: Queue, args: Iteration & { template: Template }): [string, number] {
+  const { id, added } = args
+  const old = schedulerOf(queue, id)
+  const pending = old && queue.job(jobIdOf(old))
+  const isReplaced = ['delayed', 'wait', 'prioritized'].includes(pending?.record.state ?? '')
+  if (isReplaced) pending?.erase()
+  let { nextMs, template } = args
+  const { every } = template
+  if (every !== undefined) {
+    const previousMs = old?.template.every === every ? old.nextMs : undefined
+    nextMs = nextSlot(template, previousMs, added.job.timestamp)
+    template = { ...template, offset: template.offset ?? nextMs % every }
+    if (isReplaced) nextMs = previousMs ?? nextMs
+  }
+  if (queue.job(jobIdOf({ id, nextMs })) !== undefined) {
+    if (every === undefined) throw REFUSE.iterationExists()
+    nextMs += every
+    if (queue.job(jobIdOf({ id, nextMs })) !== undefined) throw REFUSE.slotsTaken()
+  }
+  const job = schedule(queue, { id, template, nextMs, iterationCount: old?.iterationCount ?? 1 }, added)
+  return [job.id, job.record.delay ?? 0]
+}
+
+/** Only the scheduler's pending job may add its successor, so a job that runs again adds none. */
+export function advanceScheduler(queue: Queue, args: Iteration & { producerId: string | undefined }): string | null {
+  const old = schedulerOf(queue, args.id)
+  if (old === undefined || jobIdOf(old) !== args.producerId) return null
+  const { template } = old
+  const nextMs = template.every === undefined ? args.nextMs : nextSlot(template, old.nextMs, args.added.job.timestamp)
+  const scheduler = { ...old, nextMs, iterationCount: old.iterationCount + 1 }
+  if (queue.job(jobIdOf(scheduler)) === undefined) return schedule(queue, scheduler, args.added).id
+  emit(queue, 'duplicated', 'jobId', jobIdOf(scheduler))
+  return null
+}
+
+/** Returns 0 if the scheduler existed, as BullMQ expects. */
+export function removeScheduler(queue: Queue, { id }: { id: string }): number {
+  const scheduler = schedulerOf(queue, id)
+  if (scheduler === undefined) return 1
+  const pending = queue.job(jobIdOf(scheduler))
+  if (pending?.record.state === 'delayed') {
+    pending.erase()
+    emit(queue, 'removed', 'jobId', pending.id, 'prev', 'delayed')
+  }
+  queue.draft.delete(queue.table('scheduler'), textKey(id))
+  return 0
+}
+
+/** The slots that have passed while no worker ran are skipped. */
+function nextSlot({ every = 1, offset = 0, startDate = 0 }: Template, previousMs: number | undefined, nowMs: number): number {
+  if (previousMs === undefined) return Math.max(startDate, nowMs)
+  if (previousMs + every >= nowMs) return previousMs + every
+  return nowMs - (nowMs % every) + every + offset
+}
+
+function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
+  const { id, template, nextMs } = scheduler
+  queue.draft.set(queue.table('scheduler'), textKey(id), scheduler)
+  queue.edit().lastJobId++
+  const [jobId, delay] = [jobIdOf(scheduler), Math.max(0, nextMs - added.job.timestamp)]
+  const given = JSON.parse(added.job.opts ?? '{}') as { repeat?: { offset?: number } }
+  const repeat = { ...given.repeat, offset: given.repeat?.offset ?? template.offset }
+  const opts = JSON.stringify({ ...given, repeat, jobId, delay })
+  const { name, data = added.job.data } = template
+  return createJob(queue, { ...added, job: { ...added.job, name, data, opts, delay, repeatJobKey: id } }, jobId)
+}
+
+function jobIdOf({ id, nextMs }: Pick<Scheduler, 'id' | 'nextMs'>): string {
+  return `repeat:${id}:${nextMs}`
+}

@@ -1,0 +1,91 @@
+// One synchronous run of rules against the tables in memory. A row that is not in memory reads as
+// absent and is noted as a miss. Such a run is discarded, and repeated once all its misses have been
+// loaded, so a batch needs few round trips. Rules must therefore end whichever rows are absent.
+
+import type { Row, Scan, Table } from './table.ts'
+
+/** A value of null deletes the row. The last field is 1 if the row did not exist before. */
+export type Write = readonly [table: string, key: string, value: unknown, isNew: 0 | 1]
+
+export type Miss = { readonly table: Table } & ({ readonly key: string } | Scan)
+
+interface Undo {
+  readonly table: Table
+  readonly key: string
+  readonly old: unknown
+  readonly isNew: boolean
+}
+
+/** Values are JSON, and are never changed in place. */
+export class Draft {
+  readonly misses = new Map<string, Miss>()
+  readonly #tableOf: (name: string) => Table
+  readonly #undos: Undo[] = []
+
+  constructor(tableOf: (name: string) => Table) {
+    this.#tableOf = tableOf
+  }
+
+  get(name: string, key: string): unknown {
+    const table = this.#tableOf(name)
+    const value = table.get(key)
+    if (value === undefined) this.misses.set(`${name}/${key}`, { table, key })
+    return value ?? undefined
+  }
+
+  scan<T>(name: string, scan: Scan): Row<T>[] {
+    const table = this.#tableOf(name)
+    const rows = table.scan(scan)
+    if (rows.length < scan.limit && !table.isComplete) {
+      const reverse = scan.reverse === true && scan.limit !== Infinity
+      this.misses.set(`${name}\n${reverse}`, { table, reverse, limit: scan.limit - rows.length })
+    }
+    return rows as Row<T>[]
+  }
+
+  set(name: string, key: string, value: unknown): void {
+    this.#write(name, key, value, false)
+  }
+
+  /** Sets a row that the caller knows to be absent. If it is deleted soon, it never gets a key. */
+  insert(name: string, key: string, value: unknown): void {
+    this.#write(name, key, value, true)
+  }
+
+  delete(name: string, key: string): void {
+    this.#write(name, key, null, false)
+  }
+
+  get savepoint(): number {
+    return this.#undos.length
+  }
+
+  rollBack(savepoint: number): void {
+    while (this.#undos.length > savepoint) {
+      const { table, key, old } = this.#undos.pop()!
+      table.set(key, old)
+    }
+  }
+
+  /** Returns the net effect of the run, and leaves the tables as they were before it. */
+  finish(): Write[] {
+    const writes: Write[] = []
+    const seen = new Map<Table, Set<string>>()
+    for (const { table, key, old, isNew } of this.#undos.splice(0)) {
+      const keys = seen.get(table) ?? new Set()
+      if (keys.has(key)) continue
+      seen.set(table, keys.add(key))
+      const value = table.get(key)
+      if (value !== (isNew ? null : old)) writes.push([table.name, key, value, isNew ? 1 : 0])
+      table.set(key, old)
+    }
+    return writes
+  }
+
+  #write(name: string, key: string, value: unknown, isNew: boolean): void {
+    const table = this.#tableOf(name)
+    const old = table.get(key)
+    this.#undos.push({ table, key, old, isNew: isNew || old === null })
+    table.set(key, value)
+  }
+}

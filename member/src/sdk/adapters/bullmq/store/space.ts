@@ -1,0 +1,160 @@
+// Keeps the journal short, and keeps space for workers. A full store refuses every put, also one that
+// finishes a job. Producers therefore maintain a reserve of keys, which workers delete when they
+// need its space. Its last pieces are only for removals and checkpoints.
+
+import type { TimerHandle } from '../../../../../../lib/clock.ts'
+import type { KeyWrite, Written } from '../../../index.ts'
+import { writeCheckpoint } from './checkpoint.ts'
+import { after, codeOf, type Host, pause } from './host.ts'
+import type { Journal } from './journal.ts'
+import type { Encoded } from './layout.ts'
+
+/** The effects of calls on the store's size. A store that fills up refuses the highest first. */
+export const GROWTH = { removes: 0, works: 1, adds: 2 } as const
+
+const PIECE_BYTES = 128 * 1024
+const PIECES = { works: 2, adds: 8, keptMax: 64 }
+/** A row's key counts about this much against the quota, beyond the row's bytes in the journal. */
+const KEY_BYTES = 288
+const CHECKPOINT_AT = { bytes: 1024 * 1024, entries: 240, quietMs: 2000 }
+/** Appends wait for a checkpoint at these multiples of CHECKPOINT_AT. */
+const FILL_MAX = { usually: 3, onReserve: 1 / 16 }
+/** Another program's checkpoint is taken over if it makes no step for this long. */
+const TAKEOVER_MS = 1000
+const POLL_MS = 10
+
+export class Space {
+  readonly #host: Host
+  readonly #journal: Journal
+  #running: Promise<void> | undefined
+  #quiet: TimerHandle | undefined
+
+  constructor(host: Host, journal: Journal) {
+    this.#host = host
+    this.#journal = journal
+  }
+
+  /** Runs `append` once the journal and the reserve allow it. Rejects with NO_SPACE if they cannot. */
+  async admit(growth: number, encoded: Encoded, append: () => Promise<boolean>): Promise<boolean> {
+    const isOnReserve = this.#journal.reserve.size < PIECES.adds
+    if (this.#fill >= FILL_MAX[isOnReserve ? 'onReserve' : 'usually']) await this.checkpoint()
+    for (let isFirst = true; ; isFirst = false) {
+      const pieces = this.#piecesFor(growth, encoded)
+      try {
+        await this.#refill(pieces)
+        const isAppended = await append()
+        if (isAppended) this.#schedule()
+        return isAppended
+      } catch (error) {
+        if (codeOf(error) !== 'NO_SPACE') throw error
+        if (isFirst) await this.checkpoint()
+        else if (!(await this.#maybeRelease(pieces))) throw error
+      }
+    }
+  }
+
+  /** Resolves once a checkpoint of any program has covered the entries that exist now. */
+  async checkpoint(): Promise<void> {
+    const { view, head } = this.#journal
+    while ((view.entries[0]?.position ?? Infinity) <= head.position) {
+      await (this.#running ?? (this.#isTaken ? pause(POLL_MS) : this.#start()))
+    }
+  }
+
+  /** Waits for a running checkpoint, so that short-lived programs also complete theirs. */
+  async close(): Promise<void> {
+    this.#quiet?.cancel()
+    await Promise.allSettled([this.#running ?? Promise.resolve()])
+  }
+
+  get #fill(): number {
+    const { entries, entryBytes } = this.#journal.view
+    return Math.max(entryBytes / CHECKPOINT_AT.bytes, entries.length / CHECKPOINT_AT.entries)
+  }
+
+  get #isTaken(): boolean {
+    return this.#host.clock.monotonicMs() - this.#journal.checkpointingMs < TAKEOVER_MS
+  }
+
+  #schedule(): void {
+    const { head } = this.#journal
+    const start = (): void => {
+      if (this.#running !== undefined || this.#isTaken || head !== this.#journal.head) return
+      this.#start().catch((error: unknown) => this.#host.report('write a checkpoint', error))
+    }
+    this.#quiet?.cancel()
+    this.#quiet = after(CHECKPOINT_AT.quietMs, start)
+    if (this.#fill >= 1) start()
+  }
+
+  #start(): Promise<void> {
+    this.#running = this.#run().finally(() => (this.#running = undefined))
+    return this.#running
+  }
+
+  async #run(): Promise<void> {
+    const { kv, layout, call } = this.#host
+    try {
+      await writeCheckpoint(this.#host, this.#journal.view, (writes) => this.#writeStep(writes))
+      await this.#maybeRelease(PIECES.keptMax)
+      await kv.trimHistory(layout.name, call)
+    } catch (error) {
+      const code = codeOf(error)
+      if (code === 'CONDITION_FAILED') await this.#yieldToRival()
+      // On etcd, only the server's own compaction drops history.
+      else if (code !== 'LEVEL_UNSUPPORTED') throw error
+    }
+  }
+
+  /** The rival may have finished already, without the watch having said so. */
+  async #yieldToRival(): Promise<void> {
+    const { kv, call } = this.#host
+    const { view } = this.#journal
+    const key = view.entries.at(-1)?.key
+    await pause(POLL_MS)
+    if (key !== undefined && (await kv.get(key, call)).value === undefined) view.truncate(key)
+  }
+
+  async #writeStep(writes: readonly KeyWrite[]): Promise<Written> {
+    for (;;) {
+      try {
+        return await this.#host.kv.write(writes, this.#host.call)
+      } catch (error) {
+        if (codeOf(error) !== 'NO_SPACE' || !(await this.#maybeRelease(0))) throw error
+      }
+    }
+  }
+
+  /** A new job is accepted only if the reserve also covers the keys that the next checkpoint adds. */
+  #piecesFor(growth: number, { entry, bytes }: Encoded): number {
+    if (growth !== GROWTH.adds) return growth === GROWTH.works ? PIECES.works : 0
+    const { entryBytes, presentCount } = this.#journal.view
+    const owedBytes = entryBytes + bytes + (presentCount + entry.writes.length) * KEY_BYTES
+    return PIECES.adds + Math.ceil(owedBytes / PIECE_BYTES)
+  }
+
+  async #refill(count: number): Promise<void> {
+    const { kv, layout, call } = this.#host
+    const { reserve } = this.#journal
+    for (let piece = 0; reserve.size < count; piece++) {
+      if (reserve.has(piece)) continue
+      await kv.write([
+        { type: 'put', key: layout.reserve + piece, value: new Uint8Array(PIECE_BYTES) },
+        { type: 'put', key: layout.reserveMarkers + piece, value: '' },
+      ], call)
+      reserve.add(piece)
+    }
+  }
+
+  /** Deletes one piece, unless only `keptCount` are left. */
+  async #maybeRelease(keptCount: number): Promise<boolean> {
+    const { kv, layout, call } = this.#host
+    const { reserve } = this.#journal
+    if (reserve.size <= keptCount) return false
+    const piece = Math.max(...reserve)
+    const keys = [layout.reserve + piece, layout.reserveMarkers + piece]
+    await kv.write(keys.map((key) => ({ type: 'delete', key })), call)
+    reserve.delete(piece)
+    return true
+  }
+}
