@@ -10,6 +10,7 @@ export interface PackageEntry {
 
 export const ENTRIES: readonly PackageEntry[] = [
   { name: 'raftbase', source: 'sdk/index.ts' },
+  { name: 'raftbase/bullmq', source: 'sdk/adapters/bullmq/bullmq.ts' },
   { name: 'raftbase/fastify', source: 'sdk/adapters/fastify.ts' },
   { name: 'raftbase/keyv', source: 'sdk/adapters/keyv/keyv.ts' },
   { name: 'raftbase/rate-limit', source: 'sdk/adapters/rate-limit/rate-limit.ts' },

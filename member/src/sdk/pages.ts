@@ -3,7 +3,12 @@
 
 import { compareBytes } from '../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { newRangeRequest, type RangeRequest, RangeRequestSortOrder, type RangeResponse } from '../wire/kv.gen.ts'
+import {
+  newRangeRequest,
+  type RangeRequest,
+  RangeRequestSortOrder,
+  type RangeResponse,
+} from '../wire/kv.gen.ts'
 
 const PAGE_KEYS = 1000
 /** A page is given up if this many revisions in a row are compacted before it can be read. */

@@ -9,7 +9,7 @@ const KEYS_MAX = 1000
 export type Warn = (key: string, message: string) => void
 
 /** Returns a function that reports each key once: to the logger, or else as a process warning. */
-export function warner(logger: MemberLogger | undefined): Warn {
+export function warner(logger: Partial<MemberLogger> | undefined): Warn {
   const log = guarded(logger)
   const reported = new Set<string>()
   return (key, message) => {

@@ -1,6 +1,12 @@
 // Checks the argument of `kv.write`, and turns it into the compares and operations of a request.
 
-import { type Compare, newDeleteRangeRequest, newPutRequest, type PutRequest, type RequestOp } from '../wire/kv.gen.ts'
+import {
+  type Compare,
+  newDeleteRangeRequest,
+  newPutRequest,
+  type PutRequest,
+  type RequestOp,
+} from '../wire/kv.gen.ts'
 import { unchanged } from './compares.ts'
 import { type Key, keyBytes, type Value, valueBytes } from './entry.ts'
 import type { Lifetime, Lifetimes } from './expiring-keys.ts'
@@ -20,7 +26,11 @@ export type KeyWrite =
   | { readonly type: 'check'; readonly key: Key; readonly ifRevision: number }
 
 const FIELDS = { type: NAME, key: KEY, ifRevision: REVISION }
-const PUT_FIELDS = { ...FIELDS, ttlSeconds: TTL, value: { accepted: 'a value', isValid: () => true } }
+const PUT_FIELDS = {
+  ...FIELDS,
+  ttlSeconds: TTL,
+  value: { accepted: 'a value', isValid: () => true },
+}
 const WRITES: Kind = {
   accepted: "an array of objects whose type is 'put', 'delete' or 'check'",
   isValid: (value) =>

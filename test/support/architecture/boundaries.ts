@@ -315,6 +315,20 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     root: 'member/src/sdk/',
     imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
   },
+  {
+    // The backend for BullMQ reaches a cluster only through the public API, as any library would.
+    root: 'member/src/sdk/adapters/bullmq/',
+    facade: ['bullmq.ts'],
+    imports: [
+      LIB,
+      { path: 'member/src/sdk/index.ts', typesOnly: true },
+      { path: 'member/src/sdk/options.ts', typesOnly: true },
+      { path: 'member/src/sdk/warnings.ts' },
+      { path: 'member/src/sdk/adapters/adapter-options.ts' },
+      { path: 'member/src/sdk/adapters/cluster-handle.ts' },
+      { path: 'member/src/sdk/adapters/versions.ts' },
+    ],
+  },
   { root: 'member/src/sdk/discovery/' },
   { root: 'member/src/sdk/embed/' },
   { root: 'member/src/sdk/open/' },
@@ -497,6 +511,7 @@ export const PACKAGE_HOMES: readonly {
   { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-client.ts'] },
   { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
   { name: 'socket.io-adapter', homes: ['member/src/sdk/adapters/socket-io/'] },
+  { name: 'bullmq', homes: ['member/src/sdk/adapters/bullmq/'] },
   { name: 'croner', homes: ['lib/cron.ts'] },
   { name: 'jose', homes: ['member/src/login/jwt.ts'] },
   { name: '@prometheus-io/client', homes: ['lib/telemetry/metrics.ts'] },

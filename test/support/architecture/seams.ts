@@ -54,6 +54,7 @@ export const SEAMS: readonly Seam[] = [
       'lib/telemetry/process-metrics.ts',
       'member/src/client/end-of-turn.ts',
       'member/src/console/page/',
+      'member/src/sdk/adapters/bullmq/store/host.ts',
       'member/src/sdk/testing/real-time.ts',
       ...SIMULATOR_HOMES,
     ],

@@ -8,6 +8,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 export const VERSIONS = {
   '@fastify/rate-limit': { oldest: '6.0.0', newestMajor: 11 },
   '@fastify/session': { oldest: '6.0.0', newestMajor: 11 },
+  bullmq: { oldest: '6.0.0', newestMajor: 6 },
   'express-rate-limit': { oldest: '6.0.0', newestMajor: 8 },
   'express-session': { oldest: '1.0.0', newestMajor: 1 },
   keyv: { oldest: '3.0.0', newestMajor: 6 },

@@ -28,15 +28,15 @@ export function logLine(logger: MemberLogger, line: string): void {
 }
 
 /** Returns a logger that never throws. */
-export function guarded(logger: MemberLogger | undefined): MemberLogger {
+export function guarded(logger: Partial<MemberLogger> | undefined): MemberLogger {
   let unreportedCount = 0
   const at = (method: keyof MemberLogger) => (fields: object, message: string) => {
     try {
-      logger?.[method](fields, message)
+      logger?.[method]?.(fields, message)
       if (unreportedCount === 0) return
       const droppedCount = unreportedCount
       unreportedCount = 0
-      logger?.warn({ droppedCount }, 'log lines were dropped: the logger threw an error')
+      logger?.warn?.({ droppedCount }, 'log lines were dropped: the logger threw an error')
     } catch {
       // The error would end the program and its member. The next line reports the gap.
       unreportedCount++

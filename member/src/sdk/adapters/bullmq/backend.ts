@@ -50,7 +50,8 @@ class Backend extends EventEmitter {
     this.#identity = identity
     this.qualifiedName = client.name
     const { name } = identity.options
-    if (identity.role === 'worker') this.#connection.announce(this.clientName(name ? `:w:${name}` : ''))
+    if (identity.role === 'worker')
+      this.#connection.announce(this.clientName(name ? `:w:${name}` : ''))
   }
 
   get closing(): Promise<void> | undefined {
@@ -94,7 +95,9 @@ class Backend extends EventEmitter {
       }, timeoutMs || Infinity),
     )
     if (events === undefined) return null
-    return [[this.toKey('events'), events.map(([ms, count, ...fields]) => [`${ms}-${count}`, fields])]]
+    return [
+      [this.toKey('events'), events.map(([ms, count, ...fields]) => [`${ms}-${count}`, fields])],
+    ]
   }
 
   forQueue(name: string, prefix = this.#identity.options.prefix ?? 'bull'): IQueueBackend {

@@ -4,7 +4,12 @@
 
 import type { IQueueBackend } from 'bullmq'
 import type { Kinds } from '../../options.ts'
-import { ADAPTER_KINDS, type AdapterOptions, checkAdapterArguments, type ClusterSource } from '../adapter-options.ts'
+import {
+  ADAPTER_KINDS,
+  type AdapterOptions,
+  checkAdapterArguments,
+  type ClusterSource,
+} from '../adapter-options.ts'
 import { ClusterHandle } from '../cluster-handle.ts'
 import { checkVersion } from '../versions.ts'
 import { backendOf } from './backend.ts'
@@ -30,7 +35,7 @@ export type QueueBackendFactory = (
   use?: { readonly blocking?: boolean; readonly withBlockingConnection?: boolean },
 ) => IQueueBackend
 
-const ADAPTER = 'createBackend'
+const ADAPTER = 'raftbase/bullmq'
 const KINDS: Kinds<BackendOptions> = {
   name: {
     accepted: 'text that is not empty, without a slash',
@@ -49,11 +54,17 @@ const KINDS: Kinds<BackendOptions> = {
  * Returns a factory for BullMQ's `setDefaultBackendFactory`. Call it once in a program, because the
  * queues of one factory share their requests and their cache. It never closes the cluster.
  */
-export function createBackend(cluster: ClusterSource, options: BackendOptions = {}): QueueBackendFactory {
+export function createBackend(
+  cluster: ClusterSource,
+  options: BackendOptions = {},
+): QueueBackendFactory {
   checkAdapterArguments(ADAPTER, cluster, options, KINDS)
   checkVersion(ADAPTER, ['bullmq'], options)
   const { name = 'bullmq', timeoutMs = 10_000, logger } = options
-  const store = new Store(new Host(new ClusterHandle(ADAPTER, cluster), { name, timeoutMs, logger }), RULES)
+  const store = new Store(
+    new Host(new ClusterHandle(ADAPTER, cluster), { name, timeoutMs, logger }),
+    RULES,
+  )
   return (queueName, queueOptions, { blocking = false, withBlockingConnection = false } = {}) => {
     const other = blocking ? 'listener' : 'producer'
     const role = withBlockingConnection ? 'worker' : other

@@ -23,7 +23,9 @@ export class Connection {
     this.store = store
     store.retain()
     this.ready = new Promise<void>((resolve, reject) => {
-      store.host.handle.onSettled((failure) => (failure === undefined ? resolve() : reject(failure)))
+      store.host.handle.onSettled((failure) =>
+        failure === undefined ? resolve() : reject(failure),
+      )
     })
     // Every call reports this failure too.
     this.ready.catch(() => undefined)
@@ -45,7 +47,8 @@ export class Connection {
   /** Runs a call that `close` waits for. */
   async track<T>(call: () => Promise<T>): Promise<T> {
     // BullMQ recognizes a closed connection by this text.
-    if (this.#closed.signal.aborted) throw new RaftbaseError('SHUTTING_DOWN', 'Connection is closed.')
+    if (this.#closed.signal.aborted)
+      throw new RaftbaseError('SHUTTING_DOWN', 'Connection is closed.')
     const result = call()
     this.#unfinished.add(result)
     try {
@@ -88,7 +91,8 @@ export class Connection {
       await host.handle
         .whenOpen(host.timeoutMs, async ({ kv }, call) => {
           const options = { ttlSeconds: CLIENT_TTL_SECONDS, ...call }
-          if ((await kv.touch(key, options)) === undefined) await kv.put(key, `id=${id} name=${name}`, options)
+          if ((await kv.touch(key, options)) === undefined)
+            await kv.put(key, `id=${id} name=${name}`, options)
         })
         .catch(report)
       onListed()

@@ -95,5 +95,7 @@ export function stateOf(type: string): State {
 /** JSON has neither NaN nor Infinity. */
 export function finite(value: unknown): number | undefined {
   const number = Number(value ?? Number.NaN)
-  return Number.isNaN(number) ? undefined : Math.max(Number.MIN_SAFE_INTEGER, Math.min(number, Number.MAX_SAFE_INTEGER))
+  return Number.isNaN(number)
+    ? undefined
+    : Math.max(Number.MIN_SAFE_INTEGER, Math.min(number, Number.MAX_SAFE_INTEGER))
 }

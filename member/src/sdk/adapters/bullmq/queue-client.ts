@@ -22,10 +22,15 @@ export class QueueClient {
     this.#isPatient = isPatient
   }
 
-  async run<Name extends keyof Commands>(name: Name, args: Parameters<Commands[Name]>[1]): Promise<ReturnType<Commands[Name]>> {
+  async run<Name extends keyof Commands>(
+    name: Name,
+    args: Parameters<Commands[Name]>[1],
+  ): Promise<ReturnType<Commands[Name]>> {
     const { connection } = this
     const command = { name, queue: this.name, args }
-    const { value, error, isFull } = await connection.track(() => connection.store.execute(command, this.#patience))
+    const { value, error, isFull } = await connection.track(() =>
+      connection.store.execute(command, this.#patience),
+    )
     if (isFull === true) throw new RaftbaseError('NO_SPACE', FULL)
     if (error === undefined) return value as ReturnType<Commands[Name]>
     // BullMQ does not retry a job that has failed with an error of this name.
@@ -35,11 +40,16 @@ export class QueueClient {
 
   read<T>(query: (queue: Queue) => T): Promise<T> {
     const { connection } = this
-    return connection.track(() => connection.store.query((draft) => query(this.#queueOf(draft)), this.#patience))
+    return connection.track(() =>
+      connection.store.query((draft) => query(this.#queueOf(draft)), this.#patience),
+    )
   }
 
   /** Acts as `Store.waitFor`, until the connection is interrupted. */
-  waitFor<T extends object>(query: (queue: Queue) => T | number, timeoutMs: number): Promise<T | undefined> {
+  waitFor<T extends object>(
+    query: (queue: Queue) => T | number,
+    timeoutMs: number,
+  ): Promise<T | undefined> {
     const { store, blocking } = this.connection
     return store.waitFor((draft) => query(this.#queueOf(draft)), timeoutMs, blocking)
   }

@@ -11,12 +11,18 @@ import type { Child, Job, Queue } from './rules/queue.ts'
 import type { ChildKind } from './rules/records.ts'
 import { type Scheduler, schedulerOf, schedulersOf } from './rules/schedulers.ts'
 
-const CURSORS = { processed: 'nextProcessedCursor', unprocessed: 'nextUnprocessedCursor', ignored: 'nextIgnoredCursor', failed: 'nextFailedCursor' } as const
+const CURSORS = {
+  processed: 'nextProcessedCursor',
+  unprocessed: 'nextUnprocessedCursor',
+  ignored: 'nextIgnoredCursor',
+  failed: 'nextFailedCursor',
+} as const
 /** Redis gives this time to live for a key that does not exist. */
 const NO_TTL = -2
 
 export function jobReadMethods(client: QueueClient) {
-  const read = <T>(id: string, query: (job: Job | undefined) => T): Promise<T> => client.read((queue) => query(queue.job(textOf(id))))
+  const read = <T>(id: string, query: (job: Job | undefined) => T): Promise<T> =>
+    client.read((queue) => query(queue.job(textOf(id))))
   return {
     getJobData: (id) => read(id, (job) => job && jobJsonOf(job.whole())),
     async getState(id) {
@@ -36,21 +42,30 @@ export function jobReadMethods(client: QueueClient) {
       read(id, (job) => {
         const count = job?.logCount ?? 0
         const [low, high] = boundsOf(start, end, count)
-        const lines = Array.from({ length: high - low }, (_, i) => job?.logLine(isAscending ? low + i : count - 1 - low - i))
+        const lines = Array.from({ length: high - low }, (_, i) =>
+          job?.logLine(isAscending ? low + i : count - 1 - low - i),
+        )
         return { count, logs: lines.filter((line) => line !== undefined) }
       }),
-    getDependencyCounts: (id, kinds) => read(id, (job) => kinds.map((kind) => job?.childCount(kind as ChildKind) ?? 0)),
+    getDependencyCounts: (id, kinds) =>
+      read(id, (job) => kinds.map((kind) => job?.childCount(kind as ChildKind) ?? 0)),
     getDependencies: (id, pages) => read(id, (job) => dependenciesOf(job, pages)),
-    getProcessedChildrenValues: (id) => read(id, (job) => valuesOf(job?.children('processed'), textOf)),
-    getIgnoredChildrenFailures: (id) => read(id, (job) => valuesOf(job?.children('ignored'), textOf)),
+    getProcessedChildrenValues: (id) =>
+      read(id, (job) => valuesOf(job?.children('processed'), textOf)),
+    getIgnoredChildrenFailures: (id) =>
+      read(id, (job) => valuesOf(job?.children('ignored'), textOf)),
     paginate(key, { start, end, fetchJobs }) {
       const kind = key.endsWith(':processed') ? 'processed' : 'unprocessed'
       return read(key.slice(client.name.length + 1, key.lastIndexOf(':')), (job) => {
         const total = job?.childCount(kind) ?? 0
         const [low, high] = boundsOf(start, end, total)
         const children = job?.children(kind, high).slice(low) ?? []
-        const items = children.map((child) => (kind === 'processed' ? { id: keyOf(child), v: parse(child.value) } : { id: keyOf(child) }))
-        const jobs = (fetchJobs === true ? children : []).flatMap(({ queue, id }) => job?.queue.sibling(queue).job(id)?.whole() ?? [])
+        const items = children.map((child) =>
+          kind === 'processed' ? { id: keyOf(child), v: parse(child.value) } : { id: keyOf(child) },
+        )
+        const jobs = (fetchJobs === true ? children : []).flatMap(
+          ({ queue, id }) => job?.queue.sibling(queue).job(id)?.whole() ?? [],
+        )
         return { cursor: '0', total, items, jobs: jobs.map(jobJsonOf) }
       })
     },
@@ -61,13 +76,18 @@ export function queueReadMethods(client: QueueClient) {
   const meta = () => client.read(({ record }) => ({ ...record.meta }))
   const scheduler = (id: string) => client.read((queue) => schedulerOf(queue, textOf(id)))
   return {
-    getCounts: (types, beforeMs) => client.read((queue) => types.map((type) => countOf(queue, type, beforeMs))),
-    getCountsPerPriority: (priorities) => client.read((queue) => priorities.map((each) => queue.priorityCount(each))),
+    getCounts: (types, beforeMs) =>
+      client.read((queue) => types.map((type) => countOf(queue, type, beforeMs))),
+    getCountsPerPriority: (priorities) =>
+      client.read((queue) => priorities.map((each) => queue.priorityCount(each))),
     getRanges: (types, start = 0, end = 1, isAscending = false) =>
       client.read((queue) =>
         types.map(stateOf).map((state) => {
           const [low, high] = boundsOf(start, end, queue.count(state))
-          const ids = queue.index(state, high, !isAscending).slice(low).map(([, id]) => id)
+          const ids = queue
+            .index(state, high, !isAscending)
+            .slice(low)
+            .map(([, id]) => id)
           // BullMQ itself reverses an ascending range of these two states.
           const isReversed = isAscending && (state === 'wait' || state === 'active')
           return (isReversed ? ids.toReversed() : ids) as [string]
@@ -107,7 +127,12 @@ export function queueReadMethods(client: QueueClient) {
       const { handle, layout, timeoutMs } = client.connection.store.host
       return handle.whenOpen(timeoutMs, async ({ kv }, call) => {
         const entries = await Array.fromAsync(kv.list({ prefix: layout.clients, ...call }))
-        return [entries.toSorted((a, b) => a.createRevision - b.createRevision).map(({ value }) => value).join('\n')]
+        return [
+          entries
+            .toSorted((a, b) => a.createRevision - b.createRevision)
+            .map(({ value }) => value)
+            .join('\n'),
+        ]
       })
     },
   } satisfies Partial<IQueueBackend>
@@ -115,7 +140,8 @@ export function queueReadMethods(client: QueueClient) {
 
 /** Returns the half-open range within `count` items. */
 function boundsOf(start: number, end: number, count: number): [number, number] {
-  const indexOf = (index: number | string): number => Number(index) + (Number(index) < 0 ? count : 0)
+  const indexOf = (index: number | string): number =>
+    Number(index) + (Number(index) < 0 ? count : 0)
   const [low, high] = [Math.max(0, indexOf(start)), Math.min(count, indexOf(end) + 1)]
   return low < high ? [low, high] : [0, 0]
 }
@@ -137,12 +163,16 @@ function dependenciesOf(job: Job | undefined, pages: DependenciesOpts): Record<s
     const children = job?.children(kind, end).slice(cursor) ?? []
     if (kind === 'unprocessed' || kind === 'failed') result[kind] = children.map(keyOf)
     else result[kind] = valuesOf(children, kind === 'processed' ? parse : textOf)
-    if (paged.length > 0) result[CURSORS[kind]] = kind === 'failed' || end < (job?.childCount(kind) ?? 0) ? end : 0
+    if (paged.length > 0)
+      result[CURSORS[kind]] = kind === 'failed' || end < (job?.childCount(kind) ?? 0) ? end : 0
   }
   return result
 }
 
-function valuesOf<T>(children: readonly Child[] | undefined, decode: (value?: string) => T): Record<string, T> {
+function valuesOf<T>(
+  children: readonly Child[] | undefined,
+  decode: (value?: string) => T,
+): Record<string, T> {
   return Object.fromEntries((children ?? []).map((child) => [keyOf(child), decode(child.value)]))
 }
 
@@ -156,5 +186,7 @@ function parse(json = 'null'): unknown {
 
 function fieldsOf(scheduler: Scheduler | undefined): [string, string][] {
   if (scheduler === undefined) return []
-  return Object.entries({ ...scheduler.template, ic: scheduler.iterationCount }).map(([field, value]) => [field, textOf(value)])
+  return Object.entries({ ...scheduler.template, ic: scheduler.iterationCount }).map(
+    ([field, value]) => [field, textOf(value)],
+  )
 }

@@ -20,11 +20,23 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
   }
   const finish = async (
     { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
-    { keep, fetchNext, ...rest }: { state: Finished; texts: Texts; token: string; keep: boolean | number | KeepJobs | undefined; fetchNext: boolean },
+    {
+      keep,
+      fetchNext,
+      ...rest
+    }: {
+      state: Finished
+      texts: Texts
+      token: string
+      keep: boolean | number | KeepJobs | undefined
+      fetchNext: boolean
+    },
   ) => {
     const done = await client.run('finishJob', {
       id,
-      retention: retentionOf(keep ?? options[rest.state === 'failed' ? 'removeOnFail' : 'removeOnComplete']),
+      retention: retentionOf(
+        keep ?? options[rest.state === 'failed' ? 'removeOnFail' : 'removeOnComplete'],
+      ),
       attempts: finite(opts.attempts) ?? 0,
       pointsMax: finite(options.metrics?.maxDataPoints),
       next: fetchNext ? fetchOf(rest.token) : undefined,
@@ -56,21 +68,54 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       return finish(job, { state: 'completed', texts, keep, token, fetchNext })
     },
     moveToFailed(job, failedReason, keep, token, fetchNext, fields) {
-      return finish(job, { state: 'failed', texts: failureOf({ ...fields, failedReason }), keep, token, fetchNext })
+      return finish(job, {
+        state: 'failed',
+        texts: failureOf({ ...fields, failedReason }),
+        keep,
+        token,
+        fetchNext,
+      })
     },
-    async moveToDelayed(id, fromMs, delay, token = '0', { skipAttempt, fieldsToUpdate, fetchNext } = {}) {
+    async moveToDelayed(
+      id,
+      fromMs,
+      delay,
+      token = '0',
+      { skipAttempt, fieldsToUpdate, fetchNext } = {},
+    ) {
       const next = fetchNext === true ? fetchOf(token) : undefined
       const attempt = { isAttempt: skipAttempt !== true, texts: failureOf(fieldsToUpdate) }
-      const fetched = await client.run('delayJob', { id, token, fromMs, delay: finite(delay) ?? 0, next, ...attempt })
+      const fetched = await client.run('delayJob', {
+        id,
+        token,
+        fromMs,
+        delay: finite(delay) ?? 0,
+        next,
+        ...attempt,
+      })
       return next === undefined ? [] : nextJobOf(fetched)
     },
-    moveToWaitingChildren: (id, token, opts) => client.run('awaitChildren', { id, token, child: opts?.child }),
+    moveToWaitingChildren: (id, token, opts) =>
+      client.run('awaitChildren', { id, token, child: opts?.child }),
     moveJobFromActiveToWait: (id, token = '0') => client.run('returnJob', { id, token }),
-    retryJob: (id, lifo, token = '0', opts = {}) => client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) }),
-    moveStalledJobsToWait: () => client.run('recoverStalled', { intervalMs: finite(options.stalledInterval) ?? 0, countMax: finite(options.maxStalledCount) ?? 1 }),
+    retryJob: (id, lifo, token = '0', opts = {}) =>
+      client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) }),
+    moveStalledJobsToWait: () =>
+      client.run('recoverStalled', {
+        intervalMs: finite(options.stalledInterval) ?? 0,
+        countMax: finite(options.maxStalledCount) ?? 1,
+      }),
     async extendLock(id, token, duration) {
-      return 1 - (await client.run('extendLocks', { locks: [{ id, token }], lockMs: finite(duration) ?? 0 })).length
+      return (
+        1 -
+        (await client.run('extendLocks', { locks: [{ id, token }], lockMs: finite(duration) ?? 0 }))
+          .length
+      )
     },
-    extendLocks: (ids, tokens, duration) => client.run('extendLocks', { locks: ids.map((id, i) => ({ id, token: tokens[i]! })), lockMs: finite(duration) ?? 0 }),
+    extendLocks: (ids, tokens, duration) =>
+      client.run('extendLocks', {
+        locks: ids.map((id, i) => ({ id, token: tokens[i]! })),
+        lockMs: finite(duration) ?? 0,
+      }),
   } satisfies Partial<IQueueBackend>
 }

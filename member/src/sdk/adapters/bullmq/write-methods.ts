@@ -16,7 +16,8 @@ const JOB_OVERHEAD_LENGTH = 128
 
 export function addMethods(client: QueueClient) {
   return {
-    addJob: async (job, id, parent) => client.run('addJob', { ...newJobOf(job, id), hasChildren: parent?.addToWaitingChildren }),
+    addJob: async (job, id, parent) =>
+      client.run('addJob', { ...newJobOf(job, id), hasChildren: parent?.addToWaitingChildren }),
     async addJobs(entries, onJobAdded) {
       const ids: string[] = []
       for (const jobs of partsOf(entries.map(({ job, jobId }) => newJobOf(job, jobId)))) {
@@ -37,33 +38,64 @@ export function addMethods(client: QueueClient) {
       return (await client.run('addJobs', { jobs })).map((id) => [null, id])
     },
     async addJobScheduler(id, nextMs, data, templateOpts, repeat, jobOpts) {
-      const fields = { ...repeat, every: finite(repeat.every) || undefined, data, opts: JSON.stringify(templateOpts) }
+      const fields = {
+        ...repeat,
+        every: finite(repeat.every) || undefined,
+        data,
+        opts: JSON.stringify(templateOpts),
+      }
       const given = Object.entries(fields).filter(([, value]) => (value ?? '{}') !== '{}')
       const template = { ...Object.fromEntries(given), name: textOf(repeat.name) } as Template
-      return client.run('upsertScheduler', { id: textOf(id), nextMs, template, added: iterationOf(data, jobOpts) })
+      return client.run('upsertScheduler', {
+        id: textOf(id),
+        nextMs,
+        template,
+        added: iterationOf(data, jobOpts),
+      })
     },
-    updateJobSchedulerNextMillis: (id, nextMs, data, jobOpts, producerId) => client.run('advanceScheduler', { id, nextMs, producerId, added: iterationOf(data, jobOpts) }),
-    publishEvent: (fields, countMax) => client.run('publishEvent', { fields: Object.entries(fields).flat().map(textOf), countMax: finite(countMax) ?? 0 }),
+    updateJobSchedulerNextMillis: (id, nextMs, data, jobOpts, producerId) =>
+      client.run('advanceScheduler', { id, nextMs, producerId, added: iterationOf(data, jobOpts) }),
+    publishEvent: (fields, countMax) =>
+      client.run('publishEvent', {
+        fields: Object.entries(fields).flat().map(textOf),
+        countMax: finite(countMax) ?? 0,
+      }),
   } satisfies Partial<IQueueBackend>
 }
 
 export function changeMethods(client: QueueClient) {
   const { clock } = client.connection.store.host
   return {
-    retryFinishedJob: ({ id = '', opts }, state, resets) => client.run('retryFinished', { ...resets, id, state, lifo: opts.lifo === true }),
-    retryFinishedJobs: (state = 'failed', count = 0, untilMs = clock.wallMs()) => client.run('retryAllFinished', { state, count, untilMs: finite(untilMs) ?? 0 }),
+    retryFinishedJob: ({ id = '', opts }, state, resets) =>
+      client.run('retryFinished', { ...resets, id, state, lifo: opts.lifo === true }),
+    retryFinishedJobs: (state = 'failed', count = 0, untilMs = clock.wallMs()) =>
+      client.run('retryAllFinished', { state, count, untilMs: finite(untilMs) ?? 0 }),
     promote: (id) => client.run('promote', { id }),
     promoteJobs: (count = 0) => client.run('promoteJobs', { count }),
     pause: (isPaused) => client.run('setPaused', { isPaused }),
-    updateData: async ({ id = '' }, data) => client.run('updateData', { id, data: JSON.stringify(data) ?? '{}' }),
-    updateProgress: async (id, progress) => client.run('updateProgress', { id: textOf(id), progress: JSON.stringify(progress) ?? '0' }),
-    addLog: (id, line, keptCount) => client.run('addLog', { id: textOf(id), line: textOf(line), keptCount: Math.floor(finite(keptCount) ?? 0) }),
-    clearLogs: (id, keptCount) => client.run('clearLogs', { id, keptCount: Math.floor(finite(keptCount) ?? 0) }),
+    updateData: async ({ id = '' }, data) =>
+      client.run('updateData', { id, data: JSON.stringify(data) ?? '{}' }),
+    updateProgress: async (id, progress) =>
+      client.run('updateProgress', { id: textOf(id), progress: JSON.stringify(progress) ?? '0' }),
+    addLog: (id, line, keptCount) =>
+      client.run('addLog', {
+        id: textOf(id),
+        line: textOf(line),
+        keptCount: Math.floor(finite(keptCount) ?? 0),
+      }),
+    clearLogs: (id, keptCount) =>
+      client.run('clearLogs', { id, keptCount: Math.floor(finite(keptCount) ?? 0) }),
     changeDelay: (id, delay) => client.run('changeDelay', { id, delay: finite(delay) ?? 0 }),
-    changePriority: (id, priority, lifo = false) => client.run('changePriority', { id, priority: finite(priority) ?? 0, lifo }),
-    setQueueMeta: (values) => client.run('setMeta', Object.fromEntries(Object.entries(values).map(([field, value]) => [field, textOf(value)]))),
+    changePriority: (id, priority, lifo = false) =>
+      client.run('changePriority', { id, priority: finite(priority) ?? 0, lifo }),
+    setQueueMeta: (values) =>
+      client.run(
+        'setMeta',
+        Object.fromEntries(Object.entries(values).map(([field, value]) => [field, textOf(value)])),
+      ),
     removeQueueMetaFields: (fields) => client.run('removeMeta', fields),
-    setRateLimit: (durationMs) => client.run('setRateLimit', { durationMs: finite(durationMs) ?? 0 }),
+    setRateLimit: (durationMs) =>
+      client.run('setRateLimit', { durationMs: finite(durationMs) ?? 0 }),
     removeRateLimitKey: () => client.run('removeRateLimit', undefined),
   } satisfies Partial<IQueueBackend>
 }
@@ -72,23 +104,31 @@ export function removeMethods(client: QueueClient) {
   return {
     remove: (id, withChildren) => client.run('removeJob', { id: textOf(id), withChildren }),
     removeUnprocessedChildren: (id) => client.run('removeUnprocessedChildren', { id }),
-    removeChildDependency: (id, parentKey) => client.run('removeChildDependency', { id, parentKey }),
+    removeChildDependency: (id, parentKey) =>
+      client.run('removeChildDependency', { id, parentKey }),
     removeDeduplicationKey: (id, jobId) => client.run('removeClaim', { id: textOf(id), jobId }),
     deleteDeduplicationKey: (id) => client.run('removeClaim', { id: textOf(id) }),
     removeJobScheduler: (id) => client.run('removeScheduler', { id: textOf(id) }),
     trimEvents: (countMax) => client.run('trimEvents', { countMax: finite(countMax) ?? 0 }),
     async drain(withDelayed) {
       for (const state of ['wait', 'delayed', 'prioritized'] as const) {
-        if (withDelayed || state !== 'delayed') await sweep(client, { state, untilMs: Number.MAX_SAFE_INTEGER })
+        if (withDelayed || state !== 'delayed')
+          await sweep(client, { state, untilMs: Number.MAX_SAFE_INTEGER })
       }
     },
     async cleanJobsByState(type, untilMs, limit) {
-      const ids = await sweep(client, { state: stateOf(type), untilMs: finite(untilMs) ?? 0 }, limit || undefined)
+      const ids = await sweep(
+        client,
+        { state: stateOf(type), untilMs: finite(untilMs) ?? 0 },
+        limit || undefined,
+      )
       await client.run('reportCleaned', { count: ids.length })
       return ids
     },
     async obliterate({ force, count }) {
-      const cursor = await inHalves(Math.min(count || Infinity, STEP_JOBS_MAX), (step) => client.run('obliterate', { force, count: step }))
+      const cursor = await inHalves(Math.min(count || Infinity, STEP_JOBS_MAX), (step) =>
+        client.run('obliterate', { force, count: step }),
+      )
       if (cursor === 0) await client.connection.store.freeSpace()
       return cursor
     },
@@ -98,14 +138,22 @@ export function removeMethods(client: QueueClient) {
   } satisfies Partial<IQueueBackend>
 }
 
-async function sweep(client: QueueClient, { state, untilMs }: Sweep, limit = Number.MAX_SAFE_INTEGER): Promise<string[]> {
+async function sweep(
+  client: QueueClient,
+  { state, untilMs }: Sweep,
+  limit = Number.MAX_SAFE_INTEGER,
+): Promise<string[]> {
   const isByTime = state === 'completed' || state === 'failed'
-  const rows = await client.read((queue) => (isByTime ? queue.indexUntil(state, untilMs, limit) : queue.index(state, Infinity)))
+  const rows = await client.read((queue) =>
+    isByTime ? queue.indexUntil(state, untilMs, limit) : queue.index(state, Infinity),
+  )
   const removed: string[] = []
   while (rows.length > 0 && removed.length < limit) {
     await inHalves(STEP_JOBS_MAX, async (count) => {
       const ids = rows.slice(0, count).map(([, id]) => id)
-      removed.push(...(await client.run('sweep', { state, untilMs, ids, limit: limit - removed.length })))
+      removed.push(
+        ...(await client.run('sweep', { state, untilMs, ids, limit: limit - removed.length })),
+      )
       rows.splice(0, count)
     })
   }
@@ -118,7 +166,8 @@ async function inHalves<T>(count: number, step: (count: number) => Promise<T>): 
   try {
     return await step(count)
   } catch (error) {
-    if (count <= 1 || (codeOf(error) !== 'REQUEST_TOO_LARGE' && codeOf(error) !== 'NO_SPACE')) throw error
+    if (count <= 1 || (codeOf(error) !== 'REQUEST_TOO_LARGE' && codeOf(error) !== 'NO_SPACE'))
+      throw error
     return inHalves(count >> 1, step)
   }
 }

@@ -16,7 +16,10 @@ export function addJob(queue: Queue, added: NewJob): string {
 }
 
 /** Returns the ID of each job, or the code of its refusal. Parents must precede their children. */
-export function addJobs(origin: Queue, { jobs }: { jobs: readonly (NewJob & { queue?: string })[] }): (string | number)[] {
+export function addJobs(
+  origin: Queue,
+  { jobs }: { jobs: readonly (NewJob & { queue?: string })[] },
+): (string | number)[] {
   const parents: Job[] = []
   const ids = jobs.map((added) => {
     const queue = origin.sibling(added.queue ?? origin.name)
@@ -72,8 +75,10 @@ function add(queue: Queue, added: NewJob, parent: Job | undefined): string {
 }
 
 function adopt(parent: Job, child: Job, added: NewJob): void {
-  if ((child.parent ?? parent).qualifiedId !== parent.qualifiedId) throw REFUSE.otherParent(parent.qualifiedId)
+  if ((child.parent ?? parent).qualifiedId !== parent.qualifiedId)
+    throw REFUSE.otherParent(parent.qualifiedId)
   child.update({ parent: added.job.parent })
-  if (child.record.state === 'completed') parent.addChild('processed', child, child.text('returnvalue'))
+  if (child.record.state === 'completed')
+    parent.addChild('processed', child, child.text('returnvalue'))
   else parent.addChild('unprocessed', child)
 }

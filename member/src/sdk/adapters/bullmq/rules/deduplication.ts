@@ -23,7 +23,13 @@ export function holderOf(queue: Queue, id: string): string | undefined {
 export function deduplicate(queue: Queue, added: NewJob, jobId: string): string | undefined {
   const id = added.job.deduplicationId
   if (id === undefined) return undefined
-  const { ttl = 0, extend = false, replace = false, reschedule = false, keepLastIfActive = false } = added.deduplication ?? {}
+  const {
+    ttl = 0,
+    extend = false,
+    replace = false,
+    reschedule = false,
+    keepLastIfActive = false,
+  } = added.deduplication ?? {}
   const newUntilMs = ttl > 0 && !keepLastIfActive ? queue.nowMs + ttl : undefined
   if (newUntilMs !== undefined) expireClaims(queue, 2)
   const holderId = holderOf(queue, id)
@@ -37,12 +43,24 @@ export function deduplicate(queue: Queue, added: NewJob, jobId: string): string 
   if (replace && holder?.record.state === 'delayed') {
     holder.erase()
     emit(queue, 'removed', 'jobId', holderId, 'prev', 'delayed')
-    emit(queue, 'deduplicated', 'jobId', jobId, 'deduplicationId', id, 'deduplicatedJobId', holderId)
+    emit(
+      queue,
+      'deduplicated',
+      'jobId',
+      jobId,
+      'deduplicationId',
+      id,
+      'deduplicatedJobId',
+      holderId,
+    )
     setClaim(queue, id, { jobId, untilMs: keepLastIfActive ? undefined : untilMs })
     return undefined
   }
   if (keepLastIfActive && holder?.record.state === 'active') {
-    setClaim(queue, id, { jobId: holderId, successor: { ...added, job: { ...added.job, id: jobId } } })
+    setClaim(queue, id, {
+      jobId: holderId,
+      successor: { ...added, job: { ...added.job, id: jobId } },
+    })
   } else if (!replace && untilMs !== claim.untilMs) setClaim(queue, id, { ...claim, untilMs })
   if (reschedule && holder?.record.state === 'delayed') {
     makeDelayed(holder, { fromMs: added.job.timestamp, delay: added.job.delay ?? 0 })
@@ -82,6 +100,7 @@ function setClaim(queue: Queue, id: string, claim: Claim | null): void {
   const [ends, key] = [queue.table('claim-end'), textKey(id)]
   const old = claimOf(queue, id)
   if (old?.untilMs !== undefined) queue.draft.delete(ends, `${numberKey(old.untilMs)}-${key}`)
-  if (claim?.untilMs !== undefined) queue.draft.insert(ends, `${numberKey(claim.untilMs)}-${key}`, id)
+  if (claim?.untilMs !== undefined)
+    queue.draft.insert(ends, `${numberKey(claim.untilMs)}-${key}`, id)
   queue.draft.set(queue.table('claim'), key, claim)
 }

@@ -32,7 +32,8 @@ export function lastEventId({ record }: Queue): EventId {
 }
 
 export function eventsAfter(queue: Queue, [timeMs, number]: EventId): QueueEvent[] {
-  const isNew = (id: EventId | QueueEvent): boolean => id[0] > timeMs || (id[0] === timeMs && id[1] > number)
+  const isNew = (id: EventId | QueueEvent): boolean =>
+    id[0] > timeMs || (id[0] === timeMs && id[1] > number)
   if (!isNew(lastEventId(queue))) return []
   const { events, eventCount } = queue.record
   const rows = [events]
@@ -41,7 +42,8 @@ export function eventsAfter(queue: Queue, [timeMs, number]: EventId): QueueEvent
     const row = queue.draft.get(queue.table('event'), numberKey(last)) as QueueEvent[] | undefined
     if (row === undefined) {
       // This loads a page of the rows, where the walk would load one at a time.
-      if (rows.length > 2) queue.draft.scan(queue.table('event'), { limit: rows.length, reverse: true })
+      if (rows.length > 2)
+        queue.draft.scan(queue.table('event'), { limit: rows.length, reverse: true })
       break
     }
     rows.push(row)

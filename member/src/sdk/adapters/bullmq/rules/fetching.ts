@@ -26,7 +26,10 @@ export interface Fetched {
 
 export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: Fetch): Fetched {
   promoteDue(queue)
-  const { nowMs, record: { meta } } = queue
+  const {
+    nowMs,
+    record: { meta },
+  } = queue
   const max = Number(meta['max'] ?? limiter?.max ?? Infinity)
   const limitedMs = limitedMsOf(queue, max)
   if (limitedMs > 0) return { limitedMs }
@@ -41,12 +44,16 @@ export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: F
   }
   if (max !== Infinity) countAgainstLimit(queue, Number(limiter?.duration ?? meta['duration']))
   const { attemptsStarted = 0, processedBy } = job.record
-  job.move('active', {}, {
-    lock: { token, sinceMs: nowMs, untilMs: nowMs + lockMs },
-    processedOn: nowMs,
-    processedBy: workerName ?? processedBy,
-    attemptsStarted: attemptsStarted + 1,
-  })
+  job.move(
+    'active',
+    {},
+    {
+      lock: { token, sinceMs: nowMs, untilMs: nowMs + lockMs },
+      processedOn: nowMs,
+      processedBy: workerName ?? processedBy,
+      attemptsStarted: attemptsStarted + 1,
+    },
+  )
   emit(queue, 'active', 'jobId', job.id, 'prev', 'waiting')
   return { job: job.whole() }
 }

@@ -56,12 +56,22 @@ export function finishJob(queue: Queue, args: Finish): Fetched & { finishedOn: n
   if (successor !== undefined) addSuccessor(queue, successor)
   if (pointsMax > 0) countFinished(queue, state, pointsMax)
   const fetched = next && fetchJob(queue, next)
-  const isHeldBack = fetched !== undefined && (queue.isPaused || (fetched.limitedMs ?? fetched.dueMs) !== undefined)
+  const isHeldBack =
+    fetched !== undefined && (queue.isPaused || (fetched.limitedMs ?? fetched.dueMs) !== undefined)
   if (!isHeldBack && queue.readyCount + queue.count('active') === 0) emit(queue, 'drained')
   return { finishedOn, ...fetched }
 }
 
-export function delayJob(queue: Queue, args: Held & { fromMs: number; delay: number; isAttempt: boolean; texts: Texts; next: Fetch | undefined }): Fetched {
+export function delayJob(
+  queue: Queue,
+  args: Held & {
+    fromMs: number
+    delay: number
+    isAttempt: boolean
+    texts: Texts
+    next: Fetch | undefined
+  },
+): Fetched {
   const job = mustHold(queue, args, 'moveToDelayed')
   job.setTexts(args.texts)
   if (args.isAttempt) countAttempt(job)
@@ -84,18 +94,31 @@ export function returnJob(queue: Queue, held: Held): number {
 }
 
 /** Returns false, and leaves the job active, if it has nothing to wait for. */
-export function awaitChildren(queue: Queue, args: Held & { child: { id: string; queue: string } | undefined }): boolean {
+export function awaitChildren(
+  queue: Queue,
+  args: Held & { child: { id: string; queue: string } | undefined },
+): boolean {
   const { id, child } = args
   const job = queue.mustJob(id, 'moveToWaitingChildren')
   if (job.childCount('failed') > 0) throw REFUSE.failedChildren(id, 'moveToWaitingChildren')
   if (job.childCount('unprocessed') === 0) return false
-  if (child && !job.hasChild('unprocessed', new Job(queue.sibling(child.queue), child.id))) return false
+  if (child && !job.hasChild('unprocessed', new Job(queue.sibling(child.queue), child.id)))
+    return false
   mustHold(queue, args, 'moveToWaitingChildren').move('waiting-children', { rank: queue.nowMs })
   emit(queue, 'waiting-children', 'jobId', id, 'prev', 'active')
   return true
 }
 
-export function retryFinished(queue: Queue, args: { id: string; state: Finished; lifo: boolean; resetAttemptsMade?: boolean; resetAttemptsStarted?: boolean }): void {
+export function retryFinished(
+  queue: Queue,
+  args: {
+    id: string
+    state: Finished
+    lifo: boolean
+    resetAttemptsMade?: boolean
+    resetAttemptsStarted?: boolean
+  },
+): void {
   const job = queue.mustJob(args.id, 'reprocessJob', args.state)
   if (args.resetAttemptsMade === true) job.update({ attemptsMade: undefined })
   if (args.resetAttemptsStarted === true) job.update({ attemptsStarted: undefined })
@@ -103,7 +126,10 @@ export function retryFinished(queue: Queue, args: { id: string; state: Finished;
 }
 
 /** Returns 1 if more jobs may have finished by `untilMs`. */
-export function retryAllFinished(queue: Queue, { state, count, untilMs }: { state: Finished; count: number; untilMs: number }): number {
+export function retryAllFinished(
+  queue: Queue,
+  { state, count, untilMs }: { state: Finished; count: number; untilMs: number },
+): number {
   const jobs = queue.jobsAt(queue.indexUntil(state, untilMs, stepOf(count)))
   for (const job of jobs) reopen(job, state, false)
   return Number(jobs.length === stepOf(count))
@@ -123,10 +149,15 @@ function countAttempt(job: Job): void {
 function addSuccessor(queue: Queue, successor: NewJob): void {
   const added = { ...successor, job: { ...successor.job, timestamp: queue.nowMs } }
   const { id } = added.job
-  if (queue.job(id) === undefined && deduplicate(queue, added, id) === undefined) createJob(queue, added, id)
+  if (queue.job(id) === undefined && deduplicate(queue, added, id) === undefined)
+    createJob(queue, added, id)
 }
 
-function applyRetention(queue: Queue, state: Finished, { age, count = -1, limit = 0 }: Retention): void {
+function applyRetention(
+  queue: Queue,
+  state: Finished,
+  { age, count = -1, limit = 0 }: Retention,
+): void {
   if (age !== undefined) {
     const old = queue.indexUntil(state, queue.nowMs - age * 1000, stepOf(limit))
     for (const job of queue.jobsAt(old)) discard(job)

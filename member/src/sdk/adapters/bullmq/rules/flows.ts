@@ -14,7 +14,12 @@ export function childCompleted(child: Job, result: string | undefined): void {
 /** Without one of BullMQ's four options for a failure, the parent goes on waiting. */
 export function childFailed(child: Job, reason: string | undefined): void {
   const { parent } = child
-  const { fpof: fails = false, cpof: continues = false, idof: ignores = false, rdof: forgets = false } = child.record.parent ?? {}
+  const {
+    fpof: fails = false,
+    cpof: continues = false,
+    idof: ignores = false,
+    rdof: forgets = false,
+  } = child.record.parent ?? {}
   if (!(fails || continues || ignores || forgets)) return
   if (parent?.maybeDropChild('unprocessed', child) !== true) return
   const { state } = parent.record
@@ -33,8 +38,10 @@ export function childFailed(child: Job, reason: string | undefined): void {
 /** The parent depends again on a finished child that is about to be retried. */
 export function childRetried(child: Job): void {
   const { parent } = child
-  const kinds = child.record.state === 'failed' ? (['failed', 'ignored'] as const) : (['processed'] as const)
-  if (kinds.some((kind) => parent?.maybeDropChild(kind, child) === true)) parent?.addChild('unprocessed', child)
+  const kinds =
+    child.record.state === 'failed' ? (['failed', 'ignored'] as const) : (['processed'] as const)
+  if (kinds.some((kind) => parent?.maybeDropChild(kind, child) === true))
+    parent?.addChild('unprocessed', child)
 }
 
 export function releaseIfDone(parent: Job): void {
@@ -53,7 +60,10 @@ export function maybeDetach(child: Job): boolean {
   return true
 }
 
-export function removeChildDependency(queue: Queue, { id, parentKey }: { id: string; parentKey: string }): boolean {
+export function removeChildDependency(
+  queue: Queue,
+  { id, parentKey }: { id: string; parentKey: string },
+): boolean {
   const child = queue.mustJob(id, 'removeChildDependency')
   if (child.parent === undefined) throw REFUSE.missingParent(parentKey, 'removeChildDependency')
   if (!maybeDetach(child)) return false

@@ -26,7 +26,10 @@ export function mustHold(queue: Queue, { id, token }: Held, call: string): Job {
 }
 
 /** Returns the IDs of the jobs whose locks are lost. */
-export function extendLocks(queue: Queue, { locks, lockMs }: { locks: readonly Held[]; lockMs: number }): string[] {
+export function extendLocks(
+  queue: Queue,
+  { locks, lockMs }: { locks: readonly Held[]; lockMs: number },
+): string[] {
   return locks.flatMap(({ id, token }) => {
     const job = queue.job(id)
     if (job?.record.lock === undefined || job.record.lock.token !== token) return id
@@ -36,14 +39,19 @@ export function extendLocks(queue: Queue, { locks, lockMs }: { locks: readonly H
 }
 
 /** A job has stalled if its lock is over, and has not been renewed since the previous check. */
-export function recoverStalled(queue: Queue, { intervalMs, countMax }: { intervalMs: number; countMax: number }): string[] {
+export function recoverStalled(
+  queue: Queue,
+  { intervalMs, countMax }: { intervalMs: number; countMax: number },
+): string[] {
   expireClaims(queue, STEP_JOBS_MAX)
   const { nowMs } = queue
   if (queue.count('active') === 0) return []
   const { stalledCheckMs: previousMs = -Infinity } = queue.record
   if (Math.abs(nowMs - previousMs) < intervalMs) return []
   queue.edit().stalledCheckMs = nowMs
-  const stalled = queue.jobsAt(queue.index('active', Infinity)).filter((job) => !job.isLocked && job.record.lock!.sinceMs <= previousMs)
+  const stalled = queue
+    .jobsAt(queue.index('active', Infinity))
+    .filter((job) => !job.isLocked && job.record.lock!.sinceMs <= previousMs)
   return stalled.slice(0, 4 * STEP_JOBS_MAX).map((job) => {
     const { stalledCounter = 0, repeatJobKey } = job.record
     job.update({ stalledCounter: stalledCounter + 1 })

@@ -3,11 +3,29 @@
 
 import type { Draft } from '../store/draft.ts'
 import { numberKey, numberOf, type Row, textKey } from '../store/table.ts'
-import { type ChildKind, type JobRecord, type QueueRecord, type State, TEXT_FIELDS, type TextField, type Texts, type WholeJob } from './records.ts'
+import {
+  type ChildKind,
+  type JobRecord,
+  type QueueRecord,
+  type State,
+  TEXT_FIELDS,
+  type TextField,
+  type Texts,
+  type WholeJob,
+} from './records.ts'
 import { REFUSE } from './refusals.ts'
 
 const QUEUES = 'queue'
-const NEW_QUEUE: Readonly<QueueRecord> = { lastJobId: 0, sequence: 0, counts: {}, meta: {}, events: [], eventsLength: 0, eventCount: 0, eventMs: 0 }
+const NEW_QUEUE: Readonly<QueueRecord> = {
+  lastJobId: 0,
+  sequence: 0,
+  counts: {},
+  meta: {},
+  events: [],
+  eventsLength: 0,
+  eventCount: 0,
+  eventMs: 0,
+}
 
 export class Queue {
   readonly draft: Draft
@@ -81,7 +99,9 @@ export class Queue {
   /** Returns the first rows of an index that is sorted by time, as far as `timeMs`. */
   indexUntil(state: State, timeMs: number, limit: number): Row<string>[] {
     for (let count = 1; ; count *= 4) {
-      const rows = this.index(state, Math.min(count, limit)).filter(([place]) => numberOf(place) <= timeMs)
+      const rows = this.index(state, Math.min(count, limit)).filter(
+        ([place]) => numberOf(place) <= timeMs,
+      )
       if (rows.length < count) return rows
     }
   }
@@ -194,7 +214,8 @@ export class Job {
     const { queue } = this
     this.#leaveIndex()
     const sequence = ++queue.edit().sequence
-    const place = numberKey(rank) + (isFirst ? `-${Number.MAX_SAFE_INTEGER - sequence}` : numberKey(sequence))
+    const place =
+      numberKey(rank) + (isFirst ? `-${Number.MAX_SAFE_INTEGER - sequence}` : numberKey(sequence))
     queue.draft.insert(queue.table(state), place, this.id)
     this.#count(state, place, 1)
     this.update({ state, place, lock: undefined, ...fields })
@@ -206,7 +227,8 @@ export class Job {
     this.#leaveIndex()
     this.trimLogs(0)
     for (const kind of Object.keys(record.children ?? {}) as ChildKind[]) {
-      for (const child of this.children(kind)) queue.draft.delete(this.#childTable(kind), childKey(child))
+      for (const child of this.children(kind))
+        queue.draft.delete(this.#childTable(kind), childKey(child))
     }
     for (const field of TEXT_FIELDS) {
       if (typeof record[field] === 'number') queue.draft.delete(queue.table(field), this.#key)
@@ -220,7 +242,9 @@ export class Job {
   }
 
   logLine(index: number): string | undefined {
-    return this.queue.draft.get(this.#logTable, numberKey(this.record.logs![0] + index)) as string | undefined
+    return this.queue.draft.get(this.#logTable, numberKey(this.record.logs![0] + index)) as
+      | string
+      | undefined
   }
 
   addLog(line: string): void {
@@ -232,7 +256,8 @@ export class Job {
   trimLogs(keptCount: number): void {
     const [low, high] = this.record.logs ?? [0, 0]
     if (high - low <= keptCount) return
-    for (let i = low; i < high - keptCount; i++) this.queue.draft.delete(this.#logTable, numberKey(i))
+    for (let i = low; i < high - keptCount; i++)
+      this.queue.draft.delete(this.#logTable, numberKey(i))
     this.update({ logs: [high - keptCount, high] })
   }
 
@@ -247,7 +272,10 @@ export class Job {
   }
 
   hasChild(kind: ChildKind, child: Job): boolean {
-    return this.childCount(kind) > 0 && this.queue.draft.get(this.#childTable(kind), textKey(child.qualifiedId)) !== undefined
+    return (
+      this.childCount(kind) > 0 &&
+      this.queue.draft.get(this.#childTable(kind), textKey(child.qualifiedId)) !== undefined
+    )
   }
 
   addChild(kind: ChildKind, child: Job, value?: string): void {

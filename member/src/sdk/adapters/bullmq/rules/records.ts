@@ -7,7 +7,14 @@ export type Finished = 'completed' | 'failed'
 export type State = Finished | 'wait' | 'prioritized' | 'delayed' | 'waiting-children' | 'active'
 export type ChildKind = 'unprocessed' | 'processed' | 'ignored' | 'failed'
 
-export const TEXT_FIELDS = ['data', 'opts', 'progress', 'returnvalue', 'failedReason', 'stacktrace'] as const
+export const TEXT_FIELDS = [
+  'data',
+  'opts',
+  'progress',
+  'returnvalue',
+  'failedReason',
+  'stacktrace',
+] as const
 export type TextField = (typeof TEXT_FIELDS)[number]
 export type Texts<T = string> = { [Field in TextField]?: T | undefined }
 

@@ -10,12 +10,23 @@ import { REFUSE } from './refusals.ts'
 import { isPendingIteration } from './schedulers.ts'
 import { STEP_JOBS_MAX, stepOf } from './waiting.ts'
 
-const STATES = ['active', 'delayed', 'completed', 'wait', 'prioritized', 'failed', 'waiting-children'] as const
+const STATES = [
+  'active',
+  'delayed',
+  'completed',
+  'wait',
+  'prioritized',
+  'failed',
+  'waiting-children',
+] as const
 const OTHER_TABLES = ['scheduler', 'claim', 'claim-end', 'metrics', 'event']
 const CHILD_KINDS = ['processed', 'ignored', 'failed', 'unprocessed'] as const
 
 /** Returns 0 if a worker holds the job or one of the descendants that would go with it. */
-export function removeJob(queue: Queue, { id, withChildren }: { id: string; withChildren: boolean }): number {
+export function removeJob(
+  queue: Queue,
+  { id, withChildren }: { id: string; withChildren: boolean },
+): number {
   const job = queue.job(id)
   if (job === undefined) return 1
   if (isPendingIteration(job)) throw REFUSE.scheduled(id)
@@ -42,7 +53,10 @@ export interface Sweep {
 }
 
 /** Removes those of the jobs that still qualify, up to `limit`, and returns their IDs. */
-export function sweep(queue: Queue, { state, untilMs, ids, limit }: Sweep & { ids: readonly string[]; limit: number }): string[] {
+export function sweep(
+  queue: Queue,
+  { state, untilMs, ids, limit }: Sweep & { ids: readonly string[]; limit: number },
+): string[] {
   const removed: string[] = []
   for (const id of ids) {
     const job = queue.job(id)
@@ -61,12 +75,17 @@ export function reportCleaned(queue: Queue, { count }: { count: number }): void 
 }
 
 /** Returns 1 until nothing is left. */
-export function obliterate(queue: Queue, { force, count }: { force: boolean; count: number }): number {
+export function obliterate(
+  queue: Queue,
+  { force, count }: { force: boolean; count: number },
+): number {
   if (!queue.isPaused) throw new Error('Cannot obliterate non-paused queue')
-  if (!force && queue.count('active') > 0) throw new Error('Cannot obliterate queue with active jobs')
+  if (!force && queue.count('active') > 0)
+    throw new Error('Cannot obliterate queue with active jobs')
   const state = STATES.find((each) => queue.count(each) > 0)
   if (state !== undefined) {
-    for (const job of queue.jobsAt(queue.index(state, stepOf(count)))) if (job.exists) removeWithParent(job)
+    for (const job of queue.jobsAt(queue.index(state, stepOf(count))))
+      if (job.exists) removeWithParent(job)
     return 1
   }
   for (const table of OTHER_TABLES.map((kind) => queue.table(kind))) {
@@ -79,13 +98,19 @@ export function obliterate(queue: Queue, { force, count }: { force: boolean; cou
 }
 
 /** Children precede their parents. The walk does not go below a job that a worker holds. */
-function descendantsOf(job: Job, kinds: readonly ChildKind[], seen = new Set([job.qualifiedId])): Job[] {
-  return kinds.flatMap((kind) => job.children(kind)).flatMap(({ queue, id }) => {
-    const child = job.queue.sibling(queue).job(id)
-    if (child === undefined || seen.has(child.qualifiedId)) return []
-    seen.add(child.qualifiedId)
-    return child.isLocked ? child : [...descendantsOf(child, kinds, seen), child]
-  })
+function descendantsOf(
+  job: Job,
+  kinds: readonly ChildKind[],
+  seen = new Set([job.qualifiedId]),
+): Job[] {
+  return kinds
+    .flatMap((kind) => job.children(kind))
+    .flatMap(({ queue, id }) => {
+      const child = job.queue.sibling(queue).job(id)
+      if (child === undefined || seen.has(child.qualifiedId)) return []
+      seen.add(child.qualifiedId)
+      return child.isLocked ? child : [...descendantsOf(child, kinds, seen), child]
+    })
 }
 
 function removeWithEvent(job: Job): void {

@@ -50,7 +50,10 @@ export function isPendingIteration(job: Job): boolean {
 }
 
 /** Returns the ID and the delay of the next job. */
-export function upsertScheduler(queue: Queue, args: Iteration & { template: Template }): [string, number] {
+export function upsertScheduler(
+  queue: Queue,
+  args: Iteration & { template: Template },
+): [string, number] {
   const { id, added } = args
   const old = schedulerOf(queue, id)
   const pending = old && queue.job(jobIdOf(old))
@@ -69,16 +72,26 @@ export function upsertScheduler(queue: Queue, args: Iteration & { template: Temp
     nextMs += every
     if (queue.job(jobIdOf({ id, nextMs })) !== undefined) throw REFUSE.slotsTaken()
   }
-  const job = schedule(queue, { id, template, nextMs, iterationCount: old?.iterationCount ?? 1 }, added)
+  const job = schedule(
+    queue,
+    { id, template, nextMs, iterationCount: old?.iterationCount ?? 1 },
+    added,
+  )
   return [job.id, job.record.delay ?? 0]
 }
 
 /** Only the scheduler's pending job may add its successor, so a job that runs again adds none. */
-export function advanceScheduler(queue: Queue, args: Iteration & { producerId: string | undefined }): string | null {
+export function advanceScheduler(
+  queue: Queue,
+  args: Iteration & { producerId: string | undefined },
+): string | null {
   const old = schedulerOf(queue, args.id)
   if (old === undefined || jobIdOf(old) !== args.producerId) return null
   const { template } = old
-  const nextMs = template.every === undefined ? args.nextMs : nextSlot(template, old.nextMs, args.added.job.timestamp)
+  const nextMs =
+    template.every === undefined
+      ? args.nextMs
+      : nextSlot(template, old.nextMs, args.added.job.timestamp)
   const scheduler = { ...old, nextMs, iterationCount: old.iterationCount + 1 }
   if (queue.job(jobIdOf(scheduler)) === undefined) return schedule(queue, scheduler, args.added).id
   emit(queue, 'duplicated', 'jobId', jobIdOf(scheduler))
@@ -99,7 +112,11 @@ export function removeScheduler(queue: Queue, { id }: { id: string }): number {
 }
 
 /** The slots that have passed while no worker ran are skipped. */
-function nextSlot({ every = 1, offset = 0, startDate = 0 }: Template, previousMs: number | undefined, nowMs: number): number {
+function nextSlot(
+  { every = 1, offset = 0, startDate = 0 }: Template,
+  previousMs: number | undefined,
+  nowMs: number,
+): number {
   if (previousMs === undefined) return Math.max(startDate, nowMs)
   if (previousMs + every >= nowMs) return previousMs + every
   return nowMs - (nowMs % every) + every + offset
@@ -114,7 +131,11 @@ function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
   const repeat = { ...given.repeat, offset: given.repeat?.offset ?? template.offset }
   const opts = JSON.stringify({ ...given, repeat, jobId, delay })
   const { name, data = added.job.data } = template
-  return createJob(queue, { ...added, job: { ...added.job, name, data, opts, delay, repeatJobKey: id } }, jobId)
+  return createJob(
+    queue,
+    { ...added, job: { ...added.job, name, data, opts, delay, repeatJobKey: id } },
+    jobId,
+  )
 }
 
 function jobIdOf({ id, nextMs }: Pick<Scheduler, 'id' | 'nextMs'>): string {

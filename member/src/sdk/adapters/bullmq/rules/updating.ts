@@ -7,20 +7,29 @@ export function updateData(queue: Queue, { id, data }: { id: string; data: strin
   queue.mustJob(id, 'updateData').setTexts({ data })
 }
 
-export function updateProgress(queue: Queue, { id, progress }: { id: string; progress: string }): void {
+export function updateProgress(
+  queue: Queue,
+  { id, progress }: { id: string; progress: string },
+): void {
   queue.mustJob(id, 'updateProgress').setTexts({ progress })
   emit(queue, 'progress', 'jobId', id, 'data', progress)
 }
 
 /** With a `keptCount` of 0, all lines are kept. Returns their number. */
-export function addLog(queue: Queue, { id, line, keptCount }: { id: string; line: string; keptCount: number }): number {
+export function addLog(
+  queue: Queue,
+  { id, line, keptCount }: { id: string; line: string; keptCount: number },
+): number {
   const job = queue.mustJob(id, 'addLog')
   job.addLog(line)
   if (keptCount > 0) job.trimLogs(keptCount)
   return job.logCount
 }
 
-export function clearLogs(queue: Queue, { id, keptCount }: { id: string; keptCount: number }): void {
+export function clearLogs(
+  queue: Queue,
+  { id, keptCount }: { id: string; keptCount: number },
+): void {
   queue.job(id)?.trimLogs(Math.max(0, keptCount))
 }
 

@@ -7,7 +7,14 @@ import type { Job, Queue } from './queue.ts'
 export const STEP_JOBS_MAX = 500
 
 /** `prev` is the earlier state that the event names. */
-export function makeReady(job: Job, { prev, isFirst = false, priority = job.record.priority ?? 0 }: { prev?: string; isFirst?: boolean; priority?: number }): void {
+export function makeReady(
+  job: Job,
+  {
+    prev,
+    isFirst = false,
+    priority = job.record.priority ?? 0,
+  }: { prev?: string; isFirst?: boolean; priority?: number },
+): void {
   job.move(priority > 0 ? 'prioritized' : 'wait', { rank: priority, isFirst })
   emit(job.queue, 'waiting', 'jobId', job.id, ...(prev === undefined ? [] : ['prev', prev]))
 }
@@ -25,7 +32,8 @@ export function makeDelayed(job: Job, { fromMs, delay }: { fromMs: number; delay
 
 export function promoteDue(queue: Queue): void {
   if (queue.count('delayed') === 0) return
-  for (const job of queue.jobsAt(queue.indexUntil('delayed', queue.nowMs, STEP_JOBS_MAX))) endDelay(job)
+  for (const job of queue.jobsAt(queue.indexUntil('delayed', queue.nowMs, STEP_JOBS_MAX)))
+    endDelay(job)
 }
 
 export function promote(queue: Queue, { id }: { id: string }): void {
@@ -42,7 +50,10 @@ export function changeDelay(queue: Queue, { id, delay }: { id: string; delay: nu
   makeDelayed(queue.mustJob(id, 'changeDelay', 'delayed'), { fromMs: queue.nowMs, delay })
 }
 
-export function changePriority(queue: Queue, { id, priority, lifo }: { id: string; priority: number; lifo: boolean }): void {
+export function changePriority(
+  queue: Queue,
+  { id, priority, lifo }: { id: string; priority: number; lifo: boolean },
+): void {
   const job = queue.mustJob(id, 'changePriority')
   job.update({ priority })
   if (job.record.state !== 'wait' && job.record.state !== 'prioritized') return

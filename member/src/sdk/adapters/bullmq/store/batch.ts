@@ -45,7 +45,11 @@ export interface Receipt {
 }
 
 /** Returns the writer's receipt if it covers the first of these commands. */
-export function receiptFor(draft: Draft, writer: string, commands: Numbered<Command>): Receipt | undefined {
+export function receiptFor(
+  draft: Draft,
+  writer: string,
+  commands: Numbered<Command>,
+): Receipt | undefined {
   const receipt = draft.get(RECEIPTS, writer) as Receipt | undefined
   return (receipt?.through ?? 0) >= (commands[0]?.[0] ?? Infinity) ? receipt : undefined
 }
@@ -56,7 +60,10 @@ export class Batch {
   readonly #draft: Draft
   readonly #options: { readonly rules: Rules; readonly nowMs: number; readonly growthMax: number }
 
-  constructor(draft: Draft, options: { readonly rules: Rules; readonly nowMs: number; readonly growthMax: number }) {
+  constructor(
+    draft: Draft,
+    options: { readonly rules: Rules; readonly nowMs: number; readonly growthMax: number },
+  ) {
     this.#draft = draft
     this.#options = options
   }

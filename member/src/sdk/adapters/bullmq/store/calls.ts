@@ -38,7 +38,10 @@ export class Calls<Input, Output> {
   add(input: Input, patience?: AbortSignal): Promise<Output> {
     return new Promise((resolve, reject) => {
       if (this.size >= CALLS_MAX && patience === undefined) {
-        throw new RaftbaseError('OVERLOADED', `${CALLS_MAX} calls on queues are waiting: await some before making more`)
+        throw new RaftbaseError(
+          'OVERLOADED',
+          `${CALLS_MAX} calls on queues are waiting: await some before making more`,
+        )
       }
       const [number, sinceMs] = [++this.#lastNumber, this.#host.clock.monotonicMs()]
       this.#calls.set(number, { number, input, patience, resolve, reject, sinceMs })
@@ -73,13 +76,24 @@ export class Calls<Input, Output> {
     const { clock, timeoutMs } = this.#host
     const nowMs = clock.monotonicMs()
     const cause = this.obstacle
-    const reason = cause instanceof Error ? cause.message : 'check that a majority of the members is up and connected, or raise timeoutMs'
+    const reason =
+      cause instanceof Error
+        ? cause.message
+        : 'check that a majority of the members is up and connected, or raise timeoutMs'
     let nextMs = SWEEP_MS
     for (const call of this.#calls.values()) {
       if (call.patience?.aborted === false) call.sinceMs = nowMs
       const leftMs = call.sinceMs + timeoutMs - nowMs
       if (leftMs > 0) nextMs = Math.min(nextMs, leftMs)
-      else this.reject(call, new RaftbaseError('TIMEOUT', `the queue did not respond within ${timeoutMs} ms: ${reason}`, { cause }))
+      else
+        this.reject(
+          call,
+          new RaftbaseError(
+            'TIMEOUT',
+            `the queue did not respond within ${timeoutMs} ms: ${reason}`,
+            { cause },
+          ),
+        )
     }
     this.#sweep = this.size === 0 ? undefined : after(nextMs, () => this.#expire())
   }

@@ -36,15 +36,30 @@ export async function writeCheckpoint(
 }
 
 /** Deletions come first, because they make space for the puts. */
-function* rowWrites(prefix: string, rows: readonly DirtyRow[], begunAt: number): Generator<KeyWrite> {
-  for (const { write: [table, key, value], createdAt } of rows) {
+function* rowWrites(
+  prefix: string,
+  rows: readonly DirtyRow[],
+  begunAt: number,
+): Generator<KeyWrite> {
+  for (const {
+    write: [table, key, value],
+    createdAt,
+  } of rows) {
     // No checkpoint can have stored a row that was created after the last one began.
-    if (value === null && createdAt <= begunAt) yield { type: 'delete', key: `${prefix}${table}/${key}` }
+    if (value === null && createdAt <= begunAt)
+      yield { type: 'delete', key: `${prefix}${table}/${key}` }
   }
-  for (const { write: [table, key, value] } of rows) {
+  for (const {
+    write: [table, key, value],
+  } of rows) {
     if (value === null) continue
     const ttlSeconds = table === RECEIPTS ? RECEIPT_TTL_SECONDS : undefined
-    yield { type: 'put', key: `${prefix}${table}/${key}`, value: Buffer.from(JSON.stringify(value)), ttlSeconds }
+    yield {
+      type: 'put',
+      key: `${prefix}${table}/${key}`,
+      value: Buffer.from(JSON.stringify(value)),
+      ttlSeconds,
+    }
   }
 }
 
@@ -53,7 +68,10 @@ function* stepsOf(writes: Iterable<KeyWrite>): Generator<KeyWrite[]> {
   let stepBytes = 0
   for (const write of writes) {
     const bytes = write.key.length + (write.type === 'put' ? (write.value as Buffer).length : 0)
-    if (step.length === STEP_WRITES_MAX || (step.length > 0 && stepBytes + bytes > STEP_BYTES_MAX)) {
+    if (
+      step.length === STEP_WRITES_MAX ||
+      (step.length > 0 && stepBytes + bytes > STEP_BYTES_MAX)
+    ) {
       yield step
       step = []
       stepBytes = 0

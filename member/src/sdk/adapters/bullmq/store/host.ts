@@ -12,7 +12,14 @@ import { type Layout, layoutOf } from './layout.ts'
 const { setTimeout, clearTimeout, setImmediate } = timers
 
 const TRANSIENT: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
-  'NO_LEADER', 'NOT_READY', 'OVERLOADED', 'OUTCOME_UNKNOWN', 'PEER_UNREACHABLE', 'REVISION_COMPACTED', 'SHUTTING_DOWN', 'TIMEOUT',
+  'NO_LEADER',
+  'NOT_READY',
+  'OVERLOADED',
+  'OUTCOME_UNKNOWN',
+  'PEER_UNREACHABLE',
+  'REVISION_COMPACTED',
+  'SHUTTING_DOWN',
+  'TIMEOUT',
 ])
 
 export class Host {
@@ -23,7 +30,14 @@ export class Host {
   readonly clock = systemClock
   readonly #warn: Warn
 
-  constructor(handle: ClusterHandle, { name, timeoutMs, logger }: { name: string; timeoutMs: number; logger: AdapterLogger | undefined }) {
+  constructor(
+    handle: ClusterHandle,
+    {
+      name,
+      timeoutMs,
+      logger,
+    }: { name: string; timeoutMs: number; logger: AdapterLogger | undefined },
+  ) {
     this.handle = handle
     this.layout = layoutOf(name)
     this.timeoutMs = timeoutMs
@@ -63,7 +77,11 @@ export function endOfTurn(): Promise<void> {
 }
 
 /** Resolves after the delay, when the signal aborts, or when the owner of `waiters` calls them. */
-export function pause(delayMs: number, signal?: AbortSignal, waiters?: Set<() => void>): Promise<void> {
+export function pause(
+  delayMs: number,
+  signal?: AbortSignal,
+  waiters?: Set<() => void>,
+): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
       timer.cancel()

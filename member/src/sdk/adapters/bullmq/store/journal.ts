@@ -83,10 +83,18 @@ export class Journal {
     const { kv, layout, call } = this.#host
     const key = layout.entries + numberKey(encoded.entry.position)
     try {
-      const { revision } = await kv.write([
-        { type: 'put', key, value: encoded.value },
-        { type: 'put', key: layout.head, value: headOf(encoded.entry), ifRevision: base.revision },
-      ], call)
+      const { revision } = await kv.write(
+        [
+          { type: 'put', key, value: encoded.value },
+          {
+            type: 'put',
+            key: layout.head,
+            value: headOf(encoded.entry),
+            ifRevision: base.revision,
+          },
+        ],
+        call,
+      )
       if (this.head.id === base.id) this.#apply(encoded, key, revision)
       return true
     } catch (error) {
@@ -129,7 +137,9 @@ export class Journal {
     const entries = found
       .filter(({ key }) => key.startsWith(layout.entries))
       .map(({ key, revision, bytes }) => ({ key, revision, ...decodeEntry(bytes) }))
-    if (entries.some(({ entry }, i) => entry.id !== (entries[i + 1]?.entry.previousId ?? head.id))) {
+    if (
+      entries.some(({ entry }, i) => entry.id !== (entries[i + 1]?.entry.previousId ?? head.id))
+    ) {
       const message = `another client has changed the keys below ${layout.journal}: restore a backup`
       throw new RaftbaseError('MACHINE_DAMAGED', message)
     }
@@ -176,7 +186,8 @@ export class Journal {
 
   #noteReserve(key: string, change: 'add' | 'delete'): void {
     const { reserveMarkers } = this.#host.layout
-    if (key.startsWith(reserveMarkers)) this.reserve[change](Number(key.slice(reserveMarkers.length)))
+    if (key.startsWith(reserveMarkers))
+      this.reserve[change](Number(key.slice(reserveMarkers.length)))
   }
 }
 

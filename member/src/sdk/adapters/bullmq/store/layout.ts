@@ -69,7 +69,8 @@ export function encodeEntry(entry: JournalEntry): Encoded {
   const json = Buffer.from(JSON.stringify(entry))
   const bytes = json.length
   if (bytes < COMPRESS_FROM_BYTES) return { entry, value: json, bytes }
-  const isOversized = (write: Write): boolean => Buffer.byteLength(JSON.stringify(write)) > VALUE_BYTES_MAX
+  const isOversized = (write: Write): boolean =>
+    Buffer.byteLength(JSON.stringify(write)) > VALUE_BYTES_MAX
   if (bytes <= VALUE_BYTES_MAX || (bytes <= ENTRY_BYTES_MAX && !entry.writes.some(isOversized))) {
     const value = Buffer.concat([Buffer.of(COMPRESSED), deflateRawSync(json, { level: 1 })])
     if (value.length <= VALUE_BYTES_MAX) return { entry, value, bytes }

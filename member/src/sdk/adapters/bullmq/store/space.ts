@@ -138,10 +138,13 @@ export class Space {
     const { reserve } = this.#journal
     for (let piece = 0; reserve.size < count; piece++) {
       if (reserve.has(piece)) continue
-      await kv.write([
-        { type: 'put', key: layout.reserve + piece, value: new Uint8Array(PIECE_BYTES) },
-        { type: 'put', key: layout.reserveMarkers + piece, value: '' },
-      ], call)
+      await kv.write(
+        [
+          { type: 'put', key: layout.reserve + piece, value: new Uint8Array(PIECE_BYTES) },
+          { type: 'put', key: layout.reserveMarkers + piece, value: '' },
+        ],
+        call,
+      )
       reserve.add(piece)
     }
   }
@@ -153,7 +156,10 @@ export class Space {
     if (reserve.size <= keptCount) return false
     const piece = Math.max(...reserve)
     const keys = [layout.reserve + piece, layout.reserveMarkers + piece]
-    await kv.write(keys.map((key) => ({ type: 'delete', key })), call)
+    await kv.write(
+      keys.map((key) => ({ type: 'delete', key })),
+      call,
+    )
     reserve.delete(piece)
     return true
   }

@@ -63,11 +63,19 @@ export class Store {
    * Reads the program's own view after each entry, until `read` finds something or the wait ends.
    * Otherwise `read` returns the milliseconds after which time alone may change its answer.
    */
-  async waitFor<T extends object>(read: (draft: Draft) => T | number, timeoutMs: number, signal: AbortSignal): Promise<T | undefined> {
+  async waitFor<T extends object>(
+    read: (draft: Draft) => T | number,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<T | undefined> {
     const { clock } = this.host
     const journal = this.#journal
     const endMs = clock.monotonicMs() + timeoutMs
-    for (let leftMs = timeoutMs; leftMs > 0 && !signal.aborted; leftMs = endMs - clock.monotonicMs()) {
+    for (
+      let leftMs = timeoutMs;
+      leftMs > 0 && !signal.aborted;
+      leftMs = endMs - clock.monotonicMs()
+    ) {
       try {
         await journal.open()
         const { head } = journal
@@ -84,7 +92,9 @@ export class Store {
 
   /** Deletes the keys of removed rows now, and not with the next regular checkpoint. */
   async freeSpace(): Promise<void> {
-    await this.#space.checkpoint().catch((error: unknown) => this.host.report('write a checkpoint', error))
+    await this.#space
+      .checkpoint()
+      .catch((error: unknown) => this.host.report('write a checkpoint', error))
   }
 
   async #run(): Promise<void> {
@@ -120,7 +130,10 @@ export class Store {
     await Promise.all(
       queries.map(async (query) => {
         try {
-          this.#queries.resolve(query.number, (await this.#journal.view.evaluate(query.input)).result)
+          this.#queries.resolve(
+            query.number,
+            (await this.#journal.view.evaluate(query.input)).result,
+          )
         } catch (error) {
           if (this.host.isTransient(error)) throw error
           this.#queries.reject(query, error)

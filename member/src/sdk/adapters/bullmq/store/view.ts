@@ -136,12 +136,15 @@ export class View {
     const { kv, layout, call } = this.#host
     const { table } = miss
     const prefix = `${layout.rows}${table.name}/`
-    if ('key' in miss) return this.#fill(table, miss.key, (await kv.get(prefix + miss.key, call)).value)
+    if ('key' in miss)
+      return this.#fill(table, miss.key, (await kv.get(prefix + miss.key, call)).value)
     const { reverse } = miss
     const end = reverse === true ? 'tail' : 'head'
     const limit = miss.limit + PAGE_ROWS_MIN
     const after = table[end] === '' ? undefined : prefix + table[end]
-    const page = await Array.fromAsync(kv.list({ prefix, after, reverse, limit, compacted: 'continue', ...call }))
+    const page = await Array.fromAsync(
+      kv.list({ prefix, after, reverse, limit, compacted: 'continue', ...call }),
+    )
     for (const { key, value } of page) this.#fill(table, key.slice(prefix.length), value)
     table.extend(end, page[limit - 1]?.key.slice(prefix.length))
     this.loadCount++

@@ -3,7 +3,16 @@
 // that takes too long, it appends them itself, so no program depends on another.
 
 import { randomId } from '../../../../../../lib/prng.ts'
-import { Batch, type Command, type Numbered, type Outcome, type Receipt, receiptFor, type Request, type Rules } from './batch.ts'
+import {
+  Batch,
+  type Command,
+  type Numbered,
+  type Outcome,
+  type Receipt,
+  receiptFor,
+  type Request,
+  type Rules,
+} from './batch.ts'
 import { type Call, Calls } from './calls.ts'
 import type { Draft, Write } from './draft.ts'
 import { codeOf, type Host } from './host.ts'
@@ -89,16 +98,23 @@ export class Writer {
   #takeRequests(): Request[] {
     const requests = [...this.#requests.values()]
     this.#requests.clear()
-    return requests.map((json) => JSON.parse(json) as Request).filter(({ version }) => version === this.#parts.rules.version)
+    return requests
+      .map((json) => JSON.parse(json) as Request)
+      .filter(({ version }) => version === this.#parts.rules.version)
   }
 
-  async #commit(calls: readonly Call<Command, Outcome>[], requests: readonly Request[]): Promise<void> {
+  async #commit(
+    calls: readonly Call<Command, Outcome>[],
+    requests: readonly Request[],
+  ): Promise<void> {
     const { journal } = this.#parts
     let growthMax: number = GROWTH.adds
     let syncedLoadCount: number | undefined
     for (;;) {
       const limit = growthMax
-      const { result: plan, writes } = await journal.view.evaluate((draft) => this.#plan(draft, { calls, requests, growthMax: limit }))
+      const { result: plan, writes } = await journal.view.evaluate((draft) =>
+        this.#plan(draft, { calls, requests, growthMax: limit }),
+      )
       if (plan.receipt !== undefined) return this.#redeem(plan.receipt)
       if (writes.length > 0) {
         try {
@@ -110,15 +126,27 @@ export class Writer {
         }
       }
       // No append confirms these outcomes, so the rows that they come from must be known as current.
-      if (plan.outcomes.length === 0 || syncedLoadCount === journal.view.loadCount) return this.#settle(plan.outcomes)
+      if (plan.outcomes.length === 0 || syncedLoadCount === journal.view.loadCount)
+        return this.#settle(plan.outcomes)
       syncedLoadCount = journal.view.loadCount
       await journal.sync()
     }
   }
 
-  #plan(draft: Draft, work: { calls: readonly Call<Command, Outcome>[]; requests: readonly Request[]; growthMax: number }): Plan {
+  #plan(
+    draft: Draft,
+    work: {
+      calls: readonly Call<Command, Outcome>[]
+      requests: readonly Request[]
+      growthMax: number
+    },
+  ): Plan {
     const { host, journal, rules } = this.#parts
-    const [base, id, nowMs] = [journal.head, `${this.#id}-${++this.#planCount}`, host.clock.wallMs()]
+    const [base, id, nowMs] = [
+      journal.head,
+      `${this.#id}-${++this.#planCount}`,
+      host.clock.wallMs(),
+    ]
     const commands = numbered(work.calls.filter((call) => this.calls.has(call)))
     const isInDoubt = (commands[0]?.[0] ?? Infinity) <= this.calls.doubtfulThrough
     const receipt = isInDoubt ? receiptFor(draft, this.#id, commands) : undefined
@@ -133,9 +161,20 @@ export class Writer {
     return { base, id, growth: batch.growth, outcomes }
   }
 
-  async #append(plan: Plan, writes: readonly Write[], calls: readonly Call<Command, Outcome>[]): Promise<void> {
+  async #append(
+    plan: Plan,
+    writes: readonly Write[],
+    calls: readonly Call<Command, Outcome>[],
+  ): Promise<void> {
     const { base, id, outcomes } = plan
-    const encoded = encodeEntry({ format: FORMAT, position: base.position + 1, id, writer: this.#id, previousId: base.id, writes })
+    const encoded = encodeEntry({
+      format: FORMAT,
+      position: base.position + 1,
+      id,
+      writer: this.#id,
+      previousId: base.id,
+      writes,
+    })
     if (encoded.bytes > BATCH_BYTES_MAX && calls.length > 1) {
       this.#commandsMax = calls.length >> 1
       return
@@ -144,14 +183,17 @@ export class Writer {
       // A call that has timed out meanwhile was reported as not applied.
       if (!calls.every((call) => this.calls.has(call))) return false
       this.#attempts.set(id, plan)
-      const isDone = await this.#send(outcomes, () => this.#parts.journal.maybeAppend(base, encoded))
+      const isDone = await this.#send(outcomes, () =>
+        this.#parts.journal.maybeAppend(base, encoded),
+      )
       this.#attempts.delete(id)
       return isDone
     })
     this.#isContended = !isAppended
     if (!isAppended) return
     this.#settle(outcomes)
-    if (2 * encoded.bytes < BATCH_BYTES_MAX) this.#commandsMax = Math.min(2 * this.#commandsMax, BATCH_COMMANDS_MAX)
+    if (2 * encoded.bytes < BATCH_BYTES_MAX)
+      this.#commandsMax = Math.min(2 * this.#commandsMax, BATCH_COMMANDS_MAX)
   }
 
   /** Marks the calls as in doubt, unless `send` returns false or the cluster has refused it. */
@@ -177,7 +219,12 @@ export class Writer {
     const isBusy = clock.monotonicMs() - journal.appendedMs < HANDOVER_MS
     if (this.#isLastWriter || !isBusy || this.calls.size === 0) return false
     const commands = numbered(this.calls.oldest(this.#commandsMax))
-    const json = JSON.stringify({ writer: this.#id, version: rules.version, sentMs: clock.wallMs(), commands } satisfies Request)
+    const json = JSON.stringify({
+      writer: this.#id,
+      version: rules.version,
+      sentMs: clock.wallMs(),
+      commands,
+    } satisfies Request)
     if (json.length > REQUEST_LENGTH_MAX) return this.#maybeShorten(commands.length, json.length)
     try {
       await this.#send(commands, async () => {
@@ -190,7 +237,9 @@ export class Writer {
     }
     for (const endMs = clock.monotonicMs() + HANDOVER_MS; ; ) {
       const { head } = journal
-      const { result } = await journal.view.evaluate((draft) => receiptFor(draft, this.#id, commands))
+      const { result } = await journal.view.evaluate((draft) =>
+        receiptFor(draft, this.#id, commands),
+      )
       if (result !== undefined) this.#redeem(result)
       const leftMs = endMs - clock.monotonicMs()
       if (result !== undefined || leftMs <= 0) return result !== undefined
