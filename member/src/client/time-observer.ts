@@ -1,5 +1,5 @@
-// The hooks through which the clock of a test cluster follows a client's machines and schedules.
-// Other clients have no observer.
+// The hooks through which the clock of a test cluster follows a client's machines, mirrors and
+// schedules. Other clients have no observer.
 
 import type { CallOptions } from './channel.ts'
 
@@ -10,7 +10,14 @@ export interface ObservedMachine {
   readonly ended: AbortSignal
 }
 
+export interface ObservedMirror {
+  /** Catches up with the store. Never rejects. */
+  confirm(): Promise<void>
+  readonly ended: AbortSignal
+}
+
 export interface TimeObserver {
+  addMirror(mirror: ObservedMirror): void
   addMachine(machine: ObservedMachine): void
   /** Returns the function to call when the schedule has ended. */
   addSchedule(name: string): () => void

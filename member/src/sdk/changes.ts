@@ -360,7 +360,7 @@ function startsWithValues({ currentValuesFirst, isComplete }: WatchOptions): boo
   return (currentValuesFirst ?? isComplete) === true
 }
 
-function rangeOf({ key, prefix }: WatchOptions): KeyRange {
+export function rangeOf({ key, prefix }: WatchOptions): KeyRange {
   if (key !== undefined) return { key: keyBytes(key), rangeEnd: new Uint8Array(0) }
   if (prefix === undefined || prefix.length === 0) return { key: FIRST_KEY, rangeEnd: FIRST_KEY }
   const bytes = keyBytes(prefix)

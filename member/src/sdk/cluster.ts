@@ -27,6 +27,7 @@ import {
   moveLeader,
   removeById,
 } from './membership.ts'
+import { type Mirror, type MirrorOptions, Mirrors } from './mirror/mirror.ts'
 import {
   CALL_KINDS,
   checkArgument,
@@ -65,6 +66,7 @@ export class Cluster {
   readonly #caller: Caller
   readonly #access: () => Access
   readonly #publisher: Publisher
+  readonly #mirrors: Mirrors
 
   /** @internal `holder` names this program in its locks. `access` is used to dial the leader. */
   constructor(
@@ -80,6 +82,7 @@ export class Cluster {
     this.#partitionSets = new PartitionSets(caller, this.registration)
     this.kv = new Keys(caller)
     this.#publisher = new Publisher(caller, this.kv)
+    this.#mirrors = new Mirrors(caller, this.locks.closed)
   }
 
   /** @internal True from the call of `close` on. */
@@ -94,6 +97,14 @@ export class Cluster {
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkWatchOptions(options)
     return changesOf(this.#caller, this.kv, options, ownCloseOf(this.#caller))
+  }
+
+  /**
+   * Loads the keys with a prefix into this program's memory, and keeps them up to date. While the
+   * mirror is current, it shows every write that this program has awaited.
+   */
+  mirror(options: MirrorOptions): Promise<Mirror> {
+    return quietAtClose(this.#caller, () => this.#mirrors.open(options))
   }
 
   /**

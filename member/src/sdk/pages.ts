@@ -68,7 +68,7 @@ function isOpenEnd(key: Uint8Array): boolean {
 }
 
 /** Returns the latest revision if the range still has `keyCount` keys, and none has been written. */
-async function equalRevision(
+export async function equalRevision(
   read: ReadRange,
   { key, rangeEnd, serializable, revision }: RangeRequest,
   keyCount: number,

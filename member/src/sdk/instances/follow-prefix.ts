@@ -1,13 +1,13 @@
 // Keeps a copy of the keys with a prefix up to date. Unlike `watch`, it reports whole revisions, so
 // the copy always equals a state that the store had.
 
-import { prefixEnd } from '../../../../lib/bytes.ts'
 import { hasCode } from '../../../../lib/errors.ts'
 import type { Caller } from '../../client/caller.ts'
 import { isTransient } from '../../client/failures.ts'
 import { EventType, type KeyValue } from '../../wire/mvcc.gen.ts'
-import { Entry, keyBytes } from '../entry.ts'
-import { Keys } from '../keys.ts'
+import { rangeOf } from '../changes.ts'
+import { Entry } from '../entry.ts'
+import { Keys, type ListOptions } from '../keys.ts'
 import { unlessAborted } from '../signals.ts'
 import { WatchStream } from '../watch-stream.ts'
 
@@ -16,9 +16,13 @@ const RELOAD_PAUSE_MS = 100
 export interface PrefixCopy {
   clear(): void
   put(entry: Entry): void
-  delete(key: string): void
+  delete(key: string, tombstone: KeyValue): void
   /** The copy now equals the store at this revision. */
   reached(revision: number): void
+  /** Receives all keys so far after each page of a load, so that it can abort a load too large. */
+  loading?(kvs: readonly KeyValue[]): void
+  /** The watch has been established or interrupted. */
+  watching?(isWatching: boolean): void
 }
 
 /** Outlasts outages and compactions. Rejects with any other error, or with the signal's reason. */
@@ -27,25 +31,25 @@ export async function followPrefix(
   { prefix, signal }: { readonly prefix: string; readonly signal: AbortSignal },
   copy: PrefixCopy,
 ): Promise<never> {
-  const key = keyBytes(prefix)
   for (;;) {
     let stream: WatchStream | undefined
     try {
-      const { kvs, revision } = await readAll(caller, prefix, signal)
+      const { kvs, revision } = await readAll(caller, { prefix, signal }, copy)
       signal.throwIfAborted()
       copy.clear()
       for (const kv of kvs) copy.put(new Entry(kv))
       copy.reached(revision)
       const { promise, reject } = Promise.withResolvers<never>()
-      const range = { key, rangeEnd: prefixEnd(key), since: revision, isSinceRead: true }
+      const range = { ...rangeOf({ prefix }), since: revision, isSinceRead: true }
       stream = new WatchStream(caller, range, {
-        started: () => undefined,
-        interrupted: () => undefined,
+        started: () => copy.watching?.(true),
+        interrupted: () => copy.watching?.(false),
         failed: reject,
         received: (events) => {
+          if (signal.aborted) return
           for (const { type, kv } of events) {
             if (type === EventType.PUT) copy.put(new Entry(kv!))
-            else copy.delete(new Entry(kv!).key)
+            else copy.delete(new Entry(kv!).key, kv!)
           }
           copy.reached(events.at(-1)!.kv!.modRevision)
         },
@@ -58,16 +62,18 @@ export async function followPrefix(
     } finally {
       stream?.close()
     }
+    copy.watching?.(false)
     await caller.pause(RELOAD_PAUSE_MS, signal)
   }
 }
 
-async function readAll(caller: Caller, prefix: string, signal: AbortSignal) {
+async function readAll(caller: Caller, options: ListOptions, copy: PrefixCopy) {
   const kvs: KeyValue[] = []
   let revision: number | undefined
-  for await (const page of new Keys(caller).pages({ prefix, signal })) {
+  for await (const page of new Keys(caller).pages(options)) {
     revision ??= page.header?.revision
     kvs.push(...page.kvs)
+    copy.loading?.(kvs)
   }
   return { kvs, revision: revision ?? 0 }
 }

@@ -75,6 +75,7 @@ export class TestClock {
         this.#clock.move(stepMs)
         nextMs = await this.#settle(timeoutMs)
       }
+      if (this.#members.hasMajority()) await this.#work.updateMirrors()
     } finally {
       this.#isMoving = false
     }

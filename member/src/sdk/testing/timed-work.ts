@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { ObservedMachine, TimeObserver } from '../../client/time-observer.ts'
+import type { ObservedMachine, ObservedMirror, TimeObserver } from '../../client/time-observer.ts'
 import { realTimers } from './real-time.ts'
 
 interface Sleeper {
@@ -15,6 +15,7 @@ interface Sleeper {
 export class TimedWork implements TimeObserver {
   readonly #clock: Clock
   readonly #machines = new Set<ObservedMachine>()
+  readonly #mirrors = new Set<ObservedMirror>()
   /** It has one item for each running call of `schedule`. */
   readonly #schedules = new Set<{ readonly name: string }>()
   /** The leader of each schedule is here while it waits for its next tick. */
@@ -28,6 +29,15 @@ export class TimedWork implements TimeObserver {
   addMachine(machine: ObservedMachine): void {
     this.#machines.add(machine)
     machine.ended.addEventListener('abort', () => this.#machines.delete(machine))
+  }
+
+  addMirror(mirror: ObservedMirror): void {
+    this.#mirrors.add(mirror)
+    mirror.ended.addEventListener('abort', () => this.#mirrors.delete(mirror))
+  }
+
+  async updateMirrors(): Promise<void> {
+    await Promise.all([...this.#mirrors].map((mirror) => mirror.confirm()))
   }
 
   /** Otherwise their timers would remain until the machines notice that their client has gone. */

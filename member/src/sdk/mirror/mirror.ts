@@ -1,0 +1,124 @@
+// The API of a mirror, which reads the keys with a prefix from the program's own memory.
+
+import type { Caller } from '../../client/caller.ts'
+import type { CallOptions } from '../../client/channel.ts'
+import type { KeyRange } from '../../client/key-order.ts'
+import { type Entry, type Key, keyBytes, MISSING, type Missing } from '../entry.ts'
+import { CALL_KINDS, checkArgument, checkOptions, isWhole, type Kinds } from '../options.ts'
+import { idOf } from './copy.ts'
+import { Follower } from './follower.ts'
+
+const MAX_BYTES = 64 * 1024 * 1024
+
+/** `timeoutMs` and `signal` apply to loading the mirror. */
+export interface MirrorOptions extends CallOptions {
+  /** Mirrors all keys with this prefix. */
+  readonly prefix: string
+  /** Bounds the size of the keys and values, plus 512 bytes for each key. The default is 64 MiB. */
+  readonly maxBytes?: number | undefined
+}
+
+const MIRROR_KINDS: Kinds<MirrorOptions> = {
+  prefix: { accepted: "text, such as 'flags/'", isValid: (value) => typeof value === 'string' },
+  maxBytes: { accepted: 'a whole number of bytes, at least 1', isValid: isWhole(1) },
+  ...CALL_KINDS,
+}
+
+/** The keys with a prefix, as they were at one recent revision of the store. */
+export class Mirror {
+  readonly #follower: Follower
+  readonly #entries: ReadonlyMap<string, Entry>
+  readonly #prefix: string
+
+  /** @internal */
+  constructor(follower: Follower, prefix: string) {
+    this.#follower = follower
+    this.#entries = follower.copy.entries
+    this.#prefix = prefix
+  }
+
+  /** False while the mirror cannot follow the cluster. It then keeps its last values. */
+  get isCurrent(): boolean {
+    return this.#follower.isCurrent
+  }
+
+  /** The mirror equals the store at this revision. */
+  get revision(): number {
+    return this.#follower.copy.revision
+  }
+
+  /** The number of keys. */
+  get size(): number {
+    return this.#entries.size
+  }
+
+  /** Takes the whole key, as `kv.get` does. Throws INVALID_ARGUMENT if it lacks the prefix. */
+  get(key: Key): Entry | Missing {
+    return (typeof key === 'string' ? this.#entries.get(key) : undefined) ?? this.#find(key)
+  }
+
+  has(key: Key): boolean {
+    return this.get(key) !== MISSING
+  }
+
+  /** Yields entries in key order, all from the revision at which the loop began. */
+  [Symbol.iterator](): IterableIterator<Entry> {
+    return this.#follower.copy.sorted.values()
+  }
+
+  /** Stops following the cluster. The last values stay readable. */
+  close(): void {
+    this.#follower.close()
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  #find(key: Key): Entry | Missing {
+    if (typeof key === 'string' && key.startsWith(this.#prefix) && key.isWellFormed()) return MISSING
+    const bytes = keyBytes(key)
+    checkArgument('a mirror', 'key', key, {
+      accepted: `a whole key, which begins with ${JSON.stringify(this.#prefix)}`,
+      isValid: () => this.#follower.overlaps({ key: bytes }),
+    })
+    return this.#entries.get(idOf(bytes)) ?? MISSING
+  }
+}
+
+/** @internal The open mirrors of one client, which its writes wait for. */
+export class Mirrors {
+  readonly #caller: Caller
+  readonly #closed: AbortSignal
+  readonly #followers = new Set<Follower>()
+
+  constructor(caller: Caller, closed: AbortSignal) {
+    this.#caller = caller
+    this.#closed = closed
+    closed.addEventListener('abort', () => {
+      for (const follower of this.#followers) follower.close()
+    })
+  }
+
+  async open(options: MirrorOptions): Promise<Mirror> {
+    checkOptions('mirror', options, MIRROR_KINDS)
+    const { prefix, maxBytes = MAX_BYTES } = options
+    checkArgument('mirror', 'prefix', prefix, MIRROR_KINDS.prefix)
+    this.#closed.throwIfAborted()
+    const follower = new Follower(this.#caller, prefix, maxBytes)
+    this.#followers.add(follower)
+    follower.ended.addEventListener('abort', () => this.#followers.delete(follower))
+    this.#caller.afterWrite ??= (...write) => this.#afterWrite(...write)
+    this.#caller.timeObserver?.addMirror(follower)
+    await follower.start(options)
+    return new Mirror(follower, prefix)
+  }
+
+  #afterWrite(ranges: readonly KeyRange[], revision: number, options: CallOptions) {
+    const waits: Promise<void>[] = []
+    for (const follower of this.#followers) {
+      if (ranges.some((range) => follower.overlaps(range))) waits.push(follower.reach(revision, options))
+    }
+    return waits.length === 0 ? undefined : Promise.all(waits).then(() => undefined)
+  }
+}
