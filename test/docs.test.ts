@@ -10,6 +10,7 @@ import { registerProcessMetrics } from '../lib/telemetry/process-metrics.ts'
 import { ByteBudget } from '../member/src/budget/byte-budget.ts'
 import { registerBudgetMetrics } from '../member/src/budget/metrics.ts'
 import { registerProbeMetrics } from '../member/src/client-url/probe-metrics.ts'
+import { Traffic } from '../member/src/console/traffic.ts'
 import { registerCallMetrics } from '../member/src/etcd-api/server.ts'
 import { NodeMetrics } from '../member/src/metrics/member-metrics.ts'
 import { registerBackupMetrics } from '../operator/src/backup/metrics.ts'
@@ -41,6 +42,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
     new NodeMetrics(registry).observe({ status: unread, pendingCount: 0, admission: NO_ADMISSION })
   },
   (registry) => void registerCallMetrics(registry, systemClock),
+  (registry) => void new Traffic(registry),
   (registry) => void registerProbeMetrics(registry),
   (registry) => registerBudgetMetrics(registry, new ByteBudget()),
   (registry) => registerExpiry(registry, () => []),

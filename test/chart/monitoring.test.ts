@@ -60,7 +60,7 @@ function unknownIn(expr: string): string[] {
   const names = expr.match(/\b(?:raftbase_[a-z_]+|process_[a-z_]+|kubelet_[a-z_]+)\b/g) ?? []
   return names.filter((name) => {
     if (name === 'raftbase_cluster') return false
-    const base = name.replace(/_bucket$/, '')
+    const base = name.replace(/_(bucket|count)$/, '')
     const isHistogram = METRICS.get(base)
     return isHistogram === undefined || (name === base) === isHistogram
   })

@@ -232,10 +232,12 @@
       expr: >-
         sum by (namespace, raftbase_cluster) (
           increase(raftbase_rest_requests_total{route="/v1/snapshot",result="2xx"}[25h])
+          or increase(grpc_server_handled_total{grpc_method="Snapshot",grpc_code="OK"}[25h])
         ) == 0
         and
         sum by (namespace, raftbase_cluster) (
           increase(raftbase_rest_requests_total{route="/v1/snapshot",result="2xx"}[8d])
+          or increase(grpc_server_handled_total{grpc_method="Snapshot",grpc_code="OK"}[8d])
         ) > 0
         unless on (namespace, raftbase_cluster)
         label_replace(raftbase_operator_cluster_backup_schedule_info, "raftbase_cluster", "$1", "name", "(.+)")

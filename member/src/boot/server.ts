@@ -164,7 +164,7 @@ async function openAll(options: OpenOptions): Promise<FrontEnds> {
   const { name, electionMs } = config
   const times = { clock: systemClock, timers: systemTimers }
   const host = new MemberHost({ name, version: VERSION, electionMs, ...times })
-  const view = new ClusterView({ node: host, electionMs, ...times })
+  const view = new ClusterView({ node: host, electionMs, registry, ...times })
   announceServing(host, options)
   options.application?.onChange(() => host.changed())
   if (live !== undefined) await followConfig(live, host, lifecycle)

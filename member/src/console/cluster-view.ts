@@ -4,6 +4,7 @@
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
+import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { NodeInfo, NodeStatus } from '../node/types.ts'
 import type { MemberNode, MemberView } from '../node/facade.ts'
@@ -43,6 +44,7 @@ interface ClusterViewOptions {
   readonly electionMs: number
   readonly clock: Clock
   readonly timers: Timers
+  readonly registry?: Registry
 }
 
 interface Round {
@@ -52,7 +54,7 @@ interface Round {
 }
 
 export class ClusterView {
-  readonly traffic = new Traffic()
+  readonly traffic: Traffic
   readonly #options: ClusterViewOptions
   readonly #history: LeaderHistory
   readonly #peerLoad: PeerLoad
@@ -65,6 +67,7 @@ export class ClusterView {
   /** The view lives as long as its node, so it never unsubscribes. */
   constructor(options: ClusterViewOptions) {
     this.#options = options
+    this.traffic = new Traffic(options.registry)
     this.#history = new LeaderHistory(options)
     this.#peerLoad = new PeerLoad(options.timers)
     this.#startedAtMs = options.clock.monotonicMs()

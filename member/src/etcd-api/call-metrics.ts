@@ -31,7 +31,7 @@ const LONG_LIVED = /\/(Watch|LeaseKeepAlive|Snapshot|Observe|Lock|Campaign)$/
 
 interface Observers {
   /** Returns the histogram that records the milliseconds of a method's successful calls. */
-  readonly trafficOf?: (path: string) => Histogram | undefined
+  readonly trafficOf?: (path: string) => Pick<Histogram, 'observe'> | undefined
   readonly slowRequests?: SlowRequests
 }
 

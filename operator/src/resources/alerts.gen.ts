@@ -260,7 +260,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
       },
       {
         "alert": "RaftbaseBackupOverdue",
-        "expr": "sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[25h])\n) == 0 and sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[8d])\n) > 0 unless on (namespace, raftbase_cluster) label_replace(raftbase_operator_cluster_backup_schedule_info, \"raftbase_cluster\", \"$1\", \"name\", \"(.+)\")",
+        "expr": "sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[25h])\n  or increase(grpc_server_handled_total{grpc_method=\"Snapshot\",grpc_code=\"OK\"}[25h])\n) == 0 and sum by (namespace, raftbase_cluster) (\n  increase(raftbase_rest_requests_total{route=\"/v1/snapshot\",result=\"2xx\"}[8d])\n  or increase(grpc_server_handled_total{grpc_method=\"Snapshot\",grpc_code=\"OK\"}[8d])\n) > 0 unless on (namespace, raftbase_cluster) label_replace(raftbase_operator_cluster_backup_schedule_info, \"raftbase_cluster\", \"$1\", \"name\", \"(.+)\")",
         "for": "60m",
         "labels": {
           "severity": "warning"

@@ -10,7 +10,8 @@ import { fencedBlocks, ROOT } from '../../support/documents.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
-const shown = (mirror: Mirror) => Array.from(mirror, ({ key, value }) => `${key}=${value}`).join(' ')
+const shown = (mirror: Mirror) =>
+  Array.from(mirror, ({ key, value }) => `${key}=${value}`).join(' ')
 
 async function setUp(options: Partial<MirrorOptions> = {}, level = 3) {
   const program = new Program(new ApplyingMember({ level }))
@@ -29,7 +30,11 @@ const WRITES: readonly (readonly [string, (kv: Keys) => Promise<unknown>, string
   ['increment', (kv) => kv.increment('f/a'), 'f/a=2'],
   ['delete', (kv) => kv.delete('f/a'), ''],
   ['delete of a wider prefix', (kv) => kv.delete({ prefix: 'f' }), ''],
-  ['transaction', (kv) => kv.transaction((t) => (t.put('x', 1), t.delete('f/a'), t.put('f/b', 2))), 'f/b=2'],
+  [
+    'transaction',
+    (kv) => kv.transaction((t) => (t.put('x', 1), t.delete('f/a'), t.put('f/b', 2))),
+    'f/b=2',
+  ],
 ]
 
 test.each(WRITES)('a write resolves once the mirror shows it: %s', async (_, write, expected) => {
@@ -141,13 +146,21 @@ test('closing releases waiting writes, stops all requests and keeps the values',
 test('a load ends with its timeout, its signal or the cluster', async () => {
   const program = new Program()
   program.intercept = () => Promise.resolve(LOST)
-  const outcomes = [{ timeoutMs: 500 }, { signal: AbortSignal.abort('no') }, {}, { maxBytes: 0 }].map(
-    (options) => outcomeOf(program.cluster.mirror({ prefix: 'f/', ...options })),
-  )
+  const outcomes = [
+    { timeoutMs: 500 },
+    { signal: AbortSignal.abort('no') },
+    {},
+    { maxBytes: 0 },
+  ].map((options) => outcomeOf(program.cluster.mirror({ prefix: 'f/', ...options })))
   await program.pass(1000)
   await program.cluster.close()
   await program.pass(0)
-  expect(outcomes.map(({ error }) => error)).toEqual(['TIMEOUT', 'no', 'SHUTTING_DOWN', 'INVALID_ARGUMENT'])
+  expect(outcomes.map(({ error }) => error)).toEqual([
+    'TIMEOUT',
+    'no',
+    'SHUTTING_DOWN',
+    'INVALID_ARGUMENT',
+  ])
 })
 
 test("keys expire with a test cluster's clock, and the manual's program prints what it says", async () => {

@@ -210,7 +210,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   {
     // The console's state and its static files.
     root: 'member/src/console/',
-    imports: [LIB, types('member/src/node/'), types('member/src/raft/types.ts')],
+    imports: [
+      LIB,
+      { path: 'member/src/auth/permission-table.ts' },
+      types('member/src/node/'),
+      types('member/src/raft/types.ts'),
+    ],
   },
   {
     // The page and what it imports run in the browser, and console/files.ts serves them.

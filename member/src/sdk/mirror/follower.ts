@@ -62,7 +62,9 @@ export class Follower {
   /** Resolves once the copy is current. If it rejects, the follower is closed. */
   async start({ signal, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<void> {
     Promise.all([this.#follow(), this.#beat()]).catch((error: unknown) => this.close(error))
-    if (!(await this.#changed.until(() => this.isCurrent || this.ended.aborted, signal, timeoutMs))) {
+    if (
+      !(await this.#changed.until(() => this.isCurrent || this.ended.aborted, signal, timeoutMs))
+    ) {
       const message = `${this.#name} was not loaded within ${timeoutMs} ms: check that the cluster is reachable, or raise timeoutMs`
       this.close(signal?.aborted === true ? signal.reason : this.#caller.timeoutError(message))
     }
@@ -156,7 +158,9 @@ export class Follower {
 
   async #readRevision(): Promise<number | undefined> {
     try {
-      const { header } = await this.#read(newRangeRequest({ key: this.#range.key, countOnly: true }))
+      const { header } = await this.#read(
+        newRangeRequest({ key: this.#range.key, countOnly: true }),
+      )
       return header?.revision ?? 0
     } catch (error) {
       this.#report(error)

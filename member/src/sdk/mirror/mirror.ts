@@ -76,7 +76,8 @@ export class Mirror {
   }
 
   #find(key: Key): Entry | Missing {
-    if (typeof key === 'string' && key.startsWith(this.#prefix) && key.isWellFormed()) return MISSING
+    if (typeof key === 'string' && key.startsWith(this.#prefix) && key.isWellFormed())
+      return MISSING
     const bytes = keyBytes(key)
     checkArgument('a mirror', 'key', key, {
       accepted: `a whole key, which begins with ${JSON.stringify(this.#prefix)}`,
@@ -117,7 +118,8 @@ export class Mirrors {
   #afterWrite(ranges: readonly KeyRange[], revision: number, options: CallOptions) {
     const waits: Promise<void>[] = []
     for (const follower of this.#followers) {
-      if (ranges.some((range) => follower.overlaps(range))) waits.push(follower.reach(revision, options))
+      if (ranges.some((range) => follower.overlaps(range)))
+        waits.push(follower.reach(revision, options))
     }
     return waits.length === 0 ? undefined : Promise.all(waits).then(() => undefined)
   }

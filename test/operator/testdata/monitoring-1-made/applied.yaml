@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: ea4c58aec5a610de
+    raftbase.io/applied: 5cd92975780c1157
 spec:
   groups:
     - name: raftbase.clusters
@@ -332,8 +332,10 @@ spec:
           expr: |-
             sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{namespace="prod",raftbase_cluster="demo",route="/v1/snapshot",result="2xx"}[25h])
+              or increase(grpc_server_handled_total{grpc_method="Snapshot",grpc_code="OK"}[25h])
             ) == 0 and sum by (namespace, raftbase_cluster) (
               increase(raftbase_rest_requests_total{namespace="prod",raftbase_cluster="demo",route="/v1/snapshot",result="2xx"}[8d])
+              or increase(grpc_server_handled_total{grpc_method="Snapshot",grpc_code="OK"}[8d])
             ) > 0 unless on (namespace, raftbase_cluster) label_replace(raftbase_operator_cluster_backup_schedule_info{namespace="prod",name="demo"}, "raftbase_cluster", "$1", "name", "(.+)")
           for: 60m
           labels:
