@@ -87,13 +87,13 @@ class Backend extends EventEmitter {
 
   async readEvents(id: string, timeoutMs: number): ReturnType<IQueueBackend['readEvents']> {
     const [timeMs = 0, number = 0] = id === '$' ? await this.#startId() : id.split('-').map(Number)
-    // Without the error of a closed connection, a disconnected listener would call again at once.
-    const events = await this.#connection.track(() =>
+    // BullMQ recognizes this text. Without it, a disconnected listener would call again at once.
+    if (this.closing !== undefined) throw new Error('Connection is closed.')
+    const events = await 
       this.#client.waitFor((queue) => {
         const found = eventsAfter(queue, [timeMs, number])
         return found.length > 0 ? found : Infinity
-      }, timeoutMs || Infinity),
-    )
+      }, timeoutMs || Infinity)
     if (events === undefined) return null
     return [
       [this.toKey('events'), events.map(([ms, count, ...fields]) => [`${ms}-${count}`, fields])],

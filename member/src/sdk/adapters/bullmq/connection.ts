@@ -1,7 +1,6 @@
 // The life of one Queue, Worker, QueueEvents or FlowProducer on the store that they share: its
 // unfinished calls, its blocking wait, and its entry in the list of clients.
 
-import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 import { codeOf, pause } from './store/host.ts'
 import type { Store } from './store/store.ts'
@@ -44,11 +43,9 @@ export class Connection {
     if (this.blocking.aborted && this.closing === undefined) this.#blocking = new AbortController()
   }
 
-  /** Runs a call that `close` waits for. */
+  /** Runs a call that `close` waits for. Later calls work too, as on a shared Redis connection. */
   async track<T>(call: () => Promise<T>): Promise<T> {
-    // BullMQ recognizes a closed connection by this text.
-    if (this.#closed.signal.aborted)
-      throw new RaftbaseError('SHUTTING_DOWN', 'Connection is closed.')
+    
     const result = call()
     this.#unfinished.add(result)
     try {

@@ -57,7 +57,10 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
     },
     async moveToActive(token, name) {
       try {
-        return nextJobOf(await client.run('fetchJob', fetchOf(token, name)))
+        const fetched = await client.run('fetchJob', fetchOf(token, name))
+        // An `add` of the same batch returns to its caller before the worker starts that job.
+        await new Promise((resolve) => process.nextTick(resolve))
+        return nextJobOf(fetched)
       } catch (error) {
         await pause(FAILED_FETCH_MS, connection.blocking)
         throw error
@@ -93,7 +96,7 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
         next,
         ...attempt,
       })
-      return next === undefined ? [] : nextJobOf(fetched)
+      return fetched.job === undefined ? [] : nextJobOf(fetched)
     },
     moveToWaitingChildren: (id, token, opts) =>
       client.run('awaitChildren', { id, token, child: opts?.child }),

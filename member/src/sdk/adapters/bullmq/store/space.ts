@@ -13,7 +13,7 @@ import type { Encoded } from './layout.ts'
 export const GROWTH = { removes: 0, works: 1, adds: 2 } as const
 
 const PIECE_BYTES = 128 * 1024
-const PIECES = { works: 2, adds: 8, keptMax: 64 }
+const PIECES = { works: 2, adds: 8, perWrite: 9, keptMax: 64 }
 /** A row's key counts about this much against the quota, beyond the row's bytes in the journal. */
 const KEY_BYTES = 288
 const CHECKPOINT_AT = { bytes: 1024 * 1024, entries: 240, quietMs: 2000 }
@@ -136,16 +136,15 @@ export class Space {
   async #refill(count: number): Promise<void> {
     const { kv, layout, call } = this.#host
     const { reserve } = this.#journal
-    for (let piece = 0; reserve.size < count; piece++) {
-      if (reserve.has(piece)) continue
-      await kv.write(
-        [
-          { type: 'put', key: layout.reserve + piece, value: new Uint8Array(PIECE_BYTES) },
-          { type: 'put', key: layout.reserveMarkers + piece, value: '' },
-        ],
-        call,
-      )
-      reserve.add(piece)
+    while (reserve.size < count) {
+      const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !reserve.has(i))
+      const pieces = missing.slice(0, Math.min(count - reserve.size, PIECES.perWrite))
+      const puts = pieces.flatMap((piece): KeyWrite[] => [
+        { type: 'put', key: layout.reserve + piece, value: new Uint8Array(PIECE_BYTES) },
+        { type: 'put', key: layout.reserveMarkers + piece, value: '' },
+      ])
+      await kv.write(puts, call)
+      for (const piece of pieces) reserve.add(piece)
     }
   }
 
