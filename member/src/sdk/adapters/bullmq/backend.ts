@@ -89,11 +89,10 @@ class Backend extends EventEmitter {
     const [timeMs = 0, number = 0] = id === '$' ? await this.#startId() : id.split('-').map(Number)
     // BullMQ recognizes this text. Without it, a disconnected listener would call again at once.
     if (this.closing !== undefined) throw new Error('Connection is closed.')
-    const events = await 
-      this.#client.waitFor((queue) => {
-        const found = eventsAfter(queue, [timeMs, number])
-        return found.length > 0 ? found : Infinity
-      }, timeoutMs || Infinity)
+    const events = await this.#client.waitFor((queue) => {
+      const found = eventsAfter(queue, [timeMs, number])
+      return found.length > 0 ? found : Infinity
+    }, timeoutMs || Infinity)
     if (events === undefined) return null
     return [
       [this.toKey('events'), events.map(([ms, count, ...fields]) => [`${ms}-${count}`, fields])],

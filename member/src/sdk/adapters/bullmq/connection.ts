@@ -45,7 +45,6 @@ export class Connection {
 
   /** Runs a call that `close` waits for. Later calls work too, as on a shared Redis connection. */
   async track<T>(call: () => Promise<T>): Promise<T> {
-    
     const result = call()
     this.#unfinished.add(result)
     try {

@@ -61,6 +61,8 @@ export class Journal {
   /** Catches up with every entry that was appended before the call. */
   async sync(): Promise<void> {
     const { kv, layout, call } = this.#host
+    // A load that began earlier could set the view back afterwards.
+    await this.#loading
     const known = this.head
     const stored = await kv.get(layout.head, call)
     const { id, position } = stored.value === undefined ? EMPTY : decodeHead(stored.value)

@@ -78,8 +78,14 @@ export class Store {
     ) {
       try {
         await journal.open()
-        const { head } = journal
-        const { result } = await journal.view.evaluate(read)
+        const { head, view } = journal
+        const { loadCount } = view
+        let { result } = await view.evaluate(read)
+        if (typeof result !== 'number' && loadCount !== view.loadCount) {
+          // The loaded rows may be ahead of the others.
+          await journal.sync()
+          result = (await view.evaluate(read)).result
+        }
         if (typeof result !== 'number') return result
         await journal.changedFrom(head, Math.min(result, leftMs), signal)
       } catch (error) {

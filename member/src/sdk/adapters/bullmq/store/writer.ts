@@ -87,7 +87,7 @@ export class Writer {
     } catch (error) {
       if (codeOf(error) !== 'REQUEST_TOO_LARGE') throw error
       if (calls.length === 1 && requests.length === 0) this.calls.reject(calls[0]!, error)
-      else this.#commandsMax = Math.max(1, calls.length >> 1)
+      else this.#halve(calls)
     }
   }
 
@@ -121,6 +121,8 @@ export class Writer {
           return await this.#append(plan, writes, calls)
         } catch (error) {
           if (codeOf(error) !== 'NO_SPACE' || growthMax < GROWTH.removes) throw error
+          // One large result must not fail the other jobs of its batch.
+          if (plan.growth < GROWTH.adds && calls.length > 1) return this.#halve(calls)
           growthMax = plan.growth - 1
           continue
         }
@@ -175,10 +177,7 @@ export class Writer {
       previousId: base.id,
       writes,
     })
-    if (encoded.bytes > BATCH_BYTES_MAX && calls.length > 1) {
-      this.#commandsMax = calls.length >> 1
-      return
-    }
+    if (encoded.bytes > BATCH_BYTES_MAX && calls.length > 1) return this.#halve(calls)
     const isAppended = await this.#parts.space.admit(plan.growth, encoded, async () => {
       // A call that has timed out meanwhile was reported as not applied.
       if (!calls.every((call) => this.calls.has(call))) return false
@@ -245,6 +244,10 @@ export class Writer {
       if (result !== undefined || leftMs <= 0) return result !== undefined
       await journal.changedFrom(head, leftMs)
     }
+  }
+
+  #halve({ length }: readonly unknown[]): void {
+    this.#commandsMax = Math.max(1, length >> 1)
   }
 
   #maybeShorten(count: number, length: number): boolean {
