@@ -14,7 +14,7 @@ import { type MemberProcess, ProcessCluster } from '../support/process-cluster.t
 import { checkOutRelease } from '../support/released.ts'
 
 const EXTRA_MS_MAX = 300
-/** A write that a frozen follower has received waits this long before it is given up. */
+/** Without batches, a write that a frozen follower has received is given up after this long. */
 const SENT_WRITE_MS = 1000
 /** Locks and registrations renew their leases in the same way. */
 const RENEWAL = { ...LEASE_KEEP_ALIVE, isRead: true } as const
@@ -105,7 +105,8 @@ test.for([
     const written = await Array.fromAsync(others.reader.kv.list({ prefix: 'once/' }))
     expect(written.filter(({ version }) => version !== 1)).toEqual([])
     expect(others.unknown).toEqual([])
-    expect(own.unknown.filter((kind) => !kind.endsWith('Write'))).toEqual([])
+    const mayBeUnknown = (kind: string): boolean => version === '0.3.0' && kind.endsWith('Write')
+    expect(own.unknown.filter((kind) => !mayBeUnknown(kind))).toEqual([])
     const outageMs = Math.max(...Object.values(others.gapsMs))
     for (const [kind, gapMs] of Object.entries(own.gapsMs)) {
       const floorMs = own.unknown.includes(kind) ? Math.max(outageMs, SENT_WRITE_MS) : outageMs

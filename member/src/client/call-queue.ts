@@ -1,17 +1,21 @@
 // Sends a program's calls on keys so that they take effect in the order in which it made them
 // (docs/decisions/network.md#0090). A call waits here, within its timeout, for the earlier calls
-// that it conflicts with.
+// that it conflicts with, unless it can follow them in their batch.
 
 import { equalBytes } from '../../../lib/bytes.ts'
 import type { TimerHandle } from '../../../lib/clock.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import type { CallOptions } from './channel.ts'
-import { KeyOrder, type KeyUse, type Place } from './key-order.ts'
-import { INCREMENT, type Method } from './methods.ts'
-import { type Outgoing, type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
+import { BATCH_CALLS_MAX } from '../wire/batch-limits.ts'
+import { type Batched, ClientSession } from './client-session.ts'
+import { isAwaited, KeyOrder, type KeyUse, type Place } from './key-order.ts'
+import { EXPIRING_PUT, EXPIRING_TXN, expiringTxnOf, INCREMENT, type Method } from './methods.ts'
+import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { AbortListeners } from './abort-listeners.ts'
 import type { WriteGate } from './write-gate.ts'
 
+/** This leaves room to wrap a read in a transaction. */
+const CALL_OVERHEAD_BYTES = 8
 const NOT_SENT = 'the call was not sent: earlier ones got no answer in time'
 
 export interface KeyCall<Request, Response, Result> extends KeyUse {
@@ -21,15 +25,24 @@ export interface KeyCall<Request, Response, Result> extends KeyUse {
   readonly fallback?: (() => Promise<Result>) | undefined
 }
 
-interface Queued extends Outgoing {
+interface Queued extends Batched {
   readonly fallback: (() => Promise<unknown>) | undefined
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
   place: Place<Queued> | undefined
   /** A call is 'held' by the write gate, and 'refused' while it waits to run its fallback. */
-  state: 'held' | 'waiting' | 'sent' | 'refused' | 'ended'
+  state: 'held' | 'waiting' | 'sent' | 'refused'
+  hasPrefix: boolean
   timer: TimerHandle | undefined
   onAbort: (() => void) | undefined
+}
+
+interface QueueParts {
+  readonly sender: Sender
+  readonly gate: WriteGate
+  readonly aborts: AbortListeners
+  readonly newId: () => string
+  readonly endOfTurn?: (send: () => void) => void
 }
 
 export class CallQueue {
@@ -38,8 +51,23 @@ export class CallQueue {
   readonly #aborts: AbortListeners
   readonly #order = new KeyOrder<Queued>((call) => this.#start(call))
   #writeCount = 0
+  readonly #session: ClientSession<Queued>
+  readonly #endOfTurn: (send: () => void) => void
+  /** The calls that nothing blocks and that wait for a batch. */
+  #free: Queued[] = []
+  /** The calls that began to wait in this turn. Most of them leave at its end, and need no timer. */
+  #untimed: Queued[] = []
+  #isScheduled = false
 
-  constructor(sender: Sender, gate: WriteGate, aborts: AbortListeners) {
+  constructor({ sender, gate, aborts, newId, endOfTurn }: QueueParts) {
+    this.#endOfTurn = endOfTurn ?? ((send) => void Promise.resolve().then(send))
+    this.#session = new ClientSession(sender, newId, {
+      succeeded: (call, response) => this.#succeed(call, response),
+      failed: (call, error) => this.#fail(call, error),
+      returned: (call) => this.#wait(call, 'waiting'),
+      isBlocked: (call) => call.place!.blockedCount > 0,
+      hasRoom: () => this.#free.length > 0 && this.#schedule(),
+    })
     this.#sender = sender
     this.#gate = gate
     this.#aborts = aborts
@@ -64,6 +92,10 @@ export class CallQueue {
         deadlineMs: this.#sender.clock.monotonicMs() + timeoutMs,
         signal,
         isInDoubt: false,
+        isAlone: method.batchKind === undefined,
+        isLogged: false,
+        hasEnded: false,
+        hasPrefix: false,
         fallback,
         resolve,
         reject,
@@ -73,7 +105,9 @@ export class CallQueue {
         onAbort: undefined,
       }
       call.place = this.#order.add(call, keyCall)
-      if (method.isRead !== true) this.#writeCount++
+      call.hasPrefix = call.place.spans.some(({ isPrefix }) => isPrefix)
+      if (method.isRead === true) call.isAlone ||= call.hasPrefix
+      else this.#writeCount++
       if (signal !== undefined) {
         this.#aborts.add(signal, (call.onAbort = () => this.#fail(call, signal.reason)))
       }
@@ -88,13 +122,16 @@ export class CallQueue {
   }
 
   #wait(call: Queued, state: 'waiting' | 'refused'): void {
-    if (call.state === 'ended') return
+    if (call.hasEnded) return
     call.state = state
     if (call.place!.blockedCount === 0) this.#start(call)
-    else this.#limitWait(call)
+    if (call.state !== state) return
+    this.#untimed.push(call)
+    this.#schedule()
   }
 
   #limitWait(call: Queued): void {
+    if (call.state === 'sent' || call.hasEnded) return
     const leftMs = timerMsOf(call.deadlineMs - this.#sender.clock.monotonicMs())
     if (leftMs === undefined) return
     const onLate = (): void => this.#fail(call, this.#sender.timeoutError(NOT_SENT))
@@ -103,11 +140,66 @@ export class CallQueue {
 
   #start(call: Queued): void {
     if (call.state === 'refused') void this.#fallBack(call)
-    else if (call.state === 'waiting') this.#sendSingly(call)
+    else if (call.state !== 'waiting') return
+    else if (call.isAlone || !this.#session.isAvailable) this.#sendSingly(call)
+    else {
+      this.#free.push(call)
+      this.#schedule()
+    }
+  }
+
+  #schedule(): void {
+    if (!this.#isScheduled) this.#endOfTurn(() => this.#flush())
+    this.#isScheduled = true
+  }
+
+  /** Reads get batches of their own, which need no fsync, unless a write waits for them. */
+  #flush(): void {
+    this.#isScheduled = false
+    const [free, untimed] = [this.#free, this.#untimed]
+    this.#untimed = []
+    let at = 0
+    while (at < free.length && this.#session.hasRoom) {
+      const [reads, writes] = [new Batch(this.#session.bytesMax), new Batch(this.#session.bytesMax)]
+      for (; at < free.length; at++) {
+        const call = free[at]!
+        if (call.hasEnded) continue
+        const batch = call.method.isRead === true && !isAwaited(call.place!) ? reads : writes
+        if (!this.#session.isAvailable) this.#sendSingly(call)
+        else if (!batch.maybeAdd(call)) break
+      }
+      this.#sendBatch(reads)
+      this.#sendBatch(writes)
+    }
+    while (free[at]?.hasEnded === true) at++
+    if (at > 0) this.#free = free.slice(at)
+    for (const call of untimed) this.#limitWait(call)
+  }
+
+  #sendBatch(batch: Batch): void {
+    const { calls } = batch
+    if (calls.length === 0) return
+    this.#order.extend(
+      calls.map(({ place }) => place!),
+      (call) => batch.maybeAdd(call),
+    )
+    if (calls.length === 1 && calls[0]!.method.isRead === true) {
+      this.#sendSingly(calls[0]!, true)
+      return
+    }
+    // A member runs reads after all writes, so a read that a write follows must go through the log.
+    const lastFollower = calls.findLastIndex(
+      ({ method, place }) => method.isRead !== true && place!.blockedCount > 0,
+    )
+    for (const [i, call] of calls.entries()) {
+      markSent(call).isLogged =
+        call.method.isRead !== true || (i < lastFollower && isAwaited(call.place!))
+    }
+    void this.#session.send(calls)
   }
 
   /** Equal increments of a key commute, so those that follow each other leave together. */
-  #sendSingly(first: Queued): void {
+  #sendSingly(first: Queued, isLastOfTurn = false): void {
     const places = [first.place!]
     if (first.method === INCREMENT) {
       this.#order.extend(
@@ -118,7 +210,11 @@ export class CallQueue {
     }
     for (const place of places) {
       const call = markSent(place.call!)
-      this.#sender.send(call).then(
+      const single =
+        call.method === EXPIRING_PUT
+          ? { ...call, method: EXPIRING_TXN, bytes: expiringTxnOf(call.bytes) }
+          : call
+      this.#sender.send(single, isLastOfTurn).then(
         (response) => this.#succeed(call, response),
         (error: unknown) => this.#failOrFallBack(call, error),
       )
@@ -149,12 +245,32 @@ export class CallQueue {
   }
 
   #end(call: Queued): void {
-    if (call.state === 'ended') return
-    call.state = 'ended'
+    if (call.hasEnded) return
+    call.hasEnded = true
     if (call.method.isRead !== true) this.#writeCount--
     call.timer?.cancel()
     if (call.onAbort !== undefined) this.#aborts.delete(call.signal, call.onAbort)
     this.#order.remove(call.place!)
+  }
+}
+
+/** The calls of one batch, within the limits of member/proto/batch.proto. */
+class Batch {
+  readonly calls: Queued[] = []
+  #freeBytes: number
+
+  constructor(bytesMax: number) {
+    this.#freeBytes = bytesMax
+  }
+
+  maybeAdd(call: Queued): boolean {
+    if (call.state !== 'waiting' || call.isAlone || this.calls.length === BATCH_CALLS_MAX)
+      return false
+    const bytes = call.hasPrefix ? Infinity : call.bytes.length + CALL_OVERHEAD_BYTES
+    if (bytes > this.#freeBytes && this.calls.length > 0) return false
+    this.#freeBytes -= bytes
+    this.calls.push(call)
+    return true
   }
 }
 

@@ -7,6 +7,7 @@ import { randomId } from '../../../lib/prng.ts'
 import { AbortListeners } from './abort-listeners.ts'
 import type { CallOptions, SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { CallQueue } from './call-queue.ts'
+import { endOfTurn } from './end-of-turn.ts'
 import type { KeyRange } from './key-order.ts'
 import { Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { Method } from './methods.ts'
@@ -24,6 +25,8 @@ export interface ClientDependencies {
   readonly timers: Timers
   /** Returns a unique ID. */
   readonly newId: () => string
+  /** Schedules the sending of a turn's calls. The default is a microtask. */
+  readonly endOfTurn?: (send: () => void) => void
   /** Only the clients of a test cluster have one. */
   readonly timeObserver?: TimeObserver
 }
@@ -32,6 +35,7 @@ export const SYSTEM_DEPENDENCIES: ClientDependencies = {
   clock: systemClock,
   timers: systemTimers,
   newId: randomId,
+  endOfTurn,
 }
 
 /** A lease that a client's writes with the same TTL share, where the server has no deadlines. */
@@ -74,7 +78,12 @@ export class Caller {
     this.watchRetries = watchRetries(channel, dependencies.timers)
     this.#gate = new WriteGate(dependencies.timers)
     this.#sender = new Sender(channel, dependencies)
-    this.queue = new CallQueue(this.#sender, this.#gate, this.abortListeners)
+    this.queue = new CallQueue({
+      ...dependencies,
+      sender: this.#sender,
+      gate: this.#gate,
+      aborts: this.abortListeners,
+    })
   }
 
   get clock(): Clock {

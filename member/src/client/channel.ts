@@ -14,8 +14,10 @@ export interface SendOptions extends CallOptions {
   readonly token?: string | undefined
   /** True for a read of the member's local copy, which a member without a leader serves too. */
   readonly isLocal?: boolean | undefined
-  /** True if the call changes no key and is retried, so that it may be ended on a mere suspicion. */
+  /** True if the call is safe to repeat and is retried, so that it may be ended on a mere suspicion. */
   readonly isRepeatable?: boolean | undefined
+  /** True if the call has already waited for the end of its turn, and must not wait for another. */
+  readonly isLastOfTurn?: boolean | undefined
 }
 
 /** The result of a unary call. */

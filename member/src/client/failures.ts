@@ -2,7 +2,7 @@
 // matches etcd's exact messages, because they are more specific than the gRPC code.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import { CODES, type Status } from '../grpc/status.ts'
+import { CODES, type Status, type StatusDetails } from '../grpc/status.ts'
 import type { Reply } from './channel.ts'
 
 export const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
@@ -165,4 +165,20 @@ export function isTransient(error: unknown): boolean {
 
 export function mayHaveHappened({ code }: RaftbaseError): boolean {
   return code === 'OUTCOME_UNKNOWN' || code === 'INTERNAL'
+}
+
+/** Returns undefined if the JSON text is empty or malformed. */
+export function detailsOf(text: string): StatusDetails | undefined {
+  if (text === '') return undefined
+  try {
+    const details: unknown = JSON.parse(text)
+    return isDetails(details) ? details : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function isDetails(value: unknown): value is StatusDetails {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
+  return Object.values(value).every((one) => ['string', 'number'].includes(typeof one))
 }

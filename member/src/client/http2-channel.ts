@@ -5,7 +5,7 @@ import { Buffer } from 'node:buffer'
 import { systemClock, type TimerHandle, type Timers } from '../../../lib/clock.ts'
 import { INADEQUATE_SECURITY } from '../tls/http2-refusal.ts'
 import { MessageReader, PREFIX_BYTES } from '../grpc/message-reader.ts'
-import { CODES, type Code, OK, status, type Status, type StatusDetails } from '../grpc/status.ts'
+import { CODES, type Code, OK, status, type Status } from '../grpc/status.ts'
 import type { ClientConnection } from '../http2/client-connection.ts'
 import type { ClientStream, ResponseReader } from '../http2/client-stream.ts'
 import { NO_ERROR } from '../http2/frames.ts'
@@ -15,7 +15,7 @@ import { AddressOrder } from './address-order.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from './channel.ts'
 import type { Credentials } from './credentials.ts'
 import { diagnoseEndpoint } from './endpoint-problem.ts'
-import { LEADERLESS, reportsNoLeader } from './failures.ts'
+import { detailsOf, LEADERLESS, reportsNoLeader } from './failures.ts'
 import { MEMBER_LIST } from './methods.ts'
 import { openHttp2 } from './open-http2.ts'
 import { SilenceFailover } from './silence-failover.ts'
@@ -106,7 +106,7 @@ export class Http2Channel implements Channel {
   call(
     path: string,
     request: Uint8Array,
-    { timeoutMs, signal, token, isLocal, isRepeatable }: SendOptions,
+    { timeoutMs, signal, token, isLocal, isRepeatable, isLastOfTurn }: SendOptions,
   ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: CLOSED, isUnsent: true })
     const connection = this.#connected()
@@ -136,6 +136,7 @@ export class Http2Channel implements Channel {
         },
         ended: finish,
       })
+      if (isLastOfTurn === true) connection.flush()
     })
   }
 
@@ -400,6 +401,10 @@ class Connection {
     return call
   }
 
+  flush(): void {
+    this.#session.flush()
+  }
+
   probe(): boolean {
     if (this.#isProbing) return true
     if (!this.wasOpen || !this.isUsable) return false
@@ -591,7 +596,7 @@ function statusOf(fields: readonly Field[]): Status | undefined {
   if (code === undefined) return httpStatusOf(fields)
   if (code === '0') return OK
   const hint = fieldOf(fields, 'raftbase-hint')
-  const details = detailsOf(fieldOf(fields, 'raftbase-details'))
+  const details = detailsOf(decoded(fieldOf(fields, 'raftbase-details') ?? ''))
   return {
     code: Number(code) as Code,
     message: decoded(fieldOf(fields, 'grpc-message') ?? ''),
@@ -612,22 +617,6 @@ function httpStatusOf(fields: readonly Field[]): Status | undefined {
   if (httpStatus === 413) return TOO_LARGE_FOR_PROXY
   const message = `the endpoint answered with HTTP ${httpStatus} instead of gRPC: check that it is a member's client URL, or a proxy that admits this client and reaches a member`
   return { ...status(HTTP_REFUSALS[httpStatus] ?? 'unavailable', message), details: { httpStatus } }
-}
-
-/** Returns undefined if the header is missing or malformed. */
-function detailsOf(text: string | undefined): StatusDetails | undefined {
-  if (text === undefined) return undefined
-  try {
-    const details: unknown = JSON.parse(decoded(text))
-    return isDetails(details) ? details : undefined
-  } catch {
-    return undefined
-  }
-}
-
-function isDetails(value: unknown): value is StatusDetails {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
-  return Object.values(value).every((one) => ['string', 'number'].includes(typeof one))
 }
 
 function decoded(message: string): string {

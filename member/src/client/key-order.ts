@@ -153,6 +153,11 @@ export class KeyOrder<Call> {
   }
 }
 
+/** Returns true if a later call waits for this one. */
+export function isAwaited<Call>({ groups }: Place<Call>): boolean {
+  return groups.some((group) => group.next !== undefined)
+}
+
 function join<Call>(place: Place<Call>, queue: Queue<Call>, kind: Group<Call>['kind']): void {
   let group = queue.last
   if (group?.places.at(-1) === place) return

@@ -18,6 +18,7 @@ import {
   type MemberUpdateRequest,
   type MemberUpdateResponse,
 } from '../wire/cluster.gen.ts'
+import * as batch from '../wire/batch.gen.ts'
 import * as keys from '../wire/keys.gen.ts'
 import {
   decodeDeleteRangeResponse,
@@ -28,6 +29,8 @@ import {
   encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
+  newPutRequest,
+  newTxnRequest,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
   type PutRequest,
@@ -77,6 +80,8 @@ export interface Method<Request, Response> {
   readonly isRead?: true
   /** The request is never sent again here, because a retry may have to go to another member. */
   readonly isSentOnce?: true
+  /** The method's BatchCallKind, if a batch can carry it. */
+  readonly batchKind?: number | undefined
 }
 
 export const RANGE: Method<RangeRequest, RangeResponse> = {
@@ -85,6 +90,7 @@ export const RANGE: Method<RangeRequest, RangeResponse> = {
   decode: decodeRangeResponse,
   isIdempotent: true,
   isRead: true,
+  batchKind: batch.BatchCallKind.RANGE,
 }
 
 export const PUT: Method<PutRequest, PutResponse> = {
@@ -92,6 +98,7 @@ export const PUT: Method<PutRequest, PutResponse> = {
   encode: encodePutRequest,
   decode: decodePutResponse,
   isIdempotent: false,
+  batchKind: batch.BatchCallKind.PUT,
 }
 
 export const DELETE_RANGE: Method<DeleteRangeRequest, DeleteRangeResponse> = {
@@ -99,6 +106,7 @@ export const DELETE_RANGE: Method<DeleteRangeRequest, DeleteRangeResponse> = {
   encode: encodeDeleteRangeRequest,
   decode: decodeDeleteRangeResponse,
   isIdempotent: false,
+  batchKind: batch.BatchCallKind.DELETE_RANGE,
 }
 
 export const TXN: Method<TxnRequest, TxnResponse> = {
@@ -106,16 +114,41 @@ export const TXN: Method<TxnRequest, TxnResponse> = {
   encode: encodeTxnRequest,
   decode: decodeTxnResponse,
   isIdempotent: false,
+  batchKind: batch.BatchCallKind.TXN,
 }
 
 /** A transaction that only compares and reads. */
-export const READ_TXN: typeof TXN = { ...TXN, isIdempotent: true, isRead: true }
+export const READ_TXN: typeof TXN = {
+  ...TXN,
+  isIdempotent: true,
+  isRead: true,
+  batchKind: undefined,
+}
 
 export const EXPIRING_TXN: Method<keys.ExpiringTxnRequest, TxnResponse> = {
   path: '/raftbase.Keys/Txn',
   encode: keys.encodeExpiringTxnRequest,
   decode: decodeTxnResponse,
   isIdempotent: false,
+  batchKind: batch.BatchCallKind.EXPIRING_TXN,
+}
+
+export const BATCH_PATH = '/raftbase.Keys/Batch'
+
+/** This exists only inside a batch. Elsewhere, `expiringTxnOf` takes its place. */
+export const EXPIRING_PUT: Method<batch.ExpiringPutRequest, Pick<PutResponse, 'header'>> = {
+  path: BATCH_PATH,
+  encode: batch.encodeExpiringPutRequest,
+  decode: decodePutResponse,
+  isIdempotent: false,
+  batchKind: batch.BatchCallKind.EXPIRING_PUT,
+}
+
+/** Returns the request of EXPIRING_TXN that has the effect of this request of EXPIRING_PUT. */
+export function expiringTxnOf(put: Uint8Array): Uint8Array {
+  const { key, value, ...expiry } = batch.decodeExpiringPutRequest(put)
+  const request = { type: 'requestPut', value: newPutRequest({ key, value }) } as const
+  return EXPIRING_TXN.encode({ txn: newTxnRequest({ success: [{ request }] }), expiries: [expiry] })
 }
 
 /** A delayed first attempt could give a deadline to a value that was written after the retry. */
@@ -124,6 +157,7 @@ export const TOUCH: Method<keys.TouchRequest, keys.TouchResponse> = {
   encode: keys.encodeTouchRequest,
   decode: keys.decodeTouchResponse,
   isIdempotent: false,
+  batchKind: batch.BatchCallKind.TOUCH,
 }
 
 export const INCREMENT: Method<keys.IncrementRequest, keys.IncrementResponse> = {
@@ -131,6 +165,7 @@ export const INCREMENT: Method<keys.IncrementRequest, keys.IncrementResponse> = 
   encode: keys.encodeIncrementRequest,
   decode: keys.decodeIncrementResponse,
   isIdempotent: false,
+  batchKind: batch.BatchCallKind.INCREMENT,
 }
 
 export const DEADLINES: Method<keys.DeadlinesRequest, keys.DeadlinesResponse> = {

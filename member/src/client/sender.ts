@@ -13,8 +13,8 @@ import type { Method } from './methods.ts'
 export const TIMEOUT_MS = 10_000
 /** A longer timeout would overflow timers. The member limits each attempt itself. */
 const ATTEMPT_MS_MAX = 24 * 60 * 60 * 1000
-const PAUSE_MS_MIN = 20
-const PAUSE_MS_MAX = 500
+export const PAUSE_MS_MIN = 20
+export const PAUSE_MS_MAX = 500
 
 /** An encoded call. */
 export interface Outgoing<Response = unknown> {
@@ -40,12 +40,12 @@ export class Sender {
   }
 
   /** Sends the call as a request of its own. */
-  async send<Response>(call: Outgoing<Response>): Promise<Response> {
+  async send<Response>(call: Outgoing<Response>, isLastOfTurn = false): Promise<Response> {
     const { method, bytes, deadlineMs, signal, isLocal } = call
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       signal?.throwIfAborted()
       const timeoutMs = timerMsOf(deadlineMs - this.clock.monotonicMs())
-      const options = { timeoutMs, signal, isLocal, isRepeatable: method.isRead }
+      const options = { timeoutMs, signal, isLocal, isRepeatable: method.isRead, isLastOfTurn }
       const reply = await this.channel.call(method.path, bytes, options)
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()

@@ -178,10 +178,15 @@ export class ClientConnection implements RequestCarrier {
     this.#forget(stream)
   }
 
+  /** Sends the queued requests without waiting for the end of the turn. */
+  flush(): void {
+    if (this.#isScheduled) this.#sendQueued()
+  }
+
   #schedule(): void {
     if (this.#isScheduled || !this.#isOpen || this.#queued.size === 0) return
     this.#isScheduled = true
-    this.#options.endOfTurn(() => this.#sendQueued())
+    this.#options.endOfTurn(() => this.flush())
   }
 
   #sendQueued(): void {

@@ -20,10 +20,10 @@ export type Key = string | Uint8Array
 /** Strings and bytes are stored unchanged. Other values are stored as JSON. */
 export type Value = string | Uint8Array | number | boolean | null | object
 
-/** Throws INVALID_ARGUMENT for an invalid key. `field` names the argument in the error. */
+/** Returns a copy. Throws INVALID_ARGUMENT for an invalid key, and names `field` in the error. */
 export function keyBytes(key: Key, field = 'key'): Uint8Array {
-  const bytes = typeof key === 'string' ? Buffer.from(key) : key
-  if (types.isUint8Array(bytes) && bytes.length > 0) return bytes
+  const bytes = typeof key === 'string' || types.isUint8Array(key) ? Buffer.from(key) : undefined
+  if (bytes !== undefined && bytes.length > 0) return bytes
   const accepted = 'text or a Uint8Array that is not empty'
   throw new RaftbaseError('INVALID_ARGUMENT', `${field} takes ${accepted}`, {
     details: { field, accepted },

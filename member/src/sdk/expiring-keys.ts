@@ -5,10 +5,15 @@
 import type { Caller } from '../client/caller.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { KeyRange } from '../client/key-order.ts'
-import { DEADLINES, EXPIRING_TXN, INCREMENT, TOUCH, TXN } from '../client/methods.ts'
+import { DEADLINES, EXPIRING_PUT, EXPIRING_TXN, INCREMENT, TOUCH, TXN } from '../client/methods.ts'
 import { type DisposableName, disposableNumber } from '../wire/disposable.ts'
 import { type Fence, newDeadlinesRequest } from '../wire/keys.gen.ts'
-import type { PutRequest, TxnRequest, TxnResponse } from '../wire/kv.gen.ts'
+import {
+  newTxnRequest,
+  type PutRequest,
+  type TxnRequest,
+  type TxnResponse,
+} from '../wire/kv.gen.ts'
 import type { LockOwnership } from './compares.ts'
 import { type Expiry, expiryOf, type Incremented } from './expiry.ts'
 import { type Increment, LeaseFallback } from './lease-fallback.ts'
@@ -61,14 +66,42 @@ export class ExpiringKeys {
       return { ttlMs: 1000 * ttlSeconds, deadlineMs: 0, disposable: disposableNumber(disposable) }
     })
     const deadline = new Deadline(this.#caller, options)
-    const fallback = async (): Promise<TxnResponse> => {
-      for (const [{ key, value }, { disposable }] of lifetimes) {
-        if (disposable !== undefined) await this.#guard.admit(key.length + value.length, deadline)
-      }
-      return this.#fallback.commit(txn, lifetimes, deadline)
-    }
+    const fallback = () => this.#commitWithLeases(txn, lifetimes, deadline)
     const request = { txn, expiries }
     return queue.call({ method: EXPIRING_TXN, request, reads, writes, fallback }, options)
+  }
+
+  /** Writes a key without any condition or lock. */
+  put(
+    put: PutRequest,
+    lifetime: Lifetime,
+    options: CallOptions,
+  ): Promise<Pick<TxnResponse, 'header'>> {
+    const { key, value } = put
+    const ttlMs = 1000 * (lifetime.ttlSeconds ?? 0)
+    const request = {
+      key,
+      value,
+      ttlMs,
+      deadlineMs: 0,
+      disposable: disposableNumber(lifetime.disposable),
+    }
+    const deadline = new Deadline(this.#caller, options)
+    const fallback = () => {
+      const txn = newTxnRequest({ success: [{ request: { type: 'requestPut', value: put } }] })
+      return this.#commitWithLeases(txn, new Map([[put, lifetime]]), deadline)
+    }
+    return this.#caller.queue.call(
+      { method: EXPIRING_PUT, request, writes: [put], fallback },
+      options,
+    )
+  }
+
+  async #commitWithLeases(txn: TxnRequest, lifetimes: Lifetimes, deadline: Deadline) {
+    for (const [{ key, value }, { disposable }] of lifetimes) {
+      if (disposable !== undefined) await this.#guard.admit(key.length + value.length, deadline)
+    }
+    return this.#fallback.commit(txn, lifetimes, deadline)
   }
 
   async touch(

@@ -232,11 +232,15 @@ export class Keys {
       checkOptions('kv.put', options, PUT_KINDS)
       const { ttlSeconds, disposable, ifRevision, keepTtl: ignoreLease = false } = options
       if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
-      const put = newPutRequest({ key: keyBytes(key), value: valueBytes(value), ignoreLease })
       const isLasting = ttlSeconds === undefined && disposable === undefined
-      const isPlain = isLasting && ifRevision === undefined && !ignoreLease
-      if (isPlain && this.#ownership === undefined) {
-        return writtenAt(await this.#write(PUT, put, options))
+      let bytes = valueBytes(value)
+      // The lease fallback encodes the value later, when the program may have reused its buffer.
+      if (bytes === value && !isLasting) bytes = Buffer.from(bytes)
+      const put = newPutRequest({ key: keyBytes(key), value: bytes, ignoreLease })
+      if (ifRevision === undefined && !ignoreLease && this.#ownership === undefined) {
+        if (isLasting) return writtenAt(await this.#write(PUT, put, options))
+        const sent = this.#expiring.put(put, { ttlSeconds, disposable }, options)
+        return writtenAt(await this.#announced(sent, [put], options))
       }
       const op = { request: { type: 'requestPut', value: put } } as const
       const lifetimes = isLasting ? undefined : new Map([[put, { ttlSeconds, disposable }]])

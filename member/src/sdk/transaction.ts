@@ -45,7 +45,7 @@ export class Transaction {
   async get(key: Key, options?: never): Promise<Entry | Missing> {
     this.#mustBeOpen()
     checkArgument('transaction.get', 'options', options, NO_OPTIONS)
-    const bytes = Buffer.from(keyBytes(key))
+    const bytes = keyBytes(key)
     const { entry } = await this.#readAtFixedRevision(bytes).catch((error: unknown) => {
       if (hasCode(error, 'REVISION_COMPACTED')) this.#compactedReads.add(error)
       throw error
@@ -71,7 +71,7 @@ export class Transaction {
     const { ttlSeconds, keepTtl = false } = options
     if (keepTtl) checkArgument('transaction.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
     const put = newPutRequest({
-      key: Buffer.from(keyBytes(key)),
+      key: keyBytes(key),
       value: Buffer.from(valueBytes(value)),
       ignoreLease: keepTtl,
     })
@@ -82,7 +82,7 @@ export class Transaction {
   delete(key: Key, options?: never): void {
     this.#mustBeOpen()
     checkArgument('transaction.delete', 'options', options, NO_OPTIONS)
-    const value = newDeleteRangeRequest({ key: Buffer.from(keyBytes(key)) })
+    const value = newDeleteRangeRequest({ key: keyBytes(key) })
     this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
   }
 

@@ -112,6 +112,6 @@ test('the attempt after a conflict takes its values from the failed commit', asy
   const methods: string[] = []
   program.intercept = (method, send) => (methods.push(method), send())
   await program.cluster.kv.transaction(overtakenOnce(program))
-  expect(methods).toEqual(['Range', 'Txn', 'Txn'])
+  expect(methods).toEqual(['Range', 'Batch', 'Txn', 'Txn'])
   expect((await program.cluster.kv.get('hits')).value).toBe('1')
 })

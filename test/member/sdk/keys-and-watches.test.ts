@@ -19,11 +19,12 @@ const WRITES: readonly (readonly [string, (kv: Keys) => Promise<unknown>])[] = [
 ]
 
 describe.each(WRITES)('%s', (_, write) => {
-  test('whose response is lost is not retried, and has an unknown outcome (guarantee 4)', async () => {
+  test('whose response is lost is not retried below level 4, and has an unknown outcome (guarantee 4)', async () => {
     const program = new Program()
     program.member.put('a')
     let count = 0
-    program.intercept = (_method, send) => send().then(() => (count++, LOST))
+    program.intercept = (method, send) =>
+      method === 'Batch' ? send() : send().then(() => (count++, LOST))
     const outcome = outcomeOf(write(program.cluster.kv))
     await program.pass(1000)
     expect([outcome, count]).toEqual([{ error: 'OUTCOME_UNKNOWN' }, 1])

@@ -9,7 +9,7 @@ import type { FromMember, ToMember } from './port-messages.ts'
 export type Schedule = (flush: () => void) => void
 
 // jest's fake timers would hold back a `queueMicrotask`.
-const inMicrotask: Schedule = (flush) => void Promise.resolve().then(flush)
+export const inMicrotask: Schedule = (flush) => void Promise.resolve().then(flush)
 
 export class Outbox<Message extends ToMember | FromMember> {
   readonly #port: Pick<MessagePort, 'postMessage'>

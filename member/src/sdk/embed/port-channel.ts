@@ -5,7 +5,7 @@ import type { Worker } from 'node:worker_threads'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
 import { errorOf, MEMBER_REMOVED } from '../../client/failures.ts'
 import { CODES, status, type Status } from '../../grpc/status.ts'
-import { Outbox, type Schedule } from './outbox.ts'
+import { inMicrotask, Outbox, type Schedule } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { withoutFlags } from './setting-names.ts'
 
@@ -38,7 +38,7 @@ export class PortChannel implements Channel {
   call(
     path: string,
     request: Uint8Array,
-    { timeoutMs, signal, token }: SendOptions,
+    { timeoutMs, signal, token, isLastOfTurn }: SendOptions,
   ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: STOPPED, cause: this.failure })
     if (this.isRemoved) return Promise.resolve({ status: REMOVED })
@@ -62,6 +62,7 @@ export class PortChannel implements Channel {
         finish(CANCELLED, undefined)
       }
       signal?.addEventListener('abort', onAbort, { once: true })
+      if (isLastOfTurn === true) inMicrotask(() => this.#outbox.flush())
     })
   }
 

@@ -59,7 +59,8 @@ test('a failed thread is reported once, with its first failure, and all waiting 
   tell({ type: 'failed', error })
   thread.emit('error', new Error('later'))
   thread.emit('exit')
-  const codes = ['OUTCOME_UNKNOWN', 'SHUTTING_DOWN', 'DISK_FAILED']
+  // The write has not left yet, so it was certainly not applied.
+  const codes = ['SHUTTING_DOWN', 'SHUTTING_DOWN', 'DISK_FAILED']
   expect(await ends).toMatchObject(codes.map((code) => ({ reason: { code } })))
   expect(failures).toMatchObject([{ code: 'DISK_FAILED' }])
   await member.close()

@@ -80,7 +80,7 @@ test("locks, watches and subscriptions go on when the member's worker is killed"
   await host.stop('SIGKILL')
   for (const guest of guests) {
     await guest.progress()
-    expect([[], ['OUTCOME_UNKNOWN']]).toContainEqual(guest.failed)
+    expect(guest.failed).toEqual([])
   }
   expectNothingLost([host, ...guests])
 })

@@ -1,0 +1,140 @@
+// Tests that a turn's calls travel as one request, and that each write is applied once.
+
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import type { Reply } from '../../../member/src/client/channel.ts'
+import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
+import { CODES, OK, status } from '../../../member/src/grpc/status.ts'
+import * as wire from '../../../member/src/wire/batch.gen.ts'
+import { BATCH_WINDOW } from '../../../member/src/wire/batch-limits.ts'
+import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { LOST, outcomeOf, Program } from './program.ts'
+
+/** Returns a program whose session is open, and the methods that it calls from then on. */
+async function start(level = 4) {
+  const program = new Program(new ApplyingMember({ level }))
+  const { kv } = program.cluster
+  await kv.put('text', 'text')
+  const methods: string[] = []
+  program.intercept = (method, send) => (methods.push(method), send())
+  const add = (options = {}) => kv.increment('n', options).then(({ value }) => value)
+  return { program, kv, methods, add }
+}
+
+function replyOf(fields: Partial<wire.BatchResponse>): Reply {
+  return { status: OK, message: wire.encodeBatchResponse(wire.newBatchResponse(fields)) }
+}
+
+test('the reads and writes of one key are one request, and each has its own result', async () => {
+  const { kv, methods, add } = await start()
+  const get = () => kv.get('n').then(({ value }) => value)
+  const refused = outcomeOf(kv.increment('text'))
+  expect(await Promise.all([get(), add(), get(), add(), get()])).toEqual([
+    undefined,
+    1,
+    '1',
+    2,
+    '2',
+  ])
+  expect([refused.error, methods]).toEqual(['INVALID_ARGUMENT', ['Batch']])
+})
+
+test('a turn beyond the limits of a batch is split', async () => {
+  const { kv, methods, add } = await start()
+  expect((await Promise.all(Array.from({ length: 1100 }, () => add()))).at(-1)).toBe(1100)
+  await Promise.all(Array.from({ length: 400 }, (_, i) => kv.put(`${i}`, 'v'.repeat(900))))
+  expect(methods).toHaveLength(3 + 2)
+})
+
+test('a batch that a proxy finds too large is split', async () => {
+  const { program, methods, add } = await start()
+  program.once('Batch', async () => ({ status: status('resourceExhausted', 'too large') }))
+  expect(await Promise.all([add(), add()])).toEqual([1, 2])
+  expect(methods).toEqual(['Batch', 'Batch'])
+})
+
+const FAULTS: Record<string, (send: () => Promise<Reply>) => Promise<Reply>> = {
+  'the request is lost': async () => LOST,
+  'the response is lost': (send) => send().then(() => LOST),
+  'a proxy repeats the request': (send) => send().then(send),
+  "a proxy's second copy is refused": (send) => send().then(() => ({ status: NO_LEADER })),
+}
+
+test.each(Object.keys(FAULTS))('writes are applied once if %s', async (fault) => {
+  const { program, kv, add } = await start()
+  const double = () => kv.transaction(async (t) => t.put('n', 2 * Number((await t.get('n')).value)))
+  for (const write of [add, double]) {
+    program.once('Batch', FAULTS[fault]!)
+    await Promise.all([write(), program.pass(100)])
+  }
+  expect((await kv.get('n')).value).toBe('2')
+})
+
+test.each([
+  { fault: async () => ({ status: NO_LEADER }), error: 'NO_LEADER', value: 1 },
+  { fault: FAULTS['the response is lost']!, error: 'OUTCOME_UNKNOWN', value: 2 },
+])('a retry leaves out a call that ended with $error', async ({ fault, error, value }) => {
+  const { program, add } = await start()
+  program.once('Batch', fault)
+  const outcomes = [add({ timeoutMs: 10 }), add()].map(outcomeOf)
+  await program.pass(100)
+  expect(outcomes).toEqual([{ error }, { value }])
+})
+
+test('a slow batch keeps its result, and later ones stay within the window', async () => {
+  const { program, kv, add } = await start()
+  program.once('Batch', FAULTS['the response is lost']!)
+  const slow = add()
+  await setImmediate()
+  for (let i = 1; i < BATCH_WINDOW; i++) await kv.put('other', '')
+  expect(await Promise.all([slow, kv.put('other', ''), program.pass(100)])).toContain(1)
+})
+
+test('a refused write is retried only if no later write of its key was applied', async () => {
+  const { program, kv } = await start()
+  const overloaded = { code: CODES.resourceExhausted, message: 'etcdserver: too many requests' }
+  const refused = wire.newCallResult({ status: wire.newCallStatus(overloaded) })
+  const done = wire.newCallResult()
+  program.once('Batch', async () => replyOf({ results: [refused, done, refused, done] }))
+  const outcomes = [1, 2, 3].map((i) => outcomeOf(kv.put('a', i)))
+  const read = kv.get('a')
+  await program.pass(100)
+  expect(outcomes.map(({ error }) => error)).toEqual(['OVERLOADED', undefined, undefined])
+  expect((await read).value).toBe('3')
+})
+
+test('a write that may be older than the loss of its session is not sent again', async () => {
+  const { program, add } = await start()
+  program.once('Batch', async (send) => {
+    await send()
+    program.blockedMs += 600
+    return replyOf({ isForgotten: true, idleMs: 1000 })
+  })
+  const details = { reason: 'sessionForgotten' }
+  await expect(add()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', details })
+  expect(await add()).toBe(2)
+})
+
+test.each([3, 4])('a client goes on in a cluster that is restored at level %i', async (level) => {
+  const { program, add } = await start()
+  program.moveTo(new ApplyingMember({ level }))
+  const outcomes = [add(), add()].map(outcomeOf)
+  await program.pass(2000)
+  expect(outcomes).toEqual([{ value: 1 }, { value: 2 }])
+})
+
+test('a running client begins to batch once its cluster can', async () => {
+  const { program, methods, add } = await start(3)
+  await add()
+  program.moveTo(new ApplyingMember({ level: 4 }))
+  await program.pass(1000)
+  await add()
+  expect(methods).toEqual(['Increment', 'Batch', 'Batch'])
+})
+
+test('a client works behind a proxy that bars batches', async () => {
+  const program = new Program(new ApplyingMember({ level: 4 }))
+  const barred = { status: { ...status('permissionDenied', ''), details: { httpStatus: 403 } } }
+  program.intercept = async (method, send) => (method === 'Batch' ? barred : send())
+  expect(await program.cluster.kv.put('a', '')).toEqual({ revision: 2 })
+})
