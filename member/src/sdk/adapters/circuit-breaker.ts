@@ -13,6 +13,7 @@ import {
   type ClusterSource,
 } from './adapter-options.ts'
 import { ClusterHandle } from './cluster-handle.ts'
+import { type Access, OperationOrder } from './operation-order.ts'
 
 /** One slow call is no outage, so new calls wait at least this long for the first probe. */
 const CONFIRM_MS = 250
@@ -40,6 +41,9 @@ export class CircuitBreaker {
   readonly #options: BreakerOptions
   readonly #clock: Clock
   readonly #reportedAtMs = new Map<ErrorCode, number>()
+  readonly #order = new OperationOrder()
+  /** A new call queues behind the calls that still wait for the first probe. */
+  #waitingCount = 0
   /** This is set while the first probe runs. */
   #confirming: Promise<void> | undefined
   /** The failure of the last probe. The circuit is open while this is set. */
@@ -62,8 +66,10 @@ export class CircuitBreaker {
     const startMs = this.#clock.monotonicMs()
     this.#lastCallMs = startMs
     let timeoutMs = this.#timeoutMs
-    if (this.#confirming !== undefined) {
+    if (this.#confirming !== undefined || this.#waitingCount > 0) {
+      this.#waitingCount++
       await this.#confirming
+      this.#waitingCount--
       timeoutMs = Math.max(1, startMs + timeoutMs - this.#clock.monotonicMs())
     }
     if (this.#outage !== undefined) throw refusal(this.#outage)
@@ -77,6 +83,18 @@ export class CircuitBreaker {
       }
       throw error
     }
+  }
+
+  /**
+   * Runs `operation` as `run` does, in order with the other operations on its key. Its argument
+   * returns the options for each call, so that together they keep to the timeout.
+   */
+  runInOrder<T>(access: Access, operation: (call: () => CallOptions) => Promise<T>): Promise<T> {
+    return this.run(({ timeoutMs = this.#timeoutMs }) => {
+      const endMs = this.#clock.monotonicMs() + timeoutMs
+      const call = () => ({ timeoutMs: Math.max(1, endMs - this.#clock.monotonicMs()) })
+      return this.#order.run(access, () => operation(call))
+    })
   }
 
   /** Handles the failure of a call that was made without `run`, because nobody waits for it. */

@@ -73,7 +73,7 @@ describe.each([
     expect(results).toEqual(keys.map(() => true))
     expect(await keyv.getMany([...keys, 'none'])).toEqual([...keys, undefined])
     expect(await Array.fromAsync(keyv.iterator())).toHaveLength(keys.length)
-    expect(await keyv.deleteMany(['k0', 'none'])).toEqual(version === 5 ? false : [true, false])
+    expect(await keyv.deleteMany(['k0', 'none'])).toEqual(version === 5 ? true : [true, false])
     expect(await keyv.deleteMany(['k1', 'k2'])).toEqual(version === 5 ? true : [true, true])
   })
 

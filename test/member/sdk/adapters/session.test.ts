@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { fastifyCookie } from '@fastify/cookie'
 import fastifySession from '@fastify/session'
@@ -9,15 +10,13 @@ import express from 'express'
 import expressSession from 'express-session'
 import { fastify } from 'fastify'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import {
-  SessionStore,
-  type StoredSession,
-} from '../../../../member/src/sdk/adapters/session/session.ts'
+import { SessionStore } from '../../../../member/src/sdk/adapters/session/session.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'
 import { LOST, Program } from '../program.ts'
 import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session-routes.ts'
 
 const HOUR_MS = 3_600_000
+const MARGIN_MS = HOUR_MS / 100
 
 function storeAt(level = 3) {
   const program = new Program(new ApplyingMember({ level }))
@@ -29,10 +28,10 @@ function storeAt(level = 3) {
     store,
     kv,
     entries: () => Array.fromAsync(kv.list({ prefix: 'session/' })),
-    get: promisify(store.get.bind(store)<StoredSession>),
-    set: promisify<string, object, void>(store.set.bind(store)),
-    touch: promisify<string, object, void>(store.touch.bind(store)),
-    destroy: promisify(store.destroy.bind(store)),
+    get: store.get.bind(store),
+    set: store.set.bind(store),
+    touch: store.touch.bind(store),
+    destroy: store.destroy.bind(store),
   }
 }
 
@@ -78,12 +77,12 @@ describe.each([3, 2])('at feature level %i', (level) => {
     await destroy('a')
     expect(await get('a')).toBeNull()
     await Promise.all([set('a', ada), set('a/*', { user: 'bob' })])
-    expect(await promisify(store.all.bind(store))()).toEqual([
+    expect(await store.all()).toEqual([
       { id: 'a', user: 'ada', at: '1970-01-01T00:00:00.000Z', half: '\uD800' },
       { id: 'a/*', user: 'bob' },
     ])
-    expect(await promisify(store.length.bind(store))()).toBe(2)
-    await promisify(store.clear.bind(store))()
+    expect(await store.length()).toBe(2)
+    await store.clear()
     expect((await Array.fromAsync(kv.list())).map(({ key }) => key)).toEqual(['sessions'])
   })
 
@@ -157,7 +156,73 @@ test('the touch after a response that outlasted its cookie renews the session', 
   const { kv, set, touch } = storeAt()
   await set('a', cookieFor(1000))
   await touch('a', { cookie: { originalMaxAge: HOUR_MS, expires: new Date(1) } })
-  expect((await kv.expiry('session/a'))?.remainingMs).toBe(HOUR_MS)
+  expect((await kv.expiry('session/a'))?.remainingMs).toBe(HOUR_MS + MARGIN_MS)
+})
+
+test.each([
+  ['express-session', false],
+  ['express-session', true],
+  ['@fastify/session', false],
+])(
+  'under %s with resave %s, few requests renew a session, which outlasts its cookie',
+  async (library, resave) => {
+    const { program, store, kv, entries } = storeAt()
+    const { visit } = await serve(library, store, resave)
+    await visit('/login/ada')
+    const { key } = (await entries())[0]!
+    const deadlines = new Set<number>()
+    for (let request = 0; request < 50; request++) {
+      await program.pass(2000)
+      const cookieFromMs = Date.now()
+      expect(await visit('/user')).toBe('ada')
+      const { expiresAt, remainingMs } = (await kv.expiry(key))!
+      expect(remainingMs).toBeGreaterThanOrEqual(cookieFromMs + HOUR_MS - Date.now())
+      expect(remainingMs).toBeLessThanOrEqual(HOUR_MS + MARGIN_MS)
+      deadlines.add(expiresAt.getTime())
+    }
+    expect(deadlines.size).toBeGreaterThan(2)
+    expect(deadlines.size).toBeLessThan(10)
+  },
+)
+
+test('a touch with a shorter maxAge shortens the session', async () => {
+  const { store, kv } = storeAt()
+  await store.set('a', cookieFor(HOUR_MS))
+  await store.touch('a', cookieFor(5000))
+  expect((await kv.expiry('session/a'))?.remainingMs).toBe(5000)
+})
+
+test.each([
+  ['/redirect', '/user', 'bob'],
+  ['/redirect', '/login/ada', 'bob'],
+  ['/save', '/user', 'bob'],
+  ['/destroy', '/login/ada', 'nobody'],
+])(
+  'another instance sees the effect of %s after %s once the headers arrive',
+  async (path, before, user) => {
+    const { program, store } = storeAt()
+    const one = await serve('express-session', store)
+    const other = await serve(
+      'express-session',
+      new SessionStore(new Program(program.member).cluster),
+    )
+    await one.visit(before)
+    program.intercept = (_method, send) => sleep(50).then(send)
+    const { cookie } = one.browser
+    const { headers } = await fetch(one.url + path, { headers: { cookie }, redirect: 'manual' })
+    other.browser.cookie = headers.getSetCookie()[0]?.split(';')[0] ?? cookie
+    expect(await other.visit('/user')).toBe(user)
+  },
+)
+
+test('a failure rejects the promise, but ends no program that has dropped it', async () => {
+  const { program, store } = storeAt()
+  const logger = { info() {}, warn() {} }
+  const broken = new SessionStore(program.cluster, { logger, ttlSeconds: () => Number.NaN })
+  await expect(broken.set('a', {})).rejects.toMatchObject({ details: { field: 'ttlSeconds' } })
+  await program.cluster.close()
+  void store.destroy('a')
+  await expect(store.destroy('a')).rejects.toMatchObject({ statusCode: 503 })
 })
 
 test('a session whose cookie has expired is not found, even before its key is deleted', async () => {

@@ -4,11 +4,15 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Server, type ServerOptions } from 'socket.io'
-import { expect, onTestFinished, test } from 'vitest'
-import { createAdapter } from '../../../../member/src/sdk/adapters/socket-io/socket-io.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import {
+  createAdapter,
+  createEmitter,
+} from '../../../../member/src/sdk/adapters/socket-io/socket-io.ts'
+import { status } from '../../../../member/src/grpc/status.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'
 import { Program } from '../program.ts'
-import { connectClient } from './support/socket-io-client.ts'
+import { connectClient, lose, resume } from './support/socket-io-client.ts'
 
 async function startServer(member: ApplyingMember, options: Partial<ServerOptions>) {
   const program = new Program(member)
@@ -154,11 +158,111 @@ test('what cannot be encoded or decoded gets an error, and stops nothing', async
   await expect.poll(() => b.client.seen).toEqual([['next']])
 })
 
-test('connectionStateRecovery gets a warning, and adds no argument to events', async () => {
-  const { a, b } = await startServers({ connectionStateRecovery: {} })
-  a.io.emit('e', 1)
-  await expect.poll(() => [a.client.seen, b.client.seen]).toEqual([[['e', 1]], [['e', 1]]])
-  expect(a.warnings).toEqual([expect.stringMatching(/not supported/)])
+test('a server that has just started gets the acknowledgements of all clients', async () => {
+  const { member, a, b } = await startServers()
+  for (const { client } of [a, b]) client.socket.on('who', (ack) => ack('me'))
+  const worker = new Server({ adapter: createAdapter(new Program(member).cluster) })
+  onTestFinished(() => worker.sockets.adapter.close())
+  expect(await worker.timeout(30_000).emitWithAck('who')).toEqual(['me', 'me'])
+})
+
+test('an emitter is no server, refuses what needs one, and tells of a failed write', async () => {
+  const { member, a } = await startServers()
+  const program = new Program(member)
+  const logger = { warn() {}, info() {} }
+  const emitter = createEmitter(Promise.resolve(program.cluster), { logger })
+  expect(() => emitter.emit('e', () => {})).toThrow(/acknowledgements/)
+  expect(() => emitter.emit('disconnect')).toThrow(/reserved/)
+  emitter.emit('e', 1)
+  await emitter.flush()
+  await program.cluster.close()
+  await expect.poll(() => a.client.seen).toEqual([['e', 1]])
+  expect(await a.io.sockets.adapter.serverCount()).toBe(2)
+  emitter.emit('late')
+  await expect(emitter.flush()).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
+})
+
+describe('connection state recovery', () => {
+  const options = { connectionStateRecovery: {} }
+
+  /** The client of server `a` has got one event, and has then lost its connection. */
+  async function afterLoss(connectionStateRecovery = options.connectionStateRecovery) {
+    const servers = await startServers({ connectionStateRecovery })
+    const { io, client } = servers.a
+    io.emit('first')
+    await expect.poll(() => client.seen).toHaveLength(1)
+    await lose(client, io)
+    await io.fetchSockets()
+    return servers
+  }
+
+  test('a client that moves between busy servers gets each event once and in order', async () => {
+    const { a, b } = await startServers(options)
+    const servers = [a, b]
+    let count = 0
+    const emit = (): void => {
+      for (const [i, { io }] of servers.entries()) io.emit(`from${i}`, count)
+      count++
+      next = setImmediate(emit)
+    }
+    let next = setImmediate(emit)
+    onTestFinished(() => clearImmediate(next))
+    for (let move = 0; move < 6; move++) {
+      await new Promise((resolve) => a.client.socket.once('from0', resolve))
+      await lose(a.client, servers[move % 2]!.io)
+      expect(await resume(a.client, servers[(move + 1) % 2]!.url)).toBe(true)
+    }
+    clearImmediate(next)
+    const numbers = (name: string) => a.client.seen.filter(([e]) => e === name).map(([, n]) => n)
+    const all = Array.from({ length: count }, (_, i) => i)
+    await expect.poll(() => [numbers('from0'), numbers('from1')]).toEqual([all, all])
+  })
+
+  test.each([false, true])('a new server needs the history (compacted: %s)', async (compacts) => {
+    const { member, a, b } = await afterLoss()
+    b.io.emit('missed')
+    await Promise.all([a.io.close(), b.io.close()])
+    if (compacts) member.compact()
+    const { url, warnings } = await startServer(member, options)
+    expect(await resume(a.client, url)).toBe(!compacts)
+    expect([a.client.seen.some(([event]) => event === 'missed'), warnings]).toEqual([!compacts, []])
+  })
+
+  test('only one server takes a session, and only in its namespace', async () => {
+    const { a, b } = await afterLoss()
+    const pid = Reflect.get(a.client.socket, '_pid') as string
+    const offset = a.client.seen[0]![1] as string
+    expect(await b.io.of('/other').adapter.restoreSession(pid, offset)).toBeUndefined()
+    for (const bad of ['', 'x.0.0.0', 'x.0.999999999.0']) {
+      expect(await b.io.sockets.adapter.restoreSession('other', bad)).toBeUndefined()
+    }
+    const claims = [a, b].map(({ io }) => io.sockets.adapter.restoreSession(pid, offset))
+    expect((await Promise.all(claims)).filter(Boolean)).toHaveLength(1)
+  })
+
+  test('a session that has expired is not recovered', async () => {
+    const { a, b } = await afterLoss({ maxDisconnectionDuration: -1 })
+    expect(await resume(a.client, b.url)).toBe(false)
+  })
+
+  test('a socket is not recovered if one of its events could not be written', async () => {
+    const { a } = await afterLoss()
+    const { intercept } = a.program
+    a.program.intercept = async () => ({ status: status('permissionDenied', 'denied') })
+    a.io.emit('lost')
+    await expect.poll(() => a.warnings).toHaveLength(1)
+    a.program.intercept = intercept
+    expect(await resume(a.client, a.url)).toBe(false)
+  })
+
+  test('a socket is not recovered after more events than a server keeps', async () => {
+    const { a } = await afterLoss()
+    for (let i = 0; i < 17; i++) {
+      a.io.to('nobody').emit('large', 'x'.repeat(2 ** 20))
+      await a.io.fetchSockets()
+    }
+    expect([await resume(a.client, a.url), a.warnings]).toEqual([false, []])
+  })
 })
 
 test('servers hear each other again after their cluster was recreated', async () => {

@@ -16,6 +16,7 @@ import {
 } from '../adapter-options.ts'
 import { boundedKey, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
+import { ALL_KEYS, OperationOrder } from '../operation-order.ts'
 import { checkVersion } from '../versions.ts'
 import { StaleKeys } from './stale-keys.ts'
 
@@ -28,7 +29,8 @@ interface Header {
 
 const ADAPTER = 'raftbase/keyv'
 /** A method for many keys has this many calls in flight. */
-const BATCH_KEYS = 64
+const BATCH_KEYS = 256
+const ONE_STEP = { key: ALL_KEYS, hasSteps: false } as const
 /** A new cluster refuses a TTL with LEVEL_UNSUPPORTED until all its members have started. */
 const CANNOT_STORE = ['REQUEST_TOO_LARGE', 'NO_SPACE', 'LEVEL_UNSUPPORTED'] as const
 const SERIALIZED: Kind = {
@@ -48,6 +50,7 @@ export class KeyvRaftbase {
   readonly #root: string
   readonly #breaker: CircuitBreaker
   readonly #stale: StaleKeys
+  readonly #order = new OperationOrder()
   #isKeyv6 = false
   #ownerCount = 0
 
@@ -77,7 +80,11 @@ export class KeyvRaftbase {
   }
 
   /** Misses while the cluster is unavailable. */
-  async get<Value = string>(key: string): Promise<Value | undefined> {
+  get<Value = string>(key: string): Promise<Value | undefined> {
+    return this.#order.run(ONE_STEP, () => this.#get<Value>(key))
+  }
+
+  async #get<Value>(key: string): Promise<Value | undefined> {
     try {
       return (await this.#read(this.#keyOf(key))) as Value | undefined
     } catch (error) {
@@ -94,7 +101,11 @@ export class KeyvRaftbase {
    * Resolves with false if the cluster is unavailable or has no room for the value, so that the
    * request that computed the value still succeeds. The key's earlier value is then deleted.
    */
-  async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
+  set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
+    return this.#order.run(ONE_STEP, () => this.#set(key, value, ttlMs))
+  }
+
+  async #set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
     checkArgument('KeyvRaftbase.set', 'value', value, SERIALIZED)
     const prefix = this.#prefix
     const stored = this.#keyOf(key)
@@ -123,14 +134,20 @@ export class KeyvRaftbase {
   }
 
   /** Rejects while the cluster is unavailable, because false would mean that no value exists. */
-  async delete(key: string): Promise<boolean> {
+  delete(key: string): Promise<boolean> {
+    return this.#order.run(ONE_STEP, () => this.#delete(key))
+  }
+
+  async #delete(key: string): Promise<boolean> {
     const prefix = this.#prefix
     const stored = this.#keyOf(key)
     try {
       // The key of an expired entry exists for up to a second longer.
-      const wasLive = (await this.#read(stored)) !== undefined
-      const { count } = await this.#stale.replacing(stored, 'key', () => this.#remove(stored))
-      return wasLive && count > 0
+      const [value, { count }] = await Promise.all([
+        this.#read(stored),
+        this.#stale.replacing(stored, 'key', () => this.#remove(stored)),
+      ])
+      return value !== undefined && count > 0
     } catch (error) {
       this.#stale.addKey(stored, prefix)
       throw error
@@ -141,7 +158,9 @@ export class KeyvRaftbase {
   async clear(): Promise<void> {
     const prefix = this.#prefix
     try {
-      await this.#stale.replacing(prefix, 'prefix', () => this.#remove({ prefix }))
+      await this.#order.run(ONE_STEP, () =>
+        this.#stale.replacing(prefix, 'prefix', () => this.#remove({ prefix })),
+      )
     } catch (error) {
       this.#stale.addPrefix(prefix)
       throw error
@@ -149,24 +168,26 @@ export class KeyvRaftbase {
   }
 
   async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
-    return inBatches(keys, (key) => this.get<Value>(key))
+    return this.#each(keys, (key) => this.#get<Value>(key))
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
-    return inBatches(keys, (key) => this.has(key))
+    return (await this.getMany(keys)).map((value) => value !== undefined)
   }
 
   /** Resolves with a boolean for each entry. The two versions of Keyv declare different results. */
   async setMany<Result = boolean[]>(
     entries: { key: string; value: unknown; ttl?: number | undefined }[],
   ): Promise<Result> {
-    return (await inBatches(entries, ({ key, value, ttl }) => this.set(key, value, ttl))) as Result
+    return (await this.#each(entries, ({ key, value, ttl }) =>
+      this.#set(key, value, ttl),
+    )) as Result
   }
 
-  /** Resolves with whether all keys existed for Keyv 5, and with a boolean for each for Keyv 6. */
+  /** Resolves with whether any key existed for Keyv 5, and with a boolean for each for Keyv 6. */
   async deleteMany<Result = boolean>(keys: string[]): Promise<Result> {
-    const results = await inBatches(keys, (key) => this.delete(key))
-    return (this.#isKeyv6 ? results : results.every(Boolean)) as Result
+    const results = await this.#each(keys, (key) => this.#delete(key))
+    return (this.#isKeyv6 ? results : results.some(Boolean)) as Result
   }
 
   /** Yields the keys and values of this namespace. Throws while the cluster is unavailable. */
@@ -174,8 +195,10 @@ export class KeyvRaftbase {
     const prefix = this.#prefix
     let entries: ReturnType<Cluster['kv']['list']> | undefined
     for (;;) {
-      const { done, value: entry } = await this.#breaker.run((call) =>
-        (entries ??= this.#kv.list({ prefix, compacted: 'continue', ...call })).next(),
+      const { done, value: entry } = await this.#order.run(ONE_STEP, () =>
+        this.#breaker.run((call) =>
+          (entries ??= this.#kv.list({ prefix, compacted: 'continue', ...call })).next(),
+        ),
       )
       if (done === true) return
       const live = this.#stale.has(entry.key) ? undefined : liveEntry(entry.value)
@@ -195,6 +218,11 @@ export class KeyvRaftbase {
 
   get #prefix(): string {
     return `${this.#root}${keySegment(this.namespace ?? '')}/`
+  }
+
+  #each<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>) {
+    const hasSteps = items.length > BATCH_KEYS
+    return this.#order.run({ key: ALL_KEYS, hasSteps }, () => inBatches(items, work))
   }
 
   /** Keyv 6 passes on a key that is a number. */

@@ -1,7 +1,6 @@
 // The counters of fixed windows that all three rate limiters use. A counter is a disposable key,
 // and its window is that key's time to live.
 
-import { systemClock } from '../../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { CallOptions } from '../../../client/channel.ts'
 import type { Cluster } from '../../cluster.ts'
@@ -10,6 +9,7 @@ import type { Kinds } from '../../options.ts'
 import { ADAPTER_KINDS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
+import { type Access, ALL_KEYS } from '../operation-order.ts'
 
 export interface RateLimitOptions extends AdapterOptions {
   /**
@@ -58,16 +58,20 @@ export class Counters {
 
   /** Starts a window of `windowMs` if none is running. */
   add(key: string, by: number, windowMs: number): Promise<Count> {
-    return this.#run((call) => this.#add(key, by, windowMs, call))
+    return this.#run(key, (call) => this.#add(key, by, windowMs, call))
   }
 
-  /** Counts a hit, and restarts the window if `renewalMs` returns a time for the new count. */
+  /**
+   * Counts a hit, and restarts the window if `renewalMs` returns a time for the new count. If it does
+   * so for any count, it must for Infinity.
+   */
   addAndRenew(
     key: string,
     windowMs: number,
     renewalMs: (value: number) => number | undefined,
   ): Promise<Count> {
-    return this.#run(async (call) => {
+    if (renewalMs(Infinity) === undefined) return this.add(key, 1, windowMs)
+    return this.#runSteps(key, async (call) => {
       const count = await this.#add(key, 1, windowMs, call)
       const renewedMs = renewalMs(count.value)
       if (renewedMs === undefined) return count
@@ -80,7 +84,7 @@ export class Counters {
 
   /** Takes a hit back. A refund that comes after its window does not raise the next one's limit. */
   refund(key: string, windowMs: number): Promise<Count | undefined> {
-    return this.#run(async (call) => {
+    return this.#runSteps(key, async (call) => {
       const before = await this.#read(key, call)
       if (before === undefined || before.value <= 0) return before
       const after = await this.#add(key, -1, windowMs, call)
@@ -90,12 +94,12 @@ export class Counters {
   }
 
   read(key: string): Promise<Count | undefined> {
-    return this.#run((call) => this.#read(key, call))
+    return this.#run(key, (call) => this.#read(key, call))
   }
 
   async set(key: string, value: number, windowMs: number): Promise<Count> {
     const ttlSeconds = this.#seconds(windowMs)
-    await this.#run((call) =>
+    await this.#run(key, (call) =>
       this.#kv.put(key, value, { ttlSeconds, disposable: 'counter', ...call() }),
     )
     return { value, remainingMs: 1000 * ttlSeconds }
@@ -103,7 +107,8 @@ export class Counters {
 
   /** Resolves with true if a counter existed. */
   async delete(key: string | { readonly prefix: string }): Promise<boolean> {
-    return (await this.#run((call) => this.#kv.delete(key, call()))).count > 0
+    const covered = typeof key === 'string' ? key : ALL_KEYS
+    return (await this.#run(covered, (call) => this.#kv.delete(key, call()))).count > 0
   }
 
   /** Only a call that the circuit breaker runs may read this. */
@@ -126,12 +131,12 @@ export class Counters {
     return { value: Number(value), remainingMs: expiry.remainingMs }
   }
 
-  /** All calls of `work` together keep to the adapter's timeout. */
-  #run<T>(work: (call: () => CallOptions) => Promise<T>): Promise<T> {
-    return this.#breaker.run(({ timeoutMs = Infinity }) => {
-      const deadlineMs = systemClock.monotonicMs() + timeoutMs
-      return work(() => ({ timeoutMs: Math.max(1, deadlineMs - systemClock.monotonicMs()) }))
-    })
+  #run<T>(key: Access['key'], work: (call: () => CallOptions) => Promise<T>): Promise<T> {
+    return this.#breaker.runInOrder({ key, hasSteps: false }, work)
+  }
+
+  #runSteps<T>(key: string, work: (call: () => CallOptions) => Promise<T>): Promise<T> {
+    return this.#breaker.runInOrder({ key, hasSteps: true, isPerRequest: true }, work)
   }
 
   #seconds(ms: number): number {

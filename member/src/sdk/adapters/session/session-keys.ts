@@ -6,7 +6,7 @@ import { hasCode } from '../../../../../lib/errors.ts'
 import type { CallOptions } from '../../../client/channel.ts'
 import type { Keys } from '../../keys.ts'
 import { checkArgument, NAME } from '../../options.ts'
-import { ADAPTER_TIMEOUT_MS } from '../adapter-options.ts'
+import { isCloseEnough, type Lifetime } from './lifetime.ts'
 import {
   differOnlyInExpiry,
   parseSession,
@@ -19,35 +19,42 @@ const ATTEMPTS_MAX = 3
 /** A list asks for this many deadlines at a time. */
 const EXPIRIES_AT_ONCE = 100
 
-/** A write with 0 seconds deletes the session. */
-export interface SessionWrite {
+export interface SessionWrite extends Lifetime {
   readonly session: StoredSession
-  readonly ttlSeconds: number
+}
+
+/** The key had at least `leftMs` to live at the monotonic time `atMs`. */
+export interface SeenDeadline {
+  readonly atMs: number
+  readonly leftMs: number
 }
 
 /** One object serves one call of the store, whose timeout all attempts share. */
 export class SessionKeys {
   readonly #kv: Keys
   readonly #prefix: string
-  readonly #options: CallOptions
+  readonly #call: () => CallOptions
 
-  constructor(kv: Keys, prefix: string, options: CallOptions) {
+  constructor(kv: Keys, prefix: string, call: () => CallOptions) {
     this.#kv = kv
     this.#prefix = prefix
-    this.#options = options
+    this.#call = call
   }
 
-  async get(id: string): Promise<StoredSession | null> {
+  async get(id: string): Promise<{ session: StoredSession; seen: SeenDeadline } | undefined> {
     const key = this.#keyOf(id)
+    const options = this.#call()
+    const atMs = systemClock.monotonicMs()
     const [{ value }, expiry] = await Promise.all([
-      this.#kv.get(key, this.#options),
-      this.#kv.expiry(key, this.#options),
+      this.#kv.get(key, options),
+      this.#kv.expiry(key, options),
     ])
-    if (value === undefined) return null
+    if (value === undefined) return undefined
     const nowMs = systemClock.wallMs()
     const session = withExpiry(parseSession(value), expiry, nowMs)
-    // A key outlasts its cookie by up to a second.
-    return (remainingMsOf(session, nowMs) ?? Infinity) > 0 ? session : null
+    // A key outlasts a cookie with a fixed date.
+    if ((remainingMsOf(session, nowMs) ?? Infinity) <= 0) return undefined
+    return { session, seen: { atMs, leftMs: expiry?.remainingMs ?? 0 } }
   }
 
   /** The transaction makes the write conditional, so a delayed attempt overwrites nothing newer. */
@@ -64,14 +71,15 @@ export class SessionKeys {
 
   /**
    * Replaces a session that exists and that `accepts`, and otherwise returns false. If only its
-   * expiry has changed, it moves the deadline and writes no new value.
+   * expiry has changed, it writes no new value, and at most moves the deadline.
    */
   async replace(
     id: string,
-    { session, ttlSeconds }: SessionWrite,
+    write: SessionWrite,
     accepts: (stored: StoredSession) => boolean = () => true,
   ): Promise<boolean> {
     const key = this.#keyOf(id)
+    const { session, ttlSeconds } = write
     const text = JSON.stringify(session)
     return this.#repeat(async (options) => {
       const outcome = await this.#kv.transaction(async (transaction) => {
@@ -86,14 +94,14 @@ export class SessionKeys {
         return 'written'
       }, options)
       if (outcome !== 'unchanged') return outcome === 'written'
-      return (await this.#kv.touch(key, { ttlSeconds, ...options })) !== undefined
+      return this.#renew(key, write)
     })
   }
 
   /** Does nothing if the session does not exist. */
-  async touch(id: string, ttlSeconds: number): Promise<void> {
-    if (ttlSeconds === 0) return this.delete(id)
-    await this.#repeat((options) => this.#kv.touch(this.#keyOf(id), { ttlSeconds, ...options }))
+  async touch(id: string, lifetime: Lifetime): Promise<void> {
+    if (lifetime.ttlSeconds === 0) return this.delete(id)
+    await this.#repeat(() => this.#renew(this.#keyOf(id), lifetime))
   }
 
   async delete(id: string): Promise<void> {
@@ -104,19 +112,18 @@ export class SessionKeys {
     await this.#repeat((options) => this.#kv.delete({ prefix: this.#prefix }, options))
   }
 
-  async count(): Promise<number> {
-    let count = 0
-    for await (const _ of this.#entries()) count++
-    return count
+  ids(): Promise<string[]> {
+    return Array.fromAsync(this.#entries(), ({ key }) => key.slice(this.#prefix.length))
   }
 
   /** Returns every session with its `id`. Each request has the whole timeout. */
   async list(): Promise<StoredSession[]> {
+    const options = this.#call()
     const entries = await Array.fromAsync(this.#entries())
     const sessions: StoredSession[] = []
     for (let first = 0; first < entries.length; first += EXPIRIES_AT_ONCE) {
       const batch = entries.slice(first, first + EXPIRIES_AT_ONCE).map(async ({ key, value }) => {
-        const expiry = await this.#kv.expiry(key, this.#options)
+        const expiry = await this.#kv.expiry(key, options)
         const session = withExpiry(parseSession(value), expiry, systemClock.wallMs())
         return { ...session, id: key.slice(this.#prefix.length) }
       })
@@ -125,8 +132,16 @@ export class SessionKeys {
     return sessions
   }
 
+  /** Returns false if the key does not exist. */
+  async #renew(key: string, lifetime: Lifetime): Promise<boolean> {
+    const expiry = await this.#kv.expiry(key, this.#call())
+    if (isCloseEnough(expiry?.remainingMs ?? 0, lifetime)) return true
+    const { ttlSeconds } = lifetime
+    return (await this.#kv.touch(key, { ttlSeconds, ...this.#call() })) !== undefined
+  }
+
   #entries() {
-    return this.#kv.list({ prefix: this.#prefix, compacted: 'continue', ...this.#options })
+    return this.#kv.list({ prefix: this.#prefix, compacted: 'continue', ...this.#call() })
   }
 
   #keyOf(id: string): string {
@@ -135,18 +150,15 @@ export class SessionKeys {
   }
 
   async #repeat<T>(attempt: (options: CallOptions) => Promise<T>): Promise<T> {
-    let { timeoutMs = ADAPTER_TIMEOUT_MS } = this.#options
-    const endMs = systemClock.monotonicMs() + timeoutMs
     let doubt: unknown
     for (let count = 1; ; count++) {
       try {
-        return await attempt({ timeoutMs })
+        return await attempt(this.#call())
       } catch (error) {
         // A later failure says nothing about whether the earlier attempt was applied.
         if (!hasCode(error, 'OUTCOME_UNKNOWN')) throw doubt ?? error
         doubt = error
-        timeoutMs = endMs - systemClock.monotonicMs()
-        if (count === ATTEMPTS_MAX || timeoutMs <= 0) throw error
+        if (count === ATTEMPTS_MAX || this.#call().timeoutMs! <= 1) throw error
       }
     }
   }

@@ -2,7 +2,7 @@
 // The key's deadline is the only expiry that a touch moves, so the stored one may be out of date.
 
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import { type Expiry, TTL_SECONDS_MAX } from '../../expiry.ts'
+import type { Expiry } from '../../expiry.ts'
 import { checkArgument, type Kind } from '../../options.ts'
 
 /** A session as it is stored: the application's properties, and its cookie. */
@@ -53,19 +53,17 @@ export function remainingMsOf(session: StoredSession, nowMs: number): number | u
   return Number.isNaN(expiresMs) ? maxAgeMsOf(session) : expiresMs - nowMs
 }
 
-/** Rounds up, so that no session ends before its cookie. It returns 0 if the time has passed. */
-export function ttlSecondsOf(ms: number): number {
-  return Math.min(Math.max(0, Math.ceil(ms / 1000)), TTL_SECONDS_MAX)
-}
-
 /** Brings the expiry of a cookie with `maxAge` up to date with the deadline of its key. */
 export function withExpiry(
   session: StoredSession,
   expiry: Expiry | undefined,
   nowMs: number,
 ): StoredSession {
-  if (expiry === undefined || maxAgeMsOf(session) === undefined) return session
-  const expires = new Date(nowMs + expiry.remainingMs).toISOString()
+  const maxAgeMs = maxAgeMsOf(session)
+  if (expiry === undefined || maxAgeMs === undefined) return session
+  // The key's margin is no part of the cookie.
+  const leftMs = maxAgeMs > 0 ? Math.min(expiry.remainingMs, maxAgeMs) : expiry.remainingMs
+  const expires = new Date(nowMs + leftMs).toISOString()
   return { ...session, cookie: { ...session.cookie, expires } }
 }
 

@@ -3,8 +3,9 @@
 
 import { EventEmitter } from 'node:events'
 import { systemClock } from '../../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { TTL } from '../../expiry.ts'
-import type { Kinds } from '../../options.ts'
+import { checkArgument, FLAG, type Kind, type Kinds } from '../../options.ts'
 import {
   ADAPTER_KINDS,
   type AdapterOptions,
@@ -12,23 +13,30 @@ import {
   type ClusterSource,
 } from '../adapter-options.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
+import { type Access, ALL_KEYS } from '../operation-order.ts'
 import { loadExpressSession } from '../optional-peers.ts'
 import { checkVersion } from '../versions.ts'
-import { SessionKeys, type SessionWrite } from './session-keys.ts'
+import { HeldResponses } from './held-responses.ts'
+import { isCloseEnough, lifetimeOf } from './lifetime.ts'
+import { type SeenDeadline, SessionKeys, type SessionWrite } from './session-keys.ts'
 import {
   generationOf,
   maxAgeMsOf,
   remainingMsOf,
   type StoredSession,
   toStored,
-  ttlSecondsOf,
 } from './session-value.ts'
 
 export type { StoredSession } from './session-value.ts'
 
 export interface SessionStoreOptions extends AdapterOptions {
-  /** A session whose cookie has no expiry ends after this idle time. The default is one day. */
-  readonly ttlSeconds?: number | undefined
+  /**
+   * A session whose cookie has no expiry ends after this idle time. The default is one day. A
+   * function instead returns the seconds that any session has left, whatever its `maxAge`.
+   */
+  readonly ttlSeconds?: number | ((session: StoredSession) => number) | undefined
+  /** With true, only a save renews a session. */
+  readonly disableTouch?: boolean | undefined
 }
 
 export type SessionCallback<Result = void> = (error: Error | null, result?: Result) => void
@@ -40,16 +48,37 @@ interface ExpressStore {
   createSession(request: object, session: object): object
 }
 
-const KINDS: Kinds<SessionStoreOptions> = { ...ADAPTER_KINDS, ttlSeconds: TTL }
+const KINDS: Kinds<SessionStoreOptions> = {
+  ...ADAPTER_KINDS,
+  ttlSeconds: {
+    accepted: `${TTL.accepted}, or a function of the session`,
+    isValid: (value) => typeof value === 'function' || TTL.isValid(value),
+  },
+  disableTouch: FLAG,
+}
+const RETURNED_SECONDS: Kind = {
+  accepted: 'a function that returns a number of seconds for every session',
+  isValid: (value) => typeof value === 'number' && !Number.isNaN(value),
+}
 const TTL_SECONDS = 24 * 60 * 60
+/** After this time, a request reads the deadline again, because another may have shortened it. */
+const SEEN_MS_MAX = 1000
+const LISTING: Access = { key: ALL_KEYS, hasSteps: false }
 
-/** Keeps sessions in the cluster, under the prefix `session/` by default. */
+/**
+ * Keeps sessions in the cluster, under the prefix `session/` by default. Without a callback, a
+ * method returns a promise.
+ */
 export class SessionStore extends EventEmitter {
   readonly #prefix: string
-  readonly #ttlSeconds: number
+  readonly #ttlSeconds: NonNullable<SessionStoreOptions['ttlSeconds']>
+  readonly #isTouchEnabled: boolean
   readonly #breaker: CircuitBreaker
   /** The ID under which express-session loaded or saved each of its Session objects. */
   readonly #storedIds = new WeakMap<object, unknown>()
+  /** The deadline that each session had when it was read, until it is written. */
+  readonly #seen = new WeakMap<object, SeenDeadline | undefined>()
+  readonly #responses = new HeldResponses()
   #expressStore: ExpressStore | undefined
 
   constructor(cluster: ClusterSource, options: SessionStoreOptions = {}) {
@@ -59,62 +88,87 @@ export class SessionStore extends EventEmitter {
     const { prefix = 'session/', ttlSeconds = TTL_SECONDS, timeoutMs, logger } = options
     this.#prefix = prefix
     this.#ttlSeconds = ttlSeconds
+    this.#isTouchEnabled = options.disableTouch !== true
     const report = { adapter: 'raftbase/session', consequence: 'requests with a session fail' }
     this.#breaker = new CircuitBreaker(cluster, { prefix, timeoutMs, logger, ...report })
   }
 
-  /** Calls back with null if the session does not exist or has expired. */
-  get<Session = StoredSession>(id: string, callback: SessionCallback<Session | null>): void {
-    this.#answer(callback, (keys) => keys.get(id) as Promise<Session | null>)
+  /** The result is null if the session does not exist or has expired. */
+  get<Session = StoredSession>(id: string): Promise<Session | null>
+  get<Session = StoredSession>(id: string, callback: SessionCallback<Session | null>): void
+  get(id: string, callback?: SessionCallback<StoredSession | null>): unknown {
+    const read = this.#run({ key: id, hasSteps: false }, async (keys) => {
+      const found = await keys.get(id)
+      if (found !== undefined) this.#seen.set(found.session, found.seen)
+      return found?.session ?? null
+    })
+    return answer(read, callback)
   }
 
   /**
    * Creates or replaces a session. If express-session loaded or saved the session and it has since
    * been destroyed, it stays destroyed, so that a slow request cannot undo a logout.
    */
-  set(id: string, session: object, callback?: SessionCallback): void {
-    this.#answer(callback, async (keys) => {
-      if (this.#storedIds.get(session) === id) {
-        await keys.replace(id, this.#renewed(session))
-        return
-      }
-      await keys.upsert(id, this.#untilExpiry(session))
-      // Only express-session's objects have `req`. Others may be used to create a session again.
-      if ('req' in session) this.#storedIds.set(session, id)
-    })
+  set(id: string, session: object): Promise<void>
+  set(id: string, session: object, callback?: SessionCallback): void
+  set(id: string, session: object, callback?: SessionCallback): unknown {
+    return answer(this.#set(id, session), callback)
   }
 
   /** Replaces a session of @fastify/session. Fails with ENOENT if it was destroyed or regenerated. */
-  compareAndSet(id: string, generation: string, session: object, callback: SessionCallback): void {
-    this.#answer(callback, async (keys) => {
-      const accepts = (stored: StoredSession): boolean => generationOf(stored, id) === generation
-      if (await keys.replace(id, this.#untilExpiry(session), accepts)) return
-      const error = new Error('the session has expired, or was destroyed or regenerated')
-      throw Object.assign(error, { code: 'ENOENT' })
-    })
+  compareAndSet(id: string, generation: string, session: object, callback: SessionCallback): void
+  compareAndSet(
+    id: string,
+    generation: string,
+    session: object,
+    callback?: SessionCallback,
+  ): unknown {
+    return answer(this.#compareAndSet(id, generation, session), callback)
   }
 
   /** Restarts the idle time of a session that exists, without writing its value. */
-  touch(id: string, session: object, callback?: SessionCallback): void {
-    this.#answer(callback, (keys) => keys.touch(id, this.#renewed(session).ttlSeconds))
+  touch(id: string, session: object): Promise<void>
+  touch(id: string, session: object, callback?: SessionCallback): void
+  touch(id: string, session: object, callback?: SessionCallback): unknown {
+    return answer(this.#touch(id, session), callback)
   }
 
-  destroy(id: string, callback?: SessionCallback): void {
-    this.#answer(callback, (keys) => keys.delete(id))
+  destroy(id: string): Promise<void>
+  destroy(id: string, callback?: SessionCallback): void
+  destroy(id: string, callback?: SessionCallback): unknown {
+    const deleted = this.#run({ key: id, hasSteps: true }, (keys) => keys.delete(id))
+    this.#responses.holdAllOf(id, deleted)
+    return answer(deleted, callback)
   }
 
-  /** Calls back with an array of all sessions, each with its `id`. */
-  all<Session = StoredSession>(callback: SessionCallback<Session[]>): void {
-    this.#answer(callback, (keys) => keys.list() as Promise<Session[]>)
+  /** The result is an array of all sessions, each with its `id`. */
+  all<Session = StoredSession>(): Promise<Session[]>
+  all<Session = StoredSession>(callback: SessionCallback<Session[]>): void
+  all(callback?: SessionCallback<StoredSession[]>): unknown {
+    const sessions = this.#run(LISTING, (keys) => keys.list())
+    return answer(sessions, callback)
   }
 
-  length(callback: SessionCallback<number>): void {
-    this.#answer(callback, (keys) => keys.count())
+  ids(): Promise<string[]>
+  ids(callback: SessionCallback<string[]>): void
+  ids(callback?: SessionCallback<string[]>): unknown {
+    const ids = this.#run(LISTING, (keys) => keys.ids())
+    return answer(ids, callback)
+  }
+
+  length(): Promise<number>
+  length(callback: SessionCallback<number>): void
+  length(callback?: SessionCallback<number>): unknown {
+    const count = this.#run(LISTING, async (keys) => (await keys.ids()).length)
+    return answer(count, callback)
   }
 
   /** Deletes every key with the store's prefix. */
-  clear(callback?: SessionCallback): void {
-    this.#answer(callback, (keys) => keys.clear())
+  clear(): Promise<void>
+  clear(callback?: SessionCallback): void
+  clear(callback?: SessionCallback): unknown {
+    const cleared = this.#run({ key: ALL_KEYS, hasSteps: true }, (keys) => keys.clear())
+    return answer(cleared, callback)
   }
 
   /** This method and the next two are those of express-session's `Store`, and need that package. */
@@ -129,7 +183,10 @@ export class SessionStore extends EventEmitter {
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the type is express-session's
   createSession<Session = StoredSession>(request: object, session: object): Session {
     const created = this.#express.createSession.call(this, request, session)
-    this.#storedIds.set(created, Reflect.get(created, 'id'))
+    const id: unknown = Reflect.get(created, 'id')
+    this.#storedIds.set(created, id)
+    this.#seen.set(created, this.#seen.get(session))
+    this.#responses.track(request, id)
     return created as Session
   }
 
@@ -141,40 +198,99 @@ export class SessionStore extends EventEmitter {
     return this.#expressStore
   }
 
-  #untilExpiry(given: object): SessionWrite {
-    const session = toStored(given)
-    const remainingMs = remainingMsOf(session, systemClock.wallMs())
-    return { session, ttlSeconds: ttlSecondsOf(remainingMs ?? 1000 * this.#ttlSeconds) }
+  async #set(id: string, session: object): Promise<void> {
+    // Only express-session's objects have `req`. Others may be used to create a session again.
+    const request = (session as { readonly req?: unknown } | null)?.req
+    const isStored = (): boolean => this.#storedIds.get(session) === id
+    const write = this.#writeOf(session, { restarts: isStored(), mayRoll: request !== undefined })
+    // With `resave`, every request saves the session that it has loaded.
+    const isPerRequest = this.#seen.delete(session) && isStored()
+    const saved = this.#run({ key: id, hasSteps: true, isPerRequest }, async (keys) => {
+      await (isStored() ? keys.replace(id, write) : keys.upsert(id, write))
+      if (request !== undefined) this.#storedIds.set(session, id)
+    })
+    const socket = this.#responses.track(request, id)
+    if (socket !== undefined) this.#responses.hold(socket, saved)
+    await saved
+  }
+
+  async #compareAndSet(id: string, generation: string, session: object): Promise<void> {
+    const write = this.#writeOf(session, { restarts: false, mayRoll: true })
+    const accepts = (stored: StoredSession): boolean => generationOf(stored, id) === generation
+    if (await this.#renew(id, (keys) => keys.replace(id, write, accepts))) return
+    const error = new Error('the session has expired, or was destroyed or regenerated')
+    throw Object.assign(error, { code: 'ENOENT' })
+  }
+
+  async #touch(id: string, session: object): Promise<void> {
+    if (!this.#isTouchEnabled) return
+    const write = this.#writeOf(session, { restarts: true, mayRoll: true })
+    const seen = this.#seen.get(session)
+    if (seen !== undefined && this.#storedIds.get(session) === id) {
+      const ageMs = systemClock.monotonicMs() - seen.atMs
+      if (ageMs < SEEN_MS_MAX && isCloseEnough(seen.leftMs - ageMs, write)) return
+    }
+    this.#seen.delete(session)
+    await this.#renew(id, (keys) => keys.touch(id, write))
   }
 
   /**
-   * express-session renews the cookie when the response begins, and the session when it ends. After
-   * a long stream, the cookie's date would therefore end a session that is still in use.
+   * Copies the session, which the application may change while the write waits. With `restarts`,
+   * the cookie's `maxAge` counts from now. express-session renews the cookie when the response
+   * begins, so after a long stream its date would end a session that is still in use.
    */
-  #renewed(given: object): SessionWrite {
-    const write = this.#untilExpiry(given)
-    const maxAgeMs = maxAgeMsOf(write.session)
-    return maxAgeMs === undefined ? write : { ...write, ttlSeconds: ttlSecondsOf(maxAgeMs) }
+  #writeOf(given: object, how: { restarts: boolean; mayRoll: boolean }): SessionWrite {
+    try {
+      const session = toStored(given)
+      if (typeof this.#ttlSeconds === 'function') {
+        const seconds = this.#ttlSeconds(session)
+        checkArgument('SessionStore', 'ttlSeconds', seconds, RETURNED_SECONDS)
+        return { session, ...lifetimeOf(1000 * seconds, { hasMargin: false }) }
+      }
+      const neededMs =
+        (how.restarts ? maxAgeMsOf(session) : undefined) ??
+        remainingMsOf(session, systemClock.wallMs()) ??
+        1000 * this.#ttlSeconds
+      const hasMargin = how.mayRoll && this.#isTouchEnabled
+      return { session, ...lifetimeOf(neededMs, { hasMargin }) }
+    } catch (error) {
+      if (error instanceof RaftbaseError) this.#breaker.report(error)
+      throw error
+    }
   }
 
-  /** Without a callback, a failure is not lost, because the circuit breaker reports it. */
-  #answer<Result>(
-    callback: SessionCallback<Result> | undefined,
-    operation: (keys: SessionKeys) => Promise<Result>,
-  ): void {
-    const respond = async (): Promise<void> => {
-      let result: Result
-      try {
-        result = await this.#breaker.run((options) =>
-          operation(new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, options)),
-        )
-      } catch (error) {
-        return callback?.(withStatus(error as Error))
-      }
-      callback?.(null, result)
-    }
-    void respond()
+  #renew<T>(id: string, operation: (keys: SessionKeys) => Promise<T>): Promise<T> {
+    return this.#run({ key: id, hasSteps: true, isPerRequest: true }, operation)
   }
+
+  #run<T>(access: Access, operation: (keys: SessionKeys) => Promise<T>): Promise<T> {
+    return this.#breaker.runInOrder(access, (call) =>
+      operation(new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, call)),
+    )
+  }
+}
+
+function answer<T>(result: Promise<T>, callback?: SessionCallback<T>): Promise<T> | undefined {
+  if (typeof callback === 'function') {
+    void callBack(result, callback)
+    return undefined
+  }
+  const answered: Promise<T> = result.catch((error: Error) => {
+    // `req.session.destroy()` drops the promise, and the circuit breaker has reported this failure.
+    if (error instanceof RaftbaseError) answered.catch(() => undefined)
+    throw withStatus(error)
+  })
+  return answered
+}
+
+async function callBack<T>(result: Promise<T>, callback: SessionCallback<T>): Promise<void> {
+  let value: T
+  try {
+    value = await result
+  } catch (error) {
+    return callback(withStatus(error as Error))
+  }
+  callback(null, value)
 }
 
 /** The default error handlers of Express and Fastify respond with an error's `statusCode`. */

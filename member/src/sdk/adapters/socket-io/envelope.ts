@@ -7,14 +7,21 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 
 const NEWLINE = 0x0a
+/** The type of Socket.IO's packets that carry an event. */
+export const EVENT_PACKET = 2
 
 export interface Header {
-  /** `hello` is a first heartbeat, which every server answers with `alive`. */
-  readonly kind: 'hello' | 'alive' | 'bye' | 'message' | 'answer'
+  /**
+   * `hello` is a first heartbeat, which every server answers with `alive`. `session` and `claim`
+   * belong to recovery.ts. A server ignores a kind that it does not know.
+   */
+  readonly kind: 'hello' | 'alive' | 'bye' | 'message' | 'answer' | 'session' | 'claim'
   readonly from: string
   /** Without it, the envelope is meant for all other servers. */
   readonly to?: string | undefined
   readonly namespace?: string
+  /** A server numbers the envelopes that recovery needs, from 1. */
+  readonly number?: number | undefined
 }
 
 export interface Envelope extends Header {

@@ -6,8 +6,10 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 import { TIMEOUT_MS } from '../../../client/caller.ts'
 import type { CallOptions } from '../../../client/channel.ts'
+import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from '../../topics/layout.ts'
 import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { CircuitBreaker } from '../circuit-breaker.ts'
+import type { Position, Posted } from './backlog.ts'
 import { decodeEnvelope, encodeEnvelope, type Envelope, type Header } from './envelope.ts'
 import { type Answer, Peers } from './peers.ts'
 
@@ -23,6 +25,8 @@ export interface LinkOptions extends Omit<AdapterOptions, 'prefix'> {
 }
 
 export interface LinkListener {
+  /** Is called first for every envelope, whoever sent it and whoever it is meant for. */
+  posted(posted: Posted): void
   received(namespace: string, from: string, body: unknown): void
   /** The subscription has started again, and messages may have been missed. */
   missed(): void
@@ -36,9 +40,9 @@ export interface Question {
 }
 
 export class Link {
-  readonly #id = randomId()
+  readonly id = randomId()
   readonly #topic: string
-  readonly #timeoutMs: number
+  readonly timeoutMs: number
   readonly #listener: LinkListener
   readonly #breaker: CircuitBreaker
   readonly #peers = new Peers()
@@ -49,7 +53,7 @@ export class Link {
 
   constructor(cluster: ClusterSource, options: LinkOptions, listener: LinkListener) {
     this.#topic = options.topic
-    this.#timeoutMs = options.timeoutMs ?? ADAPTER_TIMEOUT_MS
+    this.timeoutMs = options.timeoutMs ?? ADAPTER_TIMEOUT_MS
     this.#listener = listener
     this.#breaker = new CircuitBreaker(cluster, {
       ...options,
@@ -70,10 +74,39 @@ export class Link {
     return this.#peers.count
   }
 
+  /** Resolves once the other servers have had the time to answer this one's hello. */
+  async discovered(): Promise<void> {
+    const greetedAtMs = this.#greetedAtMs ?? (await this.#breaker.run((call) => this.#beat(call)))
+    const leftMs = greetedAtMs + DISCOVERY_MS - systemClock.monotonicMs()
+    if (leftMs > 0) await this.#pause(leftMs)
+  }
+
+  /** Yields the envelopes of the revisions [low, high). The topic must have a message at `high`. */
+  async *history(low: number, high: number): AsyncGenerator<Posted> {
+    const prefix = prefixOf(this.#topic)
+    const late = new AbortController()
+    const message = 'a socket was not recovered, because its events were not read within timeoutMs'
+    const timer = systemTimers.after(this.timeoutMs, () =>
+      late.abort(new RaftbaseError('TIMEOUT', message)),
+    )
+    try {
+      const options = { prefix, since: low - 1, signal: late.signal }
+      for await (const change of this.#breaker.handle.cluster.watch(options)) {
+        const { revision, key } = change
+        if (revision >= high) return
+        if (change.type !== 'put' || key.length !== prefix.length + PUBLISHER_ID_LENGTH) continue
+        yield* messagesOf(change.entry).map((bytes, index) => postedAt({ revision, index }, bytes))
+      }
+      throw closedError()
+    } finally {
+      timer.cancel()
+    }
+  }
+
   /** Throws if the body cannot be encoded. Any later failure is reported. */
   send(namespace: string, body: unknown, to?: string): void {
-    const bytes = this.#encode({ kind: 'message', namespace, to }, body)
-    this.#post(bytes).catch((error: unknown) => this.report(error))
+    const bytes = this.encode({ kind: 'message', namespace, to }, body)
+    this.post(bytes).catch((error: unknown) => this.report(error))
   }
 
   /** Adds the answers of all other servers to `items`, which keeps them even after a failure. */
@@ -86,8 +119,9 @@ export class Link {
   /** Never rejects. If the items cannot be sent, the other server is told why. */
   async answer(to: string, requestId: string, items: readonly unknown[]): Promise<void> {
     const partCount = Math.max(1, Math.ceil(items.length / PART_ITEMS))
+    const isUndefined = items.length === 1 && items[0] === undefined
     const post = async (part: Pick<Answer, 'items' | 'failure'>): Promise<void> =>
-      this.#post(this.#encode({ kind: 'answer', to }, { requestId, partCount, ...part }))
+      this.post(this.encode({ kind: 'answer', to }, { requestId, partCount, isUndefined, ...part }))
     try {
       const starts = Array.from({ length: partCount }, (_, part) => part * PART_ITEMS)
       await Promise.all(starts.map((at) => post({ items: items.slice(at, at + PART_ITEMS) })))
@@ -113,24 +147,22 @@ export class Link {
     if (this.#closed.signal.aborted) return
     this.#closed.abort()
     if (this.#breaker.isOpen) return
-    const bye = this.#encode({ kind: 'bye' })
+    const bye = this.encode({ kind: 'bye' })
     // This fails if the whole cluster is stopping. Other servers notice the missing heartbeats.
-    await this.#post(bye, { timeoutMs: this.#timeoutMs }).catch(() => undefined)
+    await this.post(bye, { timeoutMs: this.timeoutMs }).catch(() => undefined)
   }
 
   async #ask(question: Question, items: unknown[]): Promise<void> {
     const { namespace, requestId, body, timeoutMs } = question
-    if (this.#closed.signal.aborted) {
-      throw new RaftbaseError('SHUTTING_DOWN', 'the Socket.IO server or its cluster is closed')
-    }
-    const bytes = this.#encode({ kind: 'message', namespace }, body)
-    const greetedAtMs = this.#greetedAtMs ?? (await this.#breaker.run((call) => this.#beat(call)))
-    const leftMs = greetedAtMs + DISCOVERY_MS - systemClock.monotonicMs()
-    if (leftMs > 0) await this.#pause(leftMs)
+    if (this.#closed.signal.aborted) throw closedError()
+    const bytes = this.encode({ kind: 'message', namespace }, body)
+    // Without a wait, the request keeps its place among this server's messages.
+    const sinceMs = systemClock.monotonicMs() - (this.#greetedAtMs ?? Infinity)
+    if (sinceMs < DISCOVERY_MS) await this.discovered()
     if (this.#peers.count === 0) return
     const collected = this.#peers.collect(requestId, items, timeoutMs)
     this.#breaker
-      .run((options) => this.#post(bytes, options))
+      .run((options) => this.post(bytes, options))
       .catch((error: unknown) => this.#peers.fail(requestId, error))
     await collected
   }
@@ -150,13 +182,13 @@ export class Link {
     })
   }
 
-  #encode(header: Omit<Header, 'from'>, body?: unknown): Uint8Array {
-    return encodeEnvelope({ ...header, from: this.#id }, body)
+  encode(header: Omit<Header, 'from'>, body?: unknown): Uint8Array {
+    return encodeEnvelope({ ...header, from: this.id }, body)
   }
 
   /** Nobody waits for an event, so by default it may outlast a longer outage than a request. */
-  async #post(bytes: Uint8Array, options?: CallOptions): Promise<void> {
-    const timeoutMs = options?.timeoutMs ?? Math.max(TIMEOUT_MS, this.#timeoutMs)
+  async post(bytes: Uint8Array, options?: CallOptions): Promise<void> {
+    const timeoutMs = options?.timeoutMs ?? Math.max(TIMEOUT_MS, this.timeoutMs)
     await this.#breaker.handle.whenOpen(timeoutMs, (cluster, call) =>
       cluster.publish(this.#topic, bytes, call),
     )
@@ -165,14 +197,14 @@ export class Link {
   /** Returns the time of the first hello. */
   async #beat(options: CallOptions): Promise<number> {
     const kind = this.#greetedAtMs === undefined ? 'hello' : 'alive'
-    await this.#post(this.#encode({ kind }), options)
+    await this.post(this.encode({ kind }), options)
     this.#greetedAtMs ??= systemClock.monotonicMs()
     return this.#greetedAtMs
   }
 
   async #keepBeating(): Promise<void> {
     while (!this.#closed.signal.aborted) {
-      await this.#beat({ timeoutMs: this.#timeoutMs }).catch((error: unknown) => {
+      await this.#beat({ timeoutMs: this.timeoutMs }).catch((error: unknown) => {
         if (!this.#closed.signal.aborted) this.report(error)
       })
       await this.#pause(HEARTBEAT_MS)
@@ -186,7 +218,11 @@ export class Link {
         const subscription = this.#breaker.handle.cluster.subscribe(this.#topic, { signal })
         await subscription.started
         if (!isFirst) this.#listener.missed()
-        for await (const { bytes } of subscription) this.#receive(bytes)
+        let position = { revision: 0, index: 0 }
+        for await (const { revision, bytes } of subscription) {
+          position = { revision, index: revision === position.revision ? position.index + 1 : 0 }
+          this.#receive(position, bytes)
+        }
         // Only the closing of the cluster ends a subscription without an error.
         this.#closed.abort()
       } catch (error) {
@@ -199,11 +235,13 @@ export class Link {
     }
   }
 
-  #receive(bytes: Uint8Array): void {
+  #receive(position: Position, bytes: Uint8Array): void {
     try {
-      const envelope = decodeEnvelope(bytes)
+      const posted = postedAt(position, bytes)
+      this.#listener.posted(posted)
+      const { envelope } = posted
       const { kind, from } = envelope
-      if (from !== this.#id) this.#receiveFromPeer(envelope)
+      if (from !== this.id) this.#receiveFromPeer(envelope)
       else if (kind === 'alive' && envelope.to === undefined) this.#peers.heardOwnHeartbeat()
     } catch (error) {
       this.report(error)
@@ -211,16 +249,24 @@ export class Link {
   }
 
   #receiveFromPeer(envelope: Envelope): void {
-    const { kind, from, to = this.#id, namespace = '/' } = envelope
+    const { kind, from, to = this.id, namespace = '/' } = envelope
     if (kind === 'hello' || kind === 'alive') this.#peers.add(from)
     else if (kind === 'bye') this.#peers.remove(from)
     else this.#peers.heard(from)
-    if (to !== this.#id || this.#closed.signal.aborted) return
+    if (to !== this.id || this.#closed.signal.aborted) return
     if (kind === 'message') this.#listener.received(namespace, from, envelope.readBody())
     else if (kind === 'answer') this.#peers.answer(from, envelope.readBody() as Answer)
     else if (kind === 'hello') {
-      const reply = this.#encode({ kind: 'alive', to: from })
-      this.#post(reply).catch((error: unknown) => this.report(error))
+      const reply = this.encode({ kind: 'alive', to: from })
+      this.post(reply).catch((error: unknown) => this.report(error))
     }
   }
+}
+
+function postedAt({ revision, index }: Position, bytes: Uint8Array): Posted {
+  return { revision, index, bytes: bytes.length, envelope: decodeEnvelope(bytes) }
+}
+
+function closedError(): RaftbaseError {
+  return new RaftbaseError('SHUTTING_DOWN', 'the Socket.IO server or its cluster is closed')
 }

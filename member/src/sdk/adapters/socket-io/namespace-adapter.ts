@@ -10,9 +10,11 @@ import {
   type ClusterResponse,
   MessageType,
   type Room,
+  type Session,
 } from 'socket.io-adapter'
 import { randomId } from '../../../../../lib/prng.ts'
 import type { Link } from './link.ts'
+import { isRecoverable, type Recovery, type SavedSession } from './recovery.ts'
 
 /** Socket.IO's other adapters wait this long for the answers to a request. */
 const REQUEST_MS = 5000
@@ -20,19 +22,35 @@ const REQUEST_MS = 5000
 /** The parts of Socket.IO's namespace that are used here. */
 export interface Namespace {
   readonly name: string
-  readonly server: { readonly _opts?: { readonly connectionStateRecovery?: unknown } }
+  readonly server: {
+    readonly _opts?: {
+      readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number }
+    }
+  }
   readonly sockets: ReadonlyMap<string, { readonly conn: { close(): unknown } }>
+}
+
+/** The parts that all namespaces of a server share. */
+export interface Shared {
+  readonly link: Link
+  readonly recovery: Recovery | undefined
 }
 
 export class NamespaceAdapter extends ClusterAdapter {
   readonly #namespace: Namespace
   readonly #link: Link
   readonly #onClose: () => Promise<void>
+  readonly #recovery: Recovery | undefined
+  /** The sockets that have missed events, and so cannot be recovered. */
+  #dropped = new Set<string>()
+  /** Socket.IO asks for the number of servers directly after each `broadcastWithAck`. */
+  #serversToAck: Promise<number> | undefined
 
-  constructor(namespace: Namespace, link: Link, onClose: () => Promise<void>) {
+  constructor(namespace: Namespace, { link, recovery }: Shared, onClose: () => Promise<void>) {
     super(namespace)
     this.#namespace = namespace
     this.#link = link
+    this.#recovery = recovery
     this.#onClose = onClose
   }
 
@@ -41,14 +59,39 @@ export class NamespaceAdapter extends ClusterAdapter {
   }
 
   override serverCount(): Promise<number> {
-    return Promise.resolve(1 + this.#link.peerCount)
+    const count = this.#serversToAck ?? Promise.resolve(1 + this.#link.peerCount)
+    this.#serversToAck = undefined
+    return count
+  }
+
+  /** Returns the rooms of all servers, as the Redis adapter's method does. */
+  async allRooms(): Promise<Set<Room>> {
+    const sockets = (await this.fetchSockets({ rooms: new Set() })) as { rooms: Iterable<Room> }[]
+    return new Set(sockets.flatMap(({ rooms }) => Array.from(rooms)))
+  }
+
+  override persistSession(session: SavedSession): void {
+    try {
+      if (!this.#dropped.delete(session.sid)) this.#recovery?.persist(this.#namespace.name, session)
+    } catch (error) {
+      this.#link.report(error)
+    }
+  }
+
+  /** Socket.IO accepts a missing session, although its type does not say so. It hides errors. */
+  override async restoreSession(pid: string, offset: string): Promise<Session> {
+    const restoring = this.#recovery?.restore(this.#namespace.name, pid, offset)
+    return (await restoring?.catch((error: unknown) => this.#link.report(error))) as Session
   }
 
   // These four methods are not async, so that the caller of `emit` can catch their errors.
 
   override broadcast(packet: unknown, opts: BroadcastOptions): Promise<void> {
-    this.#forward(MessageType.BROADCAST, opts, { packet })
-    Adapter.prototype.broadcast.call(this, packet, opts)
+    const data = { packet, opts: encodeOptions(opts) }
+    const recovery = isRecoverable(data) ? this.#recovery : undefined
+    if (recovery === undefined) this.#forward(MessageType.BROADCAST, opts, { packet })
+    else recovery.send(this.#namespace.name, data)
+    Adapter.prototype.broadcast.call(this, recovery?.withOffset(packet) ?? packet, opts)
     return Promise.resolve()
   }
 
@@ -77,8 +120,13 @@ export class NamespaceAdapter extends ClusterAdapter {
     ack: (...args: unknown[]) => void,
   ): void {
     super.broadcastWithAck(packet, opts, countClients, ack)
-    // Socket.IO waits for a count from every server, even for a local event.
-    if (opts.flags?.local === true) for (let i = 0; i < this.#link.peerCount; i++) countClients(0)
+    const count = async (): Promise<number> => {
+      if (opts.flags?.local === true) return 1
+      await this.#link.discovered()
+      return 1 + this.#link.peerCount
+    }
+    // The link has reported the failure. Socket.IO handles no rejection, but times out on this count.
+    this.#serversToAck = count().catch(() => Infinity)
   }
 
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
@@ -110,14 +158,16 @@ export class NamespaceAdapter extends ClusterAdapter {
     if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) {
       return this.onMessage(message)
     }
-    // The base class would add an argument for connection state recovery, which is not supported.
+    const { packet } = message.data
+    const recovery = isRecoverable(message.data) ? this.#recovery : undefined
     const { rooms, except, flags } = message.data.opts
     const opts = { rooms: new Set(rooms), except: new Set(except), flags }
-    Adapter.prototype.broadcast.call(this, message.data.packet, opts)
+    Adapter.prototype.broadcast.call(this, recovery?.withOffset(packet) ?? packet, opts)
   }
 
   /** Clients reconnect by themselves after this, unlike after `disconnectSockets`. */
   dropConnections(): void {
+    this.#dropped = new Set(this.#namespace.sockets.keys())
     for (const socket of this.#namespace.sockets.values()) socket.conn.close()
   }
 
@@ -166,6 +216,6 @@ export function answerWithoutNamespace(link: Link, message: ClusterMessage): voi
   }
 }
 
-function encodeOptions({ rooms, except = new Set(), flags }: BroadcastOptions) {
+function encodeOptions({ rooms, except = new Set(), flags = {} }: BroadcastOptions) {
   return { rooms: [...rooms], except: [...except], flags }
 }

@@ -14,6 +14,8 @@ export interface Answer {
   readonly requestId: string
   readonly items: readonly unknown[]
   readonly partCount: number
+  /** True if the only item is undefined, which JSON has turned into null. */
+  readonly isUndefined?: boolean
   /** The reason why the server could not send its answer. */
   readonly failure?: string
 }
@@ -71,7 +73,7 @@ export class Peers {
   }
 
   /** Ignores an answer that comes too late, or from a server that started after the request. */
-  answer(peer: string, { requestId, items, partCount, failure }: Answer): void {
+  answer(peer: string, { requestId, items, partCount, isUndefined, failure }: Answer): void {
     const request = this.#requests.get(requestId)
     const arrived = request?.awaited.get(peer)
     if (request === undefined || arrived === undefined) return
@@ -79,7 +81,7 @@ export class Peers {
       const message = `another Socket.IO server could not send its answer: ${failure}`
       return request.end(new RaftbaseError('INVALID_ARGUMENT', message))
     }
-    request.items.push(...items)
+    request.items.push(...(isUndefined === true ? [undefined] : items))
     if (arrived + 1 < partCount) request.awaited.set(peer, arrived + 1)
     else stopAwaiting(request, peer)
   }

@@ -11,14 +11,19 @@ import {
   type ClusterSource,
 } from '../adapter-options.ts'
 import { checkVersion } from '../versions.ts'
+import { type Emitter, emitterOf } from './emitter.ts'
 import { Link, type LinkOptions } from './link.ts'
 import { answerWithoutNamespace, type Namespace, NamespaceAdapter } from './namespace-adapter.ts'
+import { Recovery } from './recovery.ts'
+
+export type { Emitter } from './emitter.ts'
 
 export interface SocketIoOptions extends Omit<AdapterOptions, 'prefix'> {
   /** Servers with the same topic share their clients. The default is `socket.io`. */
   readonly topic?: string | undefined
 }
 
+const DEFAULT_TOPIC = 'socket.io'
 const { prefix: _, ...SHARED_KINDS } = ADAPTER_KINDS
 const KINDS: Kinds<SocketIoOptions> = { topic: TOPIC, ...SHARED_KINDS }
 
@@ -29,7 +34,7 @@ export function createAdapter(
 ): (namespace: object) => Adapter {
   checkAdapterArguments('createAdapter', cluster, options, KINDS)
   checkVersion('createAdapter', ['socket.io'], options)
-  const linkOptions = { ...options, topic: options.topic ?? 'socket.io' }
+  const linkOptions = { ...options, topic: options.topic ?? DEFAULT_TOPIC }
   const servers = new WeakMap<object, ServerAdapters>()
   // Socket.IO calls this with `new`, which an arrow function does not allow.
   return function adapterOf(given) {
@@ -43,19 +48,31 @@ export function createAdapter(
   }
 }
 
+/** Returns an emitter for a process without a Socket.IO server. Its `timeoutMs` is 10,000 by default. */
+export function createEmitter(cluster: ClusterSource, options: SocketIoOptions = {}): Emitter {
+  checkAdapterArguments('createEmitter', cluster, options, KINDS)
+  return emitterOf(cluster, { ...options, topic: options.topic ?? DEFAULT_TOPIC })
+}
+
 /** The adapters of one server's namespaces. Their link closes with the last of them. */
 class ServerAdapters {
   readonly #adapters = new Map<string, NamespaceAdapter>()
   readonly #link: Link
+  readonly #recovery: Recovery | undefined
   #closing: Promise<void> | undefined
 
   constructor(cluster: ClusterSource, options: LinkOptions, server: Namespace['server']) {
     this.#link = new Link(cluster, options, {
       received: (nsp, uid, body) => this.#receive({ ...(body as ClusterMessage), nsp, uid }),
-      missed: () => this.#adapters.forEach((adapter) => adapter.dropConnections()),
+      posted: (posted) => this.#recovery?.record(posted),
+      missed: () => {
+        this.#recovery?.restart()
+        this.#adapters.forEach((adapter) => adapter.dropConnections())
+      },
     })
     // oxlint-disable-next-line no-underscore-dangle -- Socket.IO gives its options this name.
-    if (server._opts?.connectionStateRecovery !== undefined) warnOfRecovery(options)
+    const durationMs = server._opts?.connectionStateRecovery?.maxDisconnectionDuration
+    this.#recovery = durationMs === undefined ? undefined : new Recovery(this.#link, durationMs)
   }
 
   get isClosed(): boolean {
@@ -63,7 +80,8 @@ class ServerAdapters {
   }
 
   add(namespace: Namespace): NamespaceAdapter {
-    const adapter = new NamespaceAdapter(namespace, this.#link, async () => {
+    const shared = { link: this.#link, recovery: this.#recovery }
+    const adapter = new NamespaceAdapter(namespace, shared, async () => {
       // A dynamic namespace may have been created again under the same name.
       if (this.#adapters.get(namespace.name) === adapter) this.#adapters.delete(namespace.name)
       if (this.#adapters.size === 0) await (this.#closing ??= this.#link.close())
@@ -84,12 +102,4 @@ class ServerAdapters {
       })
     }
   }
-}
-
-function warnOfRecovery(options: LinkOptions): void {
-  const adapter = 'raftbase/socket.io'
-  const message =
-    'connectionStateRecovery is not supported, so socket.recovered is always false: remove that option, and send the current state on each connection'
-  if (options.logger !== undefined) options.logger.warn({ adapter }, message)
-  else process.emitWarning(`${adapter}: ${message}`, { type: 'RaftbaseWarning' })
 }

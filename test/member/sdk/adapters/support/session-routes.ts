@@ -21,6 +21,18 @@ export function expressRoutes(pause: () => Promise<void>): Router {
       await promisify(request.session.destroy.bind(request.session))()
       response.send('done')
     })
+    .get('/redirect', (request, response) => {
+      Object.assign(request.session, { user: 'bob' })
+      response.redirect('/user')
+    })
+    .get('/save', (request, response) => {
+      Object.assign(request.session, { user: 'bob' }).save()
+      response.send('done')
+    })
+    .get('/destroy', (request, response) => {
+      request.session.destroy(undefined as never)
+      response.send('done')
+    })
     .get('/slow', async (request, response) => {
       await pause()
       Object.assign(request.session, { wasSlow: true })

@@ -1,0 +1,65 @@
+// The cluster orders single calls on a key. An adapter's operation may need several calls, such as a
+// read and then a write, so later operations on its key wait here until it has made them all. That
+// wait is bounded by the timeouts of the earlier operations.
+
+export const ALL_KEYS = Symbol('all keys')
+/** A key is busy once this many operations hold back the later ones. */
+const HOLDERS_MAX = 8
+
+export interface Access {
+  readonly key: string | typeof ALL_KEYS
+  /** True if the operation makes a call after its first `await`. */
+  readonly hasSteps: boolean
+  /**
+   * True if every request may cause the operation. On a busy key it then holds nothing back, because
+   * concurrent requests have no order to keep, and one at a time they would time out.
+   */
+  readonly isPerRequest?: boolean
+}
+
+export class OperationOrder {
+  readonly #last = new Map<Access['key'], Promise<void>>()
+  readonly #holders = new Map<Access['key'], number>()
+
+  /** Starts `operation` synchronously, unless an earlier one has calls left to make. */
+  run<T>(access: Access, operation: () => Promise<T>): Promise<T> {
+    const earlier = this.#earlier(access.key)
+    if (earlier === undefined && !access.hasSteps) return operation()
+    return this.#runAfter(earlier, access, operation)
+  }
+
+  #earlier(key: Access['key']): Promise<unknown> | undefined {
+    if (this.#last.size === 0) return undefined
+    if (key === ALL_KEYS) return Promise.all(this.#last.values())
+    return this.#last.get(key) ?? this.#last.get(ALL_KEYS)
+  }
+
+  async #runAfter<T>(
+    earlier: Promise<unknown> | undefined,
+    { key, hasSteps, isPerRequest = false }: Access,
+    operation: () => Promise<T>,
+  ): Promise<T> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    if (key === ALL_KEYS) this.#last.clear()
+    this.#last.set(key, promise)
+    const holds = hasSteps && !(isPerRequest && (this.#holders.get(key) ?? 0) >= HOLDERS_MAX)
+    if (holds) this.#countHolder(key, 1)
+    let result: Promise<T>
+    try {
+      if (earlier !== undefined) await earlier
+      result = operation()
+      if (holds) await result
+    } finally {
+      if (holds) this.#countHolder(key, -1)
+      if (this.#last.get(key) === promise) this.#last.delete(key)
+      resolve()
+    }
+    return result
+  }
+
+  #countHolder(key: Access['key'], change: number): void {
+    const count = (this.#holders.get(key) ?? 0) + change
+    if (count === 0) this.#holders.delete(key)
+    else this.#holders.set(key, count)
+  }
+}

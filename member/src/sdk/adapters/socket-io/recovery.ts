@@ -1,0 +1,185 @@
+// Socket.IO's connection state recovery (docs/decisions/storage.md#0141). The session of a lost
+// socket is a message in the topic, and the first claim that follows it there takes it.
+//
+// A server sends its own events to its clients before the topic has ordered them. So the offset
+// `S.7.120.3` says that a client has all events up to message 3 of revision 120, and also the
+// events of server S up to its number 7.
+
+import { type ClusterMessage, MessageType, type Session } from 'socket.io-adapter'
+import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
+import { Backlog, type Position, type Posted } from './backlog.ts'
+import { decodeEnvelope, type Envelope, EVENT_PACKET, type Header } from './envelope.ts'
+import type { Link } from './link.ts'
+
+const OFFSET = /^(\w{1,32})\.(\d{1,15})\.(\d{1,15})\.(\d{1,15})$/
+
+export type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>['data']
+export type SavedSession = Omit<Session, 'missedPackets'>
+
+interface Packet {
+  readonly type: number
+  readonly id?: number
+  readonly data: unknown[]
+}
+
+/** A message has `data`, a claim has `pid`, and a session has `pid` and the rest. */
+interface Body {
+  readonly type?: MessageType
+  readonly data?: Broadcast
+  readonly pid?: string
+  readonly session?: SavedSession
+  readonly untilMs?: number
+}
+
+type Item = Header & Body
+
+interface Offset extends Position {
+  readonly server: string
+  readonly number: number
+}
+
+export class Recovery {
+  readonly #link: Link
+  readonly #durationMs: number
+  /** This server's envelopes that the topic has not returned yet, by their numbers. */
+  readonly #sent = new Map<number, Uint8Array>()
+  readonly #claims = new Map<number, () => void>()
+  #backlog = this.#newBacklog()
+  #number = 0
+
+  constructor(link: Link, durationMs: number) {
+    this.#link = link
+    this.#durationMs = durationMs
+  }
+
+  /** Takes every envelope of the topic, including this server's, before it is carried out. */
+  record(posted: Posted): void {
+    this.#backlog.add(posted)
+    const { from, number } = posted.envelope
+    if (from !== this.#link.id || number === undefined) return
+    this.#sent.delete(number)
+    this.#claims.get(number)?.()
+  }
+
+  /** Forgets the backlog, because the subscription has missed messages. */
+  restart(): void {
+    this.#backlog = this.#newBacklog()
+    this.#sent.clear()
+  }
+
+  send(namespace: string, data: Broadcast): void {
+    this.#post('message', namespace, { type: MessageType.BROADCAST, data })
+  }
+
+  /** Returns the latest event's packet with its offset, which clients expect as the last argument. */
+  withOffset(given: unknown): Packet {
+    const packet = given as Packet
+    const offset = textOf(this.#link.id, this.#number, this.#backlog.position)
+    return { ...packet, data: [...packet.data, offset] }
+  }
+
+  persist(namespace: string, session: SavedSession): void {
+    const untilMs = systemClock.wallMs() + this.#durationMs
+    this.#post('session', namespace, { pid: session.pid, session, untilMs })
+  }
+
+  /** Resolves with undefined unless the session and every event that it has missed are known. */
+  async restore(namespace: string, pid: string, text: string): Promise<Session | undefined> {
+    const [, server, ...digits] = OFFSET.exec(text) ?? []
+    if (server === undefined || !/^[\w-]{1,64}$/.test(pid)) return undefined
+    const [number, revision, index] = digits.map(Number) as [number, number, number]
+    const endMs = systemClock.monotonicMs() + this.#link.timeoutMs
+    const claim = this.#post('claim', namespace, { pid })
+    if (!(await this.#hasReturned(claim))) return undefined
+    await this.#backlog.extendTo(revision, () => systemClock.monotonicMs() > endMs)
+    // Socket.IO connects the socket some microtasks after the result. No event may come in between.
+    await new Promise<void>((resolve) => systemTimers.endOfTurn(resolve))
+    const offset = { server, number, revision, index }
+    const items = this.#backlog.after(offset).map(({ item }) => item)
+    const steps = items.filter((item) => item.pid === pid && item.namespace === namespace)
+    const own = steps.findIndex((item) => item.from === this.#link.id && item.number === claim)
+    const { session, untilMs = 0 } = steps[own - 1] ?? {}
+    if (session === undefined || untilMs < systemClock.wallMs()) return undefined
+    if (hasGap(items, offset)) return undefined
+    return { ...session, missedPackets: this.#missed(namespace, session, offset) }
+  }
+
+  /** Each event gets an offset of its own, because the connection may be lost again after any. */
+  #missed(namespace: string, { rooms }: SavedSession, offset: Offset): unknown[][] {
+    const packets: unknown[][] = []
+    const add = (item: Item, server: string, number: number, position: Position): void => {
+      if (item.data === undefined || item.namespace !== namespace) return
+      if (item.from === offset.server && item.number! <= offset.number) return
+      const { opts, packet } = item.data
+      if (opts.rooms.length > 0 && !rooms.some((room) => opts.rooms.includes(room))) return
+      if (rooms.some((room) => opts.except.includes(room))) return
+      packets.push([...(packet as Packet).data, textOf(server, number, position)])
+    }
+    for (const entry of this.#backlog.after(offset)) {
+      add(entry.item, offset.server, offset.number, entry)
+    }
+    for (const [number, bytes] of this.#sent) {
+      add(itemOf(decodeEnvelope(bytes))!, this.#link.id, number, this.#backlog.position)
+    }
+    return packets
+  }
+
+  #hasReturned(claim: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const end = (hasReturned: boolean): void => {
+        timer.cancel()
+        this.#claims.delete(claim)
+        resolve(hasReturned)
+      }
+      const timer = systemTimers.after(this.#link.timeoutMs, () => end(false))
+      this.#claims.set(claim, () => end(true))
+    })
+  }
+
+  /** Returns the envelope's number. Throws if the body cannot be encoded. */
+  #post(kind: Header['kind'], namespace: string, body: Body): number {
+    const bytes = this.#link.encode({ kind, namespace, number: this.#number + 1 }, body)
+    const number = ++this.#number
+    this.#sent.set(number, bytes)
+    this.#link.post(bytes).catch((error: unknown) => {
+      this.#sent.delete(number)
+      this.#link.report(error)
+    })
+    return number
+  }
+
+  #newBacklog(): Backlog<Item> {
+    return new Backlog((low, high) => this.#link.history(low, high), itemOf)
+  }
+}
+
+/** Socket.IO recovers no event that is local, is volatile or expects an acknowledgement. */
+export function isRecoverable({ packet, opts: { flags }, requestId }: Broadcast): boolean {
+  const { type, id } = packet as Packet
+  if (flags?.local === true || flags?.volatile === true) return false
+  return type === EVENT_PACKET && id === undefined && requestId === undefined
+}
+
+/** The item holds no reference to the envelope, which would keep its whole batch in memory. */
+function itemOf(envelope: Envelope): Item | undefined {
+  const { kind, from, to, namespace = '/', number } = envelope
+  if (number === undefined && (kind !== 'message' || to !== undefined)) return undefined
+  const body = envelope.readBody() as Body
+  const isEvent = body.type === MessageType.BROADCAST && isRecoverable(body.data!)
+  return kind !== 'message' || isEvent ? { ...body, kind, from, namespace, number } : undefined
+}
+
+/** Returns true if a server could not write one of its envelopes, as during a long outage. */
+function hasGap(items: readonly Item[], offset: Offset): boolean {
+  const numbers = new Map([[offset.server, offset.number]])
+  for (const { from, number = 0 } of items) {
+    const last = numbers.get(from) ?? number
+    if (number > last + 1) return true
+    numbers.set(from, Math.max(last, number))
+  }
+  return false
+}
+
+function textOf(server: string, number: number, { revision, index }: Position): string {
+  return `${server}.${number}.${revision}.${index}`
+}
