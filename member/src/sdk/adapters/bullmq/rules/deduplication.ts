@@ -61,11 +61,12 @@ export function deduplicate(queue: Queue, added: NewJob, jobId: string): string 
       jobId: holderId,
       successor: { ...added, job: { ...added.job, id: jobId } },
     })
-  } else if (!replace && untilMs !== claim.untilMs) setClaim(queue, id, { ...claim, untilMs })
+  } else if (replace) return holderId
+  else if (untilMs !== claim.untilMs) setClaim(queue, id, { ...claim, untilMs })
+  emit(queue, 'deduplicated', 'jobId', holderId, 'deduplicationId', id, 'deduplicatedJobId', jobId)
   if (reschedule && holder?.record.state === 'delayed') {
     makeDelayed(holder, { fromMs: added.job.timestamp, delay: added.job.delay ?? 0 })
   }
-  emit(queue, 'deduplicated', 'jobId', holderId, 'deduplicationId', id, 'deduplicatedJobId', jobId)
   return holderId
 }
 

@@ -42,7 +42,7 @@ export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: F
     if (queue.draft.misses.size > missCount) queue.jobsAt(queue.index(state, READ_AHEAD_JOBS))
     return {}
   }
-  if (max !== Infinity) countAgainstLimit(queue, Number(limiter?.duration ?? meta['duration']))
+  if (max !== Infinity) countAgainstLimit(queue, Number(meta['duration'] ?? limiter?.duration))
   const { attemptsStarted = 0, processedBy } = job.record
   job.move(
     'active',
@@ -58,10 +58,10 @@ export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: F
   return { job: job.whole() }
 }
 
-/** Returns the time until a fetch may find a job, if no command changes the queue. */
+/** Returns the time until a fetch may find or promote a job, if no command changes the queue. */
 export function idleMsOf(queue: Queue): number {
-  if (queue.isPaused || queue.isMaxed) return Infinity
-  return queue.readyCount > 0 ? 0 : (nextDueMs(queue) ?? Infinity) - queue.nowMs
+  if (queue.readyCount > 0 && !queue.isPaused && !queue.isMaxed) return 0
+  return (nextDueMs(queue) ?? Infinity) - queue.nowMs
 }
 
 /** Returns the time that is left of the limiter's window, if it has counted `max` jobs. */

@@ -40,12 +40,14 @@ export function finishJob(queue: Queue, args: Finish): Fetched & { finishedOn: n
   const finishedOn = queue.nowMs
   const attemptsMade = (job.record.attemptsMade ?? 0) + 1
   const successor = finishClaim(job)
+  if (successor !== undefined) addSuccessor(queue, successor)
   if (state === 'completed') childCompleted(job, texts.returnvalue)
   else childFailed(job, texts.failedReason)
   if (retention.count === 0) discard(job)
   else {
     job.setTexts(texts)
-    job.move(state, { rank: finishedOn }, { finishedOn, attemptsMade, deferredFailure: undefined })
+    if (state === 'failed') job.update({ deferredFailure: undefined })
+    job.move(state, { rank: finishedOn }, { finishedOn, attemptsMade })
     applyRetention(queue, state, retention)
   }
   const field = state === 'completed' ? 'returnvalue' : 'failedReason'
@@ -53,7 +55,6 @@ export function finishJob(queue: Queue, args: Finish): Fetched & { finishedOn: n
   if (state === 'failed' && attemptsMade >= args.attempts) {
     emit(queue, 'retries-exhausted', 'jobId', id, 'attemptsMade', String(attemptsMade))
   }
-  if (successor !== undefined) addSuccessor(queue, successor)
   if (pointsMax > 0) countFinished(queue, state, pointsMax)
   const fetched = next && fetchJob(queue, next)
   const isHeldBack =
@@ -122,24 +123,24 @@ export function retryFinished(
   const job = queue.mustJob(args.id, 'reprocessJob', args.state)
   if (args.resetAttemptsMade === true) job.update({ attemptsMade: undefined })
   if (args.resetAttemptsStarted === true) job.update({ attemptsStarted: undefined })
-  reopen(job, args.state, args.lifo)
+  reopen(job, args.state, { isFirst: goesFirst(job, args.lifo) })
 }
 
-/** Returns 1 if more jobs may have finished by `untilMs`. */
+/** Returns 1 if more jobs may have finished by `untilMs`. As on Redis, priorities are ignored. */
 export function retryAllFinished(
   queue: Queue,
   { state, count, untilMs }: { state: Finished; count: number; untilMs: number },
 ): number {
   const jobs = queue.jobsAt(queue.indexUntil(state, untilMs, stepOf(count)))
-  for (const job of jobs) reopen(job, state, false)
+  for (const job of jobs) reopen(job, state, { priority: 0 })
   return Number(jobs.length === stepOf(count))
 }
 
-function reopen(job: Job, state: Finished, lifo: boolean): void {
+function reopen(job: Job, state: Finished, place: { isFirst?: boolean; priority?: number }): void {
   childRetried(job)
   job.setTexts(state === 'failed' ? { failedReason: undefined } : { returnvalue: undefined })
   job.update({ finishedOn: undefined, processedOn: undefined })
-  makeReady(job, { prev: state, isFirst: goesFirst(job, lifo) })
+  makeReady(job, { prev: state, ...place })
 }
 
 function countAttempt(job: Job): void {

@@ -2,7 +2,7 @@
 
 import type { Job, Queue } from './queue.ts'
 import { REFUSE } from './refusals.ts'
-import { makeDelayed, makeReady } from './waiting.ts'
+import { goesFirst, makeDelayed, makeReady } from './waiting.ts'
 
 export function childCompleted(child: Job, result: string | undefined): void {
   const { parent } = child
@@ -52,11 +52,11 @@ export function isDone(parent: Job): boolean {
   return parent.record.state === 'waiting-children' && parent.childCount('unprocessed') === 0
 }
 
-/** Returns true if the parent was waiting for the child. */
+/** Returns true if the parent was waiting for the child. It runs next if that was its last. */
 export function maybeDetach(child: Job): boolean {
   const { parent } = child
   if (parent?.maybeDropChild('unprocessed', child) !== true) return false
-  releaseIfDone(parent)
+  if (isDone(parent)) makeReady(parent, { prev: 'waiting-children', isFirst: true, priority: 0 })
   return true
 }
 
@@ -74,5 +74,5 @@ export function removeChildDependency(
 function release(parent: Job): void {
   const { delay = 0 } = parent.record
   if (delay > 0) makeDelayed(parent, { fromMs: parent.queue.nowMs, delay })
-  else makeReady(parent, { prev: 'waiting-children' })
+  else makeReady(parent, { prev: 'waiting-children', isFirst: goesFirst(parent, true) })
 }

@@ -3,7 +3,7 @@
 
 import { removeClaim } from './deduplication.ts'
 import { emit } from './events.ts'
-import { isDone, maybeDetach, releaseIfDone } from './flows.ts'
+import { isDone, maybeDetach } from './flows.ts'
 import type { Job, Queue } from './queue.ts'
 import type { ChildKind, State } from './records.ts'
 import { REFUSE } from './refusals.ts'
@@ -40,7 +40,7 @@ export function removeJob(
 export function removeUnprocessedChildren(queue: Queue, { id }: { id: string }): void {
   const job = queue.job(id)
   for (const child of job === undefined ? [] : descendantsOf(job, ['unprocessed'])) {
-    if (child.isLocked) continue
+    if (child.isLocked || child.record.state === 'failed') continue
     maybeDetach(child)
     removeWithEvent(child)
   }
@@ -118,13 +118,14 @@ function removeWithEvent(job: Job): void {
   remove(job)
 }
 
-/** A parent that loses its last child goes too if it is in the same queue, and otherwise runs. */
+/** A parent that loses its last child goes too if it is in the same queue, and otherwise runs next. */
 function removeWithParent(job: Job): void {
   const { parent } = job
   remove(job)
   if (parent?.exists !== true || !parent.maybeDropChild('unprocessed', job)) return
-  if (parent.queue.name === job.queue.name && isDone(parent)) removeWithParent(parent)
-  else releaseIfDone(parent)
+  if (!isDone(parent)) return
+  if (parent.queue.name === job.queue.name) removeWithParent(parent)
+  else parent.move('wait', { isFirst: true })
 }
 
 function remove(job: Job): void {

@@ -57,19 +57,24 @@ export function upsertScheduler(
   const { id, added } = args
   const old = schedulerOf(queue, id)
   const pending = old && queue.job(jobIdOf(old))
-  const isReplaced = ['delayed', 'wait', 'prioritized'].includes(pending?.record.state ?? '')
+  const state = pending?.record.state
+  const isReplaced =
+    state === 'delayed' || state === 'prioritized' || (state === 'wait' && !queue.isPaused)
   if (isReplaced) pending?.erase()
-  let { nextMs, template } = args
-  const { every } = template
+  let { nextMs } = args
+  const { every } = args.template
   if (every !== undefined) {
     const previousMs = old?.template.every === every ? old.nextMs : undefined
-    nextMs = nextSlot(template, previousMs, added.job.timestamp)
-    template = { ...template, offset: template.offset ?? nextMs % every }
+    nextMs = nextSlot(args.template, previousMs, added.job.timestamp)
     if (isReplaced) nextMs = previousMs ?? nextMs
   }
+  const keptOffset = isReplaced ? old?.template.offset : undefined
+  const offset = args.template.offset ?? keptOffset ?? (every === undefined ? 0 : nextMs % every)
+  const template = { ...args.template, offset }
   if (queue.job(jobIdOf({ id, nextMs })) !== undefined) {
-    if (every === undefined) throw REFUSE.iterationExists()
-    nextMs += every
+    if (every === undefined && !isReplaced) throw REFUSE.iterationExists()
+    // The job of this time was promoted and has run early, so the schedule goes on behind it.
+    nextMs = every === undefined ? old!.nextMs : nextMs + every
     if (queue.job(jobIdOf({ id, nextMs })) !== undefined) throw REFUSE.slotsTaken()
   }
   const job = schedule(
@@ -117,9 +122,9 @@ function nextSlot(
   previousMs: number | undefined,
   nowMs: number,
 ): number {
-  if (previousMs === undefined) return Math.max(startDate, nowMs)
-  if (previousMs + every >= nowMs) return previousMs + every
-  return nowMs - (nowMs % every) + every + offset
+  if (previousMs === undefined && (startDate > 0 || offset === 0)) return Math.max(startDate, nowMs)
+  if (previousMs !== undefined && previousMs + every >= nowMs) return previousMs + every
+  return nowMs - ((nowMs - offset) % every) + every
 }
 
 function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
@@ -127,8 +132,8 @@ function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
   queue.draft.set(queue.table('scheduler'), textKey(id), scheduler)
   queue.edit().lastJobId++
   const [jobId, delay] = [jobIdOf(scheduler), Math.max(0, nextMs - added.job.timestamp)]
-  const given = JSON.parse(added.job.opts ?? '{}') as { repeat?: { offset?: number } }
-  const repeat = { ...given.repeat, offset: given.repeat?.offset ?? template.offset }
+  const given = JSON.parse(added.job.opts ?? '{}') as { repeat?: { offset?: number | null } }
+  const repeat = { ...given.repeat, offset: given.repeat?.offset ?? undefined }
   const opts = JSON.stringify({ ...given, repeat, jobId, delay })
   const { name, data = added.job.data } = template
   return createJob(

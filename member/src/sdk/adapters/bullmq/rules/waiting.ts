@@ -40,9 +40,10 @@ export function promote(queue: Queue, { id }: { id: string }): void {
   endDelay(queue.mustJob(id, 'promote', 'delayed'))
 }
 
-/** Returns 1 if delayed jobs remain. */
+/** Returns 1 if delayed jobs remain. As on Redis, the jobs do not queue by their priorities. */
 export function promoteJobs(queue: Queue, { count }: { count: number }): number {
-  for (const job of queue.jobsAt(queue.index('delayed', stepOf(count)))) endDelay(job)
+  for (const job of queue.jobsAt(queue.index('delayed', stepOf(count))))
+    makeReady(job, { prev: 'delayed', priority: 0 })
   return Math.sign(queue.count('delayed'))
 }
 
