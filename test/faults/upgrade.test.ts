@@ -17,7 +17,7 @@ import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 240_000 })
 
-const VERSIONS = ['0.1.0', '0.2.0', '0.3.0'] as const
+const VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
 
 async function switchVersion(
   run: FaultRun,
@@ -70,9 +70,12 @@ async function writeExpiring(member: MemberProcess) {
 }
 
 /** Neither a released member nor a new one may drop a TTL before the upgrade is finalized. */
-async function expectLeases(members: readonly MemberProcess[]): Promise<void> {
+async function expectExpiring(
+  members: readonly MemberProcess[],
+  { isLeased }: { readonly isLeased: boolean },
+): Promise<void> {
   for (const [i, member] of members.entries()) {
-    expect(await writeExpiring(member)).toEqual({ value: i + 1, isLeased: true, expires: true })
+    expect(await writeExpiring(member)).toEqual({ value: i + 1, isLeased, expires: true })
   }
 }
 
@@ -93,17 +96,19 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
   const archive = new TestArchive(join(directory, 'archive'))
   await FaultRun.scenario(`F55 from ${version}`, { members: 3, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
-    // A cluster that 0.3.0 created can be archived from its start.
-    const awaitsArchive = version !== '0.3.0'
+    // A cluster that 0.3.0 or later created can be archived from its start.
+    const awaitsArchive = version < '0.3.0'
     if (awaitsArchive) await expectNoArchiveYet(archive, run)
     await switchVersion(run, n1, { program: undefined, signal: 'SIGTERM' })
     await command(program, run, ['leader', 'transfer', 'n1'])
     await run.waitForAcknowledged(50)
     await switchVersion(run, n2, { program: undefined, signal: 'SIGKILL' })
     if (awaitsArchive) await expectNoArchiveYet(archive, run)
-    else await expectLeases([n3, n1])
-    expect(await restStatuses(n3)).toEqual([400, 404, 404])
-    expect(await restStatuses(n1)).toEqual([409, 409, 409])
+    else await expectExpiring([n3, n1], { isLeased: version < '0.4.0' })
+    if (version < '0.4.0') {
+      expect(await restStatuses(n3)).toEqual([400, 404, 404])
+      expect(await restStatuses(n1)).toEqual([409, 409, 409])
+    }
     await switchVersion(run, n2, { program, signal: 'SIGTERM' })
     await switchVersion(run, n2, { program: undefined, signal: 'SIGTERM' })
     await switchVersion(run, n3, { program: undefined, signal: 'SIGKILL' })

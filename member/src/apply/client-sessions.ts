@@ -11,6 +11,8 @@ export const SESSION_LIMITS = {
   sessions: 16_384,
   sessionIdleMs: 24 * 60 * 60 * 1000,
   resultsIdleMs: 10 * 60 * 1000,
+  /** Results also last this long on the steady clock, because a new leader's time may be ahead. */
+  resultsSteadyMs: 60 * 1000,
   sessionBytes: 4 * 1024 * 1024,
   totalBytes: 16 * 1024 * 1024,
   /** A step of the cluster time counts as at most this long, so that it cannot end a session. */
@@ -20,6 +22,8 @@ export const SESSION_LIMITS = {
 /** Results with records leave this much of a session's bytes to those without. */
 const RESERVED_BYTES = 512 * 1024
 const BATCH_OVERHEAD_BYTES = 256
+/** The steady clock counts a step as at most this long, and idle times leave out two such steps. */
+const STEADY_STEP_MS = 1000
 
 interface Session {
   readonly client: string
@@ -27,7 +31,9 @@ interface Session {
   readonly session: number
   /** Invariant: each applied batch is below this number or in `batches`. */
   floor: number
+  /** These are the readings of both clocks at its last use. */
   usedMs: number
+  steadyMs: number
   readonly batches: Map<number, KeptBatch>
   bytes: number
 }
@@ -48,11 +54,14 @@ export class ClientSessions {
   /** This clock follows the cluster time, but never runs backwards. */
   #clockMs: number
   #timeMs: number
-  /** No forgotten session was used after this reading of the clock. */
+  /** Clients rely on idle times, which this slower clock keeps from being overstated. */
+  #steadyMs: number
+  /** No forgotten session was used after this reading of the steady clock. */
   #forgottenMs: number
 
   constructor(state?: ClientSessionsState) {
-    this.#clockMs = state?.clockMs ?? SESSION_LIMITS.sessionIdleMs
+    this.#clockMs = state?.clockMs ?? 0
+    this.#steadyMs = state?.steadyMs ?? SESSION_LIMITS.sessionIdleMs
     this.#timeMs = state?.timeMs ?? 0
     this.#forgottenMs = state?.forgottenMs ?? 0
     for (const { batches, ...fields } of state?.sessions ?? []) {
@@ -67,16 +76,18 @@ export class ClientSessions {
     if (this.#sessions.size === 0 && this.#forgottenMs === 0) return undefined
     const sessions = Array.from(
       this.#sessions.values(),
-      ({ client, session, floor, usedMs, batches }) => ({
+      ({ client, session, floor, usedMs, steadyMs, batches }) => ({
         client,
         session,
         floor,
         usedMs,
+        steadyMs,
         batches: [...batches.values()],
       }),
     )
     return {
       clockMs: this.#clockMs,
+      steadyMs: this.#steadyMs,
       timeMs: this.#timeMs,
       forgottenMs: this.#forgottenMs,
       sessions,
@@ -94,8 +105,7 @@ export class ClientSessions {
   settle(batch: BatchBody, entry: BatchEntry, outcomes: BatchOutcome['outcomes']): ApplyOutcome {
     if (batch.writes.length === 0) return this.#open(batch.client, entry)
     const session = this.#sessionOf(batch)
-    if (session === undefined)
-      return { type: 'sessionForgotten', idleMs: this.#clockMs - this.#forgottenMs }
+    if (session === undefined) return { type: 'sessionForgotten', idleMs: this.#idleMs }
     this.#use(session, entry.timeMs)
     this.#raiseFloor(session, batch.oldestAwaited)
     const { sequence, writes } = batch
@@ -118,12 +128,17 @@ export class ClientSessions {
     this.#advance(timeMs)
     for (const session of this.#holders) {
       if (this.#clockMs - session.usedMs < SESSION_LIMITS.resultsIdleMs) break
+      if (this.#steadyMs - session.steadyMs < SESSION_LIMITS.resultsSteadyMs) break
       this.#dropResults(session)
     }
     for (const session of this.#sessions.values()) {
       if (this.#clockMs - session.usedMs < SESSION_LIMITS.sessionIdleMs) break
       this.#forget(session)
     }
+  }
+
+  get #idleMs(): number {
+    return Math.max(0, this.#steadyMs - this.#forgottenMs - 2 * STEADY_STEP_MS)
   }
 
   #sessionOf(batch: BatchBody): Session | undefined {
@@ -138,6 +153,7 @@ export class ClientSessions {
       session: index,
       floor: 0,
       usedMs: 0,
+      steadyMs: 0,
       batches: new Map(),
       bytes: 0,
     }
@@ -147,13 +163,16 @@ export class ClientSessions {
   }
 
   #advance(timeMs: number): void {
-    this.#clockMs += Math.min(Math.max(0, timeMs - this.#timeMs), SESSION_LIMITS.stepMs)
+    const stepMs = Math.max(0, timeMs - this.#timeMs)
+    this.#clockMs += Math.min(stepMs, SESSION_LIMITS.stepMs)
+    this.#steadyMs += Math.min(stepMs, STEADY_STEP_MS)
     this.#timeMs = timeMs
   }
 
   #use(session: Session, timeMs: number): void {
     this.#advance(timeMs)
     session.usedMs = this.#clockMs
+    session.steadyMs = this.#steadyMs
     this.#sessions.delete(session.client)
     this.#sessions.set(session.client, session)
     if (this.#holders.delete(session)) this.#holders.add(session)
@@ -187,7 +206,7 @@ export class ClientSessions {
   #forget(session: Session): void {
     this.#dropResults(session)
     this.#sessions.delete(session.client)
-    this.#forgottenMs = session.usedMs
+    this.#forgottenMs = session.steadyMs
   }
 }
 

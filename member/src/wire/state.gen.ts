@@ -263,6 +263,7 @@ export interface ClientSessionsState {
   readonly forgottenMs: number
   /** The least recently used comes first. */
   readonly sessions: readonly ClientSession[]
+  readonly steadyMs: number
 }
 
 /** A ClientSessionsState with every field that `fields` does not name at its default. */
@@ -272,6 +273,7 @@ export function newClientSessionsState(fields: Partial<ClientSessionsState> = {}
     timeMs: fields.timeMs ?? 0,
     forgottenMs: fields.forgottenMs ?? 0,
     sessions: fields.sessions ?? [],
+    steadyMs: fields.steadyMs ?? 0,
   }
 }
 
@@ -294,6 +296,10 @@ export function writeClientSessionsState(w: Writer, m: ClientSessionsState): voi
     writeClientSession(w, item)
     w.end(mark)
   }
+  if (m.steadyMs !== 0) {
+    w.byte(40)
+    w.safeUint(m.steadyMs)
+  }
 }
 
 export function readClientSessionsState(r: Reader): ClientSessionsState {
@@ -301,6 +307,7 @@ export function readClientSessionsState(r: Reader): ClientSessionsState {
   let timeMs = 0
   let forgottenMs = 0
   const sessions: ClientSession[] = []
+  let steadyMs = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -318,11 +325,14 @@ export function readClientSessionsState(r: Reader): ClientSessionsState {
         r.leave(outerEnd)
         break
       }
+      case 40:
+        steadyMs = r.safeUint()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { clockMs, timeMs, forgottenMs, sessions }
+  return { clockMs, timeMs, forgottenMs, sessions, steadyMs }
 }
 
 export function encodeClientSessionsState(m: ClientSessionsState): Uint8Array {
@@ -341,6 +351,7 @@ export interface ClientSession {
   readonly floor: number
   readonly usedMs: number
   readonly batches: readonly KeptBatch[]
+  readonly steadyMs: number
 }
 
 /** A ClientSession with every field that `fields` does not name at its default. */
@@ -351,6 +362,7 @@ export function newClientSession(fields: Partial<ClientSession> = {}): ClientSes
     floor: fields.floor ?? 0,
     usedMs: fields.usedMs ?? 0,
     batches: fields.batches ?? [],
+    steadyMs: fields.steadyMs ?? 0,
   }
 }
 
@@ -377,6 +389,10 @@ export function writeClientSession(w: Writer, m: ClientSession): void {
     writeKeptBatch(w, item)
     w.end(mark)
   }
+  if (m.steadyMs !== 0) {
+    w.byte(48)
+    w.safeUint(m.steadyMs)
+  }
 }
 
 export function readClientSession(r: Reader): ClientSession {
@@ -385,6 +401,7 @@ export function readClientSession(r: Reader): ClientSession {
   let floor = 0
   let usedMs = 0
   const batches: KeptBatch[] = []
+  let steadyMs = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 9:
@@ -405,11 +422,14 @@ export function readClientSession(r: Reader): ClientSession {
         r.leave(outerEnd)
         break
       }
+      case 48:
+        steadyMs = r.safeUint()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { client, session, floor, usedMs, batches }
+  return { client, session, floor, usedMs, batches, steadyMs }
 }
 
 export function encodeClientSession(m: ClientSession): Uint8Array {

@@ -181,15 +181,17 @@ export const RULES = {
     const log = new Log()
     const batch = log.open(1)
     log.apply(batch)
-    log.pass(SESSION_LIMITS.resultsIdleMs - 1)
+    log.pass(SESSION_LIMITS.stepMs)
+    log.apply(batch)
+    for (let steps = 0; steps < 100; steps++) log.pass(SESSION_LIMITS.resultsIdleMs / 100 - 1)
     assert.ok(log.keptBytes > 0)
-    log.pass(1)
+    log.pass(100)
     assert.equal(log.keptBytes, 0)
     log.pass(100 * SESSION_LIMITS.sessionIdleMs)
     assert.equal(log.apply(batch).type, 'batch')
     for (let hours = 0; hours < 24; hours++) log.pass(SESSION_LIMITS.stepMs)
     log.restart()
-    const forgotten = { type: 'sessionForgotten', idleMs: SESSION_LIMITS.sessionIdleMs }
+    const forgotten = { type: 'sessionForgotten', idleMs: 22_000 }
     assert.deepEqual(log.apply(batch), forgotten)
     log.open(1)
     assert.deepEqual(log.apply(batch), forgotten)
@@ -199,7 +201,7 @@ export const RULES = {
   'many clients displace the least recently used results and sessions'() {
     const log = new Log()
     const [busy, idle] = [log.open(1), log.open(2)]
-    log.pass(700)
+    for (const ms of [700, 60_000, -60_000, 60_000]) log.pass(ms)
     for (let client = 3; client < 23; client++)
       log.apply(log.open(client, [put('a', MEGABYTE), take('a')]))
     assert.equal(Math.floor(log.keptBytes / MEGABYTE.length), 16)

@@ -20,13 +20,16 @@ export interface StoredSizes {
   /** These two describe the log after the last snapshot. */
   readonly logBytes: number
   readonly logEntries: number
+  /** Each write of a batch has a revision, and takes about as long to replay as an entry. */
+  readonly logRevisions?: number
 }
 
 export function isSnapshotDue(sizes: StoredSizes, logBytesMin: number): boolean {
   const { stateBytes, recordBytes, snapshotBytes, logBytes, logEntries } = sizes
   // A state that keeps its history grows as fast as the log, which would never reach all of it.
   if (logEntries === 0 || logBytes < Math.max(logBytesMin, stateBytes / 2)) return false
-  const isSlowToReplay = logEntries >= MANY_ENTRIES && logBytes < logEntries * LARGE_ENTRY_BYTES
+  const count = Math.max(logEntries, sizes.logRevisions ?? 0)
+  const isSlowToReplay = count >= MANY_ENTRIES && logBytes < count * LARGE_ENTRY_BYTES
   if (stateBytes < SMALL_STATE_BYTES || isSlowToReplay) return true
   // Until a compaction drops the large values of the log, a snapshot would only write them again.
   return snapshotBytes + logBytes >= STORED_RATIO_MAX * recordBytes

@@ -56,6 +56,8 @@ export class Snapshotter {
   #isOutOfSpace = false
   #appliedBytes = 0
   #savedAtBytes = 0
+  /** The revision at the last attempt to save a snapshot, or else at the first check. */
+  #savedAtRevision: number | undefined
   #notBeforeMs = 0
   #saving: Promise<void> | undefined
   #receiving = false
@@ -98,17 +100,21 @@ export class Snapshotter {
     this.#appliedBytes = appliedBytes
     if (this.#saving !== undefined || this.#abort.signal.aborted) return
     const { snapshots, snapshotLogBytes, stateMachine, clock, log, onFailure } = this.#options
+    const { revision } = stateMachine().store
+    this.#savedAtRevision ??= revision
     const sizes = {
       stateBytes: stateMachine().store.bytes,
       recordBytes: stateMachine().store.usedBytes,
       snapshotBytes: snapshots.newestBytes,
       logBytes: appliedBytes - this.#savedAtBytes,
       logEntries: stateMachine().appliedIndex - this.#index,
+      logRevisions: revision - this.#savedAtRevision,
     }
     if (!isSnapshotDue(sizes, snapshotLogBytes())) return
     if (clock.monotonicMs() < this.#notBeforeMs) return
     const savedAtBytes = this.#savedAtBytes
     this.#savedAtBytes = appliedBytes
+    this.#savedAtRevision = revision
     this.#saving = this.#save()
       .catch((error: unknown) => {
         if (!hasCode(error, 'NO_SPACE')) return onFailure(error)

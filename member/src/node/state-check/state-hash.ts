@@ -56,9 +56,9 @@ function* leaseRecords(ids: readonly string[], seconds: readonly number[]): Gene
 
 function* sessionRecords(state: ClientSessionsState | undefined): Generator<string | Uint8Array> {
   if (state === undefined) return
-  yield `${state.clockMs} ${state.timeMs} ${state.forgottenMs}`
-  for (const { client, session, floor, usedMs, batches } of state.sessions) {
-    yield `${client} ${session} ${floor} ${usedMs}`
+  yield `${state.clockMs} ${state.steadyMs} ${state.timeMs} ${state.forgottenMs}`
+  for (const { client, session, floor, usedMs, steadyMs, batches } of state.sessions) {
+    yield `${client} ${session} ${floor} ${usedMs} ${steadyMs}`
     for (const { sequence, user, results } of batches) {
       yield* [JSON.stringify([sequence, user, results.length]), results]
     }

@@ -20,3 +20,9 @@ test.each([
     isDue,
   )
 })
+
+test('a snapshot is due after many small writes in a few large batches', () => {
+  const sizes = { stateBytes: 1000 * MIB, recordBytes: 1000 * MIB, logBytes: 1000 * MIB }
+  const log = { snapshotBytes: 0, logEntries: 20_000, logRevisions: 1_000_000 }
+  expect(isSnapshotDue({ ...sizes, ...log }, 16 * MIB)).toBe(true)
+})
