@@ -53,7 +53,7 @@ export function deduplicate(queue: Queue, added: NewJob, jobId: string): string 
       'deduplicatedJobId',
       holderId,
     )
-    setClaim(queue, id, { jobId, untilMs: keepLastIfActive ? undefined : untilMs })
+    setClaim(queue, id, { jobId, untilMs: newUntilMs === undefined ? undefined : untilMs })
     return undefined
   }
   if (keepLastIfActive && holder?.record.state === 'active') {

@@ -150,6 +150,7 @@ function countAttempt(job: Job): void {
 function addSuccessor(queue: Queue, successor: NewJob): void {
   const added = { ...successor, job: { ...successor.job, timestamp: queue.nowMs } }
   const { id } = added.job
+  queue.edit().lastJobId++
   if (queue.job(id) === undefined && deduplicate(queue, added, id) === undefined)
     createJob(queue, added, id)
 }

@@ -58,7 +58,8 @@ export function sweep(
   { state, untilMs, ids, limit }: Sweep & { ids: readonly string[]; limit: number },
 ): string[] {
   const removed: string[] = []
-  for (const id of ids) {
+  // Each released parent goes to the front of its queue, so this keeps the parents in order.
+  for (const id of state === 'wait' && limit >= ids.length ? ids.toReversed() : ids) {
     const job = queue.job(id)
     if (job?.record.state !== state || job.isLocked) continue
     const { finishedOn, processedOn, timestamp } = job.record

@@ -2,6 +2,7 @@
 
 import { emit } from './events.ts'
 import type { Job, Queue } from './queue.ts'
+import { REFUSE } from './refusals.ts'
 
 /** A command moves or removes at most this many jobs of its own choice, so that its entry is small. */
 export const STEP_JOBS_MAX = 500
@@ -37,7 +38,9 @@ export function promoteDue(queue: Queue): void {
 }
 
 export function promote(queue: Queue, { id }: { id: string }): void {
-  endDelay(queue.mustJob(id, 'promote', 'delayed'))
+  const job = queue.job(id)
+  if (job?.record.state !== 'delayed') throw REFUSE.wrongState(id, 'promote', 'delayed')
+  endDelay(job)
 }
 
 /** Returns 1 if delayed jobs remain. As on Redis, the jobs do not queue by their priorities. */
