@@ -6,7 +6,7 @@
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join, resolve } from 'node:path'
-import { build, type Plugin } from 'rolldown'
+import { build, type OutputChunk, type Plugin } from 'rolldown'
 import { transformSync } from 'rolldown/utils'
 import { readConsoleFiles } from '../src/console/files.ts'
 import { THREAD_ENTRIES } from '../src/start-thread.ts'
@@ -18,7 +18,7 @@ const { peerDependencies = {} } = JSON.parse(
 ) as { readonly peerDependencies?: object }
 const EXTERNAL = [
   // An adapter must use the program's own copy of its library.
-  ...Object.keys(peerDependencies),
+  ...Object.keys(peerDependencies).map((name) => new RegExp(`^${name}(/|$)`)),
   // The S3 library is optional: the image has it, and users of the package may install it.
   /^@aws-sdk\//,
   // Fastify requires these only for features that a member does not use.
@@ -39,6 +39,18 @@ const BUILTINS_WITHOUT_REQUIRE: Plugin = {
   }),
 }
 
+/** A program's bundler follows a plain `require`, which the sources cannot use as ES modules. */
+const VISIBLE_PEERS: Plugin = {
+  name: 'visible-peers',
+  transform: {
+    filter: { id: /optional-peers\.ts$/ },
+    handler: (code) => ({
+      code: code.replaceAll('createRequire(import.meta.url)', 'require'),
+      map: null,
+    }),
+  },
+}
+
 /** Returns the names that each file of the bundle exports. */
 export async function writeBundle(
   dist: string,
@@ -55,7 +67,7 @@ export async function writeBundle(
     },
     platform: 'node',
     external: EXTERNAL,
-    plugins: [BUILTINS_WITHOUT_REQUIRE, ...plugins],
+    plugins: [BUILTINS_WITHOUT_REQUIRE, VISIBLE_PEERS, ...plugins],
     tsconfig: false,
     checks: { ineffectiveDynamicImport: false },
     transform: {
@@ -88,6 +100,7 @@ export async function writeBundle(
   const chunks = output.filter((file) => file.type === 'chunk')
   const modules = chunks.flatMap((chunk) => chunk.moduleIds)
   writeFileSync(join(dir, 'LICENSES.txt'), licensesOf(modules))
+  writeFileSync(join(dir, 'traced-files.cjs'), tracedFilesOf(chunks))
   writeFileSync(join(dir, 'console.json'), JSON.stringify([...(await readConsoleFiles())]))
 
   cpSync(join(import.meta.dirname, 'main.js'), join(dist, 'member/src/main.js'))
@@ -97,6 +110,22 @@ export async function writeBundle(
   })
   writeFileSync(join(dist, 'member/src/entry.js'), code)
   return new Map(chunks.map((chunk) => [chunk.fileName, chunk.exports]))
+}
+
+/**
+ * Next.js and Nuxt ship only the files that a tracer finds, and nothing requires a thread's files.
+ * A function that is never called therefore names them as paths, which tracers copy and bundlers
+ * ignore. It has its own module, because Next.js loses files that refer to each other in a cycle.
+ */
+function tracedFilesOf(chunks: readonly OutputChunk[]): string {
+  const byName = new Map(chunks.map((chunk) => [chunk.fileName, chunk]))
+  const files = new Set(['embed', ...Object.keys(THREAD_ENTRIES)].map((name) => `${name}.cjs`))
+  for (const file of files) {
+    const { imports, dynamicImports } = byName.get(file)!
+    for (const next of [...imports, ...dynamicImports]) if (byName.has(next)) files.add(next)
+  }
+  const paths = [...files, 'console.json'].map((file) => `path.join(__dirname, '${file}')`)
+  return `module.exports = () => {\n  const path = require('path')\n  return [${paths.join(', ')}]\n}\n`
 }
 
 /** Returns the name, version and licence of each package that has one of these modules. */

@@ -40,9 +40,10 @@ export function convertToCommonJs(directory: string): void {
 }
 
 /**
- * The package depends on one exact Fastify, so npm gives it a private copy if the program has
- * another. `declare module 'fastify'` then reaches only that copy. It is therefore repeated for the
- * folder beside the package, which TypeScript ignores in a declaration file if it does not exist.
+ * Installed from git, the package depends on one exact Fastify, so npm gives it a private copy if
+ * the program has another. `declare module 'fastify'` then reaches only that copy. It is therefore
+ * repeated for the folder beside the package, which TypeScript ignores in a declaration file if it
+ * does not exist.
  */
 function augmentingSiblings(text: string, path: string): string {
   const modules = relative(dirname(path), dirname(ROOT)).replaceAll('\\', '/')

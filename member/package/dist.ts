@@ -9,6 +9,7 @@ import { convertToCommonJs, writeDeclarations } from './declarations.ts'
 import { ENTRIES, fileOf, type PackageEntry } from './entries.ts'
 
 const VERSION_CHECK = '../../member/package/refuse-old-node.cjs'
+const TRACED_FILES = '../bundle/traced-files.cjs'
 
 export async function writeDist(dist: string): Promise<void> {
   const declared = ['lib', 'member'].map((folder) => join(dist, folder))
@@ -33,9 +34,9 @@ function filesOf(entry: PackageEntry, names: readonly string[]): Record<string, 
   const bundle = `../bundle/${fileOf(entry)}.cjs`
   const declarations = `../member/src/${entry.source.replace(/ts$/, 'cjs')}`
   return {
-    cjs: `require('${VERSION_CHECK}')\nmodule.exports = require('${bundle}')\n`,
+    cjs: `require('${VERSION_CHECK}')\nrequire('${TRACED_FILES}')\nmodule.exports = require('${bundle}')\n`,
     // `export *` would add the name 'module.exports'.
-    js: `import '${VERSION_CHECK}'\nexport { ${names.join(', ')} } from '${bundle}'\n`,
+    js: `import '${VERSION_CHECK}'\nimport '${TRACED_FILES}'\nexport { ${names.join(', ')} } from '${bundle}'\n`,
     // The compiler no longer looks for the types of Node.js by itself.
     'd.cts': `/// <reference types="node" />\nexport * from '${declarations}'\n`,
     'd.ts': `export * from './${fileOf(entry)}.cjs'\n`,

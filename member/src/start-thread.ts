@@ -20,7 +20,8 @@ const PRELOAD = /^"?(?:-r|--require|--import|--(?:experimental[-_])?loader)(?:"?
 
 const BUNDLED =
   "a member cannot start from a program's bundle: mark raftbase as external " +
-  "(esbuild: --external:raftbase; webpack: externals: { raftbase: 'node-commonjs raftbase' }) " +
+  "(Next.js: serverExternalPackages: ['raftbase']; " +
+  "esbuild: --external:raftbase; webpack: externals: { raftbase: 'node-commonjs raftbase' }) " +
   'and install it beside the bundle'
 
 /**

@@ -16,7 +16,7 @@ interface Usage {
   readonly program: string
 }
 
-/** This is not the package's own version, so npm installs two copies, as it does for most users. */
+/** Like most users, the project has another version than the one in the bundle. */
 const OTHER_FASTIFY = { fastify: '5.6.0' }
 const SAMPLES = changedSamples(readFileSync(join(ROOT, 'docs/adapters.md'), 'utf8'))
 

@@ -1,8 +1,10 @@
 // The npm package in the ways of building and running a program that need no further tool.
 // hosts.nightly.test.ts has the others.
 
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import {
   MARK_EXTERNAL,
@@ -39,6 +41,31 @@ test('a bundled member says what to mark as external', async () => {
   await project.run([rolldown, 'member.mjs', '--platform=node', '--file=out/member.mjs'])
   const { output } = await project.run(['node', 'out/member.mjs', ...(await portsFor(1))])
   expect(output).toMatch(MARK_EXTERNAL)
+})
+
+test('a bundled client takes along the libraries that its adapters load', async () => {
+  const away = mkdtempSync(join(tmpdir(), 'raftbase-shipped-'))
+  onTestFinished(() => rmSync(away, { recursive: true }))
+  for (const name of ['express-session', 'rate-limiter-flexible']) {
+    const link = join(project.folder, 'node_modules', name)
+    symlinkSync(join(MODULES, name), link)
+    onTestFinished(() => rmSync(link))
+  }
+  const program = `
+    import { flexibleRateLimiter } from 'raftbase/rate-limit'
+    import { SessionStore } from 'raftbase/session'
+    const opening = new Promise(() => {})
+    flexibleRateLimiter(opening, { points: 1, duration: 1 })
+    console.log(new SessionStore(opening).createSession({}, { cookie: {}, text: 'served' }).text)`
+  project.write('peers.mjs', program)
+  const file = join(away, 'main.mjs')
+  await project.run([
+    join(MODULES, '.bin/rolldown'),
+    'peers.mjs',
+    '--platform=node',
+    `--file=${file}`,
+  ])
+  expect(await project.run(['node', file])).toEqual(SERVED)
 })
 
 test('require gives the same objects as import, without loading an ES module', async () => {

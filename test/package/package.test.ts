@@ -19,12 +19,11 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { ENTRIES, fileOf } from '../../member/package/entries.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/eventually.ts'
-import { MANIFEST, STANDALONE_ENTRIES } from './project.ts'
+import { STANDALONE_ENTRIES } from './project.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TARBALL_BYTES_MAX = 3_300_000
-const PACKAGES_MAX = 69
 const INSTALL_MS = 120_000
 const END_MS = 5000
 
@@ -77,13 +76,11 @@ describe('the npm package', () => {
     expect(statSync(TARBALL).size).toBeLessThan(TARBALL_BYTES_MAX)
   })
 
-  test('brings few packages and runs no script when it is installed', () => {
+  test('brings no other package and runs no script when it is installed', () => {
     const lock = readFileSync(join(folder, 'package-lock.json'), 'utf8')
     const { packages } = JSON.parse(lock) as { readonly packages: Record<string, object> }
     const installed = Object.entries(packages).filter(([path]) => path !== '')
-    expect(installed.length).toBeLessThanOrEqual(PACKAGES_MAX)
-    const peers = Object.keys(MANIFEST.peerDependencies)
-    expect(peers.filter((name) => `node_modules/${name}` in packages)).toEqual([])
+    expect(installed.map(([path]) => path)).toEqual(['node_modules/raftbase'])
     expect(installed.filter(([, entry]) => 'hasInstallScript' in entry)).toEqual([])
   })
 

@@ -7,13 +7,14 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 /** A range runs from the version `oldest` to the last release of the major version `newestMajor`. */
 export const VERSIONS = {
   '@fastify/rate-limit': { oldest: '6.0.0', newestMajor: 11 },
-  '@fastify/session': { oldest: '6.0.0', newestMajor: 11 },
+  '@fastify/session': { oldest: '6.1.1', newestMajor: 11 },
+  '@nestjs/throttler': { oldest: '5.0.0', newestMajor: 6 },
   bullmq: { oldest: '6.0.0', newestMajor: 6 },
   'express-rate-limit': { oldest: '6.0.0', newestMajor: 8 },
-  'express-session': { oldest: '1.0.0', newestMajor: 1 },
-  keyv: { oldest: '3.0.0', newestMajor: 6 },
-  'rate-limiter-flexible': { oldest: '1.0.0', newestMajor: 11 },
-  'socket.io': { oldest: '3.0.0', newestMajor: 4 },
+  'express-session': { oldest: '1.0.1', newestMajor: 1 },
+  keyv: { oldest: '1.0.0', newestMajor: 6 },
+  'rate-limiter-flexible': { oldest: '0.16.6', newestMajor: 11 },
+  'socket.io': { oldest: '4.2.0', newestMajor: 4 },
 } as const
 
 export type Library = keyof typeof VERSIONS
@@ -51,7 +52,10 @@ function versionsOf(name: Library): string[] {
   // With imports, bundlers and file tracers would try to follow these reads.
   const { findPackageJSON } = process.getBuiltinModule('node:module')
   const { readFileSync, realpathSync } = process.getBuiltinModule('node:fs')
-  return [process.argv[1], 'package.json', import.meta.filename].flatMap((base = '') => {
+  // The package has `__filename` here, which a program's ES module bundle does not declare.
+  const own = typeof import.meta.filename === 'string' ? import.meta.filename : undefined
+  return [process.argv[1], 'package.json', own].flatMap((base) => {
+    if (base === undefined) return []
     try {
       const manifest = readFileSync(findPackageJSON(name, realpathSync(base))!, 'utf8')
       return (JSON.parse(manifest) as { readonly version?: string }).version ?? []

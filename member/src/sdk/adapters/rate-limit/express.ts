@@ -24,6 +24,8 @@ export interface ExpressRateLimitOptions extends RateLimitOptions {
 export interface ExpressLimiterSettings {
   readonly windowMs: number
   readonly limit?: unknown
+  /** This is the name of `limit` in version 6. */
+  readonly max?: unknown
   readonly identifier?: unknown
   readonly skipFailedRequests?: boolean
   readonly skipSuccessfulRequests?: boolean
@@ -115,7 +117,7 @@ export class ExpressRateLimitStore {
 }
 
 function traitsOf(settings: ExpressLimiterSettings): readonly unknown[] {
-  const { windowMs, limit, identifier } = settings
+  const { windowMs, limit = settings.max, identifier } = settings
   const skips = (['skipFailedRequests', 'skipSuccessfulRequests'] as const).filter(
     (name) => settings[name],
   )

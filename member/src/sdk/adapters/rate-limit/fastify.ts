@@ -76,7 +76,8 @@ class RouteStore implements FastifyLimiterStore {
     ])
   }
 
-  incr(key: string, callback: FastifyHitsCallback, timeWindow: number, max: number): void {
+  incr(key: string, callback: FastifyHitsCallback, third: number, fourth?: number): void {
+    const { timeWindow, max } = limitOf(this.#settings, third, fourth)
     const renewalMs = (value: number): number | undefined => {
       if (value <= max) return undefined
       if (this.#settings.continueExceeding === true) return timeWindow
@@ -108,6 +109,16 @@ class RouteStore implements FastifyLimiterStore {
     )
     callbackify(() => hits)(callback)
   }
+}
+
+/**
+ * From version 10 on, `incr` gets the window and the maximum. Earlier versions pass the maximum and
+ * perhaps `ban`, and their window is always the number in the settings. A bundled program has no
+ * version to look up, so the arguments decide.
+ */
+function limitOf({ timeWindow, max }: Settings, third: number, fourth = third) {
+  const isMaxThird = typeof timeWindow === 'number' && (third !== timeWindow || third === max)
+  return isMaxThird ? { timeWindow, max: third } : { timeWindow: third, max: fourth }
 }
 
 /** The routes of a group share their counters, and a limiter from `createRateLimit` has no route. */
