@@ -91,6 +91,20 @@ const USAGES: readonly Usage[] = [
       await keyv.set('greeting', 'served')
       console.log(await keyv.get('greeting'))`,
   },
+  {
+    entries: ['raftbase/bullmq'],
+    libraries: ['bullmq', 'ioredis'],
+    program: `
+      import { Queue, setDefaultBackendFactory } from 'bullmq'
+      import { openCluster } from 'raftbase'
+      import { createBackend } from 'raftbase/bullmq'
+      await using cluster = await openCluster()
+      setDefaultBackendFactory(createBackend(cluster))
+      const queue = new Queue('mail')
+      const { id } = await queue.add('greeting', 'served')
+      console.log((await queue.getJob(id!))?.data)
+      await queue.close()`,
+  },
 ]
 
 test('every adapter is used below', () => {

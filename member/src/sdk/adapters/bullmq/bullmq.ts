@@ -2,6 +2,7 @@
 // it works with whichever copy the program loads. `rules/` decides what happens to jobs, and `store/`
 // makes that atomic and durable with the public methods of a cluster.
 
+/** @ts-ignore The published declarations must also compile where this library is missing. */
 import type { IQueueBackend } from 'bullmq'
 import type { Kinds } from '../../options.ts'
 import {
