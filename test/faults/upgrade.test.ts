@@ -88,6 +88,11 @@ function restStatuses({ api }: MemberProcess): Promise<number[]> {
   return Promise.all(statuses)
 }
 
+async function expectNoRestDeadlines(members: Record<'released' | 'current', MemberProcess>) {
+  expect(await restStatuses(members.released)).toEqual([400, 404, 404])
+  expect(await restStatuses(members.current)).toEqual([409, 409, 409])
+}
+
 test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (version, { skip }) => {
   const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')
   onTestFinished(() => released.remove())
@@ -105,10 +110,7 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     await switchVersion(run, n2, { program: undefined, signal: 'SIGKILL' })
     if (awaitsArchive) await expectNoArchiveYet(archive, run)
     else await expectExpiring([n3, n1], { isLeased: version < '0.4.0' })
-    if (version < '0.4.0') {
-      expect(await restStatuses(n3)).toEqual([400, 404, 404])
-      expect(await restStatuses(n1)).toEqual([409, 409, 409])
-    }
+    if (version < '0.4.0') await expectNoRestDeadlines({ released: n3, current: n1 })
     await switchVersion(run, n2, { program, signal: 'SIGTERM' })
     await switchVersion(run, n2, { program: undefined, signal: 'SIGTERM' })
     await switchVersion(run, n3, { program: undefined, signal: 'SIGKILL' })
