@@ -133,8 +133,10 @@ describe('the npm package', () => {
       const url = `git+${pathToFileURL(ROOT).href}#${commit}`
       // npm 12 installs from git only on request.
       run('npm', 'install', '--allow-git=root', '--prefer-offline', '--no-audit', '--no-fund', url)
-      expect(readdirSync(join(cwd, 'node_modules'))).toEqual(
-        readdirSync(join(folder, 'node_modules')),
+      // npm reads the repository's own manifest here, so it also installs the bundled dependencies.
+      expect(readdirSync(join(cwd, 'node_modules'))).not.toContain('typescript')
+      expect(readdirSync(join(cwd, 'node_modules/raftbase/dist/entries'))).toEqual(
+        readdirSync(join(folder, 'node_modules/raftbase/dist/entries')),
       )
       expect(run('npx', 'raftbase', '--version')).toContain(`raftbase Version: ${VERSION}\n`)
       const program = "console.log(typeof (await import('raftbase')).startMember)"

@@ -76,7 +76,7 @@ async function publish(npmToken: string): Promise<void> {
     REGISTRY,
     ARCHITECTURES,
     NPM_REGISTRY,
-    // A scope lets npm take this package from loopback, and its dependencies from where it always does.
+    // A scope lets npm take this package from loopback, and all others from where it always does.
     NPM_PACKAGE: '@example/raftbase',
     NPM_TOKEN: npmToken,
     COSIGN_PASSWORD: '',
