@@ -21,7 +21,7 @@ async function startServer(member: ApplyingMember, options: Partial<ServerOption
     void warnings.push(err?.code ?? text)
   const http = createServer()
   const io = new Server(http, options)
-  io.adapter(createAdapter(program.cluster, { logger: { warn, info() {} } }))
+  io.adapter(createAdapter(program.cluster, { logger: { warn, info() {} }, timeoutMs: 30_000 }))
   io.of(/^\/team-/)
   onTestFinished(() => io.close())
   await once(http.listen(0, '127.0.0.1'), 'listening')
