@@ -3,6 +3,7 @@
 
 import type { ClientDependencies } from '../client/caller.ts'
 import { Caller } from '../client/caller.ts'
+import type { Channel } from '../client/channel.ts'
 import { allCheckers } from './checkers/all.ts'
 import { SimCluster } from './cluster.ts'
 import { FaultInjector } from './faults/faults.ts'
@@ -83,6 +84,10 @@ export class Programs {
    * Creates a client that tries member `first` first. With `isInside`, it uses only that member.
    */
   callerOf(first: number, isInside = false): Caller {
+    return this.callerOver(this.channelOf(first, isInside))
+  }
+
+  callerOver(channel: Channel): Caller {
     const { world } = this.cluster
     const clock = { monotonicMs: () => world.nowMs, wallMs: () => world.nowMs }
     const after = (delayMs: number, callback: () => void): { cancel(): void } => {
@@ -96,7 +101,7 @@ export class Programs {
       },
     }
     const newId = (): string => String(++this.#ids).padStart(16, '0')
-    return new Caller(this.channelOf(first, isInside), { clock, timers, newId })
+    return new Caller(channel, { clock, timers, newId })
   }
 
   /** Creates a bare channel, for callers that build their own client. */
